@@ -30,16 +30,19 @@ exist. If you select no cluster, the command lists the clusters in the project.
 
 --cluster-id selects resources by the UID of the cluster's kube-system
 namespace. --cluster-name with --by-name selects resources that have only a
-cluster name, such as those created by upstream. --cluster-cidr selects routes
-and allowed address pairs. A resource that matches only by name or CIDR is kept
-if a server that may belong to another cluster uses it. On a shared load
-balancer, only this cluster's listeners and pools are deleted. Resources that
-could not be checked are kept.
+cluster name, such as those created by upstream. They are kept if a server that
+may belong to another cluster uses them. On a shared load balancer, only this
+cluster's listeners and pools are deleted. Resources that could not be checked
+are kept.
+
+--cluster-cidr selects routes and allowed address pairs. Those of an existing
+server are removed only if the router's tag, or the cluster's nodes, load
+balancers or security groups, identify them, or if you pass --router.
 
 The command authenticates with --cloud-config, --os-cloud, OS_CLOUD or an
 openrc. It stops if your kubectl context shows that the selected cluster's cloud
-controller manager is running. A slow or failed login does not count as a
-deleted cluster.
+controller manager is running. A failed login, a closed tunnel or an invalid
+kubeconfig is not evidence that a cluster was deleted.
 
 Volumes, snapshots and backups that match the cluster ID or --volume-cluster are
 deleted only with --delete-volumes. A volume and its snapshots and backups are
@@ -77,25 +80,25 @@ arguments are invalid.`,
 func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&o.Target.CloudConfig, "cloud-config", "", "The cloud.conf that the cluster used. Default: your own login, by OS_CLOUD or an openrc.")
+	flags.StringVar(&o.Target.CloudConfig, "cloud-config", "", "The cloud.conf that the cluster used. Default: your own login from OS_CLOUD or an openrc.")
 	flags.StringVar(&o.ClusterID, "cluster-id", "", "The cluster's ID: the UID of its kube-system namespace.")
 	flags.StringVar(&o.ClusterName, "cluster-name", "", "The cluster's --cluster-name. Requires --by-name or --orphans.")
-	flags.BoolVar(&o.ByName, "by-name", false, "Also select objects that have no cluster ID but are named after the cluster.")
-	flags.BoolVar(&o.Orphans, "orphans", false, "Remove only the objects whose Service is gone, from the running cluster of the kubeconfig.")
+	flags.BoolVar(&o.ByName, "by-name", false, "Also select resources that have the cluster's name but no cluster ID.")
+	flags.BoolVar(&o.Orphans, "orphans", false, "In a running cluster, remove only the resources whose Service no longer exists.")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "Also remove routes and address pairs inside this CIDR. May be repeated.")
-	flags.StringVar(&o.Router, "router", "", "ID of the router with the routes. Default: the router in cloud.conf, else the only router with entries inside --cluster-cidr that no server uses.")
-	flags.BoolVar(&o.KeepAddresses, "keep-floating-ips", false, "Keep the floating IPs in the project, and mark them so that no later clean-up deletes them.")
+	flags.StringVar(&o.Router, "router", "", "ID of the cluster's router. Also removes routes to existing servers whose cluster is unknown. Default: the router in cloud.conf, or else the one with the cluster's tag or with unused routes inside --cluster-cidr.")
+	flags.BoolVar(&o.KeepAddresses, "keep-floating-ips", false, "Keep the floating IPs in the project, and mark them so that later runs also keep them.")
 	flags.BoolVar(&o.StrayPorts, "stray-ports", false, "Also remove ports that Octavia created at least ten minutes ago for load balancers that do not exist.")
 	flags.StringVar(&o.VolumeCluster, "volume-cluster", "", "The CSI driver's --cluster, for volumes without a cluster ID. Default: the values of --cluster-id and --cluster-name.")
 	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --cluster-id or --volume-cluster, with all data.")
-	flags.StringVar(&o.Target.Kubeconfig, "kubeconfig", "", "Refuse to run unless the cluster in this kubeconfig is gone or is certainly a different cluster. With --orphans: the cluster.")
+	flags.StringVar(&o.Target.Kubeconfig, "kubeconfig", "", "Run only if the cluster in this kubeconfig was deleted or is not the selected one. With --orphans: the kubeconfig of the running cluster.")
 	flags.StringVar(&o.Target.Context, "context", "", "The kubeconfig context. Default: the current context.")
 	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "Use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
 	flags.StringVar(&o.Target.Manager, "controller-manager", "", "With --orphans: the controller manager to read, as NAMESPACE/NAME, if the cluster has several.")
-	flags.BoolVar(&o.Force, "force", false, "Continue even if the cluster is still running, or may be.")
+	flags.BoolVar(&o.Force, "force", false, "Continue even if the cluster may still be running.")
 	flags.BoolVarP(&o.Yes, "yes", "y", false, "Remove without asking.")
 	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Overall timeout. Each step can take a quarter of it.")
-	flags.StringVarP(&o.output, "output", "o", "text", "text or json; json removes only with --yes.")
+	flags.StringVarP(&o.output, "output", "o", "text", "Output format: text or json. With json, nothing is removed without --yes.")
 	help.Section(flags, "Flags that select what is removed",
 		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes")
 	help.Section(flags, targetSection, "cloud-config", "kubeconfig", "context", "os-cloud", "controller-manager")

@@ -12,7 +12,7 @@ func TestHandover_FlagsReachOptions(t *testing.T) {
 	w.Volume("pvc-1", "red")
 	args := []string{"handover", "--kubeconfig", serveKubeconfig(t, w), "--context", "prod", "--cloud-config", w.Conf}
 	for flags, want := range map[string]string{
-		"":                                   "1 volume of the CSI driver's cluster red",
+		"":                                   "1 volume with the cluster name red",
 		"--from red -o json":                 `"state": "planned"`,
 		"--from red -n shop pvc/other":       "nothing for pvc/shop/other",
 		"--from red --storage-class fast":    "fast",

@@ -26,9 +26,9 @@ func (o *job) certificates(ctx context.Context, client *openstack.Client, projec
 		switch cluster := (owner.Cluster{UID: o.ClusterID}); {
 		case c.Owner != cluster.Tag():
 		case servedAfterHandover(project, cluster, c.Ref):
-			work.retained = append(work.retained, retained{"the certificate of Service " + owner.ServiceOfCertificate(c.Name), "a load balancer that was handed over still serves it", exitRemaining})
+			work.retained = append(work.retained, retained{What: "the certificate of Service " + owner.ServiceOfCertificate(c.Name), Why: "a load balancer that was handed over still uses it", Exit: exitRemaining})
 		case leftovers.ListenerWith(kept, c.Ref) != nil:
-			work.retained = append(work.retained, retained{"the certificate of Service " + owner.ServiceOfCertificate(c.Name), "a listener that is kept still serves it", exitRemaining})
+			work.retained = append(work.retained, retained{What: "the certificate of Service " + owner.ServiceOfCertificate(c.Name), Why: "a listener that is kept still uses it", Exit: exitRemaining})
 		default:
 			phase = append(phase, chain{deleteCertificate(client, c.Ref, owner.ServiceOfCertificate(c.Name), c.Secret)})
 		}
@@ -57,14 +57,14 @@ func storedCertificates(ctx context.Context, client *openstack.Client) ([]tree.C
 // deleteCertificate returns the task that deletes a certificate, unless a listener has it by then.
 func deleteCertificate(client *openstack.Client, ref, service, secret string) *task {
 	return &task{
-		text: fmt.Sprintf("delete the certificate of Service %s, from Secret %s, in Barbican", service, secret),
+		text: fmt.Sprintf("delete the Barbican certificate of Service %s, from Secret %s", service, secret),
 		do: func(ctx context.Context) error {
 			listeners, err := client.Listeners(ctx, "")
 			if err != nil && !notInCatalog(err) {
 				return fmt.Errorf("list listeners: %w", err)
 			}
 			if l := leftovers.ListenerWith(listeners, ref); l != nil {
-				return fmt.Errorf("listener %s still has it", l.ID)
+				return fmt.Errorf("listener %s still uses it", l.ID)
 			}
 			if err := client.DeleteCertificate(ctx, ref); !errors.Is(err, cloud.ErrNotFound) {
 				return err

@@ -19,7 +19,7 @@ func isTerminal(in io.Reader) bool {
 
 // confirmed asks for confirmation and accepts "yes" only. Ending the program does not confirm.
 func confirmed(ctx context.Context, in io.Reader, out io.Writer) bool {
-	_, _ = fmt.Fprint(out, "\nRemove all this? Type yes: ")
+	_, _ = fmt.Fprint(out, "\nContinue with these steps? Type yes: ")
 	answers := make(chan string, 1)
 	go func() {
 		var answer string

@@ -88,7 +88,7 @@ func (s dataSelection) sharedNames(d projectData) map[string]string {
 			volumes = *found
 		}
 		if sign := cmp.Or(s.OtherUser(volumes), s.otherCluster(name, d), s.otherNodes(name, d)); sign != "" {
-			shared[name] = "only the name " + text.Short(name) + " matches, and " + sign
+			shared[name] = "it matches only by the cluster name " + text.Short(name) + ", and " + sign
 		}
 	}
 	return shared
@@ -97,13 +97,13 @@ func (s dataSelection) sharedNames(d projectData) map[string]string {
 // OtherUser says who uses one of the volumes, or may do so, and is not proven to be the selected cluster; or "".
 func (s dataSelection) OtherUser(c volumeCluster) string {
 	if server := lists.First(sets.List(c.Servers), s.Owners.Foreign); server != nil {
-		return "volumes of that name are on " + s.Servers[*server] + ", which may be another cluster's server"
+		return "volumes with that name are attached to server " + s.Servers[*server] + ", which may belong to another cluster"
 	}
 	switch {
 	case s.AtHand.protectsAllVolumes():
-		return "the kubeconfig's cluster may use volumes of that name: " + s.AtHand.VolumesErr.Error()
+		return "the cluster in your kubeconfig may use volumes with that name: " + s.AtHand.VolumesErr.Error()
 	case slices.ContainsFunc(c.Volumes, s.AtHand.protectsVolume):
-		return "the kubeconfig's cluster uses volumes of that name"
+		return "the cluster in your kubeconfig uses volumes with that name"
 	}
 	return ""
 }
@@ -129,7 +129,7 @@ func (s dataSelection) otherCluster(name string, d projectData) string {
 	}
 	switch ids.Delete(""); {
 	case s.AtHand.Stays && ids.Has(s.AtHand.UID):
-		return "the kubeconfig's cluster has that name"
+		return "the cluster in your kubeconfig has that name"
 	case ids.Len() < 2:
 		return ""
 	case s.UID == "":

@@ -23,19 +23,19 @@ func TestFamilies_StayAsOne(t *testing.T) {
 		return clusterAtHand{Stays: true, Volumes: map[string]*v1.PersistentVolume{id: {}}}
 	}
 	for want, change := range map[string]func(*world){
-		"":                     func(w *world) { w.Volumes[1].Attachments, w.Owners.Own = attached, sets.New("server") },
-		"attached to server":   func(w *world) { w.Volumes[0].Attachments = attached },
-		"status is reserved":   func(w *world) { w.Volumes[0].Status = block.StatusReserved },
-		"group snapshot":       func(w *world) { w.Snapshots[0].GroupSnapshotID = "group" },
-		"does not belong":      func(w *world) { w.Snapshots[0].Metadata = nil },
-		"is not the cluster's": func(w *world) { w.Volumes[0].Metadata = nil },
-		"as PersistentVolume":  func(w *world) { w.AtHand = atHand("a") },
-		"kubeconfig's cluster uses": func(w *world) {
+		"":                                    func(w *world) { w.Volumes[1].Attachments, w.Owners.Own = attached, sets.New("server") },
+		"attached to server":                  func(w *world) { w.Volumes[0].Attachments = attached },
+		"status is reserved":                  func(w *world) { w.Volumes[0].Status = block.StatusReserved },
+		"group snapshot":                      func(w *world) { w.Snapshots[0].GroupSnapshotID = "group" },
+		"does not belong":                     func(w *world) { w.Snapshots[0].Metadata = nil },
+		"does not belong to the cluster, and": func(w *world) { w.Volumes[0].Metadata = nil },
+		"for PersistentVolume":                func(w *world) { w.AtHand = atHand("a") },
+		"kubeconfig uses volumes": func(w *world) {
 			w.Volumes, w.AtHand = w.Volumes[1:], atHand("b")
 		},
-		"another cluster's server": func(w *world) { w.Volumes[1].Attachments = attached },
-		"may use it: etcd":         func(w *world) { w.AtHand = clusterAtHand{Stays: true, VolumesErr: errors.New("etcd")} },
-		"may use volumes of that name: etcd": func(w *world) {
+		"may belong to another cluster": func(w *world) { w.Volumes[1].Attachments = attached },
+		"may use it: etcd":              func(w *world) { w.AtHand = clusterAtHand{Stays: true, VolumesErr: errors.New("etcd")} },
+		"may use volumes with that name: etcd": func(w *world) {
 			w.Volumes, w.AtHand = nil, clusterAtHand{Stays: true, VolumesErr: errors.New("etcd")}
 		},
 	} {

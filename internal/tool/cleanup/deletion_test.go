@@ -15,7 +15,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// purge deletes the storage of the CSI driver's cluster prod, while something
+// purge deletes the storage with the cluster name prod, while something
 // happens to it.
 func (w *tenant) purge(meanwhile func()) *removal {
 	w.T.Helper()

@@ -31,8 +31,8 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 	}
 	owners := leftovers.FindOwners(project, o.selector(), o.atHand.Witness())
 	if owners.Twins {
-		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("two clusters seem to have the name %s\nIt selects %s.\n"+
-			"Nothing was removed. Pass the living cluster with --context or KUBECONFIG,\nso that the two can be told apart",
+		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("two clusters seem to have the name %s\nThe name matches %s.\n"+
+			"Nothing was removed. Select the running cluster with --context or KUBECONFIG\nto protect its resources",
 			o.ClusterName, project.DescribeServers(owners.Own))}
 	}
 	o.protect(&project, owners)
@@ -45,7 +45,7 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 		}
 		work.life = o.describeLife(project, owners)
 	}
-	if err := o.addRoutes(ctx, client, store, project, owners, work); err != nil {
+	if err := o.addRoutes(ctx, client, project, owners, work); err != nil {
 		return nil, err
 	}
 	o.addStrayPorts(remover, project, work)
@@ -60,7 +60,7 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 func (o *job) protect(project *leftovers.Project, owners leftovers.Owners) {
 	var keepsAll string
 	if o.KeepAddresses {
-		keepsAll = "--keep-floating-ips"
+		keepsAll = "you passed --keep-floating-ips"
 	}
 	project.Spared, project.Keep = leftovers.Spare(*project, owners), leftovers.Keep(*project, owners, keepsAll)
 }
@@ -111,7 +111,7 @@ func (o *job) noteUnknownID(clusters []leftovers.Cluster, work *removal) {
 			Why:  fmt.Sprintf("it has %s, %s and %s", step.Count(c.Balancers, "load balancer"), step.Count(c.FloatingIPs, "floating IP"), step.Count(c.Groups, "security group")),
 		}
 		if config.Nearest(o.ClusterID, []string{c.UID}) != "" {
-			other.Why, other.Exit = other.Why+"; did you mean this ID?", exitRemaining
+			other.Why, other.Exit = other.Why+". Did you mean this ID?", exitRemaining
 		}
 		work.retained = append(work.retained, other)
 	}
@@ -123,7 +123,7 @@ func (o *job) addStrayPorts(remover *leftovers.Remover, project leftovers.Projec
 	var all []chain
 	for _, s := range leftovers.StrayPorts(project) {
 		if !o.StrayPorts {
-			port := retained{What: "port " + s.PortID + " at " + s.Address, Why: "Octavia created it for a load balancer that does not exist; --stray-ports removes it"}
+			port := retained{What: "port " + s.PortID + " at " + s.Address, Why: "Octavia created it for a load balancer that does not exist. To delete it, add --stray-ports"}
 			if !o.Orphans && s.MayBeOf(project, o.selector()) {
 				port.Exit = exitRemaining
 			}

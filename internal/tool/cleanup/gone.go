@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http/httptrace"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -18,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"underlay/internal/lists"
 	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
 	"underlay/pkg/loadbalancer/leftovers"
@@ -75,32 +75,75 @@ func isUnreachable(err error) bool {
 	return noConnection || certificate
 }
 
-// mayHaveNodes reports whether the project has a server that may be a node of the kubeconfig's cluster. Stopped servers of
-// the selected cluster do not count: a teardown may stop them first, and no controller manager runs on them.
-func (o *job) mayHaveNodes(project leftovers.Project, selected leftovers.Life) bool {
+// isLocalFailure reports whether the connection failed before it left this machine, or at a proxy. A closed SSH tunnel
+// refuses connections just as the address of a deleted cluster does.
+func isLocalFailure(err error) bool {
+	failure, ok := errors.AsType[*net.OpError](err)
+	if !ok {
+		return false
+	}
+	address, _ := failure.Addr.(*net.TCPAddr)
+	toThisMachine := address != nil && (address.IP.IsLoopback() || address.IP.IsUnspecified())
+	return failure.Op == "proxyconnect" || toThisMachine && errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// isRefused reports whether the API server's own address refuses connections.
+func isRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) && !isLocalFailure(err) }
+
+// isGone reports whether a cluster whose ID could not be read counts as deleted. It does if its address refuses
+// connections. An unreachable cluster may be behind a VPN or a tunnel, so it counts only if the cloud shows no server that
+// may be its node. The same holds if the kubeconfig is invalid, and k is nil. A login that fails or is slow, and any
+// response of the API server, never count.
+func (o *job) isGone(k *connect.Kube, unread error, project leftovers.Project) bool {
+	switch {
+	case isRefused(unread):
+		return true
+	case k != nil && !isUnreachable(unread):
+		return false
+	}
+	address := floatingIPOf(k, project)
+	if address != nil && address.PortID == "" {
+		return true
+	}
+	mayAnswer := k == nil || isLocalFailure(unread) || address != nil && o.Target.Context != ""
+	return !o.mayHaveNodes(project, mayAnswer)
+}
+
+// mayHaveNodes reports whether the project has a server that may be a node of the kubeconfig's cluster. mayAnswer is true
+// if nothing suggests that its API server is gone. Stopped servers of the selected cluster do not count: a teardown may
+// stop them first, and no controller manager runs on them.
+//
+// The weaker the evidence that the cluster was deleted, the more servers count. A bastion host alone does not stop a
+// teardown, unless there is no evidence at all.
+func (o *job) mayHaveNodes(project leftovers.Project, mayAnswer bool) bool {
+	lives := leftovers.Lives(project)
+	selected := lives[o.selector().Key()]
+	named := o.Target.Context != "" || o.Target.Kubeconfig != "" // so the cluster is meant to use this project
+	serversUnknown := !selected.HadServers
+	noEvidence := mayAnswer && serversUnknown
+	weakEvidence := mayAnswer || serversUnknown
 	candidates := selected.Servers()
-	// --context says that the cluster uses this project, so any server may be its node.
-	if o.Target.Context != "" || selected.Unread {
+	switch {
+	case selected.Unread, named && (noEvidence || candidates.Len() > 0):
 		candidates = sets.KeySet(project.Servers)
+	case noEvidence, named && weakEvidence:
+		candidates = serversWithPods(project, o.CIDRs)
+		for _, life := range lives {
+			candidates = candidates.Union(life.Servers()).Union(life.Heirs)
+		}
 	}
 	stopped := selected.Servers().Intersection(sets.New(project.Stopped...))
 	return !stopped.IsSuperset(candidates)
 }
 
-// hasDetachedAddress reports whether the API server's address is a floating IP of the project that has no port.
-func hasDetachedAddress(k *connect.Kube, project leftovers.Project) bool {
-	if k.REST == nil {
-		return false
+// floatingIPOf returns the floating IP of the project that is the API server's address, or nil.
+func floatingIPOf(k *connect.Kube, project leftovers.Project) *tree.FloatingIP {
+	if k == nil || k.REST == nil {
+		return nil
 	}
 	server, _, err := rest.DefaultServerUrlFor(k.REST)
-	return err == nil && slices.ContainsFunc(project.FloatingIPs, func(ip tree.FloatingIP) bool {
-		return ip.Address == server.Hostname() && ip.PortID == ""
-	})
-}
-
-// isGone reports whether a cluster whose ID could not be read counts as deleted. It does if its address refuses
-// connections. An unreachable cluster may also be behind a VPN, so it counts only if the cloud shows that it cannot be
-// serving. A login that fails or is slow, and any response of the API server, never count.
-func isGone(err error, mayBeServing bool) bool {
-	return errors.Is(err, syscall.ECONNREFUSED) || isUnreachable(err) && !mayBeServing
+	if err != nil {
+		return nil
+	}
+	return lists.First(project.FloatingIPs, func(ip tree.FloatingIP) bool { return ip.Address == server.Hostname() })
 }

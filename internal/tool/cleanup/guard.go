@@ -3,8 +3,10 @@ package cleanup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"syscall"
 
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
@@ -18,11 +20,11 @@ import (
 // guard reads the cluster at hand into o.atHand. It returns an error if that may be the selected cluster, and may run.
 func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Project) error {
 	if o.Target.Kubeconfig != "" {
-		return o.guardNamed(ctx, out)
+		return o.guardNamed(ctx, out, project)
 	}
 	k, uid, err := o.identify(ctx)
 	if isSlow(err) {
-		o.note(out, "Waiting for the login to %s, or for its API server.", k)
+		o.note(out, "Waiting for the login or the API server of %s.", k)
 		uid, err = connect.ClusterUID(ctx, snapshotOfCluster(k.Client))
 	}
 	switch {
@@ -34,27 +36,35 @@ func (o *job) guard(ctx context.Context, out io.Writer, project leftovers.Projec
 	case clientcmd.IsEmptyConfig(err):
 		return nil
 	}
-	o.note(out, "The kubeconfig's cluster could not be asked whether it is this one: %v", err)
-	if k == nil || o.Force {
+	o.note(out, "Cannot read the ID of %s: %v", describeKube(k), err)
+	if o.Force {
 		return nil
 	}
 	return o.guardUnidentified(ctx, out, k, err, project)
 }
 
-// guardUnidentified is guard for a cluster whose ID could not be read.
+// describeKube names the cluster at hand. k is nil if the kubeconfig is invalid.
+func describeKube(k *connect.Kube) string {
+	if k == nil || k.Context == "" {
+		return "the cluster in your kubeconfig"
+	}
+	return "the cluster of " + k.String()
+}
+
+// guardUnidentified is guard for a cluster whose ID could not be read. k is nil if the kubeconfig is invalid.
 func (o *job) guardUnidentified(ctx context.Context, out io.Writer, k *connect.Kube, unread error, project leftovers.Project) error {
-	life := leftovers.Lives(project)[o.selector().Key()]
-	if isGone(unread, o.mayHaveNodes(project, life) && !hasDetachedAddress(k, project)) {
+	if o.isGone(k, unread, project) {
 		return nil
 	}
 	if o.Target.Context == "" {
 		if len(project.Servers) == 0 && isLoginFailure(unread) {
 			return nil // it has no node in this project
 		}
-		o.note(out, "If %s does not use this project, repeat the command with KUBECONFIG=/dev/null.", k)
+		o.note(out, "If that cluster does not use this project, run the command again with KUBECONFIG=/dev/null.")
 	} else if isUnreachable(unread) {
-		o.note(out, "If the cluster of %s is deleted, add --force.", k)
+		o.note(out, "If that cluster was deleted, add --force.")
 	}
+	life := leftovers.Lives(project)[o.selector().Key()]
 	if selectedHasServers := len(project.Servers) > 0 && (life.Unread || life.Servers().Len() > 0); selectedHasServers {
 		return mayRun(k, unread)
 	}
@@ -67,14 +77,14 @@ func (o *job) guardUnidentified(ctx context.Context, out io.Writer, k *connect.K
 }
 
 // guardNamed is guard for the cluster of --kubeconfig, which is assumed to have nodes.
-func (o *job) guardNamed(ctx context.Context, out io.Writer) error {
+func (o *job) guardNamed(ctx context.Context, out io.Writer, project leftovers.Project) error {
 	k, err := o.Target.Kube()
 	if err != nil {
 		return err
 	}
 	uid, err := connect.ClusterUID(ctx, snapshotOfCluster(k.Client))
 	if err != nil {
-		return o.checkUnknownCluster(out, err)
+		return o.checkUnknownCluster(out, k, err, project)
 	}
 	if err := o.checkOtherCluster(out, uid); err != nil {
 		return err
@@ -99,7 +109,7 @@ func (o *job) checkManager(ctx context.Context, out io.Writer, k *connect.Kube, 
 	case unknown != nil && o.ClusterID == uid && !o.Force:
 		return mayRun(k, unknown)
 	case unknown != nil:
-		o.note(out, "Warning: cannot see whether the controller manager of %s runs: %v", k, unknown)
+		o.note(out, "Warning: cannot determine whether the controller manager of %s is running: %v", k, unknown)
 		o.atHand.Stays, o.atHand.Selected = o.ClusterID == "", o.ClusterID == uid
 	case sign == "":
 		o.atHand.Selected = selected
@@ -110,19 +120,19 @@ func (o *job) checkManager(ctx context.Context, out io.Writer, k *connect.Kube, 
 		o.note(out, stillRunning, uid)
 	default:
 		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running\n"+
-			"It is the cluster of %s, and its controller manager runs:\n%s.\n"+
-			"Nothing was removed. If you mean this cluster, stop the controller manager\n"+
-			"first; --orphans removes only what has no Service", uid, k, sign)}
+			"The controller manager of %s is active:\n%s.\n"+
+			"Nothing was removed. To clean up this cluster, stop the controller manager first.\n"+
+			"To remove only the resources of deleted Services, use --orphans", uid, k, sign)}
 	}
 	return nil
 }
 
-const stillRunning = "Warning: cluster %s is still running. It recreates what is removed here until it is stopped."
+const stillRunning = "Warning: cluster %s is still running. Until you stop its controller manager, it recreates the resources that are removed."
 
 // mayRun is the refusal if a read has failed that could have shown the selected cluster running.
 func mayRun(k *connect.Kube, unread error) error {
-	return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running: %s could not be read: %w\n"+
-		"Nothing was removed. Correct that, or add --force if the controller manager\nis stopped", k, unread)}
+	return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the selected cluster may still be running: cannot read %s: %w\n"+
+		"Nothing was removed. Restore access, or add --force if the controller manager\nis stopped", describeKube(k), unread)}
 }
 
 // identify returns the cluster at hand and its ID. The client is nil if the kubeconfig describes none.
@@ -172,8 +182,9 @@ func (o *job) checkOtherCluster(out io.Writer, uid string) error {
 		o.note(out, stillRunning, uid)
 		return nil
 	default:
-		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running and may be using these objects: "+
-			"delete its Services and stop its controllers first, or add --force; --orphans removes only what has no Service", uid)}
+		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("cluster %s is still running and may be using these resources\n"+
+			"Delete its Services and stop its controllers first, or add --force.\n"+
+			"To remove only the resources of deleted Services, use --orphans", uid)}
 	}
 }
 
@@ -185,17 +196,17 @@ func (o *job) onlyByIdentity() bool {
 	return o.ClusterID != "" && !byNameOrCIDR
 }
 
-// checkUnknownCluster decides about a cluster whose ID could not be read.
-func (o *job) checkUnknownCluster(out io.Writer, err error) error {
+// checkUnknownCluster decides about the cluster of --kubeconfig if its ID could not be read. A timeout is not enough.
+func (o *job) checkUnknownCluster(out io.Writer, k *connect.Kube, err error, project leftovers.Project) error {
 	switch {
-	case isGone(err, true):
+	case errors.Is(err, syscall.ECONNREFUSED) && o.isGone(k, err, project):
 		o.note(out, "The cluster does not respond and is treated as deleted: %v", err)
 		return nil
 	case o.Force:
 		o.note(out, "Warning: cannot identify the cluster or determine whether it is running: %v", err)
 		return nil
 	default:
-		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running and using these objects, "+
-			"but its ID could not be read: correct the kubeconfig, or add --force: %w", err)}
+		return &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster may still be running: cannot read its ID: %w\n"+
+			"Nothing was removed. Restore access, or add --force if the cluster was deleted", err)}
 	}
 }

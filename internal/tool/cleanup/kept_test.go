@@ -222,7 +222,7 @@ func TestCleanup_KeptAddressStaysKept(t *testing.T) {
 				w.Cloud.DeleteLoadBalancer(b.ID)
 			}
 			c.options.KeepAddresses = false
-			if code, out := w.cleanup(c.options); code != 0 || len(w.Cloud.FloatingIPs()) != 1 || !strings.Contains(out, "kept on request") {
+			if code, out := w.cleanup(c.options); code != 0 || len(w.Cloud.FloatingIPs()) != 1 || !strings.Contains(out, "marked as kept") {
 				t.Errorf("%s: got\n%s\nand then exit code %d and\n%s", name, first, code, out)
 			}
 		}

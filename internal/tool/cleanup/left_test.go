@@ -45,21 +45,21 @@ func TestCleanup_SaysWhatIsLeft(t *testing.T) {
 			}, Options{}, exitRemaining, "--stray-ports"},
 			"kept by a Service": {func(w *tenant, _ *tooltest.Stack) {
 				w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: blue.KeptFloatingIPDescription(shopWeb)})
-			}, Options{}, 0, "kept on request"},
+			}, Options{}, 0, "marked as kept for Service shop/web"},
 			"replaced by a handover": {func(w *tenant, _ *tooltest.Stack) {
 				w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: blue.KeptFloatingIPDescription(shopWeb.Replaced())})
 			}, Options{}, 0, "the handover that replaced it"},
-			"kept by the flag": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, Options{KeepAddresses: true}, 0, "kept on request"},
+			"kept by the flag": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") }, Options{KeepAddresses: true}, 0, "kept"},
 			"an unknown ID":    {func(w *tenant, s *tooltest.Stack) { w.Service(s, green, "web") }, Options{}, 0, "cluster " + green.UID + " (green)"},
 			"a mistyped ID": {func(w *tenant, s *tooltest.Stack) { w.Service(s, blue, "web") },
-				Options{ClusterID: "1" + blue.UID[1:]}, exitRemaining, "did you mean"},
+				Options{ClusterID: "1" + blue.UID[1:]}, exitRemaining, "Did you mean"},
 		} {
 			w := newBubbleTenant(t, simulator.Options{})
 			c.prepare(w, w.AddStack("blue", "192.168.11.0/24", "10.244", 1))
 			c.options.ClusterID, c.options.Yes = cmp.Or(c.options.ClusterID, blue.UID), true
 			for range 2 {
 				code, out := w.cleanup(c.options)
-				if code != c.code || !strings.Contains(out, c.text) || strings.Contains(out, "Nothing is left") {
+				if code != c.code || !strings.Contains(strings.Join(strings.Fields(out), " "), c.text) || strings.Contains(out, "Nothing is left") {
 					t.Errorf("%s: got exit code %d and\n%s", name, code, out)
 				}
 			}

@@ -90,14 +90,14 @@ func (l *ClusterList) Show(out io.Writer, p *report.Page, none string, hint func
 }
 
 func (l *ClusterList) showForCleanup(out io.Writer, p *report.Page) {
-	hint := func(name string) string { return " See them with --volume-cluster " + text.Quote(name) + "." }
+	hint := func(name string) string { return " To list them, add --volume-cluster " + text.Quote(name) + "." }
 	l.Show(out, p, "No cluster has a load balancer, a floating IP or a security group in this project.", hint)
-	p.Hang(out, "- ", "Routes and address pairs carry no owner: add --cluster-cidr to look for them.")
+	p.Hang(out, "- ", "To include routes and address pairs, add --cluster-cidr.")
 	if len(l.clusters) > 0 {
-		report.Line(out, "\nNothing was removed. See what one cluster left with --cluster-id ID.")
+		report.Line(out, "\nNothing was removed. To list the resources of one cluster, add --cluster-id ID.")
 	}
 	if slices.ContainsFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == "" }) {
-		report.Line(out, "Select a cluster that has no ID by its name: --cluster-name NAME --by-name.")
+		report.Line(out, "For a cluster without an ID, use --cluster-name NAME --by-name.")
 	}
 }
 
@@ -124,7 +124,7 @@ func (l *ClusterList) showTable(out io.Writer, p *report.Page) {
 // showSignsOfLife prints a line for each cluster that may live.
 func (l *ClusterList) showSignsOfLife(out io.Writer, p *report.Page) {
 	if l.atHand != "" {
-		p.Hang(out, "- ", "Cluster "+l.atHand+" answers: it is that of "+l.kube.String()+".")
+		p.Hang(out, "- ", "Cluster "+l.atHand+" is running, and reachable through "+l.kube.String()+".")
 	}
 	if l.noServers != nil {
 		p.Hang(out, "- ", "Servers: "+listFailure(l.noServers)+".")

@@ -78,8 +78,8 @@ func TestCleanup_ShowsAgeAndServers(t *testing.T) {
 		for want, options := range map[string]Options{
 			`(?s)AGE +SERVERS.*blue +\d+s +0 .*green +\d+s +3 .*new-0, new-1, new-2`: {},
 			`(?s)"created": "2.*"servers": \[\].*"new-0"`:                            {JSON: true},
-			`is \d+s old and has no living server`:                                   {ClusterID: blue.UID},
-			`is \d+s old and has 3 living servers: new-0`:                            {ClusterID: green.UID},
+			`is \d+s old and has no servers`:                                         {ClusterID: blue.UID},
+			`is \d+s old and has 3 servers: new-0`:                                   {ClusterID: green.UID},
 		} {
 			if _, out := w.cleanup(options); !regexp.MustCompile(want).MatchString(out) {
 				t.Errorf("no %s in\n%s", want, out)
@@ -90,7 +90,8 @@ func TestCleanup_ShowsAgeAndServers(t *testing.T) {
 
 func TestCleanup_RefusesManagerOfKubeconfig(t *testing.T) {
 	w := newTenant(t, simulator.Options{})
-	w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 1), blue, "web")
+	s := w.AddStack("blue", "192.168.11.0/24", "10.244", 1)
+	w.Service(s, blue, "web")
 	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		out.Header().Set("Content-Type", "application/json")
 		switch {
@@ -110,7 +111,11 @@ func TestCleanup_RefusesManagerOfKubeconfig(t *testing.T) {
 	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitRemaining || len(w.BalancerNames()) != 1 {
 		t.Errorf("running: got exit code %d and\n%s", code, out)
 	}
-	api.Close()
+	api.Close() // on loopback, this looks like a closed tunnel
+	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != exitRemaining || len(w.BalancerNames()) != 1 {
+		t.Errorf("unreachable, with a server: got exit code %d and\n%s", code, out)
+	}
+	w.Die(s)
 	if code, out := w.cleanup(Options{ClusterID: blue.UID, Yes: true}); code != 0 || len(w.BalancerNames()) != 0 {
 		t.Errorf("unreachable: got exit code %d and\n%s", code, out)
 	}

@@ -57,9 +57,9 @@ type history struct {
 	ownRouter, atHand bool
 	// seenByIDs: only the IDs of its volumes show alive. It is then taken for a cluster that is selected without an ID.
 	seenByIDs bool
-	// seenInCloud: alive has a load balancer. inherits: it uses volumes that dead has created.
+	// inherits: alive uses volumes that dead has created.
 	// managed: its controller manager runs.
-	seenInCloud, inherits, managed bool
+	inherits, managed bool
 	// safe has what must stay as it is, by a description.
 	safe map[string]bool
 }
@@ -79,9 +79,14 @@ func newHistory(t *testing.T, seed uint64) *history {
 	maps.DeleteFunc(h.safe, func(object string, _ bool) bool {
 		return before[object] && !strings.HasPrefix(object, "route") && !strings.HasPrefix(object, "pairs")
 	})
-	// Without any sign of a second cluster, the servers behind router-id count as those of the selected cluster.
-	if (h.ownRouter || h.atHand || h.seenInCloud) && h.chance(2) {
+	if h.chance(2) {
 		h.ConfigureRouter(h.old)
+	}
+	if h.chance(2) {
+		h.project().tagRouter(h.old, dead)
+	}
+	if h.chance(3) {
+		h.project().tagRouter(h.Stack, alive)
 	}
 	return h
 }
@@ -140,7 +145,6 @@ func (h *history) addAlive() {
 			h.Cloud.AttachVolumeOutOfBand(pick(h, h.Stack.Servers...).ID, w.volumeOf(dead, "inherited"))
 		}
 	}
-	h.seenInCloud = balancer
 	h.log = append(h.log, fmt.Sprintf("the neighbour has a controller manager %v, inherited volumes %v", h.managed, h.inherits))
 	h.seenByIDs = !slices.Contains([]bool{routes, balancer, attached, h.atHand}, true)
 	h.log = append(h.log, fmt.Sprintf("own router %v; the neighbour has routes %v, a load balancer %v, an attached volume %v, an ID %v, kubectl %v",

@@ -46,14 +46,14 @@ func (o Options) Check() error {
 	touchesVolumes := o.DeleteVolumes || o.VolumeCluster != ""
 	onlyForDeadCluster := len(o.CIDRs) > 0 || touchesVolumes || o.Force
 	problem(o.ByName && o.ClusterName == "", "--by-name needs --cluster-name")
-	problem(o.ClusterName != "" && !o.ByName && !o.Orphans, "--cluster-name is not unique: add --by-name if no other cluster of the project has it")
+	problem(o.ClusterName != "" && !o.ByName && !o.Orphans, "cluster names are not unique: add --by-name if no other cluster in the project has this --cluster-name")
 	problem(o.Router != "" && len(o.CIDRs) == 0, "--router needs --cluster-cidr")
 	problem(o.DeleteVolumes && !selectsVolumes, "--delete-volumes needs --cluster-id, --by-name or --volume-cluster to select the volumes")
 	problem(o.ClusterID != "" && uuid.Validate(o.ClusterID) != nil,
 		"--cluster-id must be the UID of the cluster's kube-system namespace, such as 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11; pass a name with --cluster-name")
 	problem(!o.Orphans && o.Target.Manager != "", "--controller-manager needs --orphans")
 	problem(o.Orphans && onlyForDeadCluster, "--orphans cannot be combined with --cluster-cidr, --volume-cluster, --delete-volumes or --force")
-	problem(o.Timeout <= 0, "--timeout: must be more than 0")
+	problem(o.Timeout <= 0, "--timeout: must be greater than 0")
 	return Invalid(errors.Join(problems...))
 }
 

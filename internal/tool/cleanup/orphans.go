@@ -17,7 +17,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-var errNoOrphan = errors.New("the Services have changed, and one may use it now; run the clean-up again")
+var errNoOrphan = errors.New("the Services have changed, and one may use it now; run the command again")
 
 // orphanSearch is one reading of the project, in which to look for the orphans of a running cluster.
 type orphanSearch struct {
@@ -75,13 +75,13 @@ func (s *orphanSearch) deleteCertificate(o assign.Orphan) *task {
 func (o *job) findOrphans(ctx context.Context) (*removal, error) {
 	state, err := o.runningCluster().Read(ctx)
 	if errors.Is(err, connect.ErrNoCluster) {
-		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("--orphans needs the running cluster: %w", err)}
+		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("--orphans requires access to the running cluster: %w", err)}
 	}
 	if err != nil {
 		return nil, err
 	}
 	if o.ClusterID != "" && o.ClusterID != state.UID {
-		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("the cluster of the kubeconfig has the ID %s, not that of --cluster-id", state.UID)}
+		return nil, &report.ExitError{Code: exitRemaining, Err: fmt.Errorf("--cluster-id does not match the cluster in your kubeconfig, whose ID is %s", state.UID)}
 	}
 	search := &orphanSearch{state: state, clusterName: o.ClusterName, byName: o.ByName}
 	if state.Setup.Manager != nil {

@@ -49,7 +49,7 @@ func (o *job) openRegion(ctx context.Context, out io.Writer, cfg *config.Config,
 		return nil, errors.Join(append(unread, ambiguous)...)
 	}
 	if !o.JSON {
-		report.Line(out, "cloud.conf names no region. This is region %s.\n", ofCluster[0])
+		report.Line(out, "cloud.conf does not specify a region. Using region %s.\n", ofCluster[0])
 	}
 	return clients[ofCluster[0]], nil
 }

@@ -26,7 +26,7 @@ func TestCleanup_WithoutRegion(t *testing.T) {
 			other := &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: []simulator.Server{{ID: green.UID, Name: "green-0"}}}
 			w.Conf = w.WriteFile("cloud.conf", other.Serve(t, w.Cloud))
 			code, out := w.cleanup(options)
-			if code != 0 || len(w.BalancerNames()) > 0 || !strings.Contains(out, "This is region RegionOne") {
+			if code != 0 || len(w.BalancerNames()) > 0 || !strings.Contains(out, "Using region RegionOne") {
 				t.Errorf("got exit code %d, the load balancers %q and\n%s", code, w.BalancerNames(), out)
 			}
 		})

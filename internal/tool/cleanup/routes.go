@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,81 +13,140 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/internal/tool/report"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
-	"underlay/pkg/openstack/storage"
 	"underlay/pkg/routes"
 )
 
-// addRoutes adds the routes and address pairs inside --cluster-cidr, but for those of strangers' servers. --router settles
-// a doubt about a server. It overrules neither what shows another cluster on the router, nor a read that could have.
-func (o *job) addRoutes(ctx context.Context, client *openstack.Client, store *storage.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
+const routesAndPairs = "routes and address pairs"
+
+// addRoutes adds the routes and address pairs inside --cluster-cidr, and then the cluster's tag on the router. Those of an
+// existing server need proof that it is the cluster's, or --router. Neither overrules evidence of another cluster in the
+// CIDR, or a failed read that could have been such evidence.
+func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
 	if len(o.CIDRs) == 0 {
 		return nil
 	}
-	found, err := findRouteLeftovers(ctx, client, o.routerID(), o.CIDRs, project.Servers)
+	found, tagged, err := o.findRouteLeftovers(ctx, client, project.Servers)
 	if err != nil {
 		return err
 	}
-	const what = "routes and address pairs"
-	found, others := spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Others.Has(server) })
-	if others.Len() > 0 {
-		why := "a cluster that stays uses them on " + project.DescribeServers(others)
-		work.retained = append(work.retained, retained{what, why + ". Not even --router removes them", exitRemaining})
+	provenByTag, err := o.isProvenByTag(ctx, client, found, project)
+	if err != nil {
+		return err
 	}
-	// A router serves a pod CIDR to one cluster. So a server of the cluster vouches for the control plane beside it, and
-	// one of another cluster for a server that is joining.
-	contested := owners.Unread != nil || others.Len() > 0
-	vouched := found.Router.ID != "" && leadsTo(found, owners.Own.Has)
-	inDoubt := contested || o.Router == "" && !vouched
-	if inDoubt && o.configuredRouter != "" && isUsed(found, project.Servers) {
-		check := successorCheck{client: client, store: store, project: project, selector: o.selector(), found: found}
-		inDoubt = check.run(ctx, work) || contested
-	}
-	if inDoubt {
+	found, ofOthers := o.spareOtherClusters(found, project, owners)
+	work.retained = append(work.retained, ofOthers...)
+	// A router serves a pod CIDR to one cluster, so a route to one known server identifies the other routes too.
+	contested := owners.Unread != nil || len(ofOthers) > 0
+	proven := provenByTag || found.Router.ID != "" && leadsTo(found, owners.Own.Has)
+	if contested || o.Router == "" && !proven {
 		var doubtful sets.Set[string]
 		found, doubtful = spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Foreign(server) })
 		if doubtful.Len() > 0 {
-			why := "another cluster may use them on " + project.DescribeServers(doubtful)
-			work.retained = append(work.retained, retained{what, why + ". " + o.adviseOnRoutes(owners.Unread, contested), exitRemaining})
+			work.retained = append(work.retained, o.retainDoubtful(project.DescribeServers(doubtful), found.Router, owners.Unread, contested))
 		}
 	}
-	work.phases = append(work.phases, routeChains(client, found, project.Servers))
+	onRouter, onPorts := routeTasks(client, found, project.Servers)
+	untag := o.tagRemovals(client, tagged, found, project)
+	if provenByTag && o.Router == "" {
+		// The tag needs its route as proof, so an interrupted run must leave the routes until the address pairs are gone.
+		work.addPhases(onPorts, onRouter, untag)
+	} else {
+		work.addPhases(slices.Concat(onRouter, onPorts), untag)
+	}
 	return nil
 }
 
-// adviseOnRoutes says how the routes of servers go that may be a stranger's.
-func (o *job) adviseOnRoutes(unread error, contested bool) string {
-	switch {
-	case unread != nil:
-		return "That could not be checked: " + unread.Error()
-	case contested || o.routerID() == "":
-		return "If not, delete those servers"
+// spareOtherClusters takes out the routes and address pairs of the servers that are known to be another cluster's.
+func (o *job) spareOtherClusters(found routes.Leftovers, project leftovers.Project, owners leftovers.Owners) (routes.Leftovers, []retained) {
+	var kept []retained
+	tags := o.otherClustersTags(found, project)
+	found, others := spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Others.Has(server) })
+	if others.Len() > 0 {
+		why := "another cluster uses them on " + project.DescribeServers(others) + ". They are kept even with --router"
+		kept = append(kept, retained{What: routesAndPairs, Why: why, Exit: exitRemaining})
 	}
-	return "If not, delete those servers first, or add --router " + o.routerID()
+	for _, tag := range lists.Filter(tags, func(tag owner.RouterTag) bool { return !others.Has(tag.Server) }) {
+		found, _ = spareRoutes(found, func(server string) bool { return server == tag.Server })
+		kept = append(kept, retained{
+			What: routesAndPairs, Exit: exitRemaining,
+			Why: fmt.Sprintf("a tag on the router shows that cluster %s uses them on server %s. If that cluster no longer exists, remove its tag and try again",
+				text.Short(tag.Cluster), project.Servers[tag.Server]),
+			Command: text.Commandf("openstack router unset --tag %s %s", tag.String(), found.Router.ID),
+		})
+	}
+	return found, kept
 }
 
-// routeChains returns the tasks for routes and address pairs, each with the server it led to.
-func routeChains(client *openstack.Client, leftoverRoutes routes.Leftovers, names map[string]string) []chain {
-	var all []chain
-	for _, s := range leftoverRoutes.Steps() {
-		c := &task{text: s.String(), do: func(ctx context.Context) error { return routes.Clear(ctx, client, client, s) }}
+// retainDoubtful explains why the routes of servers are kept that may be another cluster's.
+func (o *job) retainDoubtful(servers string, router routes.Router, unread error, contested bool) retained {
+	kept := retained{What: routesAndPairs, Why: "they may belong to another cluster, and are in use on " + servers + ". ", Exit: exitRemaining}
+	switch id := cmp.Or(router.ID, o.routerID()); {
+	case unread != nil:
+		kept.Why += "Their owner could not be checked: " + unread.Error()
+	case contested:
+		kept.Why += "Another cluster uses the same router and CIDR"
+	case id == "":
+		kept.Why += "If these servers are nodes of this cluster, point kubectl at it and try again"
+	default:
+		kept.Why += "If these servers belong to this cluster, run"
+		kept.Command = o.commandWithRouter(id)
+	}
+	return kept
+}
+
+// commandWithRouter returns the command that removes the routes from a router. It asks for confirmation, and deletes no
+// volumes.
+func (o *job) commandWithRouter(id string) text.Command {
+	command := text.Command("underlay cleanup")
+	add := func(flag text.Command, value string) {
+		if value != "" {
+			command += " " + flag + text.Commandf(" %s", value)
+		}
+	}
+	add("--cloud-config", o.Target.CloudConfig)
+	add("--os-cloud", o.Target.OSCloud)
+	add("--kubeconfig", o.Target.Kubeconfig)
+	add("--context", o.Target.Context)
+	add("--cluster-id", o.ClusterID)
+	add("--cluster-name", o.ClusterName)
+	if o.ByName {
+		command += " --by-name"
+	}
+	if o.KeepAddresses {
+		command += " --keep-floating-ips"
+	}
+	for _, cidr := range o.CIDRs {
+		add("--cluster-cidr", cidr.String())
+	}
+	add("--router", id)
+	return command
+}
+
+// routeTasks returns the tasks that remove routes and address pairs. Each names the servers that they lead to.
+func routeTasks(client *openstack.Client, found routes.Leftovers, names map[string]string) (onRouter, onPorts []*task) {
+	for _, s := range found.Steps() {
+		c := &task{do: func(ctx context.Context) error { return routes.Clear(ctx, client, client, s) }}
 		switch s := s.(type) {
 		case routes.RemoveRoutes:
-			c.text = fmt.Sprintf("remove %s from router %s", step.Count(len(s.Routes), "route"), routerLabel(leftoverRoutes.Router))
-			for _, r := range leftoverRoutes.Routes {
+			c.text = fmt.Sprintf("remove %s from router %s", step.Count(len(s.Routes), "route"), routerLabel(found.Router))
+			for _, r := range found.Routes {
 				c.details = append(c.details, fmt.Sprintf("%s via %s, %s", r.Destination, r.NextHop, deviceLabel(r.DeviceID, names)))
 			}
+			onRouter = append(onRouter, c)
 		case routes.SetPairs:
-			at := slices.IndexFunc(leftoverRoutes.Pairs, func(p routes.LeftoverPairs) bool { return p.PortID == s.PortID })
-			c.text = fmt.Sprintf("remove %s from port %s of %s", strings.Join(s.Remove, ", "), s.PortID, deviceLabel(leftoverRoutes.Pairs[at].DeviceID, names))
+			at := slices.IndexFunc(found.Pairs, func(p routes.LeftoverPairs) bool { return p.PortID == s.PortID })
+			c.text = fmt.Sprintf("remove %s from port %s of %s", strings.Join(s.Remove, ", "), s.PortID, deviceLabel(found.Pairs[at].DeviceID, names))
+			onPorts = append(onPorts, c)
 		}
-		all = append(all, chain{c})
 	}
-	return all
+	return onRouter, onPorts
 }
 
 func routerLabel(r routes.Router) string {
@@ -96,37 +156,42 @@ func routerLabel(r routes.Router) string {
 	return fmt.Sprintf("%s (%s)", text.Fit(r.Name, text.MaxValue), r.ID)
 }
 
-// findRouteLeftovers searches the given router or, without one, the only router of the project with
-// routes or address pairs in the ranges. If existing servers use those, they may belong to another
-// cluster, and the router must be given.
-func findRouteLeftovers(ctx context.Context, client *openstack.Client, routerID string, ranges []netip.Prefix, servers map[string]string) (routes.Leftovers, error) {
+// findRouteLeftovers searches the given router, else the routers with the cluster's tag, else all routers of the project.
+// In the last case the router must be given if existing servers use its routes, since they may belong to another cluster.
+// tagged are the searched routers that have the cluster's tag.
+func (o *job) findRouteLeftovers(ctx context.Context, client *openstack.Client, servers map[string]string) (_ routes.Leftovers, tagged []routes.Router, _ error) {
 	ports, err := client.Ports(ctx, time.Minute)
 	if err != nil {
-		return routes.Leftovers{}, fmt.Errorf("list ports: %w", err)
+		return routes.Leftovers{}, nil, fmt.Errorf("list ports: %w", err)
 	}
-	candidates, err := findRouters(ctx, client, routerID)
+	candidates, err := findRouters(ctx, client, o.routerID())
 	if err != nil {
-		return routes.Leftovers{}, err
+		return routes.Leftovers{}, nil, err
 	}
 	if len(candidates) == 0 {
 		if ports, err = portsWithoutRouter(ctx, client, ports); err != nil {
-			return routes.Leftovers{}, err
+			return routes.Leftovers{}, nil, err
 		}
-		return routes.FindLeftovers(routes.Router{}, nil, ports, ranges), nil
+		return routes.FindLeftovers(routes.Router{}, nil, ports, o.CIDRs), nil, nil
 	}
-	if routerID == "" {
+	if o.routerID() == "" {
 		if candidates, err = ownRouters(ctx, client, candidates); err != nil {
-			return routes.Leftovers{}, err
+			return routes.Leftovers{}, nil, err
 		}
 	}
-	found, err := findRouteLeftoversOn(ctx, client, candidates, ports, ranges)
+	tagged = lists.Filter(candidates, func(r routes.Router) bool { return len(tagsOf(r, o.ClusterID)) > 0 })
+	if len(tagged) > 0 {
+		candidates = tagged
+	}
+	found, err := findRouteLeftoversOn(ctx, client, candidates, ports, o.CIDRs)
 	if err != nil || len(found) == 0 {
-		return routes.Leftovers{}, err
+		return routes.Leftovers{}, tagged, err
 	}
-	if certain := routerID != "" || len(found) == 1 && !isUsed(found[0], servers); !certain {
-		return routes.Leftovers{}, errWhichRouter(found, servers)
+	identified := o.routerID() != "" || len(tagged) > 0
+	if len(found) > 1 || !identified && isUsed(found[0], servers) {
+		return routes.Leftovers{}, nil, o.errWhichRouter(found, servers)
 	}
-	return found[0], nil
+	return found[0], tagged, nil
 }
 
 // ownRouters removes routers of other projects on a shared network: the owner of their next hops is
@@ -167,19 +232,23 @@ func leadsTo(r routes.Leftovers, matches func(server string) bool) bool {
 		slices.ContainsFunc(r.Pairs, func(x routes.LeftoverPairs) bool { return matches(x.DeviceID) })
 }
 
-// errWhichRouter returns the error for several candidates: two clusters of a project may have the
+// errWhichRouter returns the error for routers that may be another cluster's: two clusters of a project may have the
 // same pod CIDR.
-func errWhichRouter(found []routes.Leftovers, servers map[string]string) error {
-	var texts []string
+func (o *job) errWhichRouter(found []routes.Leftovers, servers map[string]string) error {
+	lines := []string{"the routes inside --cluster-cidr may belong to another cluster"}
 	for _, r := range found {
-		text := fmt.Sprintf("  %s: %s, %s with address pairs on its subnets", routerLabel(r.Router), step.Count(len(r.Routes), "route"), step.Count(len(r.Pairs), "port"))
+		line := fmt.Sprintf("  router %s: %s, %s with address pairs", routerLabel(r.Router), step.Count(len(r.Routes), "route"), step.Count(len(r.Pairs), "port"))
 		if isUsed(r, servers) {
-			text += "; used by existing servers"
+			line += "; used by existing servers"
 		}
-		texts = append(texts, text)
+		lines = append(lines, line)
 	}
-	return &report.ExitError{Code: exitRemaining, Err: errors.New("entries inside --cluster-cidr may belong to another cluster; select this cluster's router with --router:\n" +
-		strings.Join(texts, "\n"))}
+	advice, id := "If one of these is this cluster's router, run with its ID:", "ID"
+	if len(found) == 1 {
+		advice, id = "If those servers belong to this cluster, run:", found[0].Router.ID
+	}
+	lines = append(lines, "Nothing was removed. "+advice, "  "+string(o.commandWithRouter(id)))
+	return &report.ExitError{Code: exitRemaining, Err: errors.New(strings.Join(lines, "\n"))}
 }
 
 // portsWithoutRouter removes the ports on subnets with a router: the router of the cluster is gone,

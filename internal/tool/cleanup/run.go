@@ -110,7 +110,7 @@ func (o *job) execute(ctx context.Context, out io.Writer, work *removal) error {
 		return work.exitError()
 	case o.Yes:
 	case !isTerminal(o.Target.Stdin):
-		report.Line(out, "\nNothing was removed. Add --yes to remove all this.")
+		report.Line(out, "\nNothing was removed. Add --yes to run these steps.")
 		return &report.ExitError{Code: exitRemaining}
 	case !confirmed(ctx, o.Target.Stdin, out):
 		report.Line(out, "Nothing was removed.")

@@ -368,7 +368,7 @@ func TestStrayPorts_GoOnRequest(t *testing.T) {
 		s := w.AddStack("blue", "192.168.11.0/24", "10.244", 0)
 		b := w.Service(s, blue, "web")
 		w.Cloud.AddPort(simulator.PortSpec{NetworkID: s.Net.ID, DeviceOwner: "Octavia", DeviceID: "lb-5d8c5c1e-8f1e-4a39-9a56-0f6ad4c7f1b2"})
-		if code, out := w.cleanup(Options{ClusterID: green.UID, Yes: true}); code != 0 || !strings.Contains(out, "--stray-ports removes it") {
+		if code, out := w.cleanup(Options{ClusterID: green.UID, Yes: true}); code != 0 || !strings.Contains(out, "add --stray-ports") {
 			t.Errorf("without --stray-ports: got exit code %d and\n%s", code, out)
 		}
 		code, out := w.cleanup(Options{StrayPorts: true, Yes: true})

@@ -51,7 +51,7 @@ func survey(ctx context.Context, client *openstack.Client, p leftovers.Project) 
 	p.Servers, p.Stopped, err = readServers(ctx, read, p)
 	for id := range p.Servers {
 		if undated != nil && p.Created[id].IsZero() { // the ages of other objects prove nothing
-			p.Unread = fmt.Errorf("read the ages of servers: %w", undated)
+			p.Unread = fmt.Errorf("read the creation times of servers: %w", undated)
 		}
 	}
 	return p, err
@@ -103,12 +103,12 @@ func describeCluster(p leftovers.Project, cluster leftovers.Selector, life lefto
 	case life.Servers().Len() > 0:
 		return text + " has " + p.DescribeServers(life.Servers()) + "."
 	case life.Unread:
-		return text + " may have living servers: they could not be read."
+		return text + " may still have servers: its load balancer members could not be read."
 	case !life.HadServers:
-		return text + " may have living servers: it has no member or security group that would show them."
+		return text + " may still have servers: it has no load balancer member or security group that would identify them."
 	case life.Heirs.Len() > 0:
-		return text + " has none of its first servers. Their addresses went to " + p.DescribeServers(life.Heirs) + "."
+		return text + " has none of its original servers. Their addresses are now used by " + p.DescribeServers(life.Heirs) + "."
 	default:
-		return text + " has no living server."
+		return text + " has no servers."
 	}
 }

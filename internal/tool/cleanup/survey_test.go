@@ -37,13 +37,13 @@ func TestSurvey_AgeAndServers(t *testing.T) {
 			}
 		}
 		time.Sleep(72 * time.Hour)
-		expect("may have living servers: it has no member or security group that would show them.")
+		expect("may still have servers: it has no load balancer member or security group that would identify them.")
 		cloud.AddMember(pool, simulator.Attributes{"address": "10.0.0.9", "protocol_port": 80})
 		cloud.SetServerStatus(first.ID, "SHUTOFF")
-		expect("has 1 living server: first.")
+		expect("has 1 server: first.")
 		cloud.DeleteServer(first.ID)
-		expect("has no living server.")
+		expect("has no servers.")
 		cloud.AddServer(simulator.ServerSpec{Name: "next", Networks: nics})
-		expect("has none of its first servers. Their addresses went to 1 living server: next.")
+		expect("has none of its original servers. Their addresses are now used by 1 server: next.")
 	})
 }

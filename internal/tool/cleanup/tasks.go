@@ -4,13 +4,16 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/fatih/color"
 
+	"underlay/internal/cloud"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/internal/tool/report"
 )
 
@@ -21,7 +24,7 @@ const (
 	planned state = "planned"
 	done    state = "done"
 	failed  state = "failed"
-	skipped state = "skipped" // an earlier task in its chain failed
+	skipped state = "skipped" // a task that it depends on failed, or it is optional and not allowed
 )
 
 // task is one numbered step of a cleanup plan.
@@ -30,6 +33,10 @@ type task struct {
 	text    string
 	details []string
 	do      func(ctx context.Context) error
+	// needs are tasks of earlier phases that must be done, or this one is skipped.
+	needs []*task
+	// optional: if the credentials do not allow the task, it is skipped and does not affect the exit code.
+	optional bool
 
 	state state
 	err   error
@@ -43,6 +50,8 @@ type chain []*task
 type retained struct {
 	What, Why string
 	Exit      int
+	// Command, if any, completes the last sentence of Why.
+	Command text.Command
 }
 
 // removal has all tasks. The chains of a phase are independent. A phase starts after the
@@ -58,6 +67,19 @@ type removal struct {
 	orphans bool
 	// life has sentences on the age and the living servers of the cluster. They stand last, above the question.
 	life []string
+}
+
+// addPhases adds a phase for each list of tasks. A task runs only if all tasks of the lists before it are done.
+func (w *removal) addPhases(phases ...[]*task) {
+	var earlier []*task
+	for _, tasks := range phases {
+		var phase []chain
+		for _, t := range tasks {
+			t.needs = earlier
+			phase = append(phase, chain{t})
+		}
+		w.phases, earlier = append(w.phases, phase), slices.Concat(earlier, tasks)
+	}
 }
 
 func (w *removal) all() []*task {
@@ -98,21 +120,27 @@ func (w *removal) run(ctx context.Context, ended func(*task)) {
 func (c chain) run(ctx context.Context, patience time.Duration, ended func(*task)) {
 	broken := false
 	for _, one := range c {
-		if broken {
+		if broken || slices.ContainsFunc(one.needs, func(t *task) bool { return t.state != done }) {
 			one.state = skipped
-		} else if one.err = one.within(ctx, patience); one.err != nil {
-			one.state, broken = failed, true
 		} else {
-			one.state = done
+			one.run(ctx, patience)
 		}
+		broken = one.state != done
 		ended(one)
 	}
 }
 
-func (c *task) within(ctx context.Context, patience time.Duration) error {
+func (c *task) run(ctx context.Context, patience time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return c.do(ctx)
+	switch c.err = c.do(ctx); {
+	case c.err == nil:
+		c.state = done
+	case c.optional && cloud.Forbidden(c.err):
+		c.state = skipped
+	default:
+		c.state = failed
+	}
 }
 
 // count returns the number of tasks in a state.
@@ -132,7 +160,7 @@ func (w *removal) exitError() error {
 	switch {
 	case w.count(failed) > 0:
 		return &report.ExitError{Code: exitFailed}
-	case len(w.all()) > w.count(done):
+	case len(w.all()) > w.count(done)+w.count(skipped): // only planned
 		return &report.ExitError{Code: exitRemaining}
 	case rest != 0:
 		return &report.ExitError{Code: rest}
@@ -154,14 +182,14 @@ func (w *removal) retainedExitCode() int {
 }
 
 func (w *removal) summary() string {
-	text := fmt.Sprintf("%s done", step.Count(w.count(done), "step"))
+	summary := fmt.Sprintf("%s done", step.Count(w.count(done), "step"))
 	if n := w.count(failed); n > 0 {
-		text += fmt.Sprintf(", %d failed, %d skipped as a result. Run it again when the cause is fixed", n, w.count(skipped))
+		summary += fmt.Sprintf(", %d failed, %d skipped. Fix the cause and run the command again", n, w.count(skipped))
 	}
 	if w.retainedExitCode() != 0 {
-		text += ". Some objects remain: see what was left alone"
+		summary += ". Some resources remain: see \"Kept\" above"
 	}
-	return text + "."
+	return summary + "."
 }
 
 // list prints the plan.
@@ -170,9 +198,9 @@ func (w *removal) list(out io.Writer, p *report.Page) {
 	switch {
 	case len(all) > 0:
 	case w.unknownID != "":
-		p.Print(out, "No such cluster: no load balancer, floating IP or security group has the ID %s. It is cleaned up already, or the ID is wrong.", w.unknownID)
+		p.Print(out, "No such cluster: no load balancer, floating IP or security group has the cluster ID %s. Either the cluster was already cleaned up, or the ID is wrong.", w.unknownID)
 	case w.retainedExitCode() != 0:
-		report.Line(out, "Nothing will be removed, but some objects remain.")
+		report.Line(out, "Nothing will be removed, but some resources remain.")
 	case len(w.retained) > 0:
 		report.Line(out, "Nothing will be removed.")
 	case w.orphans:
@@ -187,10 +215,15 @@ func (w *removal) list(out io.Writer, p *report.Page) {
 		}
 	}
 	if len(w.retained) > 0 {
-		report.Line(out, "\n%s", p.Paint("Left alone", color.Bold))
+		report.Line(out, "\n%s", p.Paint("Kept", color.Bold))
 	}
 	for _, kept := range w.retained {
-		p.Hang(out, "   - ", kept.What+": "+kept.Why)
+		if kept.Command == "" {
+			p.Hang(out, "   - ", kept.What+": "+kept.Why)
+		} else {
+			p.Hang(out, "   - ", kept.What+": "+kept.Why+":")
+			report.Line(out, "       %s", kept.Command) // on one line, so that it can be copied
+		}
 	}
 	if len(all) > 0 && len(w.life) > 0 {
 		report.Line(out, "")
@@ -208,7 +241,11 @@ func (c *task) outcome(p *report.Page) report.Styled {
 		reason := report.Styled(p.Wrap("       ", strings.TrimPrefix(c.err.Error(), c.text+": ")))
 		return p.Paint("✗", color.FgRed) + report.Styled(p.Wrap(number, c.text)) + "\n" + p.Tint(reason, color.FgRed)
 	case skipped:
-		return p.Paint("-", color.FgYellow) + report.Styled(p.Wrap(number, c.text+": skipped because an earlier step failed"))
+		reason := "skipped because an earlier step failed"
+		if c.err != nil {
+			reason = "skipped: " + c.err.Error()
+		}
+		return p.Paint("-", color.FgYellow) + report.Styled(p.Wrap(number, c.text+": "+reason))
 	default:
 		return p.Paint("✓", color.FgGreen) + report.Styled(p.Wrap(number, c.text))
 	}
@@ -239,6 +276,9 @@ func (w *removal) writeJSON(out io.Writer) error {
 		entries = append(entries, e)
 	}
 	for _, k := range w.retained {
+		if k.Command != "" {
+			k.Why += ": " + string(k.Command)
+		}
 		left = append(left, kept{k.What, k.Why})
 	}
 	return report.WriteJSON(out, struct {

@@ -91,7 +91,7 @@ func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection
 	found := len(families) > 0
 	if slices.Contains(selection.Names, c.Name) { // only their IDs keep them out
 		return lists.Map(c.IDs(), func(id string) retained {
-			return retained{What: step.Count(len(c.WithID(id).Volumes), "volume"), Why: "of cluster " + text.Short(id) + ", whose CSI driver has the same name"}
+			return retained{What: step.Count(len(c.WithID(id).Volumes), "volume"), Why: "owned by cluster " + text.Short(id) + ", whose CSI driver uses the same cluster name"}
 		})
 	}
 	if o.ClusterID != "" && o.VolumeCluster == "" {
@@ -102,12 +102,12 @@ func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection
 	case len(c.Volumes) == 0, o.VolumeCluster != "" && found:
 		return nil
 	case o.VolumeCluster != "":
-		return []retained{{What: what, Why: "their --volume-cluster is " + text.Short(c.Name)}}
+		return []retained{{What: what, Why: "not selected, because their --volume-cluster is " + text.Short(c.Name)}}
 	case slices.ContainsFunc(c.Volumes, func(v block.Volume) bool { return v.Holder() != "" }):
 		return nil // the name is the ID of the cluster to which they were handed over
 	}
-	hint := retained{What: what, Why: "if the cluster's CSI driver had that name, add --volume-cluster " + text.Quote(c.Name)}
-	hint.What += " of the CSI driver's cluster " + text.Short(c.Name)
+	hint := retained{What: what, Why: "if this cluster's CSI driver used that name, add --volume-cluster " + text.Quote(c.Name)}
+	hint.What += " with the cluster name " + text.Short(c.Name)
 	namesakes := lists.Filter(leftovers.Clusters(project), func(other leftovers.Cluster) bool {
 		return other.UID == c.Name || slices.Contains(other.Names, c.Name)
 	})
@@ -124,7 +124,7 @@ func (o *job) otherVolumes(c volumeCluster, project leftovers.Project, selection
 
 // describeVolumes returns a sentence on the age and the living servers of a cluster of the CSI driver.
 func describeVolumes(project leftovers.Project, c volumeCluster) string {
-	return fmt.Sprintf("%s of the CSI driver's cluster %s, %s.", step.Count(len(c.Volumes), "volume"), text.Short(c.Name), describeUse(project, c))
+	return fmt.Sprintf("%s with the cluster name %s, %s.", step.Count(len(c.Volumes), "volume"), text.Short(c.Name), describeUse(project, c))
 }
 
 // describeUse returns the age and the living servers of volumes.
@@ -134,9 +134,9 @@ func describeUse(project leftovers.Project, c volumeCluster) string {
 	case project.Servers == nil:
 		return words
 	case c.Servers.Len() == 0:
-		return words + ", on no living server"
+		return words + ", not attached to a server"
 	}
-	return words + ", on " + project.DescribeServers(c.Servers)
+	return words + ", attached to " + project.DescribeServers(c.Servers)
 }
 
 // listFailure returns why volumes could not be listed. The credentials of the controller manager
@@ -147,26 +147,26 @@ func listFailure(err error) string { return "they could not be listed: " + err.E
 func retainFamily(f *volumeFamily, exit int) []retained {
 	reason := f.Decision.Reason()
 	if f.Decision.deletable {
-		reason = "it holds data; --delete-volumes deletes it"
+		reason = "it holds data. To delete it, add --delete-volumes"
 	}
 	var all []retained
 	if f.Volume != nil {
-		all = append(all, retained{volumeLabel(*f.Volume), reason, exit})
+		all = append(all, retained{What: volumeLabel(*f.Volume), Why: reason, Exit: exit})
 	}
 	for _, v := range f.Temporary {
-		all = append(all, retained{volumeLabel(v), reason, exit})
+		all = append(all, retained{What: volumeLabel(v), Why: reason, Exit: exit})
 	}
 	for _, c := range slices.Concat(f.Snapshots, f.Backups) {
-		var why string
+		kept := retained{What: c.String(), Why: reason, Exit: exit}
 		switch {
 		case f.Decision.deletable:
-			why = reason
 		case f.Volume != nil:
-			why = "its volume is kept"
+			kept.Why = "its volume is kept"
 		default:
-			why = fmt.Sprintf("%s. If nobody needs the %s: %s", reason, c.Kind, text.Commandf("openstack volume %s delete %s", c.Kind, c.ID))
+			kept.Why += ". If you do not need the " + c.Kind + ", run"
+			kept.Command = text.Commandf("openstack volume %s delete %s", c.Kind, c.ID)
 		}
-		all = append(all, retained{c.String(), why, exit})
+		all = append(all, kept)
 	}
 	return all
 }

@@ -47,7 +47,7 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 		w.Cloud.AddVolume(simulator.VolumeSpec{Name: "somebody's"})
 
 		code, out := w.cleanup(Options{})
-		if code != exitRemaining || !strings.Contains(out, "3 volumes of the CSI driver's cluster prod") || !strings.Contains(out, "1 volume of the CSI driver's cluster green") {
+		if code != exitRemaining || !strings.Contains(out, "3 volumes with the cluster name prod") || !strings.Contains(out, "1 volume with the cluster name green") {
 			t.Errorf("the clusters: got exit code %d and\n%s", code, out)
 		}
 		if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", Yes: true}); code != exitRemaining || strings.Contains(out, "Nothing is left") {
@@ -77,7 +77,7 @@ func TestCleanupVolumes_KeptByDefault(t *testing.T) {
 			t.Errorf("without --yes (-want +got):\n%s", diff)
 		}
 		code, out = w.cleanup(byName)
-		if code != exitRemaining || !strings.Contains(out, "Some objects remain") || !strings.Contains(out, "its snapshot by-hand does not belong to the cluster") {
+		if code != exitRemaining || !strings.Contains(out, "Some resources remain") || !strings.Contains(out, "its snapshot by-hand does not belong to the cluster") {
 			t.Errorf("got exit code %d and\n%s", code, out)
 		}
 		if diff := cmp.Diff([]string{"pvc-3", "pvc-4", "somebody's"}, w.VolumeNames()); diff != "" {

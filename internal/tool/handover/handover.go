@@ -151,5 +151,5 @@ func showOldClusters(out io.Writer, clusters *cleanup.ClusterList) {
 	noHint := func(string) string { return "" }
 	clusters.Show(out, p, "No other cluster has a load balancer or a floating IP in this project.", noHint)
 	report.Line(out, "")
-	p.Print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster with living servers may not be lost.")
+	p.Print(out, "Name the old cluster with --from-context or, if it is lost, with --from ID and --from NAME. A cluster that still has servers may be running.")
 }

@@ -40,7 +40,7 @@ func TestHandover_OutputAndExitCodes(t *testing.T) {
 		code    int
 		want    []string
 	}{
-		{Options{}, 2, []string{old.UID, "2 volumes of the CSI driver's cluster red"}},
+		{Options{}, 2, []string{old.UID, "2 volumes with the cluster name red"}},
 		{Options{JSON: true}, 2, []string{`"volumes": 2`}},
 		{Options{From: []string{"nobody"}}, 1, []string{"nothing to move", "\n  underlay handover --cloud-config " + w.Conf + " --kubeconfig new\n"}},
 		{Options{From: red}, 1, []string{"pvc/shop/data", "Refused: its status is error", "1 to move, 1 refused. Nothing was changed"}},

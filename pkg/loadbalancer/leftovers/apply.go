@@ -107,7 +107,7 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	case b == nil, update.Tags != nil && slices.Equal(b.Tags, update.Tags):
 		return nil, nil
 	case !slices.Equal(b.Tags, job.Tags):
-		return nil, fmt.Errorf("the tags of load balancer %s have changed, so others may use it now; run the clean-up again", b.ID)
+		return nil, fmt.Errorf("the tags of load balancer %s have changed, so others may use it now; run the command again", b.ID)
 	}
 	return s, nil
 }
@@ -123,7 +123,7 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	case f != nil && f.PortID != "" && f.PortID != vipPortID:
 		return fmt.Errorf("it is now attached to port %s", f.PortID)
 	case f != nil && strings.HasPrefix(f.Description, owner.KeptPrefix):
-		return errors.New("it is now kept on request")
+		return errors.New("it was marked as kept after it was listed")
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func unlessRemarked(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (st
 		return nil, err
 	}
 	if now := owner.DescribedCluster(f.Description); now != "" && now != owner.DescribedCluster(s.Description) {
-		return nil, errors.New("it now has the mark of another cluster")
+		return nil, errors.New("it now belongs to another cluster")
 	}
 	return s, nil
 }

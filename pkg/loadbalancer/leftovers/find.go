@@ -139,7 +139,7 @@ func (f *finder) balancer(b *tree.Balancer) {
 			f.removeFromShared(b, parts)
 		} else if name := f.sharedClusterName(m, parts); name != "" && !generated(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
-				Why: "it serves " + strings.Join(parts.others, ", ") + " of a cluster with that name: if no other cluster has the name, --cluster-name " + name + " --by-name removes those Services from it"})
+				Why: "it serves " + strings.Join(parts.others, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
 		}
 	case len(parts.others) > 0 || len(m.uids) > 1 || !generated(b):
 		f.removeFromShared(b, parts)

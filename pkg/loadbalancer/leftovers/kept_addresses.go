@@ -48,9 +48,13 @@ func (f *finder) noteKept() {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !describedMark(owner.AsCreated(address.Description)).belongsTo(f.selector) {
 			continue
 		}
-		why := "kept on request: by keep-floatingip, a handover or an earlier clean-up"
+		// The description does not record why the address was kept.
+		why := "it is marked as kept for Service " + owner.ServiceOfDescription(address.Description)
 		if owner.WasReplaced(address.Description) {
 			why = "kept by the handover that replaced it"
+		}
+		if address.PortID == "" {
+			why += ". If you no longer need it, run: openstack floating ip delete " + address.Address
 		}
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: why})
 	}

@@ -49,7 +49,7 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 		for _, tag := range p.others {
 			if !generated(&b) && len(markOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
 				f.found.Kept = append(f.found.Kept, Kept{What: "listeners " + tag + " on load balancer " + b.Label(), Left: true,
-					Why: "only the name shows their cluster: if no other cluster has it, add --cluster-name " + text.Quote(r.Name) + " --by-name"})
+					Why: "they have a cluster name but no cluster ID. If no other cluster has that name, add --cluster-name " + text.Quote(r.Name) + " --by-name"})
 			}
 		}
 	}

@@ -91,7 +91,7 @@ func (o Owners) whyAskedFor(address string) string {
 	if user == nil {
 		return ""
 	}
-	return "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster asks for it"
+	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
 }
 
 // whyMayBeUsed returns why any Service of the cluster that stays may use an object, or "".
@@ -99,7 +99,7 @@ func (o Owners) whyMayBeUsed() string {
 	if o.witness.OtherServicesErr == nil {
 		return ""
 	}
-	return "a Service of the kubeconfig's cluster may use it: " + o.witness.OtherServicesErr.Error()
+	return "a Service of the cluster in your kubeconfig may use it: " + o.witness.OtherServicesErr.Error()
 }
 
 // namedAfter reports whether each server has the cluster's name in its own. The default name is evidence of nothing.
@@ -135,7 +135,7 @@ func (p Project) ServerNames(servers sets.Set[string]) []string {
 	return names
 }
 
-// DescribeServers is "5 living servers: a, b, c, and 2 more".
+// DescribeServers is "5 servers: a, b, c, and 2 more".
 func (p Project) DescribeServers(servers sets.Set[string]) string {
-	return step.Count(servers.Len(), "living server") + ": " + strings.Join(lists.Abridged(p.ServerNames(servers), 3), ", ")
+	return step.Count(servers.Len(), "server") + ": " + strings.Join(lists.Abridged(p.ServerNames(servers), 3), ", ")
 }

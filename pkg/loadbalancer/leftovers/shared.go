@@ -86,11 +86,11 @@ func soleName(tags []string) string {
 // removeFromShared removes the cluster's listeners, pools and tags from a load balancer
 // that others use, too. One that the cluster created is still a leftover.
 func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
-	kept := Kept{What: "load balancer " + b.Label(), Why: "others use it", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
+	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
 	if len(p.others) > 0 {
 		kept.Why = "it serves " + strings.Join(p.others, ", ")
 		if name := owner.ClusterOfBalancerName(p.others[0]); kept.Left && name != "" {
-			kept.Why += ": if that was this cluster under another name, add --cluster-name " + text.Quote(name) + " --by-name"
+			kept.Why += ". If that was this cluster under another name, add --cluster-name " + text.Quote(name) + " --by-name"
 		}
 	}
 	p, spared := f.withoutSpared(b, p)

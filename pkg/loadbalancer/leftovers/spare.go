@@ -45,7 +45,7 @@ type sparing struct {
 	unread sets.Set[string]
 }
 
-const onlyByName = "only its name matches, and "
+const onlyByName = "it matches only by cluster name, and "
 
 func (s *sparing) balancer(b *tree.Balancer) {
 	m := markOfBalancer(b)
@@ -65,7 +65,7 @@ func (s *sparing) balancer(b *tree.Balancer) {
 	switch user := s.userOf(b, s.owners.witness.OtherServices); {
 	case len(m.uids) > 0:
 	case user != nil:
-		why = onlyByName + "Service " + spec.ServiceOf(user).String() + " of the kubeconfig's cluster uses it"
+		why = onlyByName + "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig uses it"
 	case s.owners.whyMayBeUsed() != "":
 		why = onlyByName + s.owners.whyMayBeUsed()
 	}
@@ -100,7 +100,7 @@ func (s *sparing) poolReason(b *tree.Balancer, life Life) string {
 }
 
 func (s *sparing) serves(strangers sets.Set[string]) string {
-	return onlyByName + "it serves " + s.DescribeServers(strangers) + ". They may be another cluster's"
+	return onlyByName + "it serves " + s.DescribeServers(strangers) + ". They may belong to another cluster"
 }
 
 // group spares a group on the servers of others, unless the load balancer of its Service is free to go.

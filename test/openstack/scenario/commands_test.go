@@ -162,7 +162,10 @@ func cleanUp(t *testing.T, s *balancerSuite) {
 	if text, code := s.underlay(t, "cleanup"); code != 2 || !strings.Contains(text, s.cluster) {
 		t.Errorf("list: got exit code %d, want 2 and the cluster %s", code, s.cluster)
 	}
-	all := []string{"cleanup", "--cluster-id", s.cluster, "--cluster-cidr", podRanges, "--router", s.on.router}
+	if tags, err := s.on.routerTags(t.Context(), s.cluster); err != nil || len(tags) != 1 {
+		t.Errorf("got the tags %v on the router (%v), want one", tags, err)
+	}
+	all := []string{"cleanup", "--cluster-id", s.cluster, "--cluster-cidr", podRanges}
 	if _, code := s.underlay(t, append(slices.Clone(all), "--kubeconfig", s.Kubeconfig(), "--yes")...); code == 0 {
 		t.Error("a living cluster: want a refusal")
 	}
@@ -173,6 +176,9 @@ func cleanUp(t *testing.T, s *balancerSuite) {
 	routes, err := s.on.routes(t.Context())
 	if err != nil || len(routes) > 0 {
 		t.Errorf("left routes: %v (%v)", routes, err)
+	}
+	if tags, err := s.on.routerTags(t.Context(), s.cluster); err != nil || len(tags) > 0 {
+		t.Errorf("left tags on the router: %v (%v)", tags, err)
 	}
 	if _, code := s.underlay(t, all...); code != 0 {
 		t.Errorf("nothing is left: got exit code %d, want 0", code)
