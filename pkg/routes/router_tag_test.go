@@ -75,9 +75,6 @@ func TestRouterTag_AddedOnce(t *testing.T) {
 				}
 				w.wantTagCalls(1)
 				w.wantRoutes()
-				if slices.ContainsFunc(w.cloud.Calls(), func(c simulator.Call) bool { return c.Status == http.StatusPreconditionFailed }) {
-					t.Error("routes were written with the revision from before the tag")
-				}
 			})
 		})
 	}
@@ -224,4 +221,20 @@ func TestRouterTag_NoneWithoutRoutes(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRouterTag_NextWriteHasCurrentRevision(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, identified, withoutAtomic)
+		w.join(0, 2)
+		defer w.start().end()
+		pass(3 * time.Second)
+		w.wantTagCalls(1)
+		w.leave(0, 1, false)
+		pass(3 * time.Second)
+		w.wantRoutes()
+		if slices.ContainsFunc(w.cloud.Calls(), func(c simulator.Call) bool { return c.Status == http.StatusPreconditionFailed }) {
+			t.Error("routes were written with the revision from before the tag")
+		}
+	})
 }
