@@ -20,12 +20,16 @@ const (
 	watchInterval = 50 * time.Millisecond
 )
 
+// settled is how long before the end of a watch a gap must have ended to count as measured.
+const settled = time.Second
+
 // watch is a program in each pod that asks all other pods all the time
 // (test/internal/probe).
 type watch struct {
 	w        *testLab
 	watchers map[string]*watcher // by pod
 	pods     []pod
+	ended    time.Time
 }
 
 type watcher struct {
@@ -61,7 +65,7 @@ func (wa *watch) follow(pods []pod) {
 		}
 		var peers []string
 		for _, to := range pods {
-			if wa.asks(from, to) {
+			if to != from {
 				peers = append(peers, to.IP)
 			}
 		}
@@ -69,11 +73,6 @@ func (wa *watch) follow(pods []pod) {
 			wa.w.t.Fatalf("the watcher in %s has ended: %v: %s", from.Name, err, wa.watchers[from.Name].output.String())
 		}
 	}
-}
-
-// asks leaves out a pod's own node, which answers datagrams from another address than the one that was asked.
-func (wa *watch) asks(from, to pod) bool {
-	return to != from && to.IP != wa.w.machine(from.Node).Address
 }
 
 func (wa *watch) start(in pod) *watcher {
@@ -107,6 +106,7 @@ type tolerance struct {
 func (wa *watch) endWithin(limit tolerance) time.Duration {
 	wa.w.t.Helper()
 	wa.follow(wa.pods) // kubectl cannot close an input that it has not written to for a minute
+	wa.ended = time.Now()
 	sum := seen{}
 	for _, from := range wa.pods {
 		watcher := wa.watchers[from.Name]
@@ -120,7 +120,7 @@ func (wa *watch) endWithin(limit tolerance) time.Duration {
 			wa.w.t.Fatalf("the watcher in %s said %q: %v", from.Name, text, err)
 		}
 		for _, to := range wa.pods {
-			if !wa.asks(from, to) {
+			if to == from {
 				continue
 			}
 			got := peers[to.IP]
@@ -138,6 +138,9 @@ func (wa *watch) judge(from, to pod, got seen, limit tolerance) {
 	wa.w.t.Helper()
 	if got.Sent == 0 || got.Connects == 0 || got.Exchanges == 0 {
 		wa.w.t.Errorf("%s did not watch %s: %+v", from.Name, to.Name, got)
+	}
+	if got.LongestRun > watchLimit && got.RunBegan.Add(got.gap()+settled).After(wa.ended) {
+		wa.w.t.Errorf("%s still did not reach %s at the end, so the length of the gap is unknown: %+v", from.Name, to.Name, got)
 	}
 	if got.gap() > limit.gap || got.Refused > limit.refused || got.Broken != "" {
 		wa.w.t.Errorf("%s on %s lost %s on %s for a time, from %.1f s on: %+v", from.Name, from.Node, to.Name, to.Node, got.RunBegan.Sub(wa.w.began).Seconds(), got)
