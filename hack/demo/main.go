@@ -144,7 +144,7 @@ func follow(build io.Reader, out io.Writer, page string) error {
 		}
 		switch {
 		case shown.IsZero():
-			_, _ = fmt.Fprintf(out, "\n Live page of the simulated OpenStack: %s\n Its nodes appear when Underlay and Kubernetes are built.\n\n", page)
+			_, _ = fmt.Fprintf(out, "\n Live page of the simulated OpenStack: %s\n The nodes appear after Underlay and Kubernetes have been built.\n\n", page)
 			shown = time.Now()
 		case time.Since(shown) >= progressPeriod:
 			_, _ = fmt.Fprintf(out, " %4ds  building Underlay: %d modules downloaded, %d packages compiled\n", int(time.Since(began).Seconds()), modules, packages)

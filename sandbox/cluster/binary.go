@@ -36,7 +36,7 @@ func FindController(ctx context.Context) (string, error) {
 	if installed, err := exec.LookPath(ControllerName); err == nil {
 		return installed, nil
 	}
-	return "", fmt.Errorf("%s is neither beside %s nor in PATH: put it there; both are in the archive of a release, and make build makes both",
+	return "", fmt.Errorf("%s is neither in the directory of %s nor in PATH; get both from the release archive, or with make build",
 		ControllerName, self)
 }
 

@@ -120,9 +120,9 @@ func (cl *Cluster) AwaitLeader(ctx context.Context, c *Controller, other string)
 		}
 		select {
 		case <-c.Done():
-			return "", fmt.Errorf("%s ended before it led: exit code %d\n%s", c.Spec.Name, c.ExitCode(), c.LogTail(15))
+			return "", fmt.Errorf("%s exited before it became the leader: exit code %d\n%s", c.Spec.Name, c.ExitCode(), c.LogTail(15))
 		case <-ctx.Done():
-			return "", errors.Join(fmt.Errorf("%s does not lead: %w\n%s", c.Spec.Name, ctx.Err(), c.LogTail(15)), err)
+			return "", errors.Join(fmt.Errorf("%s did not become the leader: %w\n%s", c.Spec.Name, ctx.Err(), c.LogTail(15)), err)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

@@ -100,7 +100,7 @@ func (cl *Cluster) refuseForeignNodes(ctx context.Context) error {
 		}
 	}
 	if len(foreign) > 0 {
-		return fmt.Errorf("the cluster has nodes of its own (%s), which the simulated cloud does not know: use a control plane without nodes",
+		return fmt.Errorf("the cluster already has nodes (%s) that do not exist in the simulated cloud; use a control plane without nodes",
 			strings.Join(foreign[:min(len(foreign), 3)], ", "))
 	}
 	return deleteNodes(ctx, cl.Client)

@@ -21,7 +21,7 @@ func (o Observation) Problems(families int) []string {
 	wanted := map[Route]bool{}
 	for _, node := range o.Nodes {
 		if !node.Booted {
-			say("%s: its server is gone, but its Node is still there", node.Name)
+			say("%s: its server was deleted, but its Node still exists", node.Name)
 			continue
 		}
 		for _, problem := range node.problems(families) {
@@ -57,7 +57,7 @@ func (o Observation) routeProblems(wanted map[Route]bool) []string {
 	}
 	for _, route := range o.Foreign {
 		if !slices.Contains(o.Routes, route) {
-			problems = append(problems, fmt.Sprintf("router: the foreign route %s via %s is gone", route.Destination, route.NextHop))
+			problems = append(problems, fmt.Sprintf("router: the foreign route %s via %s was removed", route.Destination, route.NextHop))
 		}
 	}
 	var missing []string
@@ -154,7 +154,7 @@ type UnsettledError struct {
 }
 
 func (e *UnsettledError) Error() string {
-	return strings.Join(append([]string{"not as it should be: " + e.Cause.Error()}, e.Problems...), "\n  ")
+	return strings.Join(append([]string{"the expected state was not reached: " + e.Cause.Error()}, e.Problems...), "\n  ")
 }
 
 // Unwrap gives the cause to errors.Is.

@@ -46,7 +46,7 @@ func TestProblems_EachKind(t *testing.T) {
 		want string
 	}{
 		"no Node":               {func(o *Observation) { o.Nodes[0].Registered = false }, "node-1: has no Node"},
-		"Node without a server": {func(o *Observation) { o.Nodes[0].Booted = false }, "node-1: its server is gone, but its Node is still there"},
+		"Node without a server": {func(o *Observation) { o.Nodes[0].Booted = false }, "node-1: its server was deleted, but its Node still exists"},
 		"tainted":               {func(o *Observation) { o.Nodes[1].Initialized = false }, "node-2: not initialized: it has the uninitialized taint"},
 		"another's provider ID": {func(o *Observation) { o.Nodes[1].ProviderID = "openstack:///uuid-1" }, `node-2: provider ID "openstack:///uuid-1" is not that of server uuid-2`},
 		"one family only":       {func(o *Observation) { o.Nodes[0].PodCIDRs = o.Nodes[0].PodCIDRs[:1] }, "node-1: has 1 pod CIDRs, not 2"},
@@ -60,7 +60,7 @@ func TestProblems_EachKind(t *testing.T) {
 		"second next hop": {func(o *Observation) {
 			o.Routes = append(o.Routes, Route{"10.244.0.0/24", "192.168.11.8", "node-1", true})
 		}, "router: route 10.244.0.0/24 via 192.168.11.8 belongs to no node"},
-		"foreign route gone": {func(o *Observation) { o.Routes = append(o.Routes[:2], o.Routes[3:]...) }, "router: the foreign route 10.244.9.0/24 via 192.168.11.9 is gone"},
+		"foreign route gone": {func(o *Observation) { o.Routes = append(o.Routes[:2], o.Routes[3:]...) }, "router: the foreign route 10.244.9.0/24 via 192.168.11.9 was removed"},
 		"no address of a family": {func(o *Observation) {
 			o.Nodes[0].ServerAddresses, o.Nodes[0].InternalIPs = []string{"fd00::1"}, []string{"fd00::1"}
 		}, "node-1: no address of the family of 10.244.0.0/24"},
@@ -79,7 +79,7 @@ func TestProblems_EachKind(t *testing.T) {
 func TestProblems_AllReported(t *testing.T) {
 	cause := errors.New("time is over")
 	err := error(&UnsettledError{Problems: []string{"node-1: not ready", "node-2: has no Node"}, Cause: cause})
-	want := "not as it should be: time is over\n  node-1: not ready\n  node-2: has no Node"
+	want := "the expected state was not reached: time is over\n  node-1: not ready\n  node-2: has no Node"
 	if diff := cmp.Diff(want, err.Error()); diff != "" {
 		t.Errorf("message (-want +got):\n%s", diff)
 	}

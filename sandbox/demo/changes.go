@@ -30,7 +30,7 @@ var nodeFacts = []nodeFact{
 		return valueIf(n.Booted, strings.Join(n.ServerAddresses, " "))
 	}},
 	{"registered", "Node removed", func(_ sandbox.Observation, n sandbox.Node) string {
-		return valueIf(n.Registered, "by its kubelet, as uninitialized")
+		return valueIf(n.Registered, "with the uninitialized taint")
 	}},
 	{"initialized", "not initialized", func(_ sandbox.Observation, n sandbox.Node) string {
 		return valueIf(n.Initialized && n.ProviderID != "", n.ProviderID)
@@ -38,15 +38,15 @@ var nodeFacts = []nodeFact{
 	{"pod CIDR", "no pod CIDR", func(_ sandbox.Observation, n sandbox.Node) string {
 		return strings.Join(n.PodCIDRs, " ")
 	}},
-	{"address pair", "address pair gone", func(_ sandbox.Observation, n sandbox.Node) string {
+	{"address pair", "address pair removed", func(_ sandbox.Observation, n sandbox.Node) string {
 		return strings.Join(n.Pairs, " ")
 	}},
-	{"route", "route gone", routesOf},
-	{"network available", "network not available", func(_ sandbox.Observation, n sandbox.Node) string {
-		return valueIf(n.NetworkAvailable, "pods may come")
+	{"route", "route removed", routesOf},
+	{"network available", "network unavailable", func(_ sandbox.Observation, n sandbox.Node) string {
+		return valueIf(n.NetworkAvailable, "pods can be scheduled")
 	}},
 	{"ready", "not ready", func(_ sandbox.Observation, n sandbox.Node) string {
-		return valueIf(n.Ready, "kubelet posts ready status")
+		return valueIf(n.Ready, "the kubelet reports Ready")
 	}},
 }
 

@@ -52,14 +52,14 @@ func TestDemoChanges_NodeJoins(t *testing.T) {
 		s.events(time.Minute, changes(all, all))
 	})
 	want := `
-     0.1s  node-1   + server booted       192.168.11.11
-     2.3s  node-1   + registered          by its kubelet, as uninitialized
-     2.3s  node-1   + initialized         openstack:///uuid-node-1
-     2.3s  node-1   + pod CIDR            10.244.0.0/24
-     2.3s  node-1   + address pair        10.244.0.0/24
-     2.3s  node-1   + route               10.244.0.0/24 via 192.168.11.11
-     2.3s  node-1   + network available   pods may come
-     2.3s  node-1   + ready               kubelet posts ready status
+     0.1s  node-1   + server booted          192.168.11.11
+     2.3s  node-1   + registered             with the uninitialized taint
+     2.3s  node-1   + initialized            openstack:///uuid-node-1
+     2.3s  node-1   + pod CIDR               10.244.0.0/24
+     2.3s  node-1   + address pair           10.244.0.0/24
+     2.3s  node-1   + route                  10.244.0.0/24 via 192.168.11.11
+     2.3s  node-1   + network available      pods can be scheduled
+     2.3s  node-1   + ready                  the kubelet reports Ready
 `
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("story (-want +got):\n%s", diff)
@@ -79,7 +79,7 @@ func TestDemoChanges_NodeLeaves(t *testing.T) {
 	want := `
      0.0s  node-1   − server deleted
      1.0s  node-1   − Node removed
-     2.0s  node-1   − route removed       10.244.0.0/24 via 192.168.11.11
+     2.0s  node-1   − route removed          10.244.0.0/24 via 192.168.11.11
 `
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("story (-want +got):\n%s", diff)
@@ -94,10 +94,10 @@ func TestDemoChanges_DriftRepaired(t *testing.T) {
 		s.events(time.Second, changes(without, both))
 	})
 	want := `
-     0.0s  node-1   − route gone          10.244.0.0/24 via 192.168.11.11
-     0.0s  node-2   − address pair gone   10.244.1.0/24
-     1.0s  node-1   + route               10.244.0.0/24 via 192.168.11.11
-     1.0s  node-2   + address pair        10.244.1.0/24
+     0.0s  node-1   − route removed          10.244.0.0/24 via 192.168.11.11
+     0.0s  node-2   − address pair removed   10.244.1.0/24
+     1.0s  node-1   + route                  10.244.0.0/24 via 192.168.11.11
+     1.0s  node-2   + address pair           10.244.1.0/24
 `
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("story (-want +got):\n%s", diff)

@@ -47,7 +47,7 @@ func Run(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
 	case err != nil:
 		return fmt.Errorf("--cluster-cidr: %q is not a CIDR such as 10.244.0.0/16", o.ClusterCIDR)
 	case o.Nodes < 1 || o.Nodes > 25:
-		return errors.New("--nodes: must be 1 to 25; a Neutron router takes 30 routes by default")
+		return errors.New("--nodes: must be between 1 and 25, because a Neutron router allows 30 routes by default")
 	}
 	screen := newScreen(out, o.NoColor)
 	defer screen.Close()
@@ -57,7 +57,7 @@ func Run(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
 	}
 	dir, err := os.MkdirTemp("", "underlay-demo-")
 	if err != nil {
-		return fmt.Errorf("create the state folder: %w", err)
+		return fmt.Errorf("create the state directory: %w", err)
 	}
 	d.dir = dir
 	err = d.run(ctx)
@@ -66,7 +66,7 @@ func Run(ctx context.Context, o Options, in io.Reader, out io.Writer) error {
 	}
 	if err = errors.Join(err, d.stop(ctx, err)); err == nil && o.Once {
 		screen.Line("")
-		screen.Done("Routes, address pairs, load balancer and volume were right at every stage.")
+		screen.Done("The routes, address pairs, load balancer and volume were correct at every stage.")
 	}
 	return d.end(err)
 }
@@ -101,7 +101,7 @@ func (d *demo) end(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, context.Canceled):
-		return &report.ExitError{Code: 1, Err: errors.New("interrupted before the end")}
+		return &report.ExitError{Code: 1, Err: errors.New("the demo was interrupted")}
 	default:
 		d.screen.Failure(err)
 		return &report.ExitError{Code: 1}
@@ -114,7 +114,7 @@ func (d *demo) run(ctx context.Context) error {
 	defer d.background.Wait()
 	defer cancel()
 	d.screen.title("Underlay", "pod routes without an overlay network, load balancers and volumes",
-		"a real Kubernetes "+kube.KubernetesVersion+", a simulated OpenStack, one cloud controller manager")
+		"Kubernetes "+kube.KubernetesVersion+" and the cloud controller manager, on a simulated OpenStack")
 	if err := d.start(ctx); err != nil {
 		return err
 	}

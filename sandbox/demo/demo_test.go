@@ -74,10 +74,10 @@ func TestDemo_Once(t *testing.T) {
 		t.Fatalf("got %v, want success\n%s", err, out)
 	}
 	for _, want := range []string{
-		"2 nodes join", "One more joins: node-3", "One leaves: node-2", "- | 10.244.", "router write",
-		"A Service of type LoadBalancer: web", "web      + address", "Hello from node-", "web      − member gone", "no load balancer and no floating IP is left",
+		"Add 2 nodes", "Add a node: node-3", "Delete the server of a node: node-2", "- | 10.244.", "router write",
+		"Create a Service of type LoadBalancer: web", "web      + address", "Hello from node-", "web      − member removed", "deleted with its load balancer and floating IP",
 		"in place of the CSI sidecars", "/dev/vdb on node-2", "data     − detached", "/dev/vdb on node-3",
-		"leader lease released", "State folder              removed", "right at every stage",
+		"leader lease released", "State directory           removed", "correct at every stage",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in the output", want)
@@ -96,7 +96,7 @@ func TestDemo_OnceFailureKeepsLogs(t *testing.T) {
 	if err := ended(); !errors.As(err, &exit) || exit.Code != 1 {
 		t.Errorf("got %v, want exit code 1", err)
 	}
-	for _, want := range []string{`stage "1 node joins": not as it should be`, "node-1: its network is not available", "Logs are in ", "leader lease released"} {
+	for _, want := range []string{`stage "Add 1 node": the expected state was not reached`, "node-1: its network is not available", "Logs are in ", "leader lease released"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in the output\n%s", want, out)
 		}
@@ -144,7 +144,7 @@ func TestDemo_UserCluster(t *testing.T) {
 		t.Errorf("underlay explain web:\n%s", explained)
 	}
 	for _, step := range []struct{ shown, typed string }{
-		{"It is yours", "+"}, {"node-3   + network available", "?"}, {"type + or - and Enter", "-"}, {"node-3   − Node removed", ""},
+		{"Try it yourself", "+"}, {"node-3   + network available", "?"}, {"or - to remove one.", "-"}, {"node-3   − Node removed", ""},
 	} {
 		if !out.await(step.shown) {
 			t.Fatalf("never shown: %q\n%s", step.shown, out)

@@ -24,9 +24,9 @@ type screen struct{ *report.Screen }
 
 func newScreen(out io.Writer, noColor bool) *screen { return &screen{report.NewScreen(out, noColor)} }
 
-func (s *screen) title(name, claim, parts string) {
+func (s *screen) title(name, subtitle, parts string) {
 	s.Line("")
-	s.Line(" " + s.Paint(strong, name) + "  " + claim)
+	s.Line(" " + s.Paint(strong, name) + "  " + subtitle)
 	s.Line(" " + s.Paint(report.InkFaint, parts))
 	s.Line("")
 }
@@ -39,7 +39,7 @@ func (s *screen) section(title string) {
 }
 
 // eventIndent is where the detail of a change begins.
-const eventIndent = 42
+const eventIndent = 45
 
 // events writes one line a change, at the given time of the stage.
 func (s *screen) events(at time.Duration, all []change) {
@@ -49,7 +49,7 @@ func (s *screen) events(at time.Duration, all []change) {
 			ink, sign = report.InkError, "−"
 		}
 		s.Line(fmt.Sprintf("   %s  %s  %s %s  %s", s.Paint(report.InkFaint, fmt.Sprintf("%6s", report.Seconds(at))), s.Paint(node, fmt.Sprintf("%-7s", c.node)),
-			s.Paint(ink, sign), fmt.Sprintf("%-18s", c.what), s.Cut(c.detail, eventIndent)))
+			s.Paint(ink, sign), fmt.Sprintf("%-21s", c.what), s.Cut(c.detail, eventIndent)))
 	}
 }
 

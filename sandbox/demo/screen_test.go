@@ -33,7 +33,7 @@ func TestDemo_FitsTerminal(t *testing.T) {
 			t.Errorf("%d columns: %q", report.Length(line), line)
 		}
 	}
-	if last := narrow[len(narrow)-1]; !strings.HasSuffix(last, "df954e278a2e") || !strings.Contains(last, "openstack:///b7dea") {
+	if last := narrow[len(narrow)-1]; !strings.HasSuffix(last, "df954e278a2e") || !strings.Contains(last, "openstack:///b7d") {
 		t.Errorf("got %q, want both ends of the id", last)
 	}
 	whole := write(func(out io.Writer) *report.Screen { return report.NewScreen(out, true) })

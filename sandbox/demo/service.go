@@ -128,7 +128,7 @@ func serviceChanges(before, after serviceState) []change {
 		switch {
 		case old == now:
 		case now == "":
-			all = append(all, change{node: serviceName, gone: true, what: what + " gone", detail: old})
+			all = append(all, change{node: serviceName, gone: true, what: what + " removed", detail: old})
 		default:
 			all = append(all, change{node: serviceName, what: what, detail: now})
 		}
@@ -166,7 +166,7 @@ func (d *demo) settleService(ctx context.Context, began time.Time) error {
 		d.screen.Status("waiting: " + problem)
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("not as it should be: %s: %w", problem, ctx.Err()), err)
+			return errors.Join(fmt.Errorf("the expected state was not reached: %s: %w", problem, ctx.Err()), err)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
@@ -189,7 +189,7 @@ func (d *demo) showServiceChanges(ctx context.Context, began time.Time) error {
 func (d *demo) fetchPage(ctx context.Context) error {
 	url := d.shownService.url
 	d.screen.Line("")
-	d.screen.Note("# " + d.shownService.addresses + ":80 is reached on this machine as")
+	d.screen.Note("# " + d.shownService.addresses + ":80 is forwarded to a local port")
 	d.screen.Line("   " + d.screen.Paint(report.InkFaint, "$ curl "+url))
 	var page string
 	var err error
@@ -244,15 +244,15 @@ func (d *demo) stopService(ctx context.Context) error {
 			}
 			select {
 			case <-ctx.Done():
-				return "", fmt.Errorf("service %s is not gone: %w", serviceName, ctx.Err())
+				return "", fmt.Errorf("wait for the deletion of Service %s: %w", serviceName, ctx.Err())
 			case <-time.After(100 * time.Millisecond):
 			}
 		}
 		now, err := d.readService(ctx)
 		if err == nil && (now.balancer != "" || d.floatingIP() != "") {
-			err = fmt.Errorf("the Service is gone and has left load balancer %q, floating IP %q", now.balancer, d.floatingIP())
+			err = fmt.Errorf("the Service was deleted, but load balancer %q or floating IP %q remains", now.balancer, d.floatingIP())
 		}
-		return "deleted; no load balancer and no floating IP is left", err
+		return "deleted with its load balancer and floating IP", err
 	})
 }
 

@@ -36,19 +36,12 @@ func (d *demo) stages() []stage {
 	first := d.options.Nodes
 	newcomer, leaver := nodeName(first+1), nodeName(min(2, first))
 	return []stage{
-		{title: step.Count(first, "node") + joins(first), do: join(1, first)},
-		{title: "A volume: " + volumeName, onlyVolume: true, do: func(ctx context.Context) error { return d.provision(ctx, leaver) }},
-		{title: "One more joins: " + newcomer, do: join(first+1, first+1)},
-		{title: "A Service of type LoadBalancer: " + serviceName, do: d.serve},
-		{title: "One leaves: " + leaver, do: func(ctx context.Context) error { return d.cluster.Leave(ctx, leaver) }},
+		{title: "Add " + step.Count(first, "node"), do: join(1, first)},
+		{title: "Create a volume: " + volumeName, onlyVolume: true, do: func(ctx context.Context) error { return d.provision(ctx, leaver) }},
+		{title: "Add a node: " + newcomer, do: join(first+1, first+1)},
+		{title: "Create a Service of type LoadBalancer: " + serviceName, do: d.serve},
+		{title: "Delete the server of a node: " + leaver, do: func(ctx context.Context) error { return d.cluster.Leave(ctx, leaver) }},
 	}
-}
-
-func joins(n int) string {
-	if n == 1 {
-		return " joins"
-	}
-	return " join"
 }
 
 // actTimeout bounds the few calls that begin a stage. The stage's own time, to be
@@ -132,11 +125,11 @@ func (d *demo) summary(o sandbox.Observation) string {
 	for _, node := range o.Nodes {
 		pairs += len(node.Pairs)
 	}
-	text := fmt.Sprintf("%s, %s, %s: all right.  OpenStack calls: %s, %s, %s",
+	text := fmt.Sprintf("%s, %s and %s, as expected. OpenStack API calls: %s, %s, %s",
 		step.Count(len(o.Nodes), "node"), step.Count(routes, "route"), step.Count(pairs, "address pair"),
 		step.Count(reads, "read"), step.Count(routerWrites, "router write"), step.Count(portWrites, "port write"))
 	if d.serving {
-		text += ", " + step.Count(balancerWrites, "LB write")
+		text += ", " + step.Count(balancerWrites, "load balancer write")
 	}
 	return text
 }

@@ -86,7 +86,7 @@ func (d *demo) start(ctx context.Context) error {
 	}
 	var controller string
 	err = d.screen.Step(controllerLabel, func(say func(string)) (string, error) {
-		say("looking for it, or building it")
+		say("finding or building the binary")
 		var err error
 		controller, err = sandbox.FindController(ctx)
 		return tilde(controller), err
@@ -133,7 +133,7 @@ func (d *demo) startController(ctx context.Context) error {
 		if _, err := d.cluster.AwaitLeader(ctx, d.controller, ""); err != nil {
 			return "", err
 		}
-		return fmt.Sprintf("leads, as process %d", d.controller.PID()), nil
+		return fmt.Sprintf("running as the leader, PID %d", d.controller.PID()), nil
 	})
 }
 
@@ -142,7 +142,7 @@ func (d *demo) startController(ctx context.Context) error {
 func (d *demo) stop(ctx context.Context, failed error) error {
 	var err error
 	if d.cluster != nil {
-		d.screen.section("Clean stop")
+		d.screen.section("Stop the demo")
 		err = d.stopSandbox(ctx)
 	}
 	telling := d.starting && (err != nil || failed != nil && !errors.Is(failed, context.Canceled))
@@ -150,7 +150,7 @@ func (d *demo) stop(ctx context.Context, failed error) error {
 		d.screen.Note("Logs are in " + filepath.Join(d.dir, "log"))
 		return err
 	}
-	return d.screen.Step("State folder", func(func(string)) (string, error) {
+	return d.screen.Step("State directory", func(func(string)) (string, error) {
 		return "removed", os.RemoveAll(d.dir)
 	})
 }
@@ -173,7 +173,7 @@ func (d *demo) stopSandbox(ctx context.Context) (err error) {
 	}
 	label, done := "Control plane", "stopped"
 	if d.options.Kubeconfig != "" {
-		label, done = "Your cluster", "the demo's nodes removed"
+		label, done = "Your cluster", "removed the demo's nodes"
 	}
 	if d.cluster.Client == nil {
 		return nil

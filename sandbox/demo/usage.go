@@ -38,7 +38,7 @@ func (d *demo) offerKubectl(ctx context.Context) {
 	found, err := kube.BuildQuick(ctx, func(p kube.Progress) {
 		if p.Phase != kube.Found && !building {
 			building = true
-			d.screen.Line("   kubectl is being built, which takes a minute or two. Your own works, too.")
+			d.screen.Line("   Building kubectl, which takes a minute or two. You can also use your own.")
 		}
 	}, kube.Kubectl)
 	if err == nil {
@@ -47,7 +47,7 @@ func (d *demo) offerKubectl(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		d.screen.Line("   There is no kubectl: " + err.Error())
+		d.screen.Line("   Cannot build kubectl: " + err.Error())
 	case building:
 		d.screen.Line("   kubectl is ready.")
 	}
@@ -68,7 +68,7 @@ func (d *demo) prepareTool(ctx context.Context) (await func() (string, error)) {
 	d.background.Go(func() { _, _ = build() })
 	return func() (path string, err error) {
 		d.screen.Line("")
-		err = d.screen.Step("The tool underlay", func(say func(string)) (string, error) {
+		err = d.screen.Step("The underlay CLI", func(say func(string)) (string, error) {
 			say("building it")
 			path, err = build()
 			return tilde(path), err
@@ -93,8 +93,8 @@ func (d *demo) showUsage(ctx context.Context, awaitTool func() (string, error)) 
 	if d.options.Kubeconfig == "" {
 		d.background.Go(func() { d.offerKubectl(ctx) })
 	}
-	d.screen.section("It is yours")
-	d.screen.Line("   In another terminal:")
+	d.screen.section("Try it yourself")
+	d.screen.Line("   Run these commands in another terminal:")
 	d.screen.Line("")
 	d.screen.Line("     " + d.screen.Paint(strong, "source "+file))
 	d.screen.Line("")
@@ -103,24 +103,24 @@ func (d *demo) showUsage(ctx context.Context, awaitTool func() (string, error)) 
 		route = "destination=" + observation.Routes[0].Destination + ",gateway=" + observation.Routes[0].NextHop
 	}
 	for _, try := range [][2]string{
-		{"kubectl get nodes -o wide", "the nodes, with their addresses from Nova"},
-		{"underlay explain " + serviceName, "each hop from the Service's address to its web servers"},
-		{"openstack router show " + sandbox.RouterName + " -c routes", "the routes"},
-		{"openstack router unset --route " + route + " " + sandbox.RouterName, "a route removed by hand is soon back"},
-		{"kubectl get service " + serviceName, "the Service with its address"},
-		{"openstack loadbalancer delete --cascade " + d.shownService.balancer, "a load balancer removed by hand is recreated, with its address, within 90 seconds"},
-		{"openstack volume list", "the volume, and the node that it is attached to"},
-		{"kubectl delete node " + nodeName(1), "its route goes"},
+		{"kubectl get nodes -o wide", "List the nodes, with their addresses from Nova."},
+		{"underlay explain " + serviceName, "Check each hop from the Service's address to its backends."},
+		{"openstack router show " + sandbox.RouterName + " -c routes", "Show the routes."},
+		{"openstack router unset --route " + route + " " + sandbox.RouterName, "Remove a route. Underlay restores it within a minute."},
+		{"kubectl get service " + serviceName, "Show the Service's external IP address."},
+		{"openstack loadbalancer delete --cascade " + d.shownService.balancer, "Delete the load balancer. Underlay recreates it with the same address within 90 seconds."},
+		{"openstack volume list", "Show the volume and the node that it is attached to."},
+		{"kubectl delete node " + nodeName(1), "Delete a node. Underlay removes its route."},
 	} {
 		d.screen.Line("     " + try[0])
 		d.screen.Prose("       ", report.InkFaint, try[1])
 	}
 	d.screen.Line("")
-	d.screen.Line("   Service    " + d.screen.Paint(link, d.shownService.url) + "  " + d.shownService.addresses + ":80, as reached from here")
+	d.screen.Line("   Service    " + d.screen.Paint(link, d.shownService.url) + "  forwards to " + d.shownService.addresses + ":80")
 	d.screen.Line("   Live page  " + d.screen.Paint(link, d.cluster.URL+"/"))
 	d.screen.Line("   Logs       " + d.cluster.LogDir())
 	d.screen.Line("")
-	d.screen.Prose("   ", nil, "What happens shows below. Type + and Enter to have another node join, - and Enter for the newest to leave.")
+	d.screen.Prose("   ", nil, "Changes appear below. Enter + to add a node, or - to remove the newest one.")
 	d.screen.Line("   " + d.screen.Paint(strong, "Ctrl-C stops everything."))
 	d.screen.Line("")
 	return nil

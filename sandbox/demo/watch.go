@@ -33,7 +33,7 @@ func (d *demo) watch(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-d.controller.Done():
-			return fmt.Errorf("the cloud controller manager has ended by itself: %w", d.controller.Err())
+			return fmt.Errorf("the cloud controller manager exited unexpectedly: %w", d.controller.Err())
 		case line, more := <-typed:
 			if !more { // the input has ended; the demo goes on
 				typed = nil
@@ -73,10 +73,10 @@ func (d *demo) runInput(ctx context.Context, line string, now sandbox.Observatio
 				return d.cluster.Leave(ctx, now.Nodes[i].Name)
 			}
 		}
-		d.screen.Note("no node is left")
+		d.screen.Note("There are no nodes to remove.")
 	case "":
 	default:
-		d.screen.Note("type + or - and Enter")
+		d.screen.Note("Enter + to add a node, or - to remove one.")
 	}
 	return nil
 }

@@ -233,7 +233,7 @@ func AwaitHealthy(ctx context.Context, process *Process, client *http.Client, ur
 		}
 		select {
 		case <-process.Done():
-			return fmt.Errorf("%s ended before it was ready: exit code %d\n%s", process.Spec.Name, process.ExitCode(), process.LogTail(15))
+			return fmt.Errorf("%s exited before it was ready: exit code %d\n%s", process.Spec.Name, process.ExitCode(), process.LogTail(15))
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready: %s: %s: %w\n%s", process.Spec.Name, url, problem, ctx.Err(), process.LogTail(15))
 		case <-time.After(50 * time.Millisecond):

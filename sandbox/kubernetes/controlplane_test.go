@@ -258,7 +258,7 @@ func TestControlPlane_StartFails(t *testing.T) {
 	_, err := kube.Start(t.Context(), kube.Options{Dir: t.TempDir(), Binaries: kube.Binaries{
 		kube.Etcd: binaries[kube.Etcd], kube.APIServer: broken, kube.ControllerManager: binaries[kube.ControllerManager],
 	}})
-	if err == nil || !strings.Contains(err.Error(), "kube-apiserver ended before it was ready") || !strings.Contains(err.Error(), "bad flag") {
+	if err == nil || !strings.Contains(err.Error(), "kube-apiserver exited before it was ready") || !strings.Contains(err.Error(), "bad flag") {
 		t.Errorf("got %v, want the component and its last words", err)
 	}
 }

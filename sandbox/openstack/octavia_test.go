@@ -579,15 +579,15 @@ func TestPageShowsLoadBalancers(t *testing.T) {
 	before := look(t, b.Cloud)
 	want := [][]string{
 		{"web", "ACTIVE ONLINE", lb.VIPAddress + " " + f.Address + " floating", "amphora mine"},
-		{"web", "ACTIVE ONLINE", "TCP 80", "2 of 2 serve"},
-		{"spare", "ACTIVE OFFLINE", "no listener", "0 of 0 serve"},
+		{"web", "ACTIVE ONLINE", "TCP 80", "2 of 2 healthy"},
+		{"spare", "ACTIVE OFFLINE", "no listener", "0 of 0 healthy"},
 	}
 	if diff := cmp.Diff(want, before.rows("loadbalancers")); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	b.SetMemberOperatingStatus(lb.Pools[0].Members[1].ID, "ERROR")
 	after := look(t, b.Cloud)
-	if got := after.rows("loadbalancers"); got[0][1] != "ACTIVE DEGRADED" || got[1][3] != "1 of 2 serve 10.0.0.102 ERROR" {
+	if got := after.rows("loadbalancers"); got[0][1] != "ACTIVE DEGRADED" || got[1][3] != "1 of 2 healthy 10.0.0.102 ERROR" {
 		t.Errorf("a member is down: got %v", got)
 	}
 	if before.Revision == after.Revision {

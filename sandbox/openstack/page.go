@@ -41,7 +41,7 @@ func (c *Cloud) page(x *exchange) (answer outcome, ours bool) {
 		return outcome{}, false
 	}
 	if x.method != http.MethodGet && x.method != http.MethodHead {
-		return pageAnswer(http.StatusMethodNotAllowed, "text/plain; charset=utf-8", []byte("Looking is all that the page is for.\n")), true
+		return pageAnswer(http.StatusMethodNotAllowed, "text/plain; charset=utf-8", []byte("This page is read-only.\n")), true
 	}
 	switch name := strings.TrimPrefix(path, pageRoot); name {
 	case "/", "":

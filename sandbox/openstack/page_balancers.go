@@ -11,7 +11,7 @@ import (
 func (s *pageSnapshot) balancerSections() []pageSection {
 	section := pageSection{
 		ID: "loadbalancers", Title: "Load balancers", Noun: "load balancer or listener", Empty: "None yet.",
-		Columns: []string{"Name", "State", "Listens at", "Members"},
+		Columns: []string{"Name", "State", "Address or port", "Members"},
 	}
 	var rows []pageRow
 	for _, b := range s.balancers {
@@ -81,7 +81,7 @@ func memberParts(p PoolState) []part {
 			others = append(others, part{Text: m.Address, Kind: "code"}, part{Text: m.OperatingStatus, Tone: stateTone(m.OperatingStatus)})
 		}
 	}
-	parts := []part{{Text: fmt.Sprintf("%d of %d serve", serving, len(p.Members)), Tone: "good"}}
+	parts := []part{{Text: fmt.Sprintf("%d of %d healthy", serving, len(p.Members)), Tone: "good"}}
 	if serving < len(p.Members) || serving == 0 {
 		parts[0].Tone = "warn"
 	}

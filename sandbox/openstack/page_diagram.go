@@ -71,7 +71,7 @@ func (s *pageSnapshot) picture(r RouterState) pagePicture {
 	}
 	shown := min(len(nodes), maxPictureNodes)
 	view.Nodes, view.More = nodes[:shown], len(nodes)-shown
-	view.Summary = fmt.Sprintf("Router %s, routes: %d, nodes: %d, routes that a port stops: %d.",
+	view.Summary = fmt.Sprintf("Router %s, routes: %d, nodes: %d, routes blocked by port security: %d.",
 		r.Name, len(r.Routes), len(nodes), blocked)
 	return view
 }

@@ -15,7 +15,7 @@ func (s *pageSnapshot) routerSections() []pageSection {
 	for _, r := range s.routers {
 		section := pageSection{
 			ID: "router-" + r.ID, Title: "Routes of " + r.Name, Noun: "route", Note: routerNote(r),
-			Columns: []string{"Destination", "Next hop", "Server", "Does its port pass it?"}, Empty: "No routes yet.",
+			Columns: []string{"Destination", "Next hop", "Server", "Allowed by the port"}, Empty: "No routes yet.",
 		}
 		routes, more := shown(r.Routes)
 		section.More = more
@@ -36,7 +36,7 @@ func routerNote(r RouterState) []part {
 		note = append(note, part{Text: on.CIDR, Kind: "code"})
 	}
 	if len(r.Interfaces) == 0 {
-		note = plain("on no subnet")
+		note = plain("without subnets")
 	}
 	if r.GatewayAddress != "" {
 		note = append(note, part{Text: "· gateway"}, part{Text: r.GatewayAddress, Kind: "code"})
@@ -45,7 +45,7 @@ func routerNote(r RouterState) []part {
 }
 
 func (s *pageSnapshot) routeRow(routerID string, route RouteState) pageRow {
-	server, carried := toned("no server here", "soft"), toned("no such port", "warn")
+	server, carried := toned("no server", "soft"), toned("no such port", "warn")
 	if p, found := s.portsByIP[route.NextHop]; found {
 		server = name(s.serverNames[p.DeviceID])
 		words, tone := carries(p, route.Destination)
@@ -195,7 +195,7 @@ func (s *pageSnapshot) networkSections() []pageSection {
 
 func (s *pageSnapshot) callSections() []pageSection {
 	latest := pageSection{
-		ID: "calls", Title: "Latest calls", Aside: true, Columns: []string{"Time (UTC)", "Call", "Answer"}, Empty: "None yet.",
+		ID: "calls", Title: "Latest calls", Aside: true, Columns: []string{"Time (UTC)", "Call", "Response"}, Empty: "None yet.",
 	}
 	for _, call := range s.latest {
 		answer, tone := callAnswer(call)

@@ -201,7 +201,7 @@ func (s *pageSnapshot) numbers() []pageNumber {
 		{What: "routes", Value: routes, Note: limit},
 		{What: "servers", Value: len(s.servers), Note: fmt.Sprintf("%d active", active)},
 		{What: "networks", Value: len(s.networks), Note: fmt.Sprintf("%d external", external)},
-		{What: "calls a minute", Value: len(s.minute), Note: fmt.Sprintf("%d in all", s.total)},
+		{What: "calls per minute", Value: len(s.minute), Note: fmt.Sprintf("%d in total", s.total)},
 	}
 }
 

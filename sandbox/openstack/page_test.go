@@ -129,7 +129,7 @@ func TestPageWithoutScript(t *testing.T) {
 	got := page(t, c).text
 	for _, want := range []string{
 		"&lt;lab&gt;", "region north", "Routes of tenant", ">10.244.1.0/24<", ">paired<", "yes, by an address pair", "no, no address pair",
-		"yes, no port security", "no such port", "no server here", "ERROR, no power state", "SHUTOFF, shut down", "None yet.",
+		"yes, no port security", "no such port", "no server", "ERROR, no power state", "SHUTOFF, shut down", "None yet.",
 		"http://openstack.simulator/identity/v3", ">external<", ">shared<", ">floating<", ">10.244.0.0/22<", "of 7", "2 active",
 	} {
 		if !strings.Contains(got, want) {
@@ -145,7 +145,7 @@ func TestPageState(t *testing.T) {
 		{"10.244.1.0/24", servers[0].Addresses[0], "paired", "yes, by an address pair"},
 		{"10.244.2.0/24", servers[1].Addresses[0], "bare", "no, no address pair"},
 		{"10.244.3.0/24", servers[2].Addresses[0], "unguarded", "yes, no port security"},
-		{"172.16.0.0/16", "10.0.0.200", "no server here", "no such port"},
+		{"172.16.0.0/16", "10.0.0.200", "no server", "no such port"},
 	}
 	if diff := cmp.Diff(want, got.rows("router-"+router)); diff != "" {
 		t.Errorf("routes (-want +got):\n%s", diff)
@@ -172,7 +172,7 @@ func TestPageState(t *testing.T) {
 	if diff := cmp.Diff(wantNodes, nodes); diff != "" {
 		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
-	if want := "Router tenant, routes: 4, nodes: 5, routes that a port stops: 1."; picture.Summary != want {
+	if want := "Router tenant, routes: 4, nodes: 5, routes blocked by port security: 1."; picture.Summary != want {
 		t.Errorf("got %q, want %q", picture.Summary, want)
 	}
 }
@@ -275,8 +275,8 @@ func TestPageShowsCalls(t *testing.T) {
 		if diff := cmp.Diff([][]string{want[0], want[2]}, state.rows("minute")); diff != "" {
 			t.Errorf("15 s later (-want +got):\n%s", diff)
 		}
-		if n := state.Numbers[3]; n.Value != 3 || n.Note != "5 in all" {
-			t.Errorf("got %d calls a minute, %s; want 3, 5 in all", n.Value, n.Note)
+		if n := state.Numbers[3]; n.Value != 3 || n.Note != "5 in total" {
+			t.Errorf("got %d calls a minute, %s; want 3, 5 in total", n.Value, n.Note)
 		}
 		for range 30 {
 			list("servers")

@@ -23,7 +23,7 @@ func (s *pageSnapshot) volumeSections() []pageSection {
 		})
 	}
 	if total > 0 {
-		section.Note = plain(fmt.Sprintf("%d GiB in all", total))
+		section.Note = plain(fmt.Sprintf("%d GiB in total", total))
 	}
 	section.Rows, section.More = shown(rows)
 	return []pageSection{section}

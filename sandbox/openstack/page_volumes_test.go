@@ -19,7 +19,7 @@ func TestPageShowsVolumes(t *testing.T) {
 		t.Error("an attachment does not change the page")
 	}
 	page := raw(t, c, "GET", "/", "", "Accept", "text/html").text
-	for _, want := range []string{"pvc-&lt;data&gt;", "7 GiB", "/dev/vdb", "error_deleting", "8 GiB in all"} {
+	for _, want := range []string{"pvc-&lt;data&gt;", "7 GiB", "/dev/vdb", "error_deleting", "8 GiB in total"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}

@@ -277,7 +277,7 @@ func waitForCall(t *testing.T, url string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if state.Numbers[len(state.Numbers)-1].Note != "0 in all" {
+		if state.Numbers[len(state.Numbers)-1].Note != "0 in total" {
 			return
 		}
 		time.Sleep(5 * time.Millisecond)

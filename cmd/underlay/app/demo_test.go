@@ -7,7 +7,7 @@ import (
 
 func TestDemo_InvalidFlags(t *testing.T) {
 	for want, arg := range map[string]string{
-		"1 to 25":                     "--nodes=0",
+		"between 1 and 25":            "--nodes=0",
 		"30 routes":                   "--nodes=26",
 		"--cluster-cidr":              "--cluster-cidr=10.244.0.0",
 		"unknown flag":                "--twice",

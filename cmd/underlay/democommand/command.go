@@ -27,14 +27,14 @@ next runs. Set KUBEBUILDER_ASSETS to a folder with ready ones.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&o.Once, "once", false, "Stop after the last stage; exit 0 only when everything was right at every stage.")
-	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "Nodes that join at first.")
-	flags.BoolVar(&o.Keep, "keep", false, "Keep the state folder with all logs at the end.")
+	flags.BoolVar(&o.Once, "once", false, "Stop after the last stage. Exit with 0 only if every stage succeeded.")
+	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "Initial number of nodes.")
+	flags.BoolVar(&o.Keep, "keep", false, "Keep the state directory and its logs after the demo.")
 	flags.StringVar(&o.Kubeconfig, "kubeconfig", "", "Use this cluster instead of starting one. It must allocate pod CIDRs and have no nodes.")
-	flags.StringVar(&o.ClusterCIDR, "cluster-cidr", o.ClusterCIDR, "Where pod CIDRs come from.")
-	flags.StringVar(&o.Listen, "listen", o.Listen, "Address of the simulated OpenStack and its live page; port 0 = any free one.")
-	flags.BoolVar(&o.NoColor, "no-color", false, "Write plain text. Colors are also off when the output is no terminal, or NO_COLOR is set.")
+	flags.StringVar(&o.ClusterCIDR, "cluster-cidr", o.ClusterCIDR, "CIDR range for pods.")
+	flags.StringVar(&o.Listen, "listen", o.Listen, "Address of the simulated OpenStack and its live page; port 0 selects a free port.")
+	flags.BoolVar(&o.NoColor, "no-color", false, "Write plain text. Colors are also off when the output is not a terminal, or NO_COLOR is set.")
 	flags.BoolVar(&o.BuildOnly, "build-only", false, "Build what the demo needs, and stop.")
-	flags.DurationVar(&o.StageTimeout, "stage-timeout", o.StageTimeout, "How long one stage may take until everything is right.")
+	flags.DurationVar(&o.StageTimeout, "stage-timeout", o.StageTimeout, "Timeout for each stage.")
 	return cmd
 }

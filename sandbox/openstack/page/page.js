@@ -32,7 +32,7 @@ function alive() {
   setState("live", "good");
 }
 function missing() {
-  if (!lost) lost = setTimeout(() => setState("no answer, trying again", "bad"), grace);
+  if (!lost) lost = setTimeout(() => setState("disconnected, retrying", "bad"), grace);
 }
 
 function showNumbers(numbers) {

@@ -49,8 +49,8 @@ function worst(routes) {
 
 function title(node) {
   const lines = [`${node.name} ${node.address} ${node.status ?? ""}`];
-  for (const r of node.routes ?? []) lines.push(`${r.destination} via ${r.nextHop}: passes its port: ${r.carries}`);
-  if (!node.routes?.length) lines.push("no route leads here");
+  for (const r of node.routes ?? []) lines.push(`${r.destination} via ${r.nextHop}: allowed by the port: ${r.carries}`);
+  if (!node.routes?.length) lines.push("no route to this server");
   for (const name of node.volumes ?? []) lines.push(`volume ${name}`);
   const made = svg("title");
   made.textContent = lines.join("\n");
@@ -116,7 +116,7 @@ export class Picture {
   }
 
   describe() {
-    const small = document.createElement("small"), hidden = this.model.more ? `, ${this.model.more} not drawn` : "";
+    const small = document.createElement("small"), hidden = this.model.more ? `, ${this.model.more} not shown` : "";
     const count = (n, what) => `${n} ${what}${n === 1 ? "" : "s"}`;
     small.textContent = ` ${count(this.model.routes, "route")}, ${count((this.model.nodes ?? []).length, "node")}${hidden}`;
     this.caption.replaceChildren(`Router ${this.model.name}`, small);

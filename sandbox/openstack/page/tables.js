@@ -89,7 +89,7 @@ function showRows(body, section, live) {
   return [
     ...summed(removed, section.noun, "removed", row => row.label),
     ...summed(added, section.noun, "added", row => row.label),
-    ...(changed.length > told ? [`${changed.length} changes of ${section.noun}s`] : changed),
+    ...(changed.length > told ? [`${changed.length} changes to ${section.noun}s`] : changed),
   ];
 }
 
