@@ -28,13 +28,9 @@ func eventsPage(b *bytes.Buffer) {
 	b.WriteString(eventsHead)
 	events := slices.Concat(routes.Events, instances.Events, signals.Events, controller.Events(), confwatch.Events)
 	slices.SortFunc(events, func(x, y telemetry.Event) int { return strings.Compare(x.Reason, y.Reason) })
-	firstWith := map[string]string{} // the first event that has each action
 	for _, e := range events {
 		fmt.Fprintf(b, "\n## %s\n\n%s, on the %s.\n\n%s\n", e.Reason, e.Type, e.Object, e.Meaning)
-		if first, repeated := firstWith[e.Advice]; repeated {
-			fmt.Fprintf(b, "\n**Action:** See [%s](#%s).\n", first, strings.ToLower(first))
-		} else if !slices.Contains([]string{"", "None.", "Nothing."}, e.Advice) {
-			firstWith[e.Advice] = e.Reason
+		if !slices.Contains([]string{"", "None.", "Nothing."}, e.Advice) {
 			fmt.Fprintf(b, "\n**Action:** %s\n", e.Advice)
 		}
 	}

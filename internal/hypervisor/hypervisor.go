@@ -16,10 +16,10 @@ func IsDown(hostStatus string) bool { return hostStatus == StatusUnknown || host
 
 // DeletionWarning belongs in every message that suggests deleting a server with volumes. If the host is down, Nova
 // deletes the server only from its database, and frees the volumes (nova/compute/api.py, _local_delete).
-const DeletionWarning = "delete the server only after it is SHUTOFF or the cloud operator has confirmed that its host is powered off, " +
+const DeletionWarning = "delete the server only after it is SHUTOFF or your OpenStack administrator has confirmed that its host is powered off, " +
 	"because it may still write to its volumes"
 
 // Advice returns what to do about a server whose hypervisor is down, as a clause with its command in backquotes.
 func Advice(serverID string) string {
-	return "ask the cloud operator to repair the hypervisor, or to power it off and run `openstack server evacuate " + serverID + "`; " + DeletionWarning
+	return "ask your OpenStack administrator to repair the hypervisor, or to power it off and run `openstack server evacuate " + serverID + "`; " + DeletionWarning
 }

@@ -45,7 +45,7 @@ func TestRoutesOff_WarnsIfClusterHasRoutes(t *testing.T) {
 				for event := range recorder.Events {
 					got = append(got, event)
 				}
-				warned := len(got) == 2 && strings.Contains(got[0], "new nodes will get no route") && strings.Contains(got[1], "Warning PodRoutesOff The Pods on this node")
+				warned := len(got) == 2 && strings.Contains(got[0], "new nodes will get no route") && strings.Contains(got[1], "Warning PodRoutesOff The pods on this node")
 				if warned != c.warn || !c.warn && len(got) > 0 {
 					t.Errorf("got the events %q", got)
 				}

@@ -137,7 +137,7 @@ func TestService_DeletionIsAdvisedOnlyWithAReplacement(t *testing.T) {
 		want   string
 	}{
 		"plain": {before: func(*cluster) {}, want: "delete --cascade"},
-		"the Service is invalid": {want: "would not be served again", before: func(w *cluster) {
+		"the Service is invalid": {want: "would not work on a new load balancer", before: func(w *cluster) {
 			w.change("web", func(s *v1.Service) {
 				metav1.SetMetaDataAnnotation(&s.ObjectMeta, "loadbalancer.openstack.org/class", "gold")
 			})

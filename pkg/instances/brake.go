@@ -130,15 +130,15 @@ func (i *Instances) recount(ctx context.Context) {
 func (i *Instances) recordHeld(ctx context.Context, node *v1.Node, s serverCount) {
 	if s.wrongProject() {
 		i.event(ctx, node, eventHeld,
-			"The project has none of the servers of %d nodes, and %d of these nodes are Ready: no node is "+
-				"removed. Check that cloud.conf names the cluster's project and region. If the server is really gone, "+
+			"None of the servers of %d nodes is in the project, but %d of these nodes are Ready, so no node is "+
+				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, "+
 				"run kubectl delete node %s.",
 			s.known, s.reporting, node.Name)
 		return
 	}
 	i.event(ctx, node, eventHeld,
-		"The servers of %d of %d nodes are missing at once, more than %d: no node is removed. "+
-			"If they are really gone, run kubectl delete node %s, or raise --node-deletion-brake (now %d%%).",
+		"The servers of %d of %d nodes are missing at once, which exceeds the limit of %d, so no node is "+
+			"removed. If they were deleted, run kubectl delete node %s, or raise --node-deletion-brake (currently %d%%).",
 		s.missing, s.known, s.limit(), node.Name, s.percent)
 }
 

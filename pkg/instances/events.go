@@ -22,23 +22,22 @@ var (
 	eventHeld = declare(telemetry.Event{
 		Reason: "NodeDeletionHeld", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
 		Meaning: "So many servers are missing that Underlay has stopped removing Nodes.",
-		Advice:  "Check the project, the region and Nova's cells. If the servers were deleted, delete the Nodes.",
+		Advice:  "See [Troubleshooting nodes](../how-to/routes-do-not-work.md#nodedeletionheld-a-deleted-servers-node-remains).",
 	})
 	eventUnmatched = declare(telemetry.Event{
 		Reason: "NodeServerNotFound", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
-		Meaning: "The Node has no provider ID, and no server of the project has its system UUID or its name. It is kept.",
+		Meaning: "The Node has no provider ID, and no server in the project matches its system UUID or name. The Node is not deleted.",
 		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted, delete the Node.",
 	})
 	eventAmbiguous = declare(telemetry.Event{
 		Reason: "NodeServerAmbiguous", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
-		Meaning: "The Node has no provider ID, and several servers have its name. None is chosen.",
+		Meaning: "The Node has no provider ID, and several servers have its name. The Node is not initialized.",
 		Advice:  "Rename the other servers, or start the kubelet with --provider-id=openstack:///UUID.",
 	})
 	eventReplaced = declare(telemetry.Event{
 		Reason: "NodeServerReplaced", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
 		Meaning: "The server was recreated under the same name, so the provider ID is stale. The Node uses the new server's addresses and routes.",
-		Advice: "Drain and delete the Node, delete its remaining pods, remove /etc/cni/net.d/10-containerd-net.conflist from the server, and restart the kubelet. " +
-			"In the future, delete the Node before you recreate its server.",
+		Advice:  "[Register the node again](../how-to/routes-do-not-work.md#register-a-node-again). In the future, delete the Node before you recreate its server.",
 	})
 	eventNoAddress = declare(telemetry.Event{
 		Reason: "NodeWithoutAddress", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,

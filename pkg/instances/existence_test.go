@@ -555,7 +555,7 @@ func TestExistence_SameNameNodes(t *testing.T) {
 				t.Errorf("metadata = %+v, want an error", got)
 			}
 		}
-		want := []string{"NodeServerAmbiguous twin: 2 servers have this node's name: " + ids[0] + ", " + ids[1] + ". None is chosen."}
+		want := []string{"NodeServerAmbiguous twin: 2 servers have this node's name: " + ids[0] + ", " + ids[1] + ". Underlay cannot determine which one runs the node."}
 		if diff := cmp.Diff(want, w.events); diff != "" {
 			t.Errorf("events (-want +got):\n%s", diff)
 		}

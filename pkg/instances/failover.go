@@ -55,7 +55,7 @@ func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) e
 		decision := facts.decide(f.grace)
 		if decision == failoverHold {
 			f.event(ctx, node, eventFailoverHeld,
-				"The server is shut off, but fewer than half of the workers are schedulable and have kept running since, so its pods stay. "+
+				"The server is shut off, but fewer than half of the workers are schedulable and have kept running since then, so its pods are not moved. "+
 					"Start the server, or run kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute.", node.Name)
 		}
 		if decision != failoverTaint {

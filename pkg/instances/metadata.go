@@ -62,7 +62,7 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	i.recordReplaced(ctx, node, server)
 	if node.Spec.ProviderID == "" && !nodestate.Uninitialized(node) {
 		i.event(ctx, node, eventUntainted,
-			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, type and zone, and is not removed with its server %s.", server.ID)
+			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, instance type or zone, and is not removed with its server %s.", server.ID)
 	}
 	if server.Status == statusUnknown {
 		return i.metadataOfUnreachable(node, server)
@@ -134,7 +134,7 @@ func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, t
 	}
 	if node.Spec.ProviderID == "" {
 		i.event(ctx, node, eventUnmatched,
-			"No server of the project has system UUID %q or the name %q. The node is kept.",
+			"No server in the project has the system UUID %q or the name %q. The node is not deleted.",
 			node.Status.NodeInfo.SystemUUID, node.Name)
 		return nil, 0, fmt.Errorf("by system UUID %q and by name: %w", node.Status.NodeInfo.SystemUUID, cloudprovider.InstanceNotFound)
 	}
@@ -162,7 +162,7 @@ func (i *Instances) getServer(ctx context.Context, node *v1.Node) (*Server, erro
 func (i *Instances) recordAmbiguous(ctx context.Context, node *v1.Node, err error) error {
 	var ambiguous *ambiguousError
 	if errors.As(err, &ambiguous) {
-		i.event(ctx, node, eventAmbiguous, "%d servers have this node's name: %s. None is chosen.",
+		i.event(ctx, node, eventAmbiguous, "%d servers have this node's name: %s. Underlay cannot determine which one runs the node.",
 			len(ambiguous.ids), strings.Join(ambiguous.ids, ", "))
 	}
 	return err
@@ -202,7 +202,7 @@ func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Se
 	shown := addresses(server, nics, i.addrSelection, node.Status.Addresses)
 	if kept := keptDespiteNames(server, nics, i.addrSelection, node.Status.Addresses); len(kept) > 0 {
 		i.event(ctx, node, eventAddressesKept,
-			"The node keeps %s, although internal-network-name or public-network-name in [Networking] names no network of its server.", strings.Join(kept, ", "))
+			"The node keeps %s, although internal-network-name or public-network-name in [Networking] matches none of its server's networks.", strings.Join(kept, ", "))
 	}
 	if !hasIP(shown) {
 		i.event(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)

@@ -85,7 +85,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 		return false, fmt.Errorf("put node %s out of service: %w", node.Name, err)
 	}
 	i.event(ctx, node, eventOutOfService,
-		"The server no longer exists. The node is out of service so that its volumes (%d) can be attached elsewhere immediately; it is removed once they are detached, in %s at the latest.",
+		"The server no longer exists. The node is out of service so that its volumes (%d) can be attached elsewhere immediately; the Node is deleted after they are detached, or in %s at the latest.",
 		volumes, detachTimeout)
 	return false, nil
 }

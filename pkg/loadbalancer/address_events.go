@@ -28,7 +28,7 @@ func (c *Controller) recordLostAddress(ctx context.Context, seen *observation, d
 		if now == nil || b.HasVIP(old) {
 			continue
 		}
-		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is taken", b.ID, now.Address, old)
+		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is in use", b.ID, now.Address, old)
 		if automatic, err := c.automaticAddress(ctx, b); err == nil && automatic == now.Address {
 			message = fmt.Sprintf("The recreated load balancer %s has the address %s instead of %s, because %s", b.ID, now.Address, old, assignsAutomatically)
 		}
@@ -83,9 +83,9 @@ func (seen *observation) whyKept(f tree.FloatingIP) string {
 	markedAsKept := strings.HasPrefix(f.Description, owner.KeptPrefix)
 	switch {
 	case markedAsKept && f.Address == seen.desired.PinnedAddress:
-		return "the Service names this address"
+		return "the Service requests this address"
 	case markedAsKept:
-		return `it was kept earlier, which keep-floatingip: "false" does not undo`
+		return `it was retained earlier, and keep-floatingip: "false" does not release it`
 	case spec.DeclinesToKeep(seen.query.Service):
 		return "this cluster did not allocate it for the Service"
 	default:

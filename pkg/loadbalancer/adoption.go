@@ -79,7 +79,7 @@ func (c *Controller) beginAdoption(r *reconcile, seen *observation) bool {
 	if failed := findMarked(seen.query.Cluster, seen.project, tree.Failed); failed != nil {
 		c.adoptions.Pause(failed.ID)
 		c.events.Event(seen.query.Service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
-			"Load balancer %s serves the Service, but does not get the cluster's tag while load balancer %s is in ERROR: even a tag reconfigures an amphora", b.ID, failed.ID))
+			"Load balancer %s serves the Service, but does not get the cluster's tag while load balancer %s is in ERROR: adding a tag reconfigures the amphora, which could fail too", b.ID, failed.ID))
 		return false
 	}
 	if !c.adoptions.Begin(keyOf(seen.query.Service), b.ID) {

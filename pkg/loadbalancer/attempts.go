@@ -29,8 +29,8 @@ const (
 )
 
 var (
-	errNoEffect = errors.New("Octavia or Neutron accepts it, but it has no effect")                   //nolint:staticcheck // names
-	errFailed   = errors.New("Octavia accepts it, but cannot apply it, and leaves the part in ERROR") //nolint:staticcheck // a name
+	errNoEffect = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // names
+	errFailed   = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // a name
 	// The schedules for plan.Probe, and for requests to create a load balancer that fail for a cause that may end.
 	// urgentCreates is for a Service that is down meanwhile.
 	probes        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}

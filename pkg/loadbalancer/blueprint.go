@@ -130,7 +130,7 @@ func (bp *blueprint) check() error {
 		return errNotOurs
 	}
 	if stranger := first.strangerOn(bp.old); stranger != "" {
-		return fmt.Errorf("it also serves %s, which is no Service of this cluster", stranger)
+		return fmt.Errorf("it also serves %s, which is not a Service of this cluster", stranger)
 	}
 	for i, now := range bp.sharers {
 		if bp.isInvalidGuest(i) {
@@ -155,7 +155,7 @@ func (bp *blueprint) check() error {
 }
 
 func notServed(now *observation, why error) error {
-	return fmt.Errorf("the Service %s would not be served again: %s", keyOf(now.query.Service), cloud.Text(why))
+	return fmt.Errorf("Service %s would not work on a new load balancer: %s", keyOf(now.query.Service), cloud.Text(why))
 }
 
 // opened returns an error if the next load balancer would allow clients that the Service's present one blocks.
@@ -167,7 +167,7 @@ func opened(now *observation, next *tree.Balancer, desired tree.Desired) error {
 		checked.Listeners = now.desired.Balancer.Listeners // the group enforces the same source ranges
 	}
 	if what := plan.Opens(now.desired, now.actual, &checked); what != "" {
-		return fmt.Errorf("a new one would be more open: %s, and Service %s does not ask for that", what, keyOf(now.query.Service))
+		return fmt.Errorf("a new load balancer would allow more clients: %s, and Service %s does not specify this restriction", what, keyOf(now.query.Service))
 	}
 	return nil
 }

@@ -121,7 +121,7 @@ func TestBuilds_RejectedRequestIsReportedDuringRepair(t *testing.T) {
 		pass(8 * time.Minute)
 		w.change("web", annotate("lb-provider", "ovn", "replace", "1"))
 		pass(time.Minute)
-		if got := containing(containing(p.said(), "waits for a repair"), "proxy-protocol"); len(got) == 0 {
+		if got := containing(containing(p.said(), "is postponed until it has been repaired"), "proxy-protocol"); len(got) == 0 {
 			t.Error("no warning says why the request is not carried out")
 		}
 	})

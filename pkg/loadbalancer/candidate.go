@@ -35,7 +35,7 @@ func (a *assessment) findCandidate(seen *observation, history *buildHistory) {
 	best := cmp.Or(lists.Find(usable, func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingCreate }), usable[0])
 	a.candidate = best
 	if best.Provisioning != tree.Active || len(best.Unsettled()) > 0 {
-		a.lacks = "changes that Octavia has not finished"
+		a.lacks = "changes that Octavia has not applied yet"
 		return
 	}
 	for i, one := range bp.sharers {
@@ -124,9 +124,9 @@ func (a *assessment) defect(history *buildHistory) error {
 	case b.Provisioning == tree.PendingCreate:
 		return nil
 	case b.Provisioning == tree.Active && b.HasFailedParts():
-		return errors.New("parts of the new load balancer went to ERROR")
+		return errors.New("listeners, pools or members of the new load balancer went to ERROR")
 	case a.lacks != "" && time.Since(history.changed) > stalledAfter:
-		return fmt.Errorf("the new load balancer still lacks %s", a.lacks)
+		return fmt.Errorf("the new load balancer is still missing %s", a.lacks)
 	case a.failingPort != nil:
 		return fmt.Errorf("all members of port %s fail the health check of the new load balancer", a.failingPort)
 	default:

@@ -133,7 +133,7 @@ func (seen *observation) restrict(confined bool) {
 	}
 	if g.Outside {
 		seen.notices = append(seen.notices, spec.Notice{Reason: spec.SettingNotSupported, Advice: true, Message: fmt.Sprintf(
-			"restrict=sharing in cloud.conf does not allow load balancer %s for this namespace; the Service stays on it, and could not return", b.ID)})
+			"restrict=sharing in cloud.conf does not allow load balancer %s for this namespace; the Service keeps using it, but cannot join it again after leaving", b.ID)})
 	}
 }
 
@@ -146,14 +146,14 @@ func (seen *observation) restrictExposed(confined bool) {
 	var effect string
 	switch {
 	case confined && inError:
-		effect = "It may be reachable from outside while the load balancer or a part of it is in ERROR"
+		effect = "It may be reachable from outside while the load balancer or one of its listeners, pools or members is in ERROR"
 	case confined:
 		effect = "Only clients in the project's own subnets, or in private source ranges, can connect"
 	case b.HasVIP(seen.grant.Known):
-		effect = "It can be reached from outside: this load balancer cannot limit its clients"
+		effect = "It is reachable from outside, because this load balancer cannot restrict its clients"
 	default:
 		seen.desired.Balancer.Listeners = []tree.Listener{}
-		seen.deny(errors.New(cause + " and cannot limit its clients; the Service is not served until the others have left"))
+		seen.deny(errors.New(cause + " and cannot restrict its clients; the Service is not served until the other Services stop using it"))
 		return
 	}
 	seen.notices = append(seen.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect, Advice: confined && !inError})

@@ -76,7 +76,7 @@ func conditionOfServed(seen *observation) metav1.Condition {
 	}
 	deviations := lists.Filter(seen.notices, spec.Notice.NotAsAsked)
 	if len(deviations) == 0 {
-		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+seen.balancerID()+" is as the Service asks")
+		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+seen.balancerID()+" matches the Service's configuration")
 	}
 	messages := lists.Map(deviations, func(n spec.Notice) string { return n.Message })
 	return notReady(deviations[0].Reason, strings.Join(messages, "; and "))
@@ -134,7 +134,7 @@ func (rec *record) setNotReady(reason string) {
 // reportProgress sets the condition before work that the Service's clients wait for: its edit, or a new load balancer.
 // The condition of a failure stays while the same is tried again. seen may be nil.
 func (c *Controller) reportProgress(ctx context.Context, rec *record, seen *observation) {
-	message := "the load balancer is being changed"
+	message := "the load balancer is being updated"
 	retrying := hasFailed(rec.service) && !rec.reported.outdated
 	switch {
 	case seen != nil && seen.awaitsBalancer() && !retrying:
@@ -158,7 +158,7 @@ func (c *Controller) reportRepair(ctx context.Context, rec *record, seen *observ
 			failure = seen.broken
 		}
 	case seen.parts.Failed && seen.isOutdatedFor(seen):
-		failure = fmt.Errorf("load balancer %s has parts in ERROR after a change that the Service needs", b.Label())
+		failure = fmt.Errorf("load balancer %s has listeners, pools or members in ERROR after an update for this Service", b.Label())
 	}
 	if failure != nil && !meta.IsStatusConditionFalse(rec.service.Status.Conditions, ConditionReady) {
 		var patch servicePatch

@@ -70,7 +70,7 @@ func TestCondition_FollowsTheService(t *testing.T) {
 		w.cloud.SetLoadBalancerQuota("", "listener", 2)
 		w.change(name, func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, tcp(81)) })
 		pass(time.Second)
-		w.wantCondition(name, "False Provisioning", "being changed")
+		w.wantCondition(name, "False Provisioning", "being updated")
 		pass(time.Minute)
 		w.wantCondition(name, "False Failed", "Quota")
 		w.wantNotReady(name, "Failed")

@@ -191,11 +191,11 @@ func TestRepair_SharedIsKept(t *testing.T) {
 			w.cloud.SetLoadBalancerStatus(id, "ERROR")
 			w.change("api", func(s *v1.Service) { delete(s.Annotations, idKey); annotate("flavor-id", clusterUID)(s) })
 		}},
-		"it serves another cluster": {warning: "kube_service_green_shop_db, which is no Service of this cluster", damage: func(w *fixture, id string) {
+		"it serves another cluster": {warning: "kube_service_green_shop_db, which is not a Service of this cluster", damage: func(w *fixture, id string) {
 			w.cloud.AddListener(id, simulator.Attributes{"protocol": "TCP", "protocol_port": 5432, "tags": []string{"kube_service_green_shop_db"}})
 			w.failFailover(id)
 		}},
-		"its owner is invalid": {warning: "Service shop/web would not be served again", damage: func(w *fixture, id string) {
+		"its owner is invalid": {warning: "Service shop/web would not work on a new load balancer", damage: func(w *fixture, id string) {
 			w.change("web", annotate("class", "gold"))
 			w.failFailover(id)
 		}},
@@ -286,7 +286,7 @@ func TestRepair_AdviceIsSafe(t *testing.T) {
 		"a listener was added by hand": {against: "port TCP/8443, which no Service owns", arrange: func(w *fixture, b simulator.LoadBalancerState, _ string) {
 			w.cloud.AddListener(b.ID, simulator.Attributes{"protocol": "TCP", "protocol_port": 8443})
 		}},
-		"a guest is invalid": {against: "Service shop/api would not be served again", arrange: func(w *fixture, b simulator.LoadBalancerState, address string) {
+		"a guest is invalid": {against: "Service shop/api would not work on a new load balancer", arrange: func(w *fixture, b simulator.LoadBalancerState, address string) {
 			w.upstreamGuest("api", b.ID, address)
 			w.change("api", annotate("class", "gold"))
 		}},

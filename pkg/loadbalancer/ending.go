@@ -18,7 +18,7 @@ import (
 // takes Services away that nobody has deleted.
 
 // errNotEnded stops a removal: the Service wants its load balancer again, or was lost.
-var errNotEnded = errors.New("the Service has not ended")
+var errNotEnded = errors.New("the Service still needs its load balancer")
 
 // handlerLag is how long ServiceHandler may be behind the informer's cache.
 const handlerLag = time.Second

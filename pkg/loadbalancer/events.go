@@ -30,11 +30,11 @@ func (c *Controller) recordFindings(ctx context.Context, r *reconcile, seen *obs
 		c.recordNotice(service, n.Reason, n.Message)
 	}
 	if id := seen.actual.MissingID; id != "" && !seen.actual.Owned && assign.Served(service) {
-		c.events.Event(service, signals.Gone, id, fmt.Sprintf("Load balancer %s does not exist any more; Underlay recreates it", id))
+		c.events.Event(service, signals.Gone, id, fmt.Sprintf("Load balancer %s no longer exists; Underlay is recreating it", id))
 	}
 	for _, other := range seen.grant.Unproven {
 		c.events.Event(service, signals.NameTaken, other.ID, fmt.Sprintf(
-			"Load balancer %s (%s) has this Service's name, but nothing proves that it belongs to this cluster; it is left alone", other.Name, other.ID))
+			"Load balancer %s (%s) has this Service's name, but Underlay cannot confirm that it belongs to this cluster, and does not modify it", other.Name, other.ID))
 	}
 	b := seen.actual.Balancer
 	if b == nil {
@@ -46,12 +46,12 @@ func (c *Controller) recordFindings(ctx context.Context, r *reconcile, seen *obs
 	// At once: with a dead amphora each further attempt takes ten minutes.
 	if seen.parts.Failed && len(r.attempts.done) > 0 && r.record.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
-			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left parts of it in ERROR", b.Name, b.ID))
+			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left listeners, pools or members in ERROR", b.Name, b.ID))
 	}
 	if len(seen.actual.NeverCreated) > 0 {
 		if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
 			c.events.Event(service, signals.Incomplete, parts, fmt.Sprintf(
-				"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay recreates them", b.Name, b.ID, parts))
+				"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay is recreating them", b.Name, b.ID, parts))
 		}
 	}
 	if !r.request.changed && seen.actual.Owned {
@@ -105,7 +105,7 @@ func (c *Controller) recordState(ctx context.Context, r *reconcile, seen *observ
 	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.repairs
 	if addedMonitor && usesLocalNodes(rec.service) && b.Provider != tree.OVN {
 		c.recordNotice(rec.service, spec.UnwatchedTraffic,
-			"a pool has a new health monitor: until its first checks have failed, about a minute, nodes without a pod get requests, which are slow")
+			"a pool has a new health monitor; for about a minute, nodes without a pod still receive requests, so some requests are slow")
 	}
 	if !r.request.changed {
 		c.recordHealth(rec, b)

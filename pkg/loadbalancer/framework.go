@@ -23,9 +23,9 @@ var (
 	// errStopping ends all waits when the process stops.
 	errStopping = errors.New("the controller manager is stopping; the next leader will continue")
 	// errUnfinished ends a call whose worker other Services need.
-	errUnfinished = errors.New("the cloud has not finished yet")
+	errUnfinished = errors.New("OpenStack is still processing the change")
 	// errWantedAgain ends a deletion that the Service has taken back.
-	errWantedAgain = errors.New("the Service wants its load balancer again")
+	errWantedAgain = errors.New("the Service needs its load balancer again")
 )
 
 // EnsureLoadBalancer returns when the cloud has applied everything that the Service asks for, or with what it has not.

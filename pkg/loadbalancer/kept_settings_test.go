@@ -158,7 +158,7 @@ func TestTakeover_UnreadableInternal(t *testing.T) {
 			p := w.start()
 			defer p.end()
 			pass(2 * time.Minute)
-			if events := strings.Join(p.said(), "\n"); !strings.Contains(events, "is public now, at "+address) {
+			if events := strings.Join(p.said(), "\n"); !strings.Contains(events, "is currently public at "+address) {
 				t.Errorf("%q: got %s", value, events)
 			}
 			if len(w.cloud.LoadBalancer(id).Listeners) != 2 || w.floatingIP("web").Address != address {

@@ -148,7 +148,7 @@ func (c *Controller) readMembers(ctx context.Context, service *v1.Service) membe
 	var err error
 	m.endpoints, err = c.options.Endpoints(ctx, service)
 	if err != nil && spec.UsesPodMembers(service) {
-		m.endpointsErr = fmt.Errorf("find the pods, which are the members where a port has no NodePort: %w", err)
+		m.endpointsErr = fmt.Errorf("find the backend pods for ports without a NodePort: %w", err)
 	}
 	return m
 }

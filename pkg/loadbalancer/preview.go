@@ -124,7 +124,7 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 		return err
 	}
 	if exposed := lists.Find(all, (*observation).exposed); exposed != nil {
-		return notServed(exposed, errors.New("it is internal, and may not join a load balancer with a floating IP"))
+		return notServed(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
 	}
 	asked, err := c.decide(ctx, rec, seen, all, true)
 	if err == nil && asked.Action == repair.Keep {

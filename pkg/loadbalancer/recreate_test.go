@@ -67,7 +67,7 @@ func TestRecreate_ReasonLogged(t *testing.T) {
 
 func TestRecreate_EventNamesRepair(t *testing.T) {
 	const (
-		failover = "Underlay fails it over"
+		failover = "Underlay requests a failover"
 		recreate = "Underlay builds a replacement, because it may be down"
 		none     = "Underlay keeps it, because it cannot be replaced safely"
 	)

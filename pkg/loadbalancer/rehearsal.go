@@ -80,7 +80,7 @@ func (c *Controller) observeCreator(ctx context.Context, bp *blueprint) (*observ
 		}
 		return next, nil
 	}
-	return nil, errors.New("no Service would create another")
+	return nil, errors.New("no Service would create a new load balancer")
 }
 
 // withoutBalancer returns the cloud without the granted load balancer. portStays: a user has created its VIP port.
@@ -183,7 +183,7 @@ func regression(now, next *observation) error {
 		hadPool, pool := ptr.Deref(had.Pool, tree.Pool{}), ptr.Deref(l.Pool, tree.Pool{})
 		switch {
 		case l.Protocol != had.Protocol, pool.Protocol != hadPool.Protocol:
-			return fmt.Errorf("port %s would get another protocol", had.Key())
+			return fmt.Errorf("port %s would get a different protocol", had.Key())
 		case len(pool.Members) == 0 && len(hadPool.Members) > 0:
 			return fmt.Errorf("port %s would have no members", had.Key())
 		case pool.Monitor == nil && hadPool.Monitor != nil && usesLocalNodes(now.query.Service):
@@ -210,7 +210,7 @@ func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation
 	case blocked && before != neutron.Refused:
 		return fmt.Errorf("the security groups of the nodes do not allow %s from %s; add a rule, or set manage-security-groups=true", flow, flow.Remote)
 	case unfiltered && len(now.query.Service.Spec.LoadBalancerSourceRanges) == 0:
-		return errors.New("the security groups of the nodes would no longer limit its clients; set spec.loadBalancerSourceRanges")
+		return errors.New("the security groups of the nodes would no longer restrict its clients; set spec.loadBalancerSourceRanges")
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // errNoOctavia ends the removal for a Service that a cloud without load balancers has never served.
-var errNoOctavia = errors.New("the cloud has no load balancers")
+var errNoOctavia = errors.New("the cloud has no load balancer service")
 
 // remove is one round towards the end of all that a Service has in the cloud: it observes, plans, and begins to apply.
 // The last round finds no step that can be applied.

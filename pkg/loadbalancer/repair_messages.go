@@ -21,18 +21,18 @@ import (
 
 // reasons follow "because".
 var reasons = map[repair.Reason]string{
-	repair.NothingToDo:       "the Service may not replace it",
+	repair.NothingToDo:       "this Service is not allowed to replace it",
 	repair.HasTraffic:        "it accepts connections",
 	repair.MayHaveTraffic:    "it may still accept connections",
 	repair.AddressCannotMove: "it may still have clients, and its address cannot move to another load balancer",
 	repair.ReplacementUnsafe: "it cannot be replaced safely",
 	repair.TurnedOff:         "cloud.conf has disable-auto-replace=true",
 	repair.CreateFailed:      "it has never started",
-	repair.UserRequest:       "the Service requests that",
+	repair.UserRequest:       "the Service requests a replacement",
 	repair.RestoreAddress:    "it has a temporary private address",
-	repair.NoMembersLeft:     "none of its members is left",
+	repair.NoMembersLeft:     "none of its members exists any longer",
 	repair.NoTraffic:         "its statistics show no traffic",
-	repair.NeedsChange:       "it lacks a change that a Service needs",
+	repair.NeedsChange:       "a Service needs an update that it cannot accept",
 	repair.MayBeDown:         "it may be down",
 }
 
@@ -49,7 +49,7 @@ func (a *assessment) action() string {
 	case a.Action == repair.Keep:
 		return "Underlay keeps it, because " + a.because()
 	case a.Action == repair.FailOver:
-		return "Underlay fails it over"
+		return "Underlay requests a failover"
 	case a.evidence.State == repair.NeverStarted:
 		return "Underlay deletes and recreates it, because " + a.because()
 	default:
@@ -77,7 +77,7 @@ func (a *assessment) whyCreate() string {
 // brokenState says how a load balancer is broken.
 func (seen *observation) brokenState() string {
 	if seen.health.Unresponsive {
-		return "accepts no changes"
+		return "does not accept updates"
 	}
 	return "is in ERROR"
 }
@@ -89,7 +89,7 @@ func (seen *observation) explainRepair(history *buildHistory) {
 		seen.notices = slices.Insert(seen.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
 	if asked := a.openRequest; asked != nil {
-		notReplaced(false, "the requested replacement of load balancer %s waits for a repair with the present settings: %s", b.ID, asked.whyWaiting())
+		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, asked.whyWaiting())
 	}
 	switch {
 	case seen.health.Broken && (seen.ours() || seen.health.Unresponsive):
@@ -99,14 +99,14 @@ func (seen *observation) explainRepair(history *buildHistory) {
 	case a.unchecked != nil:
 		notReplaced(!seen.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.because())
 	case a.leads && a.Reason == repair.ReplacementUnsafe:
-		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Change that%s", b.ID, a.blueprint.harm, a.howToCancel())
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.blueprint.harm, a.howToCancel())
 	case a.leads && a.atStandbyLimit():
 		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManyUnused())
 	case a.leads && a.Action != repair.Keep && history.err != nil:
-		notReplaced(!a.evidence.Requested, "load balancer %s still serves. %s. %s%s", b.ID, a.action(), lastAttempt(seen.references.explain(history.err)), a.howToCancel())
+		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.action(), lastAttempt(seen.references.explain(history.err)), a.howToCancel())
 	case a.leads && a.awaitsDeletion(history):
 		old := a.holderOfAddress()
-		notReplaced(true, "load balancer %s serves, but cannot get the private address %s back while the unused load balancer %s is %s. If that lasts, ask your OpenStack administrator to delete it",
+		notReplaced(true, "load balancer %s works, but cannot get the private address %s back while the unused load balancer %s is %s. If this persists, ask your OpenStack administrator to delete it",
 			b.ID, old.VIP.Address, old.ID, old.Provisioning)
 	case a.leads && a.Action != repair.Keep:
 		seen.progress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.because())
@@ -127,7 +127,7 @@ func (a *assessment) whyWaiting() string {
 
 func (a *assessment) tooManyUnused() string {
 	ids := lists.Map(a.blueprint.sharers[0].grant.Standby, func(b *tree.Balancer) string { return b.ID })
-	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If that lasts, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
+	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
 // awaitsDeletion reports whether the private address has been held up for minutes by the load balancer that was replaced.
@@ -148,7 +148,7 @@ func lastAttempt(err error) string {
 	if errors.Is(err, cloud.ErrQuota) {
 		advice = "Raise the quota to make room for a second load balancer"
 	}
-	return fmt.Sprintf("The last attempt failed, and is repeated: %s. %s", cloud.Text(err), advice)
+	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), advice)
 }
 
 // nextStep returns further sentences about a broken load balancer: what happens next, and what the user can do.
@@ -172,7 +172,7 @@ func (a *assessment) nextStep(lastFailure error) string {
 		next = fmt.Sprintf(". It is replaced if its statistics show no traffic for %.0f minutes", health.GracePeriod.Minutes()) + next
 	}
 	if a.evidence.Traffic == repair.Unreadable {
-		next = ". Its statistics cannot be read; allow the credentials GET /v2.0/lbaas/loadbalancers/*/stats" + askOperators
+		next = ". Its statistics cannot be read; add the access rule GET /v2.0/lbaas/loadbalancers/*/stats to the credential" + askOperators
 	}
 	switch command := string(a.requestCommand()); {
 	case command == "":
@@ -201,7 +201,7 @@ func (a *assessment) requestCommand() text.Command {
 // warnOfReplacement adds a notice for a step of a replacement that has failed.
 func (seen *observation) warnOfReplacement(err error) {
 	if !errors.Is(err, plan.ErrPostponed) {
-		seen.notices = append(seen.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "a replacement is not finished: " + cloud.Text(err)})
+		seen.notices = append(seen.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "the replacement of the load balancer is incomplete: " + cloud.Text(err)})
 	}
 }
 

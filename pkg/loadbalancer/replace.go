@@ -210,7 +210,7 @@ func (p *replacer) useQuotaOfTrial(r *reconcile, seen *observation, failure erro
 	if r.record.memory.StepHeld(drop) != nil {
 		return nil
 	}
-	return &repairJob{seen: seen.with(trial), steps: []step.Step{drop, plan.CreateReplacement(bare, "replaces "+trial.Origin().Replaces+", with the quota of the trial")}}
+	return &repairJob{seen: seen.with(trial), steps: []step.Step{drop, plan.CreateReplacement(bare, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
 }
 
 // prepare returns the job that adds the Service's parts to the candidate, or nil.
@@ -361,7 +361,7 @@ func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
 		rec.builds.begin(job.began, a.evidence.Requested)
 		if rec.builds.refusals = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()
-			p.recordReplaced(rec, a, "a new one at the same address")
+			p.recordReplaced(rec, a, "a new load balancer with the same address")
 		}
 	case plan.MoveFloatingIP:
 		if a.Action == repair.Move {
@@ -387,7 +387,7 @@ func (p *replacer) recordReplaced(rec *record, a *assessment, by string) {
 	}
 	if old := a.blueprint.old; old.VIPQoSPolicyID != a.blueprint.balancer.VIPQoSPolicyID {
 		p.events.Event(rec.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
-			"The replacement of load balancer %s lacks its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
+			"The replacement of load balancer %s does not have its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
 			old.ID, old.VIPQoSPolicyID, text.Commandf("openstack loadbalancer set --vip-qos-policy-id %s %s", old.VIPQoSPolicyID, old.Name)))
 	}
 }

@@ -258,7 +258,7 @@ func TestReplace_DiscardsNewOneWithFailedParts(t *testing.T) {
 			}
 		}
 		pass(5 * time.Minute)
-		if w.wantReplaced(old, address, "web"); len(containing(p.said(), "parts of the new load balancer went to ERROR")) == 0 {
+		if w.wantReplaced(old, address, "web"); len(containing(p.said(), "listeners, pools or members of the new load balancer went to ERROR")) == 0 {
 			t.Error("the first attempt did not fail")
 		}
 	})

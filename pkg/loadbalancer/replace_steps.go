@@ -105,7 +105,7 @@ func (seen *observation) unusedStandby() []*tree.Balancer {
 }
 
 func deleteStandby(b *tree.Balancer) step.Step {
-	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no published address leads to it"}
+	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no Service publishes its address"}
 }
 
 // givesUpAddress reports whether the private address of the previous load balancer is not going to be restored: it is

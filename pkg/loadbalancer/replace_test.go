@@ -154,7 +154,7 @@ func TestReplace_FailedRequestChangesNothing(t *testing.T) {
 		"another VIP port": {why: "VIP port would change", arrange: func(w *fixture) {
 			w.change("web", annotate("port-id", w.cloud.AddPort(simulator.PortSpec{Name: "mine", NetworkID: w.cloud.Nodes.ID})))
 		}},
-		"the nodes no longer see the clients": {change: annotate("lb-provider", "ovn"), why: "no longer limit its clients", arrange: func(w *fixture) {
+		"the nodes no longer see the clients": {change: annotate("lb-provider", "ovn"), why: "no longer restrict its clients", arrange: func(w *fixture) {
 			w.openNodePorts("10.0.0.0/16")
 			w.change("web", annotate("lb-provider", "amphora"))
 		}},

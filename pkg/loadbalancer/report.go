@@ -117,7 +117,7 @@ func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end roundR
 		isNew = c.events.Due(rec.service, "", message)
 	}
 	if isNew {
-		klog.FromContext(ctx).Error(end.err, "The load balancer is not as the Service asks, or cannot be checked; will retry")
+		klog.FromContext(ctx).Error(end.err, "The load balancer does not match the Service, or cannot be checked; will retry")
 	}
 	return false
 }

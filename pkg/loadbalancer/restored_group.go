@@ -127,17 +127,17 @@ func (c *Controller) recordRestoredGroup(rec *record, seen *observation) {
 		c.events.Event(rec.service, signals.GroupRestored, "", message)
 	}
 	if restored.group {
-		warn(fmt.Sprintf("Somebody deleted the Service's security group, and Underlay recreated it as %s. "+
-			"Likely cause: a clean-up script deletes groups that it does not know", rec.group.id))
+		warn(fmt.Sprintf("The Service's security group was deleted outside Kubernetes, and Underlay recreated it as %s. "+
+			"Likely cause: a cleanup script deletes unknown groups", rec.group.id))
 	}
 	if len(restored.ports) > 0 {
-		warn(fmt.Sprintf("Somebody removed security group %s from %s (%s), and Underlay restored it. "+
+		warn(fmt.Sprintf("Security group %s was removed from %s (%s), and Underlay restored it. "+
 			"Likely cause: Terraform declares security_groups on the server, or has changed security_group_ids of the port",
 			rec.group.id, step.Count(len(restored.ports), "port"), strings.Join(lists.Abridged(restored.ports, 3), ", ")))
 	}
 	if len(restored.rules) > 0 {
-		warn(fmt.Sprintf("Underlay restored %s that somebody had deleted from security group %s. "+
-			"Likely cause: a person or an audit script closes ports; set spec.loadBalancerSourceRanges instead",
+		warn(fmt.Sprintf("Underlay restored %s that had been deleted from security group %s. "+
+			"Likely cause: a user or an audit script closes ports; to restrict clients, set spec.loadBalancerSourceRanges instead",
 			step.Count(len(restored.rules), "rule"), rec.group.id))
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // errUnwanted ends the reconcile of a Service that has stopped wanting a load balancer.
-var errUnwanted = errors.New("the Service no longer wants a load balancer")
+var errUnwanted = errors.New("the Service no longer needs a load balancer")
 
 // serve is one round towards what a Service wants: it observes, plans, and begins to apply. The last round finds no
 // step that can be applied.

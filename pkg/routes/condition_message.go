@@ -16,7 +16,7 @@ import (
 // waitingMessage returns the message for a node that waits for its routes. v may be nil.
 func waitingMessage(node *v1.Node, v *view) string {
 	if len(node.Spec.PodCIDRs) == 0 {
-		return "The node has no pod CIDR, so it cannot get pod routes. If this lasts, check that kube-controller-manager runs with " +
+		return "The node has no pod CIDR, so it cannot get pod routes. If this persists, check that kube-controller-manager runs with " +
 			"--allocate-node-cidrs=true and that its --cluster-cidr has a free range"
 	}
 	for _, cidr := range node.Spec.PodCIDRs {

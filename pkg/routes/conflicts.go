@@ -35,7 +35,7 @@ func (c conflict) describe(routerID string) string {
 		target = fmt.Sprintf("%s, whose port is not visible to these credentials", c.route.hop)
 	}
 	if c.removed {
-		return fmt.Sprintf("router %s has just lost its route for %s to %s; the node gets its route within a minute unless that one is restored",
+		return fmt.Sprintf("router %s had a route for %s to %s that was just removed; the node gets its route within a minute unless the other route is restored",
 			routerID, c.route.prefix, target)
 	}
 	return fmt.Sprintf("router %s already routes %s to %s, and the two routes would conflict; use a cluster CIDR that no other cluster on "+

@@ -256,7 +256,7 @@ func TestConflict_WorkingNodeStaysOpen(t *testing.T) {
 		pass(40 * time.Second)
 		w.wantRoutes(other.route)
 		w.wantNetwork(v1.ConditionFalse)
-		if got := eventsWith(p, "Warning ForeignNextHop"); len(got) != 1 || !strings.Contains(got[0], "lose traffic") {
+		if got := eventsWith(p, "Warning ForeignNextHop"); len(got) != 1 || !strings.Contains(got[0], "is sent there instead") {
 			t.Errorf("got the events %q, want one about the second next hop", got)
 		}
 		w.cloud.DeleteServer(other.ID)

@@ -111,7 +111,7 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		if cause := DescribeForeignRouter(ctx, c.routers, "", subnets); cause != "" {
 			return "", fmt.Errorf("find the router: %s: %w", cause, cloud.ErrNotFound)
 		}
-		return "", fmt.Errorf("find the router: none has an interface on the nodes' subnets %s: attach one, or set it explicitly: [Route] router-id=…: %w",
+		return "", fmt.Errorf("find the router: no router has an interface on the nodes' subnets %s; attach one, or set [Route] router-id=…: %w",
 			strings.Join(subnets, ", "), cloud.ErrNotFound)
 	case 1:
 		c.found = ids[0]
@@ -120,7 +120,7 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 	if c.found, err = c.routerInUse(ctx, ids, s); err != nil || c.found != "" {
 		return c.found, err
 	}
-	return "", fmt.Errorf("find the router: %d have an interface on the nodes' subnets %s: choose the one for pod routes: [Route] router-id= one of %s: %w",
+	return "", fmt.Errorf("find the router: %d routers have an interface on the nodes' subnets %s; set [Route] router-id to one of %s: %w",
 		len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "), cloud.ErrInvalid)
 }
 
@@ -178,7 +178,7 @@ func (c *Controller) checkConfigured(ctx context.Context, s *snapshot) error {
 	if inUse == "" || inUse == c.configured {
 		return err
 	}
-	return fmt.Errorf("router %s is on none of the nodes' subnets, and their routes are on another one: set [Route] router-id=%s: %w",
+	return fmt.Errorf("router %s is not attached to any of the nodes' subnets, and their routes are on another router; set [Route] router-id=%s: %w",
 		c.configured, inUse, cloud.ErrInvalid)
 }
 

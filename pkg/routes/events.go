@@ -20,17 +20,17 @@ import (
 var (
 	eventRouterFound = telemetry.Event{
 		Reason: "RouterFound", Type: v1.EventTypeNormal, Object: "Node",
-		Meaning: "Underlay selected a router automatically. Reported on the first node by name.",
+		Meaning: "Underlay selected a router automatically. The event is recorded on the first Node in alphabetical order.",
 		Advice:  "None. Set router-id in cloud.conf to pin the router.",
 	}
 	eventRouterChanged = telemetry.Event{
 		Reason: "RouterChanged", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
-		Meaning: "Pod routes now use a different router. The old routes are kept, because subnets may still use that router. Reported on the first node by name.",
+		Meaning: "Pod routes now use a different router. The old routes are kept, because subnets may still use that router. The event is recorded on the first Node in alphabetical order.",
 		Advice:  "Once the old router is unused, [remove its pod routes](../how-to/share-a-router.md#add-or-remove-static-routes).",
 	}
 	eventRoutesBlocked = telemetry.Event{
 		Reason: "RoutesBlocked", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.NetworkAvailable,
-		Meaning: "No routes can be added because the router is missing, ambiguous or inaccessible. Reported on each waiting node, or else the first node by name.",
+		Meaning: "No routes can be added because the router is missing, ambiguous or inaccessible. The event is recorded on each waiting Node or, if there is none, on the first Node in alphabetical order.",
 		Advice:  "Follow the message. Existing routes are not affected.",
 	}
 	eventRouteLimit = telemetry.Event{
@@ -40,7 +40,7 @@ var (
 	}
 	eventPairLimit = telemetry.Event{
 		Reason: "AddressPairLimitReached", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
-		Meaning: "The node's port has reached Neutron's limit for allowed address pairs, so it drops pod traffic.",
+		Meaning: "The node's port has reached Neutron's limit for allowed address pairs, 10 by default, so it drops pod traffic.",
 		Advice:  "Remove unused pairs from the port, allow one range that covers the cluster CIDR, raise max_allowed_address_pair in neutron.conf, or turn port security off on the port.",
 	}
 	eventRouteInDoubt = telemetry.Event{
@@ -80,7 +80,7 @@ func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
 	c.announced = c.found
 	klog.FromContext(ctx).Info("Found the router on the nodes' subnets", "router", c.found)
 	c.recordEvent(firstByName(nodes), eventRouterFound, c.found, fmt.Sprintf(
-		"Pod routes go to router %s, which is on the nodes' subnets", c.found))
+		"Pod routes are added to router %s, which is attached to the nodes' subnets", c.found))
 }
 
 // noteRouter records which router carries the routes, across restarts, and emits an event if it has changed: the routes
@@ -99,7 +99,7 @@ func (c *Controller) noteRouter(ctx context.Context, v *view) {
 	if before != "" && before != id {
 		first := v.nodes[slices.Min(slices.Collect(maps.Keys(v.nodes)))]
 		c.recordEvent(first, eventRouterChanged, before, fmt.Sprintf(
-			"Pod routes go to router %s now. The routes on router %s are left in place; remove them once no subnet has its gateway there", id, before))
+			"Pod routes are now added to router %s. The routes on router %s are left in place; remove them when no subnet uses that router as its gateway", id, before))
 	}
 }
 
@@ -170,7 +170,7 @@ func (c *Controller) recordForeignRoutes(v *view) {
 			continue
 		}
 		c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
-			"Router %s also routes %s to %s, an address of port %s, which belongs to no node; pods of this node lose traffic to it",
+			"Router %s also routes %s to %s, an address of port %s, which belongs to no node; part of the traffic for this node's pods is sent there instead",
 			v.actual.Router.ID, t.route.Destination, t.route.NextHop, t.portID))
 	}
 }

@@ -251,7 +251,7 @@ func TestRouter_RefusesAll(t *testing.T) {
 		err := p.controller.CreateRoute(t.Context(), "kubernetes", "", &cloudprovider.Route{
 			TargetNode: types.NodeName(nodeName(12)), DestinationCIDR: w.podCIDRs(12)[0],
 		})
-		if err == nil || !strings.Contains(err.Error(), "accepts no change") || !strings.Contains(err.Error(), "192.168.9.0/24 via 198.51.100.9") {
+		if err == nil || !strings.Contains(err.Error(), "rejects all changes") || !strings.Contains(err.Error(), "192.168.9.0/24 via 198.51.100.9") {
 			t.Errorf("got %v, want to be told which route is at fault", err)
 		}
 		w.cloud.SetRoutes(w.cloud.RouterID, before)
@@ -469,7 +469,7 @@ func TestRouter_Discovered(t *testing.T) {
 			p := w.start()
 			defer p.end()
 			pass(15 * time.Second)
-			wantError(t, p, "none has an interface", w.cloud.Nodes.SubnetIDs[0], "[Route] router-id=")
+			wantError(t, p, "no router has an interface", w.cloud.Nodes.SubnetIDs[0], "[Route] router-id=")
 			w.cloud.AttachSubnet(w.cloud.RouterID, w.cloud.Nodes.SubnetIDs[0])
 			w.settle(time.Minute)
 			w.wantRoutes()
@@ -501,7 +501,7 @@ func TestRouter_Discovered(t *testing.T) {
 			p := w.start()
 			defer p.end()
 			pass(15 * time.Second)
-			wantError(t, p, w.cloud.RouterID, second, "[Route] router-id=")
+			wantError(t, p, w.cloud.RouterID, second, "[Route] router-id to one of")
 			atMost(t, "writes", w.cloud.Count("PUT *"), 0)
 		})
 	})

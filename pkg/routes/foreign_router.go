@@ -21,7 +21,7 @@ type OwnerAPI interface {
 // another project, with advice, or "" if there is none or it cannot be read. routerID may be "". subnets are the nodes'.
 func DescribeForeignRouter(ctx context.Context, api OwnerAPI, routerID string, subnets []string) string {
 	const advice = "; only a router's own project can write its routes: put the nodes on a network and router of " +
-		"this project, or let the network plugin route (address-pairs-only in [Route])"
+		"this project, or use the network plugin's native routing (address-pairs-only in [Route])"
 	if routerID != "" { // the owner of a network sees all ports on it
 		if interfaces, err := api.Interfaces(ctx, routerID); err == nil && len(interfaces) > 0 {
 			return "the router belongs to another project" + advice

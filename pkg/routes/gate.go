@@ -59,7 +59,7 @@ func (g *Gate) Close(ctx context.Context, node *v1.Node) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("keep pods off node %s until its routes exist: %w", node.Name, err)
+		return fmt.Errorf("mark the network of node %s unavailable until its routes exist: %w", node.Name, err)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (e *LimitError) Error() string {
 		limit = fmt.Sprintf("the limit of %d", e.Limit)
 	}
 	return fmt.Sprintf("router %s is at %s: it has %s, %d of them from this cluster, which needs %d; no room for %d: raise "+
-		"max_routes in neutron.conf (from 2026.2 on the quota router_route), or use on-link routes, which need none on the router "+
+		"max_routes in neutron.conf (since 2026.2, the router_route quota), or use on-link routes, which do not use the router "+
 		"(underlay node-config --on-link --cluster-cidr CIDR, with address-pairs-only): %v",
 		e.RouterID, limit, step.Count(e.Present, "route"), e.Own, e.Wanted, e.Refused, e.Cause)
 }

@@ -53,7 +53,7 @@ var observed = []struct {
 	}, func(v *view) float64 { return float64(len(v.assessment.leftovers)) }},
 	{telemetry.Metric{
 		Name: "underlay_routes_contested", Type: "gauge",
-		Meaning: "Foreign routes for a pod CIDR of this cluster.",
+		Meaning: "Routes for a pod CIDR of this cluster that do not belong to the cluster.",
 		Advice:  "Above 0: a node loses packets or gets no route; see the event ForeignNextHop.",
 	}, func(v *view) float64 { return float64(len(v.assessment.contested)) }},
 	{telemetry.Metric{

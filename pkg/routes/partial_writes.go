@@ -103,8 +103,8 @@ func (r *routerBatch) blockedByRoute(ctx context.Context, attached attachment) e
 	if !errors.Is(err, cloud.ErrInvalid) {
 		return nil
 	}
-	return fmt.Errorf("the router accepts no change because Neutron considers one of its existing routes invalid; remove "+
-		"that route first. These routes have a next hop on no subnet of the router: %s: %w", strings.Join(lists.Abridged(strays, 5), ", "), err)
+	return fmt.Errorf("the router rejects all changes because Neutron considers one of its existing routes invalid; remove "+
+		"that route first. These routes have a next hop outside the router's subnets: %s: %w", strings.Join(lists.Abridged(strays, 5), ", "), err)
 }
 
 // dropUnreachable drops the pairs whose next hop the router does not reach any more,
@@ -114,7 +114,7 @@ func (r *routerBatch) dropUnreachable(pairs []pair, attached attachment, refused
 		if attached.reaches(p.hop) {
 			return false
 		}
-		r.failed[p] = fmt.Errorf("next hop %s is on no subnet of the router, which is attached to %s: %w", p.hop, attached, refused)
+		r.failed[p] = fmt.Errorf("next hop %s is not on any subnet of the router, which is attached to %s: %w", p.hop, attached, refused)
 		return true
 	})
 }

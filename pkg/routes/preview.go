@@ -14,7 +14,7 @@ type Warning struct {
 }
 
 func (w Warning) String() string {
-	return fmt.Sprintf("Pod CIDR %s of node %s is routed, but: %s", w.CIDR, w.Node, w.Reason)
+	return fmt.Sprintf("Pod CIDR %s of node %s has a route, but there is a problem: %s", w.CIDR, w.Node, w.Reason)
 }
 
 // Preview is what a reconcile would do now.

@@ -45,7 +45,7 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 	pairsRepaired.Inc()
 	klog.FromContext(ctx).Info("Restored address pairs that the node's port had lost", "node", node.Name, "port", before.ID)
 	c.recordEachTime(node, eventPairRestored, fmt.Sprintf(
-		"Somebody removed %s from the allowed address pairs of port %s, which made the node's pods unreachable until Underlay restored it. "+
+		"Another client removed %s from the allowed address pairs of port %s, which made the node's pods unreachable until Underlay restored it. "+
 			"Likely cause: Terraform declares the port without ignore_changes = [allowed_address_pairs], "+
 			"or Cluster API without the cluster CIDR in allowedAddressPairs", strings.Join(restored, " and "), before.ID))
 }
@@ -64,8 +64,8 @@ func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, add
 	for node, routes := range restored {
 		klog.FromContext(ctx).Info("Restored routes that the router had lost", "node", node.Name, "router", routerID)
 		c.recordEachTime(node, eventRouteRestored, fmt.Sprintf(
-			"Somebody removed %s from router %s, which made the node's pods unreachable until Underlay restored it. "+
-				"Likely cause: a provisioner or script writes the router's whole list of routes, "+
+			"Another client removed %s from router %s, which made the node's pods unreachable until Underlay restored it. "+
+				"Likely cause: a provisioner or script overwrites all routes of the router, "+
 				"or another cluster on the router has an overlapping cluster CIDR", strings.Join(routes, " and "), routerID))
 	}
 }

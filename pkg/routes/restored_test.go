@@ -66,7 +66,7 @@ func TestRestored_WarnsEachTime(t *testing.T) {
 					route(w.podCIDRs(0)[0], w.addressOf(nodeName(0), false)), route(w.podCIDRs(0)[1], w.addressOf(nodeName(0), true)),
 				})
 			},
-			cause: "whole list", metric: "underlay_routes_repaired_total", count: 2,
+			cause: "overwrites all routes", metric: "underlay_routes_repaired_total", count: 2,
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {

@@ -231,11 +231,11 @@ func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []
 func checkUnused(prefix netip.Prefix, ports *portIndex, attached attachment) error {
 	const registerAgain = "register the node again so that it gets another pod CIDR (docs/how-to/routes-do-not-work.md#register-a-node-again)"
 	if external, found := attached.external.overlap(prefix); found {
-		return fmt.Errorf("it overlaps %s of the router's external network, which a route would cut off; "+
-			"give the cluster a CIDR outside that network, or %s", external, registerAgain)
+		return fmt.Errorf("it overlaps %s of the router's external network, which a route would make "+
+			"unreachable; use a cluster CIDR outside that network, or %s", external, registerAgain)
 	}
 	if what := attached.inUse(prefix, ports); what != "" {
-		return fmt.Errorf("%s of the router's network has addresses in it, which a route would cut off; "+
+		return fmt.Errorf("%s of the router's network has addresses in it, which a route would make unreachable; "+
 			"remove it, or %s", what, registerAgain)
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 
 var eventTurnedOff = telemetry.Event{
 	Reason: "PodRoutesOff", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.RoutesConfigured,
-	Meaning: "The cluster has pod routes, but `--cluster-cidr` or the `[Route]` section is missing now, for example after a `helm upgrade` without the earlier values. New nodes get no route. Recorded on each node without a route, else on the node whose name sorts first.",
+	Meaning: "The cluster has pod routes, but `--cluster-cidr` or the `[Route]` section is missing now, for example after a `helm upgrade` without the earlier values. New nodes get no route. The event is recorded on each Node without a route or, if there is none, on the first Node in alphabetical order.",
 	Advice:  "Restore the setting. If you no longer use pod routes, set `--configure-cloud-routes=false`.",
 }
 
@@ -58,7 +58,7 @@ func affectedByTurningOff(nodes []*v1.Node, written []Route) (affected []*v1.Nod
 		})
 	})
 	if len(unrouted) > 0 || len(nodes) == 0 {
-		return unrouted, "The Pods on this node have no route, because pod routes are no longer managed"
+		return unrouted, "The pods on this node have no route, because pod routes are no longer managed"
 	}
 	return []*v1.Node{firstByName(nodes)}, "Pod routes are no longer managed, so new nodes will get no route"
 }

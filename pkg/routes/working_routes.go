@@ -87,7 +87,7 @@ func (d *Desired) reassign(route DesiredRoute) {
 	}
 	older := d.Wants[at]
 	d.Wants = slices.Delete(d.Wants, at, at+1)
-	d.Problems = append(d.Problems, newProblem(older.Node, older.CIDR, fmt.Errorf("node %s %w, and its route", route.Node, errClaimed)))
+	d.Problems = append(d.Problems, newProblem(older.Node, older.CIDR, fmt.Errorf("node %s %w and already has a route for it", route.Node, errClaimed)))
 }
 
 // existingRoutes is Actual with an index of the router's routes.

@@ -23,7 +23,7 @@ func health(conn grpc.ClientConnInterface) http.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), probeTimeout)
 		defer cancel()
 		if _, err := probe.Probe(ctx, &csi.ProbeRequest{}); err != nil {
-			http.Error(w, "the driver does not answer on its socket: "+err.Error(), http.StatusServiceUnavailable)
+			http.Error(w, "the driver does not respond on its socket: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = fmt.Fprintln(w, "ok")

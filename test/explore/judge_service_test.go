@@ -116,7 +116,7 @@ func (w *world) keptInError(s *v1.Service, b *simulator.LoadBalancerState) bool 
 	if !w.stuck(b) {
 		return false
 	}
-	warning := obstacle{reasons: inError.reasons, words: []string{b.ID + ") is in ERROR; Underlay keeps it", b.ID + ") accepts no changes; Underlay keeps it"}}
+	warning := obstacle{reasons: inError.reasons, words: []string{b.ID + ") is in ERROR; Underlay keeps it", b.ID + ") does not accept updates; Underlay keeps it"}}
 	return b.OperatingStatus != "OFFLINE" && warning.namedIn(w.currentWarnings(s))
 }
 

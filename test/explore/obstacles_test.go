@@ -44,7 +44,7 @@ type obstacle struct {
 
 // The obstacles that can keep a Service more open than it asks.
 var (
-	inError     = obstacle{scope: everything, words: []string{"ERROR", "accepts no changes", "accepts it, but it has no effect"}, reasons: []string{"LoadBalancerFailed", "LoadBalancerIncomplete"}}
+	inError     = obstacle{scope: everything, words: []string{"ERROR", "does not accept updates", "accepts the request, but it has no effect"}, reasons: []string{"LoadBalancerFailed", "LoadBalancerIncomplete"}}
 	notEnforced = obstacle{scope: changes, words: []string{"loadBalancerSourceRanges"}, reasons: []string{"SettingNotSupported", "SourceRangesNotEnforced"}}
 	notConfined = obstacle{scope: changes, words: []string{"internal"}, reasons: []string{"InternalServiceBesideFloatingIP", "OpenAtGlobalAddress"}}
 )

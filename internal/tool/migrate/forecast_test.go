@@ -69,7 +69,7 @@ func TestMigrate_NothingStopsOnlyIfChecked(t *testing.T) {
 	w.ConfigureRouter(w.Stack)
 	w.Serve()
 	w.DeployOld(w.ConfText(), "--cluster-cidr=10.99.0.0/16") // wrong, but the routes exist
-	if _, out := w.migrate(); !strings.HasPrefix(out, "Nothing that works would stop.") || !strings.Contains(out, "of node blue-0 is routed, but") {
+	if _, out := w.migrate(); !strings.HasPrefix(out, "Nothing that works would stop.") || !strings.Contains(out, "of node blue-0 has a route, but") {
 		t.Errorf("got\n%s", out)
 	}
 	w.Cloud.AddFault(simulator.Fault{Match: "GET /v2.0/routers/*", Kind: simulator.FailBefore, Status: 403})

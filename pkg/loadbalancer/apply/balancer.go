@@ -186,7 +186,7 @@ func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) e
 	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota): // deleting the old one frees the address and the quota
 		return nil
 	default:
-		return fmt.Errorf("the load balancer is kept because it may still serve and a replacement cannot be created: %w", err)
+		return fmt.Errorf("the load balancer is kept because it may still forward traffic and a replacement cannot be created: %w", err)
 	}
 }
 

@@ -46,7 +46,7 @@ func (r *run) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error
 	}
 	kindMatters := slices.ContainsFunc(r.Actual.Ports, func(p tree.Port) bool { return len(p.SecurityGroupIDs) > 0 })
 	if created.Stateless != s.Stateless && kindMatters {
-		unusable := fmt.Errorf("the cloud ignores stateful=%t, and the nodes' ports accept no other kind of group: %w", !s.Stateless, cloud.ErrUnsupported)
+		unusable := fmt.Errorf("the cloud ignores stateful=%t, and the nodes' ports require that kind of group: %w", !s.Stateless, cloud.ErrUnsupported)
 		return cloud.Join(unusable, r.Cloud.DeleteSecurityGroup(ctx, created.ID))
 	}
 	r.group = &created

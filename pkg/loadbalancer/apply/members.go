@@ -102,7 +102,7 @@ type PartialError struct {
 }
 
 func (e *PartialError) Error() string {
-	return fmt.Sprintf("%d of %d members serve port %s; Octavia refuses the others: %s", e.Accepted, e.Wanted, e.Key, cloud.Text(e.Cause))
+	return fmt.Sprintf("only %d of %d members serve port %s, because Octavia rejects the others: %s", e.Accepted, e.Wanted, e.Key, cloud.Text(e.Cause))
 }
 
 func (e *PartialError) Unwrap() []error { return []error{plan.ErrPartial, e.Cause} }

@@ -124,7 +124,7 @@ func (a *Applier) writePort(ctx context.Context, portID string, changes []portCh
 	}
 	err = a.Cloud.SetPortGroups(ctx, portID, revision, groups)
 	if errors.Is(err, cloud.ErrNotFound) {
-		return fmt.Errorf("port %s or one of its groups is gone: %w", portID, ErrOutdated)
+		return fmt.Errorf("port %s or one of its security groups no longer exists: %w", portID, ErrOutdated)
 	}
 	return err
 }

@@ -149,9 +149,9 @@ func (a *assigner) successor() *tree.Balancer {
 	}
 	if leader := a.otherLeader(); leader != nil {
 		g.Role = Follower
-		g.Refused = fmt.Errorf("the shared load balancer %s does not exist any more; Service %s has to recreate it first", a.named, leader.who)
+		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists; Service %s has to recreate it first", a.named, leader.who)
 	} else if a.wouldBecomePublic(a.addressAt(a.claim.Shown)) {
-		g.Refused = fmt.Errorf("the shared load balancer %s does not exist any more, and a new one would make the Service public; specify another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
+		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists, and a new one would make the Service public; specify another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (a *assigner) checkPorts(b *tree.Balancer, waits bool) error {
 		if l := b.Listener(port); l != nil {
 			holder = strings.Join(owner.ServicesOfPart(l.Tags, l.Name), ", ")
 		}
-		return fmt.Errorf("port %s belongs to %s: give this Service another port", port, cmp.Or(holder, "a listener that no Service owns"))
+		return fmt.Errorf("port %s belongs to %s: use a different port in this Service", port, cmp.Or(holder, "a listener that no Service owns"))
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (a *assigner) whyPrivate(b *tree.Balancer) string {
 			return fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
 		}
 		if awaitsCleanUp(s) && !failed(b) {
-			return fmt.Sprintf("it would lead to Service %s, which has yet to leave the shared load balancer", spec.ServiceOf(s))
+			return fmt.Sprintf("it would expose Service %s, which has not left the shared load balancer yet", spec.ServiceOf(s))
 		}
 	}
 	return ""

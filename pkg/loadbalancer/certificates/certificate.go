@@ -80,10 +80,10 @@ func checkLeaf(leaf *x509.Certificate) error {
 	case *rsa.PublicKey:
 	case *ecdsa.PublicKey:
 		if key.Params().BitSize < 256 {
-			return fmt.Errorf("its key is on the curve %s, which TLS clients do not accept; %s", key.Params().Name, advice)
+			return fmt.Errorf("its key uses the curve %s, which TLS clients do not accept; %s", key.Params().Name, advice)
 		}
 	default:
-		return fmt.Errorf("its key is of the type %s, which Octavia cannot load; %s", leaf.PublicKeyAlgorithm, advice)
+		return fmt.Errorf("its key type is %s, which Octavia cannot load; %s", leaf.PublicKeyAlgorithm, advice)
 	}
 	if leaf.Subject.CommonName == "" && len(leaf.DNSNames) == 0 {
 		return errors.New("it has neither a common name nor a DNS name, and Octavia needs one; issue it with a common name, which may be its IP address")

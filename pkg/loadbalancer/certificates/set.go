@@ -237,7 +237,7 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 			}
 			if _, known := s.foreign[ref]; !known {
 				if err := s.lookUp(ctx, ref); err != nil {
-					return fmt.Errorf("port %s waits until it is known which namespace certificate %s belongs to: %w", listeners[i].Key(), ref, err)
+					return fmt.Errorf("port %s is not served until Underlay can check which namespace certificate %s belongs to: %w", listeners[i].Key(), ref, err)
 				}
 			}
 			if s.foreign[ref] != "" {

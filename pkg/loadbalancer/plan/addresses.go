@@ -43,7 +43,7 @@ func outgoing(a *fate.Address) bool { return a.Place == fate.Attached && a.Fate.
 func (v *view) planFloatingIP() []step.Step {
 	why := "the Service does not use it"
 	if v.desired.Gone {
-		why = "the Service is gone"
+		why = "the Service no longer exists"
 	}
 	spare := v.addresses(func(a *fate.Address) bool {
 		// A Service that is gone cannot wait for a former load balancer to set the floating IP free.
@@ -62,7 +62,7 @@ func (v *view) changeVIP() []step.Step {
 	if want == nil {
 		return takeOff(old, "the Service is internal")
 	}
-	why := "the Service wants " + want.Address
+	why := "the Service requests " + want.Address
 	var create []step.Step
 	var attach AttachFloatingIP
 	switch {

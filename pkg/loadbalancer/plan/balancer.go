@@ -29,7 +29,7 @@ func (v *view) makeBalancer() []step.Step {
 	drop := DeleteLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Cascade: true, For: &create,
 		Why: "it is in ERROR and is recreated with the same addresses"}
 	if lack := Lacks(v.desired, v.actual); lack != "" {
-		drop.Why += "; it lacks " + lack
+		drop.Why += "; it is missing " + lack
 	}
 	return append(v.vacate(), drop, create)
 }

@@ -23,7 +23,7 @@ func (e *ConflictError) Error() string {
 	if len(e.Holders) > 0 {
 		holder = strings.Join(e.Holders, ", ")
 	}
-	return fmt.Sprintf("port %s of load balancer %s belongs to %s: give this Service another port", e.Key, e.Balancer, holder)
+	return fmt.Sprintf("port %s of load balancer %s belongs to %s: use a different port in this Service", e.Key, e.Balancer, holder)
 }
 
 // ErrBroken means that a load balancer which is not ours is in ERROR.

@@ -72,7 +72,7 @@ func TestPlan_DeletingBalancerReplaced(t *testing.T) {
 		"create load balancer kube_service_blue_shop_web at "+b.VIP.Address+": TCP/80 with 3 members (replaces "+b.ID+", which is being deleted)",
 		"attach floating IP "+address+" to the VIP")
 	s.gone = true
-	w.wants(t, s, "delete floating IP "+address+": the Service is gone")
+	w.wants(t, s, "delete floating IP "+address+": the Service no longer exists")
 }
 
 // The owner of a load balancer in ERROR has to repair it before we can leave it.
@@ -109,8 +109,8 @@ func TestUsersPort(t *testing.T) {
 	s.gone = true
 	w.wants(t, s,
 		"detach floating IP "+address+": its port is not deleted",
-		"delete load balancer kube_service_blue_shop_web with all its parts: no Service uses it any more",
-		"delete floating IP "+address+": the Service is gone")
+		"delete load balancer kube_service_blue_shop_web with its listeners, pools and members: it is no longer used by any Service",
+		"delete floating IP "+address+": the Service no longer exists")
 }
 
 // Settings and monitors that the API did not report are taken as equal.

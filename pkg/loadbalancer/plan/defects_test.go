@@ -136,7 +136,7 @@ func TestDeletion_BalancerGone(t *testing.T) {
 func TestErrorStatus_Repaired(t *testing.T) {
 	w, s := shop(t)
 	w.first().Provisioning = tree.Failed
-	w.wants(t, s, "fail load balancer kube_service_blue_shop_web over: it is in ERROR")
+	w.wants(t, s, "fail over load balancer kube_service_blue_shop_web: it is in ERROR")
 	s.recreate = true
 	address := w.first().VIP.Address
 	w.reach(t, s.desired())
@@ -158,7 +158,7 @@ func TestErrorStatus_SharedNotRecreated(t *testing.T) {
 	w.reach(t, (&intent{service: api, shared: w.first().ID}).desired())
 	w.first().Provisioning = tree.Failed
 	s.recreate = true
-	w.wants(t, s, "fail load balancer kube_service_blue_shop_web over: it is in ERROR")
+	w.wants(t, s, "fail over load balancer kube_service_blue_shop_web: it is in ERROR")
 }
 
 // What is neither the Service's nor this cluster's is not ours to fail over.

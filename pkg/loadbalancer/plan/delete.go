@@ -17,7 +17,7 @@ func (v *view) deleteService() []step.Step {
 		healthier := len(v.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
 		return v.needsRepair() || healthier
 	}
-	return slices.Concat(v.removeFromFormer(early), v.removeFromBalancer("no Service uses it any more"), v.planFloatingIP(), v.pruneSecurityGroups(),
+	return slices.Concat(v.removeFromFormer(early), v.removeFromBalancer("it is no longer used by any Service"), v.planFloatingIP(), v.pruneSecurityGroups(),
 		v.removeFromFormer(func(b *tree.Balancer) bool { return !early(b) }))
 }
 

@@ -47,7 +47,7 @@ func (v *view) portOpens(next *tree.Listener) string {
 	if clients := v.clients(allowed); covers(clients, v.clients(nil)) || covers(clients, v.clients(next.Settings.AllowedCIDRs)) {
 		return ""
 	}
-	return "admits only " + strings.Join(lists.Abridged(allowed, 3), ", ")
+	return "allows only " + strings.Join(lists.Abridged(allowed, 3), ", ")
 }
 
 func disabled(adminUp *bool) bool { return adminUp != nil && !*adminUp }

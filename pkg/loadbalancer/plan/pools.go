@@ -32,7 +32,7 @@ func (v *view) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 func (v *view) fillPool(ref PoolRef, want, at *tree.Pool) (steps []step.Step) {
 	replace := at.MonitorID != "" && (want.Monitor == nil || at.Monitor != nil && at.Monitor.Type != want.Monitor.Type)
 	if replace {
-		why := "none is wanted"
+		why := "health checks are disabled"
 		if want.Monitor != nil {
 			why = "its type is " + at.Monitor.Type + " and cannot be updated in place"
 		}

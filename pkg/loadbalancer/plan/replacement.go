@@ -15,7 +15,7 @@ type MoveFloatingIP struct {
 }
 
 func (s MoveFloatingIP) String() string {
-	return "move floating IP " + s.Address + " to the new load balancer, which ends open connections"
+	return "move floating IP " + s.Address + " to the new load balancer, which closes open connections"
 }
 
 // Alone reports whether the load balancer is the Service's own, and serves no other Service.

@@ -43,13 +43,13 @@ func (s UpdateLoadBalancer) String() string {
 
 func (s DeleteLoadBalancer) String() string {
 	if s.Cascade {
-		return "delete load balancer " + s.Label + " with all its parts" + why(s.Why)
+		return "delete load balancer " + s.Label + " with its listeners, pools and members" + why(s.Why)
 	}
 	return "delete load balancer " + s.Label + why(s.Why)
 }
 
 func (s FailoverLoadBalancer) String() string {
-	return "fail load balancer " + s.Label + " over" + why(s.Why)
+	return "fail over load balancer " + s.Label + why(s.Why)
 }
 
 func (s CreateListener) String() string {

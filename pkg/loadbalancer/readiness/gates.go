@@ -261,9 +261,9 @@ func (g *Gates) check(ctx context.Context, key string) {
 		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
 			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
 		case len(wanted) == 0:
-			g.open(ctx, p, nil, "NoLoadBalancer", "No load balancer has pods with these labels as members")
+			g.open(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
 		case g.hasAll(p, wanted):
-			g.open(ctx, p, wanted[0], "Member", "The load balancers of its Services have it as a member")
+			g.open(ctx, p, wanted[0], "Member", "The pod is a member of the load balancers of its Services")
 		}
 	}
 }
@@ -355,7 +355,7 @@ func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, e
 		reason = worst.String()
 	}
 	first := slices.MinFunc(pods, func(a, b *pod) int { return strings.Compare(a.Name, b.Name) })
-	g.options.Events.Event(service, signals.PodsWait, reason, fmt.Sprintf("%d pods wait for the load balancer, including %s: %s", len(pods), first.Name, reason))
+	g.options.Events.Event(service, signals.PodsWait, reason, fmt.Sprintf("%d pods are waiting for the load balancer, including %s: %s", len(pods), first.Name, reason))
 }
 
 // open sets the condition of a pod. service is one that it waited for, nil: there is none.
@@ -378,7 +378,7 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 		if service != nil {
 			key += service.Name
 			err = rights.Explain(err, rights.GatedPods, rights.PodStatus)
-			g.options.Events.Event(service, signals.PodsWait, "patch", fmt.Sprintf("Pod %s is a member of the load balancer, but its readiness gate cannot be opened: %s", p.Name, err))
+			g.options.Events.Event(service, signals.PodsWait, "patch", fmt.Sprintf("Pod %s is a member of the load balancer, but its readiness gate condition cannot be set: %s", p.Name, err))
 		}
 		log.Error(err, "The readiness gate of a pod cannot be opened")
 		g.checks.AddAfter(key, recheckInterval)

@@ -35,9 +35,9 @@ const (
 func (v verdict) String() string {
 	return [...]string{
 		"it is a member",
-		"it is a member, and too new for Octavia's health monitor to have failed",
+		"it is a new member, and Octavia's health checks have no reliable result yet",
 		"it is a member, and Octavia's health monitor has not checked it yet",
-		"it is a member that does not answer Octavia's health monitor, while others do",
+		"it is a member, but fails Octavia's health checks while other members pass",
 		"it is not a member yet",
 	}[v]
 }

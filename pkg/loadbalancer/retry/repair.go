@@ -66,7 +66,7 @@ func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error)
 	}
 	text := fmt.Sprintf("load balancer %s is in ERROR; the repair is retried with backoff, at least every two hours", b.Name)
 	if m.repair.Err != nil {
-		text += "; the last attempt ended with: " + cloud.Text(m.repair.Err)
+		text += "; the last attempt failed with: " + cloud.Text(m.repair.Err)
 	}
 	return false, errors.New(text)
 }

@@ -149,7 +149,7 @@ func TestRepairs_Choose(t *testing.T) {
 		const failover, recreate = "false <nil>", "true <nil>"
 		expect(0, failover)
 		r.Attempted(&m, b, false, errors.New("no amphora"))
-		expect(4*time.Minute, "ended with: no amphora")
+		expect(4*time.Minute, "failed with: no amphora")
 		expect(time.Minute, recreate)
 		m.Hold("key", cloud.ErrInvalid, retry.Harmful)
 		r.Attempted(&m, b, false, nil)

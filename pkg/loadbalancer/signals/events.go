@@ -29,7 +29,7 @@ var (
 	}
 	NameTaken = telemetry.Event{
 		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
-		Meaning: "A load balancer with this name has another or an unknown owner, so the Service gets a new one.",
+		Meaning: "A load balancer with this name belongs to another cluster or has an unknown owner, so the Service gets a new one.",
 		Advice: "Use a unique `--cluster-name`. " +
 			"If the load balancer belongs to this cluster, stop the cloud controller manager and run `openstack loadbalancer set --tag underlay_cluster_UID --tag underlay_unwatched ID` with the UID of `kube-system`. " +
 			"Set `loadbalancer.openstack.org/load-balancer-id` to that ID and restart. Underlay then deletes the new load balancer.",
@@ -61,7 +61,7 @@ var (
 	}
 	Incomplete = telemetry.Event{
 		Reason: "LoadBalancerIncomplete", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
-		Meaning: "Parts of an ACTIVE load balancer are in ERROR, or have been in PENDING_CREATE for over two minutes. Underlay updates or recreates them. " +
+		Meaning: "Listeners, pools or members of an ACTIVE load balancer are in ERROR, or have been in PENDING_CREATE for over two minutes. Underlay updates or recreates them. " +
 			"Known causes are a failed amphora and provider bugs from Wallaby to early Zed releases. The event also reports a QoS policy that could not be copied to a replacement.",
 		Advice: "If this recurs, ask your OpenStack administrator to check the provider's log.",
 	}

@@ -19,7 +19,7 @@ import (
 var (
 	reconcileDuration = declare(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_duration_seconds", Type: "histogram", Labels: []string{"operation"},
-		Meaning: "Time that one call of the service controller took, waiting for Octavia included, by operation: loadbalancer_ensure, loadbalancer_update or loadbalancer_delete.",
+		Meaning: "Duration of calls from the service controller, including the wait for Octavia, by operation: loadbalancer_ensure, loadbalancer_update or loadbalancer_delete.",
 	}).HistogramVec([]float64{0.1, 0.5, 1, 5, 10, 30, 60, 120, 300, 600})
 	reconcileTotal = declare(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_total", Type: "counter", Labels: []string{"operation"},
@@ -52,8 +52,8 @@ var (
 	}).Counter()
 	orphansByKind = declare(telemetry.Metric{
 		Name: "underlay_load_balancer_orphans", Type: "gauge", Labels: []string{"kind"},
-		Meaning: "Objects of this cluster whose Service is gone, as of the last resync, by kind: load_balancer, listeners, floating_ip, security_group or certificate. They are kept in case the Service returns.",
-		Advice:  "Above 0 for long: `underlay status` names them, and `underlay cleanup --orphans` removes them.",
+		Meaning: "Objects of this cluster whose Service was deleted, as of the last resync, by kind: load_balancer, listeners, floating_ip, security_group or certificate. They are kept in case the Service returns.",
+		Advice:  "Above 0 for a long time: `underlay status` lists them, and `underlay cleanup --orphans` removes them.",
 	}).GaugeVec()
 	certificateExpiry = declare(telemetry.Metric{
 		Name: "underlay_certificate_expiration_timestamp_seconds", Type: "gauge", Labels: []string{"namespace", "service", "secret"},

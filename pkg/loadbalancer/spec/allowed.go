@@ -16,7 +16,7 @@ func (r *resolver) allowed() []string {
 	case r.caps.Has(tree.AllowedCIDRs):
 		ranges := r.ranges.of(r.vipFamilies...)
 		if len(ranges) == 0 {
-			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners stay as open as they are", "add a range of such a family")
+			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
 		}
 		return lists.Map(ranges, netip.Prefix.String)
 	}

@@ -25,7 +25,7 @@ func TestAnnotations_WithoutPrefix(t *testing.T) {
 		service, n := web(), worker("n1", "10.0.0.11")
 		service.Annotations = map[string]string{key: "true"}
 		_, _, notices := resolve(t, input(service, n), cloud(n))
-		warned := len(notices) == 1 && notices[0].Reason == spec.UnknownAnnotation && strings.HasSuffix(notices[0].Message, "write "+want)
+		warned := len(notices) == 1 && notices[0].Reason == spec.UnknownAnnotation && strings.HasSuffix(notices[0].Message, "use "+want)
 		if want == "" && len(notices) > 0 || want != "" && !warned {
 			t.Errorf("%s: got %v, want the key %q", key, notices, want)
 		}

@@ -96,9 +96,9 @@ func (r *reader) screen(in Input) {
 		case a.MaxLength > 0 && utf8.RuneCountInString(text) > a.MaxLength:
 			r.reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
 		case size > room:
-			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records may have %d KiB together", LoadBalancerSettings, maxRecorded>>10))
+			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records are limited to %d KiB in total", LoadBalancerSettings, maxRecorded>>10))
 		case ignoredPadding(in, key):
-			r.reject(key, r.texts[key], "has white space around it", "remove the white space to apply it")
+			r.reject(key, r.texts[key], "has leading or trailing whitespace", "remove the whitespace to apply it")
 		default:
 			texts[key], room = text, room-size
 		}
@@ -303,7 +303,7 @@ func parseLabels(text string) (map[string]string, bool) {
 func (s scope) hostname(name string) setting[string] {
 	return read(s, name, "", func(text string) (string, string) {
 		if _, err := netip.ParseAddr(text); err == nil {
-			return "", "use a DNS name: the Service shows its IP address by default"
+			return "", "use a DNS name: the Service publishes its IP address by default"
 		}
 		if text != "" && len(validation.IsDNS1123Subdomain(text)) > 0 {
 			return "", "use lower case letters, digits, hyphens and dots, such as www.example.com"

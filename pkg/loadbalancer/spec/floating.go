@@ -121,7 +121,7 @@ func (r *resolver) floatingIP() {
 		r.notice(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
 	default:
 		intent.Unusable = true
-		r.notice(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service shows its address in that subnet; "+
+		r.notice(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service publishes its private address; "+
 			"to get one, connect the subnet to a router with an external gateway", r.floatingSubnet())
 	}
 }
@@ -159,12 +159,12 @@ func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
 	inNamedNetwork := named.value != "" && r.facts.networkOf(vip) == named.value
 	isPublic := r.facts.externalNetwork(named.value) || r.facts.sharedPublic(r.floatingSubnet())
 	if inNamedNetwork && len(r.facts.ExternalNetworks) > 0 && !isPublic {
-		r.notice(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service shows its address in that network; "+
-			"name an external network, or make the Service internal", named.from(floatNetworkID), named.value)
+		r.notice(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service publishes its private address; "+
+			"specify an external network, or make the Service internal", named.from(floatNetworkID), named.value)
 	}
 	if inNamedNetwork || r.needsNoFloatingIP(r.floatingSubnet()) {
 		if b := r.facts.Balancer; b != nil && intent.Address != "" && intent.Address != b.Public().Address {
-			r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, which can only be chosen at creation", r.floating.address.key, intent.Address, b.Public().Address)
+			r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.key, intent.Address, b.Public().Address)
 		}
 		intent.Unusable, intent.Address = true, ""
 		return true

@@ -178,15 +178,15 @@ func (r *resolver) globalLeak() leak {
 	case byUsersGroups && r.facts.Filters == nil && !r.facts.NoSecurityGroups:
 		return leak{cause: "the security groups cannot be read"}
 	case r.groupLimits() && r.staysOpen():
-		return leak{cause: "its security group admits all clients", certain: true}
+		return leak{cause: "its security group allows all clients", certain: true}
 	case ovn:
 		return r.nodesLeak(v1.IPv6Protocol, notInternet)
 	case r.hasVIPGroups():
 		return r.vipGroupsLeak(notInternet)
 	case !r.listenersLimit():
-		return leak{cause: r.describeOctavia() + " cannot limit the clients", certain: true}
+		return leak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
 	case r.staysOpen():
-		return leak{cause: "its listeners admit all clients", certain: true}
+		return leak{cause: "its listeners allow all clients", certain: true}
 	default:
 		return r.amphoraLeak()
 	}
@@ -228,7 +228,7 @@ func (intent Intent) withoutOpenIPv6(f Facts) Intent {
 	if found := r.globalLeak(); found.certain && !r.mayStayOpenInIPv6() {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
-		intent.noticeSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be open to anybody, because %s", found.cause)
+		intent.noticeSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
 	}
 	return intent
 }
@@ -239,13 +239,13 @@ func (r *resolver) confineIPv6() {
 	switch found := r.globalLeak(); {
 	case found.cause == "":
 	case !found.certain:
-		r.advise(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be open to anybody: %s", found.cause)
+		r.advise(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
 	case r.mayStayOpenInIPv6():
 		r.noticeOrAdvise(!r.staysOpen(), OpenAtGlobalAddress,
-			"the Service is internal, but its global IPv6 address is open to anybody: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
+			"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
 		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
-			"close that way in, or choose a subnet of private addresses with "+subnetID+adviceAllow)
+			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllow)
 	}
 	r.confined = findLegacyConfinement(r)
 	r.confined.advise(&r.Intent)

@@ -89,7 +89,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 		}
 	}
 	if unknown = lists.Unique(unknown); len(unknown) > 0 {
-		r.advise(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their address is on no port or on several: %s, …",
+		r.advise(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
 			len(unknown), len(r.nodes), unknown[0])
 	}
 	return ports

@@ -112,7 +112,7 @@ func (r *reader) mayHold(in Input, key string) bool {
 func (intent *Intent) holdBack(held heldBack) {
 	kept := map[stored.AnnotationKey]string{}
 	for key, p := range held {
-		intent.notice(SettingHeldBack, "%v. Until then %s", p, heldEffect(key))
+		intent.notice(SettingHeldBack, "%v. Until then, %s", p, heldEffect(key))
 		if value, found := intent.lastApplied.Annotation(storedKey(key)); found {
 			kept[storedKey(key)] = value
 		}
@@ -146,11 +146,11 @@ func (intent *Intent) holdBack(held heldBack) {
 func heldEffect(key string) string {
 	switch key {
 	case Prefix + keepFloatingIP:
-		return "the floating IP is kept, also when the Service is deleted"
+		return "the floating IP is kept, even if the Service is deleted"
 	case Prefix + nodeSelector:
-		return "no further node becomes a member"
+		return "no more nodes are added as members"
 	default:
-		return "the setting stays as it is"
+		return "the setting is not changed"
 	}
 }
 
@@ -223,5 +223,5 @@ func (intent *Intent) publicNotice(actual tree.Actual) []Notice {
 	if address == "" {
 		return nil
 	}
-	return []Notice{{Reason: SettingHeldBack, Message: fmt.Sprintf("%v. The Service is public now, at %s, and gets no new port until then", *unread, address)}}
+	return []Notice{{Reason: SettingHeldBack, Message: fmt.Sprintf("%v. The Service is currently public at %s, and new ports are not added until this is fixed", *unread, address)}}
 }

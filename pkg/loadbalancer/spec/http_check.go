@@ -27,7 +27,7 @@ var (
 
 func parseCheckPath(text string) (path, advice string) {
 	if text != "" && !checkPath.MatchString(text) {
-		return "", "begin with one slash, and percent-encode spaces, quotes, & and #"
+		return "", "start with a single slash, and percent-encode spaces, quotes, & and #"
 	}
 	return text, ""
 }
@@ -86,6 +86,6 @@ func (r *resolver) noticeHTTPCheck(p *portIntent, monitor *tree.Monitor) {
 		r.advise(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
 	case p.checkPort != 0:
 		r.advise(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
-			"put the path into the pods' readinessProbe", check.key, p.key)
+			"set the path in the pods' readinessProbe", check.key, p.key)
 	}
 }

@@ -77,7 +77,7 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 		r.ignoreUnsupported(p.name, p.wanted.key)
 	case r.replacementApplies(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the controller reports on that
 	case p.wanted.value != "":
-		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s asks for %s, but the load balancer has %s, %s",
+		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
 			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
 	case r.wasRequested(p):
 		r.advise(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.howToApply(p.name))
@@ -93,7 +93,7 @@ func (r *resolver) replacementApplies(name string) bool {
 }
 
 func (r *resolver) howToApply(name string) string {
-	const fixed = "which can only be chosen at creation; to apply the change, "
+	const fixed = "which cannot be changed after creation; to apply the change, "
 	if r.replacementApplies(name) {
 		return fixed + "request a replacement with a new value of the annotation " + Replace
 	}
@@ -127,13 +127,13 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 	removed := network.value == "" && intent.lastApplied.FloatingNetworkID.Is(ip.NetworkID)
 	switch {
 	case ip.NetworkID != "" && network.value != "" && network.value != ip.NetworkID:
-		return say("%s asks for %s, but floating IP %s is in network %s", network.from(floatNetworkID), network.value, ip.Address, ip.NetworkID)
+		return say("%s requests %s, but floating IP %s is in network %s", network.from(floatNetworkID), network.value, ip.Address, ip.NetworkID)
 	case ip.NetworkID != "" && removed && floating.NetworkID != ip.NetworkID:
 		return say("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
 	case floating.BlockedReason != "":
 		return say("%s", floating.BlockedReason)
 	case len(floating.SubnetIDs) > 0 && !slices.ContainsFunc(floating.SubnetIDs, mayContain):
-		return say("%s asks for a subnet other than that of floating IP %s", intent.floating.subnets.from(), ip.Address)
+		return say("%s requests a subnet other than that of floating IP %s", intent.floating.subnets.from(), ip.Address)
 	}
 	return nil
 }

@@ -297,7 +297,7 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
 			w.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggest(name, names))
 		} else if meant := meantKey(key); meant != "" && service.Annotations[meant] == "" {
-			w.notice(UnknownAnnotation, "annotation %s lacks the right prefix and has no effect; write %s", key, meant)
+			w.notice(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, meant)
 		}
 	}
 }

@@ -155,7 +155,7 @@ func (k *keeper) keepAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	case !isNoted, k.exposed:
 		k.keepOpenListener(p, l)
 	case !k.caps.Has(tree.AllowedCIDRs):
-		k.reject("port "+p.key.String(), text, "are allowed CIDRs that were set by hand, and that "+k.describeOctavia()+" cannot enforce",
+		k.reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+k.describeOctavia()+" cannot enforce",
 			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
 	case k.confinesIPv6() && parseRanges(noted).allowsIPv6Internet():
 		confine(parseRanges(noted))

@@ -24,7 +24,7 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 		intent.floating.address = setting[string]{}
 		intent.applied.IgnoredAddress.Set(asked.value)
 		intent.notices = slices.Clone(intent.notices)
-		intent.notice(SettingIsFixed, "%s asks for %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
+		intent.notice(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
 			asked.key, asked.value, held.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+asked.value))
 	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
 		intent.lastApplied.IgnoredAddress.Remove()
@@ -76,6 +76,6 @@ func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	if !b.HasVIP(intent.knownAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {
 		return nil
 	}
-	return &Notice{Reason: SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was taken over without a floating IP, so it keeps the address " +
+	return &Notice{Reason: SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was adopted without a floating IP, so it keeps the address " +
 		b.Public().Address + "; make the Service internal, or attach a floating IP to port " + b.Public().PortID}
 }

@@ -102,7 +102,7 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",
 			text.Short(r.caps.Provider), Prefix+enableMonitor)
 	default:
-		why = fmt.Sprintf("another controller created the load balancer without a health monitor that asks kube-proxy, and none is added; allow the load balancer to reach the nodes' TCP port %d "+
+		why = fmt.Sprintf("another controller created the load balancer without a health monitor that queries kube-proxy, and Underlay does not add one; allow the load balancer to reach the nodes' TCP port %d "+
 			"(healthCheckNodePort), then set annotation %s: \"true\"", p.checkPort, Prefix+enableMonitor)
 	}
 	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)

@@ -116,8 +116,8 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
 	}
-	r.advise(SettingNotSupported, "port %s: with the method %s, a single amphora forgets session affinity at every change of the load balancer; "+
-		"to keep it, set annotation %s: %s, which moves clients once", p.key, chosen, Prefix+method, sourceIP)
+	r.advise(SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
+		"to keep it, set annotation %s: %s, which reassigns clients once", p.key, chosen, Prefix+method, sourceIP)
 	return chosen
 }
 
@@ -134,6 +134,6 @@ func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int
 	case sticky == nil:
 		return r.affinitySeconds
 	}
-	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool got its affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
+	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
 	return 0
 }

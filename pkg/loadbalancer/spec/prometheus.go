@@ -50,7 +50,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 	l.Settings.AllowedCIDRs = lists.Map(ranges.of(r.vipFamilies...), netip.Prefix.String)
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
-		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range of such a family")
+		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
 	case r.hasVIPGroups() && ranges.restricted(r.vipFamilies...):
 		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
 	case r.hasVIPGroups(), r.openWithoutCIDRs(ranges):

@@ -50,7 +50,7 @@ func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
 		s.refused = append(s.refused, Prefix+useAppProtocol) // it decides which ports terminate TLS
 	}
 	if ask.explicit.value != "" && protocolOf(ask.explicit.value).Transport() != transport {
-		s.reject(ask.explicit.key, ask.explicit.value, "does not match a port whose protocol is "+string(transport), "choose one that runs over "+string(transport)+", or change the port")
+		s.reject(ask.explicit.key, ask.explicit.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
 		ask.explicit.value = ""
 	}
 	p.listener, p.pool = transport, transport

@@ -90,7 +90,7 @@ func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 // adviseOnSharedNetwork warns an internal Service that does not limit its clients.
 func (r *resolver) adviseOnSharedNetwork(network string) {
 	if !r.hasRanges && !r.hasVIPGroups() {
-		r.advise(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so clients outside may reach it without a floating IP; "+
+		r.advise(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+
 			"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 	}
 }

@@ -231,7 +231,7 @@ func (r *resolver) noticeFixedAddresses(actual *tree.Balancer) {
 		if !r.facts.Shared {
 			advice = r.howToApply(balancerIP)
 		}
-		r.notice(SettingIsFixed, "%s asks for address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
+		r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
 	}
 }
 

@@ -137,7 +137,7 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 		all = append(all, &s)
 	}
 	if len(outside) > 0 {
-		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor addresses of nodes are not members (restrict=members in cloud.conf): %s",
+		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
 			text.Short(strings.Join(lists.Unique(outside), ", ")))
 	}
 	return all

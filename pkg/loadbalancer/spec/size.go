@@ -33,12 +33,12 @@ func (r *reader) rejectSize(advice, format string, args ...any) {
 func (r *reader) checkSize(in *Input) {
 	ports := len(in.Service.Spec.Ports)
 	if ports > maxPorts {
-		r.rejectSize("divide it into several Services", "it has %d ports, and the limit is %d", ports, maxPorts)
+		r.rejectSize("split it into several Services", "it has %d ports, and the limit is %d", ports, maxPorts)
 	}
 	if UsesPodMembers(in.Service) {
 		targets, members := countPodMembers(in)
 		if ports = max(ports, targets); members > maxMembers {
-			r.rejectSize("divide it into several Services", "its ports have %d endpoints together, and the limit is %d", members, maxMembers)
+			r.rejectSize("split it into several Services", "its ports have %d endpoints in total, and the limit is %d", members, maxMembers)
 			in.Endpoints = nil
 		}
 	}
@@ -46,8 +46,8 @@ func (r *reader) checkSize(in *Input) {
 	if ports*entries <= maxEntries {
 		return
 	}
-	r.rejectSize("merge ranges, or divide it into several Services",
-		"%d ports with %d source ranges, certificates and tags each are %d entries, and the limit is %d", ports, entries, ports*entries, maxEntries)
+	r.rejectSize("merge ranges, or split it into several Services",
+		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxEntries)
 	for _, name := range copiedLists {
 		if items := split(r.texts[Prefix+name]); len(items) > 0 {
 			r.texts[Prefix+name] = items[0][:min(len(items[0]), maxText)]
@@ -64,8 +64,8 @@ func (r *reader) checkNodeCount(intent *Intent) {
 		}
 	}
 	if members := ports * len(intent.nodes); members > maxMembers {
-		r.rejectSize("choose fewer nodes with "+nodeSelector+", or divide it into several Services",
-			"%d ports with %d nodes each are %d members, and the limit is %d", ports, len(intent.nodes), members, maxMembers)
+		r.rejectSize("choose fewer nodes with "+nodeSelector+", or split it into several Services",
+			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, len(intent.nodes), members, maxMembers)
 	}
 }
 

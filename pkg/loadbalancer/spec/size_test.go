@@ -57,7 +57,7 @@ func TestSize_Limits(t *testing.T) {
 		"most members":          {in: sized(1000, 0, 500)},
 		"too many members":      {sized(1000, 0, 501), "501000 members, and the limit is 500000"},
 		"few nodes are chosen":  {in: fewNodes},
-		"too many pods":         {withSlices(501, 1000, 0), "501000 endpoints together, and the limit is 500000"},
+		"too many pods":         {withSlices(501, 1000, 0), "501000 endpoints in total, and the limit is 500000"},
 		"too many target ports": {withSlices(51, 1, 5000), "255000 entries"},
 	} {
 		_, err := spec.Read(tt.in)

@@ -65,7 +65,7 @@ func (r *reader) addresses(service *v1.Service, w *Intent) {
 			r.reject(key, text, "is the second address of its IP family", "use at most one per family")
 		}
 		if !slices.Contains(w.families, family) {
-			r.reject(key, text, "is of an IP family that the Service does not have", "use an address of a family in spec.ipFamilies")
+			r.reject(key, text, "is in an IP family that the Service does not have", "use an address of a family in spec.ipFamilies")
 		}
 		seen[family] = true
 		if family == v1.IPv4Protocol && !w.internal {

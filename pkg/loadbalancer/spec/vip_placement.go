@@ -53,12 +53,12 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	}
 	advice := "use an address in one of them, or choose another subnet with " + subnetID
 	if r.internal {
-		advice += "; a floating IP needs a Service that is not internal"
+		advice += "; an internal Service cannot have a floating IP"
 	}
 	switch at := slices.IndexFunc(all, func(s tree.Subnet) bool { return s.Contains(vip.Address) }); {
 	case len(all) == 0: // no subnet is visible: Neutron decides
 	case at < 0:
-		r.reject(wanted.key, vip.Address, "is in none of the subnets that the load balancer can be in: "+ranges(all), advice)
+		r.reject(wanted.key, vip.Address, "is not in any subnet that the load balancer can use: "+ranges(all), advice)
 	case vip.SubnetID != "":
 		vip.SubnetID = all[at].ID
 	}
@@ -134,7 +134,7 @@ func (r *resolver) additionalVIP(family v1.IPFamily) {
 		return
 	}
 	if subnet := r.facts.subnet(vip.SubnetID); subnet != nil && familyOfSubnet(subnet) != family {
-		r.reject(r.vip.additionalSubnet.key, subnet.ID, "is of the same IP family as the subnet of the first address", "name an "+string(family)+" subnet, or remove it")
+		r.reject(r.vip.additionalSubnet.key, subnet.ID, "has the same IP family as the subnet of the first address", "specify an "+string(family)+" subnet, or remove it")
 	}
 	r.assignVIPAddress(&vip, family)
 	b.AdditionalVIPs = []tree.VIP{vip}
@@ -192,7 +192,7 @@ func (r *resolver) checkInternal() {
 		case refuses:
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		default:
-			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where clients outside reach it without a floating IP; "+
+			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; "+
 				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 		}
 	}
@@ -234,7 +234,7 @@ func (r *resolver) noticeUnknownSubnets() {
 	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
 	check := func(named setting[string]) {
 		if id := named.value; named.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.external(id) {
-			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID", named.key, id)
+			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", named.key, id)
 		}
 	}
 	if creates && r.vip.port.value == "" {

@@ -73,7 +73,7 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 		vip.SubnetID = sibling
 		return vip, family
 	case !r.translates():
-		r.reject(cmp.Or(r.vip.placedBy(), subnetID), "", "leads to a network without an "+string(family)+" subnet, and only a TCP proxy serves one IP family from the other",
+		r.reject(cmp.Or(r.vip.placedBy(), subnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
 			"choose a subnet of a family in spec.ipFamilies")
 	}
 	return vip, actual
@@ -131,7 +131,7 @@ func (r *resolver) noticeOtherFamily() {
 		return
 	}
 	if r.facts.Shared && !r.translates() && len(r.ownListeners()) == 0 {
-		r.reject(LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy in front of nodes serves one IP family from the other",
+		r.reject(LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy with nodes as members can forward between IP families",
 			"specify another load balancer, or remove it")
 		return
 	}

@@ -94,7 +94,7 @@ func (c *Client) Claim(ctx context.Context, namespace, name string) (annotations
 		} `json:"metadata"`
 	}
 	if err := c.do(ctx, request{apiVersion: "v1", namespace: namespace, resource: "persistentvolumeclaims", name: name}, &claim); err != nil {
-		return nil, "", fmt.Errorf("read claim %s/%s: %w", namespace, name, err)
+		return nil, "", fmt.Errorf("read PVC %s/%s: %w", namespace, name, err)
 	}
 	return claim.Metadata.Annotations, claim.Metadata.UID, nil
 }

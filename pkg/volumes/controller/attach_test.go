@@ -265,7 +265,7 @@ func TestAttach_NotFound(t *testing.T) {
 		nothing := "4f1c6d4e-0000-4000-8000-000000000000"
 		v := p.create("pvc-1", 1).GetVolumeId()
 		refused(w, p.ControllerPublishVolume, publish(nothing, w.nodes[0]), codes.NotFound)
-		refused(w, p.ControllerPublishVolume, publish(v, nothing), codes.NotFound, "node is gone")
+		refused(w, p.ControllerPublishVolume, publish(v, nothing), codes.NotFound, "server no longer exists")
 		p.detach(nothing, w.nodes[0])
 		p.detach(v, nothing)
 		refused(w, p.ControllerPublishVolume, publish("", w.nodes[0]), codes.InvalidArgument)
@@ -285,7 +285,7 @@ func TestAttach_ServerInError(t *testing.T) {
 		if !p.hasEvent("VolumeHeld") {
 			t.Error("the owner of the volume heard nothing")
 		}
-		refused(w, p.ControllerPublishVolume, publish(v, w.nodes[1]), codes.FailedPrecondition, w.nodes[0], "detaches no volumes")
+		refused(w, p.ControllerPublishVolume, publish(v, w.nodes[1]), codes.FailedPrecondition, w.nodes[0], "cannot detach volumes")
 
 		// The operator deletes the server, and Nova leaves the attachment behind.
 		w.cloud.SetAttachmentOrphans(true)
@@ -308,7 +308,7 @@ func TestDetach_ServerRefuses(t *testing.T) {
 			p.attach(v, w.nodes[0])
 			w.cloud.SetServerStatus(w.nodes[0], state)
 			refused(w, p.ControllerPublishVolume, publish(other, w.nodes[0]), codes.FailedPrecondition, "stuck")
-			refused(w, p.ControllerUnpublishVolume, unpublish(v, w.nodes[0]), codes.FailedPrecondition, "detaches no volumes")
+			refused(w, p.ControllerUnpublishVolume, unpublish(v, w.nodes[0]), codes.FailedPrecondition, "cannot detach volumes")
 			w.cloud.SetServerStatus(w.nodes[0], "ACTIVE")
 			p.detach(v, w.nodes[0])
 			w.want(v, "available")
@@ -464,7 +464,7 @@ func TestDelete_Fails(t *testing.T) {
 		v := p.create("pvc-1", 1).GetVolumeId()
 		w.cloud.FailNextVolumeWork(simulator.DeleteVolume, "the backend is away")
 		for range 2 { // the second time it is error_deleting already
-			refused(w, p.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: v}, codes.FailedPrecondition, "error_deleting", "operator")
+			refused(w, p.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: v}, codes.FailedPrecondition, "error_deleting", "administrator")
 		}
 		if !p.hasEvent("VolumeNotDeleted") {
 			t.Error("the owner of the volume heard nothing")

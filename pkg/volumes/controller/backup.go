@@ -64,7 +64,7 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 func (c *copyOperation) watchProgress(ctx context.Context, backup volumeCopy) {
 	r := backup.remedy
 	r.Since = cmp.Or(r.Since, backup.created)
-	_ = c.s.report(ctx, operation{"finish " + backup.id, eventSnapshotNotCreated, c.subject()}, withRemedy(aborted("backup %s is still creating", backup.id), r))
+	_ = c.s.report(ctx, operation{"finish " + backup.id, eventSnapshotNotCreated, c.subject()}, withRemedy(aborted("backup %s is still being created", backup.id), r))
 }
 
 // backupWriteError is writeError for a write that needs cinder-backup, which many clouds do not run.
@@ -92,7 +92,7 @@ func (c *copyOperation) requestBackup(ctx context.Context) error {
 	}
 	// The sidecar may not call again, and nothing else refers to the snapshot.
 	if kept := c.p.deleteBackupSource(ctx, c.unstartedBackup()); kept != nil {
-		return abortedBy(kept, "%s; and its source is not deleted yet", status.Convert(err).Message())
+		return abortedBy(kept, "%s; its temporary source is not deleted yet", status.Convert(err).Message())
 	}
 	return err
 }

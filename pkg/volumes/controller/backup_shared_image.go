@@ -61,9 +61,9 @@ func (p *project) checkErasesNoOther(ctx context.Context, c volumeCopy) error {
 		return nil
 	}
 	return p.postponed.add(c, withRemedy(
-		status.Errorf(codes.FailedPrecondition, "backup %s stays, because Cinder's Ceph backup driver would erase the data of backup %s with it", c.id, backupLabel(*owner)),
+		status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because Cinder's Ceph backup driver would erase the data of backup %s with it", c.id, backupLabel(*owner)),
 		verdict.Remedy{Text: "take a new backup of the PVC, and then delete the VolumeSnapshot of backup " + owner.ID +
-			" or wait until it expires (`kubectl get volumesnapshotcontents -o yaml` has the IDs); do not delete backup " + c.id + " in OpenStack before that"}))
+			" or wait until it expires (`kubectl get volumesnapshotcontents -o yaml` shows the IDs); do not delete backup " + c.id + " in OpenStack before that"}))
 }
 
 // awaitOtherBackup returns the error for an operation that has to wait for another backup of the same volume.
@@ -82,7 +82,7 @@ func (l backupList) checkOwnData(b block.Backup) (warning string, err error) {
 		if other.IsComplete() && l.driverOfMember(other) == driverCeph {
 			return "", withRemedy(
 				status.Errorf(codes.FailedPrecondition, "backup %s has lost its data: Cinder's Ceph backup driver overwrote it with the later backup %s of the same volume", b.ID, backupLabel(other)),
-				verdict.Remedy{Text: "restore the VolumeSnapshot of backup " + other.ID + " or a newer one (`kubectl get volumesnapshotcontents -o yaml` has the IDs)"})
+				verdict.Remedy{Text: "restore the VolumeSnapshot of backup " + other.ID + " or a newer one (`kubectl get volumesnapshotcontents -o yaml` shows the IDs)"})
 		}
 	}
 	if other := later.changing(); other != nil {

@@ -107,9 +107,9 @@ func temporaryMetadata(source, backup map[string]string) map[string]string {
 // deleteFailedTemporaryVolume returns why Cinder could not create the volume. The error is final only after the volume
 // is gone.
 func (c *copyOperation) deleteFailedTemporaryVolume(ctx context.Context, v block.Volume) error {
-	why := cmp.Or(c.p.failureReason(ctx, v.ID), "Cinder gives no reason")
+	why := cmp.Or(c.p.failureReason(ctx, v.ID), "Cinder reports no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
-		return abortedBy(err, "the temporary volume %s for backup %s failed: %s; and it is not deleted yet", v.ID, c.name, why)
+		return abortedBy(err, "the temporary volume %s for backup %s failed: %s; it is not deleted yet", v.ID, c.name, why)
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not create volume %s: %s", v.Name, why), verdict.CinderFails())
 }

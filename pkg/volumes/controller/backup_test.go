@@ -330,9 +330,9 @@ func TestBackup_TemporaryVolumeUndeletable(t *testing.T) {
 		w.cloud.FailNextVolumeWork(simulator.DeleteVolume, "the backend is away")
 		id := p.snapshot("monday", volume, fullBackup).GetSnapshotId()
 		time.Sleep(time.Minute)
-		refused(w, p.GetSnapshot, &csi.GetSnapshotRequest{SnapshotId: id}, codes.FailedPrecondition, "operator")
+		refused(w, p.GetSnapshot, &csi.GetSnapshotRequest{SnapshotId: id}, codes.FailedPrecondition, "administrator")
 		p.ready(id)
-		refused(w, p.DeleteSnapshot, deleteCopy(id), codes.FailedPrecondition, "operator")
+		refused(w, p.DeleteSnapshot, deleteCopy(id), codes.FailedPrecondition, "administrator")
 	})
 }
 

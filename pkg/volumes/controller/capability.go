@@ -26,7 +26,7 @@ func manyWriters(mode csi.VolumeCapability_AccessMode_Mode) bool {
 // being mounted on two nodes if one of them writes.
 func corruptionRisk(c *csi.VolumeCapability) string {
 	if c.GetMount() != nil && manyWriters(c.GetAccessMode().GetMode()) {
-		return "a filesystem is corrupted if several nodes use it and one of them writes; ask for ReadWriteMany with volumeMode: Block, or for ReadWriteOnce"
+		return "a filesystem is corrupted if several nodes use it and one of them writes; use ReadWriteMany with volumeMode: Block, or ReadWriteOnce"
 	}
 	return ""
 }
@@ -77,7 +77,7 @@ func (s *Service) ValidateVolumeCapabilities(ctx context.Context, r *csi.Validat
 		return nil, readError(ctx, "read volume "+r.GetVolumeId(), err)
 	}
 	if v.Status == block.StatusGone {
-		return nil, refusalError(verdict.Verdict{Code: codes.NotFound, Reason: "there is no such volume"}, "volume "+v.ID, string(v.Status), "")
+		return nil, refusalError(verdict.Verdict{Code: codes.NotFound, Reason: "the volume does not exist"}, "volume "+v.ID, string(v.Status), "")
 	}
 	for _, c := range r.GetVolumeCapabilities() {
 		if err := checkCapability(c); err != nil {

@@ -43,7 +43,7 @@ func TestExpansion(t *testing.T) {
 		refused(w, p.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: v}, codes.InvalidArgument)
 		refused(w, p.ControllerExpandVolume, grow("4f1c6d4e-0000-4000-8000-000000000000", 1), codes.NotFound)
 		w.cloud.SetVolumeQuota("", "gigabytes", 3)
-		refused(w, p.ControllerExpandVolume, grow(v, 4), codes.OutOfRange, "ask for less")
+		refused(w, p.ControllerExpandVolume, grow(v, 4), codes.OutOfRange, "request a smaller size")
 		must(w, p.ControllerExpandVolume, grow(v, 3))
 	})
 }
@@ -55,7 +55,7 @@ func TestExpand_FailsThenResumes(t *testing.T) {
 		v := p.create("pvc-1", 1).GetVolumeId()
 		w.cloud.FailNextVolumeWork(simulator.ExtendVolume, "the pool is full")
 		for range 2 {
-			refused(w, p.ControllerExpandVolume, grow(v, 2), codes.FailedPrecondition, "the data is unchanged", "operator")
+			refused(w, p.ControllerExpandVolume, grow(v, 2), codes.FailedPrecondition, "the data is unchanged", "administrator")
 		}
 		if !p.hasEvent("VolumeNotExtended") {
 			t.Error("the owner of the volume heard nothing")

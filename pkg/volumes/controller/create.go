@@ -178,9 +178,9 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	if why == "" && c.s.isRestored(c.request, v) {
 		why = c.restoreFailure(ctx)
 	}
-	why = cmp.Or(why, "Cinder gives no reason")
+	why = cmp.Or(why, "Cinder reports no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
-		return abortedBy(err, "volume %s (%s) failed: %s; and it is not deleted yet", v.Name, v.ID, why)
+		return abortedBy(err, "volume %s (%s) failed: %s; it is not deleted yet", v.Name, v.ID, why)
 	}
 	klog.FromContext(ctx).Info("Deleted a volume that Cinder could not create", "volume", v.ID, "name", v.Name, "reason", why)
 	if !restoreFailed && c.retryInAnyZone() {

@@ -446,7 +446,7 @@ func TestCreate_Cancelled(t *testing.T) {
 		defer cancel()
 		_, err := p.CreateVolume(ctx, createRequest("pvc-1", 1))
 		if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "still creating") {
-			t.Errorf("got %v, want DeadlineExceeded that says that it is still creating", err)
+			t.Errorf("got %v, want DeadlineExceeded that says that it is still being created", err)
 		}
 		if ctx.Err() != nil {
 			t.Error("the answer came after the caller's time was over")

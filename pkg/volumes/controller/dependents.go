@@ -51,7 +51,7 @@ func (p *project) keptForVolumes(ctx context.Context, kind, id string) error {
 		}
 		return fmt.Sprintf("%s (%.60q)", v.ID, v.Name)
 	})
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "the storage keeps %s %s, since these volumes were created from it: %s", kind, id, labels),
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "the storage backend cannot delete %s %s, because these volumes were created from it: %s", kind, id, labels),
 		verdict.DeleteVolumesFirst(clones[0].ID))
 }
 
@@ -96,5 +96,5 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 	labels := enumerate(later, backupLabel)
 	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
 	remedy.Text = "wait until your retention policy has deleted them, or " + remedy.Text
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s stays, since these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
 }

@@ -28,9 +28,9 @@ func (c *creation) compareEncryption(ctx context.Context, v block.Volume, differ
 	if v.Metadata[metadataEncryption] != encryptionRequired && !c.s.isRestored(c.request, v) || len(v.Attachments) > 0 {
 		return differs("encryption", "none", "an encrypted volume")
 	}
-	refusal := invalidArgument(`the StorageClass has requireEncryption: "true", but volume type %q does not encrypt; name one that does in the parameter type`, v.Type)
+	refusal := invalidArgument(`the StorageClass has requireEncryption: "true", but volume type %q does not encrypt; set the parameter type to an encrypted volume type`, v.Type)
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
-		return abortedBy(err, "%s; and volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
+		return abortedBy(err, "%s; volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
 	}
 	return refusal
 }
@@ -48,7 +48,7 @@ func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) er
 	case v.Status == block.StatusGone:
 		return sourceNotEncrypted(source.kind() + " " + source.id + " shows no encryption key")
 	case !v.Encrypted:
-		return sourceNotEncrypted(source.kind() + " " + source.id + " is of a volume that is not")
+		return sourceNotEncrypted(source.kind() + " " + source.id + " belongs to an unencrypted volume")
 	}
 	return nil
 }

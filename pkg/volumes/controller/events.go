@@ -31,9 +31,9 @@ var (
 	}
 	eventHeld = telemetry.Event{
 		Reason: "VolumeHeld", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Attached,
-		Meaning: "A server keeps the volume, so that it can neither be detached nor used elsewhere: the server is locked or in a state in which Nova detaches no volumes, " +
-			"its hypervisor does not answer, its guest does not release the disk, or Nova and Cinder disagree about the attachment.",
-		Advice: followMessage + " Until then no other server may write to the volume.",
+		Meaning: "The volume cannot be detached from a server or used elsewhere. The server is locked or in a state that prevents detaching, " +
+			"its hypervisor is down, its guest does not release the disk, or Nova and Cinder disagree about the attachment.",
+		Advice: followMessage + " Until then, no other server may write to the volume.",
 	}
 	eventNotAttached = telemetry.Event{
 		Reason: "VolumeNotAttached", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Attached,
@@ -42,7 +42,7 @@ var (
 	}
 	eventNotCreated = telemetry.Event{
 		Reason: "VolumeNotCreated", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Bound,
-		Meaning: "The volume cannot be created without intervention: a quota is used up, Cinder keeps failing, or the volume or its source stays in a status for too long.",
+		Meaning: "The volume cannot be created without intervention: a quota is exhausted, Cinder keeps failing, or the volume or its source stays in a status for too long.",
 		Advice:  followMessage,
 	}
 	eventVolumeNotDeleted = telemetry.Event{
@@ -57,7 +57,7 @@ var (
 	}
 	eventNotModified = telemetry.Event{
 		Reason: "VolumeNotModified", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Modified,
-		Meaning: "The volume cannot get the type or the metadata of its VolumeAttributesClass without intervention.",
+		Meaning: "The type or metadata of the VolumeAttributesClass cannot be applied to the volume without intervention.",
 		Advice:  followMessage,
 	}
 	eventSnapshotNotCreated = telemetry.Event{
@@ -72,7 +72,7 @@ var (
 	}
 	eventZoneHasNoNode = telemetry.Event{
 		Reason: "VolumeZoneHasNoNode", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Schedulable,
-		Meaning: "The parameter `availability` of the StorageClass has put the volume into a zone that none of the nodes for the PVC is in. Its Pod stays Pending until a node is there.",
+		Meaning: "The parameter `availability` of the StorageClass placed the volume in a zone that has no node for the PVC. The Pod stays Pending until a node is added in that zone.",
 		Advice:  "If volumes attach across zones, set `ignore-volume-az=true` in `[BlockStorage]`, and create the PVC again. Otherwise correct the StorageClass, or add a node in that zone.",
 	}
 	eventInOtherZone = telemetry.Event{

@@ -97,7 +97,7 @@ func (e *expansion) isLargeEnough(v block.Volume) bool {
 // extend sends the POST.
 func (e *expansion) extend(ctx context.Context, v block.Volume) error {
 	if e.requested {
-		return withRemedy(sizeError("Cinder began to extend volume %s and gave up at %d GiB: %s", v.ID, v.SizeGiB, e.p.failureReason(ctx, v.ID)), verdict.CinderFails())
+		return withRemedy(sizeError("Cinder began to extend volume %s and stopped at %d GiB: %s", v.ID, v.SizeGiB, e.p.failureReason(ctx, v.ID)), verdict.CinderFails())
 	}
 	e.requested = true
 	err := e.p.ExtendVolume(ctx, v.ID, e.desired.minGiB)
@@ -106,7 +106,7 @@ func (e *expansion) extend(ctx context.Context, v block.Volume) error {
 		klog.FromContext(ctx).Info("Volume is being extended", "volume", v.ID, "fromGiB", v.SizeGiB, "toGiB", e.desired.minGiB)
 		return nil
 	case errors.Is(err, cloud.ErrQuota):
-		return withRemedy(sizeError("extend volume %s to %d GiB: ask for less, or have the limit raised: %v", v.ID, e.desired.minGiB, err), quotaRemedy(err))
+		return withRemedy(sizeError("extend volume %s to %d GiB: request a smaller size, or raise the limit: %v", v.ID, e.desired.minGiB, err), quotaRemedy(err))
 	case errors.Is(err, cloud.ErrUnsupported):
 		return withRemedy(status.Errorf(codes.FailedPrecondition, "extend volume %s: this Cinder cannot extend an attached volume; scale the Pods down first: %v", v.ID, err), verdict.StopPods())
 	case errors.Is(err, cloud.ErrDenied) && len(v.Attachments) > 0: // the policy volume:extend_attached_volume
@@ -145,6 +145,6 @@ func (e *expansion) refuse(ctx context.Context, rule verdict.Verdict, v block.Vo
 	if v.Status != block.StatusErrorExtending {
 		return volumeRefusal(rule, v, "")
 	}
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is %s: the extension failed, the data is unchanged, and the cloud operator has to reset the volume's state; %s",
-		v.ID, v.Status, cmp.Or(e.p.failureReason(ctx, v.ID), "Cinder gives no reason")), verdict.OfVolume(v))
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s is %s: the extension failed, the data is unchanged, and your OpenStack administrator has to reset the volume's state; %s",
+		v.ID, v.Status, cmp.Or(e.p.failureReason(ctx, v.ID), "Cinder reports no reason")), verdict.OfVolume(v))
 }

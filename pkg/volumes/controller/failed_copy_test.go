@@ -198,9 +198,9 @@ func TestBackup_SourceIrrelevant(t *testing.T) {
 		w.cloud.FailNextVolumeWork(simulator.DeleteSnapshot, "the backend is away")
 		b := p.snapshot("backup", v, map[string]string{"type": "backup"}).GetSnapshotId()
 		time.Sleep(time.Minute)
-		refused(w, p.GetSnapshot, &csi.GetSnapshotRequest{SnapshotId: b}, codes.FailedPrecondition, "operator") // said once
+		refused(w, p.GetSnapshot, &csi.GetSnapshotRequest{SnapshotId: b}, codes.FailedPrecondition, "administrator") // said once
 		p.ready(b)
-		refused(w, p.DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: b}, codes.FailedPrecondition, "operator")
+		refused(w, p.DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: b}, codes.FailedPrecondition, "administrator")
 	})
 }
 
@@ -216,7 +216,7 @@ func TestSnapshot_UndeletableFinal(t *testing.T) {
 			w.cloud.FailNextVolumeWork(simulator.CreateSnapshot, "the backend is away")
 			w.cloud.FailNextVolumeWork(simulator.DeleteSnapshot, "the backend is away")
 			refused(w, p.CreateSnapshot, request, codes.Aborted, "not deleted yet")
-			refused(w, p.CreateSnapshot, request, codes.FailedPrecondition, "operator")
+			refused(w, p.CreateSnapshot, request, codes.FailedPrecondition, "administrator")
 		}
 	})
 }

@@ -162,7 +162,7 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 func (g *groupOperation) deleteFailed(ctx context.Context, taken block.GroupSnapshot) error {
 	why := g.p.failureReason(ctx, taken.ID)
 	if err := g.s.deleteGroupSnapshotAndWait(ctx, g.p, taken); err != nil {
-		return abortedBy(err, "group snapshot %s (%s) failed: %s; and it is not deleted yet", g.name, taken.ID, why)
+		return abortedBy(err, "group snapshot %s (%s) failed: %s; it is not deleted yet", g.name, taken.ID, why)
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not take group snapshot %s: %s", g.name, why), verdict.CinderFails())
 }

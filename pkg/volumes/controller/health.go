@@ -16,11 +16,11 @@ var unhealthy = map[block.Status]struct {
 }{
 	block.StatusError:          {csi.VolumeHealthErrorType_INACCESSIBLE, "the volume is in status error in Cinder: it cannot be attached"},
 	block.StatusErrorRestoring: {csi.VolumeHealthErrorType_DATA_LOSS, "a backup was being restored onto the volume and failed: its data is not reliable"},
-	block.StatusErrorExtending: {csi.VolumeHealthErrorType_DEGRADED, "an extension failed: the volume works with its old size and cannot be attached again"},
+	block.StatusErrorExtending: {csi.VolumeHealthErrorType_DEGRADED, "an extension failed: the volume works with its old size, but cannot be attached again"},
 	block.StatusErrorDeleting:  {csi.VolumeHealthErrorType_DATA_LOSS, "the volume was being deleted and that failed: its data is not reliable"},
 	block.StatusErrorAttaching: {csi.VolumeHealthErrorType_DEGRADED, "an attachment failed and was not undone"},
 	block.StatusErrorDetaching: {csi.VolumeHealthErrorType_DEGRADED, "a detachment failed and was not undone"},
-	block.StatusErrorBackingUp: {csi.VolumeHealthErrorType_DEGRADED, "a backup failed: the volume works and cannot be attached again"},
+	block.StatusErrorBackingUp: {csi.VolumeHealthErrorType_DEGRADED, "a backup failed: the volume works, but cannot be attached again"},
 }
 
 // health returns the health of a volume, without entries if it is healthy.

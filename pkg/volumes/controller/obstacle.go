@@ -73,7 +73,7 @@ func (s *Service) report(ctx context.Context, op operation, err error) error {
 	}
 	message := blocked.Message()
 	if r.Patience > 0 {
-		message += fmt.Sprintf(", for %d minutes now", lasted/time.Minute)
+		message += fmt.Sprintf(" (for %d minutes)", lasted/time.Minute)
 	}
 	message += ". Fix: " + r.Text
 	if r.Held && op.event == eventNotAttached {

@@ -164,14 +164,14 @@ func (p *project) attachedInNova(ctx context.Context, serverID, volumeID string)
 func (s *Service) deleteOrphans(ctx context.Context, p *project, v block.Volume, orphans []block.Attachment) error {
 	for _, a := range orphans {
 		if a.ID == "" {
-			return withRemedy(aborted("volume %s is attached to server %s, which Nova does not know, and Cinder does not show the ID of the attachment", v.ID, a.ServerID),
+			return withRemedy(aborted("volume %s is attached to server %s, which no longer exists in Nova, and Cinder does not show the ID of the attachment", v.ID, a.ServerID),
 				verdict.OrphanStays(v.ID, a.ID))
 		}
 		if err := p.DeleteAttachment(ctx, a.ID); err != nil && !errors.Is(err, cloud.ErrNotFound) {
-			return withRemedy(writeError(ctx, "delete the attachment of volume "+v.ID+" to server "+a.ServerID+", which Nova does not know", err),
+			return withRemedy(writeError(ctx, "delete the attachment of volume "+v.ID+" to server "+a.ServerID+", which no longer exists in Nova", err),
 				verdict.OrphanStays(v.ID, a.ID))
 		}
-		s.recordEvent(ctx, volumeSubject(v), eventOrphan, a.ID, fmt.Sprintf("Volume %s was still attached to server %s, which Nova does not know: the attachment is removed", v.ID, a.ServerID))
+		s.recordEvent(ctx, volumeSubject(v), eventOrphan, a.ID, fmt.Sprintf("Volume %s was still attached to server %s, which no longer exists in Nova. The attachment was removed", v.ID, a.ServerID))
 	}
 	return nil
 }

@@ -37,12 +37,12 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 			"append-volume-metadata":                 `did you mean "appendVolumeMetadata"?`,
 			"tagSpecification_1":                     `did you mean "appendVolumeMetadata"?`,
 			"Metadata/team":                          `did you mean "metadata/team"?`,
-			"allowVolumeExpansion":                   "a field of the class",
+			"allowVolumeExpansion":                   "a top-level field of the class",
 			"encrypted":                              `did you mean "requireEncryption"?`,
 			"multiattach":                            "property of the volume type",
 			"migrationPolicy":                        "belongs in a VolumeAttributesClass",
-			"size":                                   "known are type, requireEncryption, availability,",
-			"line\nbreak":                            "known are",
+			"size":                                   "the valid parameters are type, requireEncryption, availability,",
+			"line\nbreak":                            "the valid parameters are",
 		} {
 			p.events = nil
 			r := createRequest("pvc-"+name, 1)

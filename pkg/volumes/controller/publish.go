@@ -298,7 +298,7 @@ func (a *attachOperation) checkAttachAbandoned(ctx context.Context, v block.Volu
 	}
 	why := a.p.failureReason(ctx, v.ID)
 	if why == "" {
-		why = "Nova gives no reason; see the log of the server's hypervisor. A server of the machine type q35 may lack a free PCIe port (num_pcie_ports in Nova)"
+		why = "Nova reports no reason; see the log of the server's hypervisor. A server of the machine type q35 may have no free PCIe port (num_pcie_ports in Nova)"
 	}
 	return withRemedy(aborted("Nova began to attach volume %s to server %s and gave up: %s", v.ID, a.node, why), verdict.AttachFails(a.node))
 }
@@ -376,7 +376,7 @@ func (a *attachOperation) removeBlockingAttachment(ctx context.Context, v block.
 func (a *attachOperation) refuse(rule verdict.Verdict, v block.Volume) error {
 	switch {
 	case a.cleared && len(v.Attachments) > 0:
-		return withRemedy(aborted("the attachment of volume %s to a server that is gone is being removed (attached to %s)", v.ID, strings.Join(attachedServers(v), ", ")),
+		return withRemedy(aborted("the attachment of volume %s to a deleted server is being removed (attached to %s)", v.ID, strings.Join(attachedServers(v), ", ")),
 			verdict.OrphanStays(v.ID, v.Attachments[0].ID))
 	case v.Status == block.StatusGone && a.requested: // it existed a moment ago; the next call decides
 		return aborted("volume %s was being attached to server %s, but no longer exists in Cinder", v.ID, a.node)

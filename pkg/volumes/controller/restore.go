@@ -68,13 +68,13 @@ func (c *creation) planCephRestore(ctx context.Context, backup volumeCopy, denia
 		return 0, err
 	}
 	fromSnapshot := backup.stored.SnapshotID != ""
-	fix := "add the access rule `" + restoreRule + "` to the driver's application credential, or ask the cloud operator to allow backup:restore"
+	fix := "add the access rule `" + restoreRule + "` to the driver's application credential, or ask your OpenStack administrator to allow backup:restore"
 	switch {
 	case denial != nil && (fromSnapshot || encrypted):
-		return 0, withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder's Ceph backup driver restores backup %s correctly only into an existing volume, and the driver may not request that: %v",
+		return 0, withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder's Ceph backup driver restores backup %s correctly only into an existing volume, and the driver is not allowed to request that: %v",
 			backup.id, denial), verdict.Remedy{Text: fix})
 	case denial != nil:
-		c.warnUncertain(ctx, restoreRule, "The driver may not restore backup "+backup.id+" into an existing volume. Without that, Cinder's Ceph backup driver "+
+		c.warnUncertain(ctx, restoreRule, "The driver is not allowed to restore backup "+backup.id+" into an existing volume. Without that, Cinder's Ceph backup driver "+
 			"restores it correctly only if the original and the new volume are in Ceph too. Fix: "+fix)
 	case encrypted && fromSnapshot:
 		c.warnUncertain(ctx, "encrypted "+backup.id, "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of backup "+backup.id+". Check the restored data")
@@ -128,7 +128,7 @@ func (c *creation) restore(ctx context.Context, v block.Volume) error {
 		return err
 	}
 	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
-		return abortedBy(kept, "%s; and the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
+		return abortedBy(kept, "%s; the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
 	}
 	if denied := c.p.restoreDenial.recent() != nil; !denied || status.Code(err) != codes.PermissionDenied {
 		return err

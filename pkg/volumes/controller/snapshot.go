@@ -193,14 +193,14 @@ func (c *copyOperation) wait(ctx context.Context, taken volumeCopy) error {
 
 // copyFailureReason returns why a snapshot or backup is in error.
 func (p *project) copyFailureReason(ctx context.Context, c volumeCopy) string {
-	return cmp.Or(c.reason, p.failureReason(ctx, c.id), "Cinder gives no reason")
+	return cmp.Or(c.reason, p.failureReason(ctx, c.id), "Cinder reports no reason")
 }
 
 // deleteFailed deletes a snapshot that Cinder failed to take, and returns the reason.
 func (c *copyOperation) deleteFailed(ctx context.Context, taken volumeCopy) error {
 	why := c.p.copyFailureReason(ctx, taken)
 	if err := c.p.deleteCopyAndWait(ctx, taken); err != nil {
-		return abortedBy(err, "%s %s (%s) failed: %s; and it is not deleted yet", taken.kind(), taken.name, taken.id, why)
+		return abortedBy(err, "%s %s (%s) failed: %s; it is not deleted yet", taken.kind(), taken.name, taken.id, why)
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not take %s %s: %s", taken.kind(), taken.name, why), verdict.CinderFails())
 }

@@ -72,7 +72,7 @@ func (a *attachOperation) finishDetach(ctx context.Context, v block.Volume) (blo
 	a.p.unfinishedDetaches.gaveUp(here) // so that this call asks again
 	detach := &detachOperation{s: a.s, p: a.p, node: a.node}
 	if err := detach.run(ctx, v); err != nil {
-		return v, abortedBy(err, "the earlier detachment of volume %s from server %s has to end first", v.ID, a.node)
+		return v, abortedBy(err, "the earlier detachment of volume %s from server %s has to finish first", v.ID, a.node)
 	}
 	detached, err := a.p.volume(ctx, v.ID)
 	if err != nil {

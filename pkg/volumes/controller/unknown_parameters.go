@@ -56,7 +56,7 @@ var notParameters = []struct {
 }{
 	{
 		[]string{"allowvolumeexpansion", "reclaimpolicy", "volumebindingmode", "mountoptions", "allowedtopologies", "deletionpolicy"},
-		"it is a field of the class, beside parameters",
+		"it is a top-level field of the class, not a parameter",
 	},
 	{
 		[]string{"multiattach", "kmskeyid", "iops", "iopspergb", "throughput", "qos", "replicationtype"},
@@ -99,7 +99,7 @@ func suggest(on, name string) string {
 			return fmt.Sprintf("did you mean %q?", spellings[near])
 		}
 	}
-	return "known are " + strings.Join(own, ", ")
+	return "the valid parameters are " + strings.Join(own, ", ")
 }
 
 // belongsElsewhere returns where the setting with this normal form is made, or "".

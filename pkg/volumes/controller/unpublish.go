@@ -218,7 +218,7 @@ func (d *detachOperation) detachNotFound(ctx context.Context, v block.Volume) er
 func (d *detachOperation) removeOrphan(ctx context.Context, v block.Volume) error {
 	here, _ := v.AttachedTo(d.node)
 	if d.cleared {
-		return withRemedy(aborted("the attachment of volume %s to server %s, which Nova does not know, still exists after it was deleted", v.ID, d.node),
+		return withRemedy(aborted("the attachment of volume %s to server %s, which no longer exists in Nova, still exists after it was deleted", v.ID, d.node),
 			verdict.OrphanStays(v.ID, here.ID))
 	}
 	d.cleared = true
@@ -284,7 +284,7 @@ func (d *detachOperation) wait(ctx context.Context, v block.Volume) (block.Volum
 func (d *detachOperation) pauseAndRead(ctx context.Context, v block.Volume) (block.Volume, error) {
 	d.pause = min(max(d.pause*2, poll.MinInterval), poll.MaxInterval)
 	if poll.Sleep(ctx, d.pause) != nil {
-		return v, readError(ctx, fmt.Sprintf("Nova may yet attach volume %s to server %s; its status in Cinder is %s", v.ID, d.node, v.Status), context.Cause(ctx))
+		return v, readError(ctx, fmt.Sprintf("Nova may still attach volume %s to server %s; its status in Cinder is %s", v.ID, d.node, v.Status), context.Cause(ctx))
 	}
 	seen, err := d.p.volume(ctx, v.ID)
 	if err != nil {

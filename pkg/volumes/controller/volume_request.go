@@ -57,7 +57,7 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 		v, err := c.p.awaitReady(ctx, verdict.SourceVolume, c.request.sourceVolumeID)
 		w.SourceVolumeID = v.ID
 		if err == nil && c.request.encrypted && !v.Encrypted {
-			err = sourceNotEncrypted("volume " + v.ID + " is not")
+			err = sourceNotEncrypted("volume " + v.ID + " is not encrypted")
 		}
 		return volumeSource{v.SizeGiB, v.AvailabilityZone}, err
 	}

@@ -44,8 +44,8 @@ func (c *creation) chooseRegionalZone(ctx context.Context, there []string) (stri
 	case err != nil:
 		return "", err
 	case len(regional) == 0:
-		return "", status.Errorf(codes.ResourceExhausted, "none of the zones %v is one of Cinder's, which are %v; if all zones reach the same storage, "+
-			"set ignore-volume-az in [BlockStorage]; if Nova lacks one of Cinder's zones, allow the credentials GET /os-availability-zone in Nova", c.request.zones, there)
+		return "", status.Errorf(codes.ResourceExhausted, "none of the zones %v exists in Cinder, whose zones are %v; if all zones reach the same storage, "+
+			"set ignore-volume-az in [BlockStorage]; if Nova lacks one of Cinder's zones, add the access rule GET /os-availability-zone for Nova to the credential", c.request.zones, there)
 	case len(regional) > 1 && len(regional) == len(there):
 		return "", nil // Cinder knows its default zone, and the zones of the volume type
 	default:

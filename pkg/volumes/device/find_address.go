@@ -64,7 +64,7 @@ func (h Host) FindAt(volumeID string, a Address) (Disk, error) {
 		return Disk{}, err
 	}
 	if !h.existedAt(d, a.AsOf) {
-		return Disk{}, fmt.Errorf("%w %s: %s has its address %s, but is newer than the metadata may be", ErrAbsent, volumeID, d.Path, a)
+		return Disk{}, fmt.Errorf("%w %s: %s has its address %s, but may have been attached after the metadata was written", ErrAbsent, volumeID, d.Path, a)
 	}
 	d.Address = &a
 	return d, h.refresh(d, volumeID)

@@ -36,7 +36,7 @@ var (
 	// ErrAbsent is returned if no device matches the volume. It may appear later.
 	ErrAbsent = errors.New("no device of this volume")
 	// ErrSilent is returned together with ErrAbsent for a SCSI disk that is gone, replaced or only slow.
-	ErrSilent = errors.New("no longer answers with a serial")
+	ErrSilent = errors.New("no longer reports a serial number")
 	// ErrConflict is returned if devices and links contradict each other.
 	ErrConflict = errors.New("cannot tell which device is the volume")
 )

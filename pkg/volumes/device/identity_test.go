@@ -57,7 +57,7 @@ func TestFind_SilentSCSIDisk(t *testing.T) {
 	files(t, h.Sys, map[string]string{"block/sdb/dev": "8:16", "block/sdb/device/vpd_pg80": page80(volumeID), "block/sdb/device/rescan/unwritable": ""})
 	files(t, h.Dev, map[string]string{"sdb": ""})
 	(&disk.Disk{Path: filepath.Join(h.Dev, "sdb")}).Link(t, h.Links, volumeID)
-	if _, err := h.Find(volumeID); !errors.Is(err, device.ErrAbsent) || !strings.Contains(err.Error(), "sdb no longer answers") {
+	if _, err := h.Find(volumeID); !errors.Is(err, device.ErrAbsent) || !strings.Contains(err.Error(), "sdb no longer reports") {
 		t.Errorf("got %v, want %v", err, device.ErrAbsent)
 	}
 }

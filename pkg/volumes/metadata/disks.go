@@ -37,7 +37,7 @@ func (r *Reader) DiskAddress(ctx context.Context, volumeID string) (device.Addre
 	server := r.cached.ID
 	r.mu.Unlock()
 	if server != "" && server != doc.UUID {
-		return device.Address{}, fmt.Errorf("the metadata service describes another server than %s", server)
+		return device.Address{}, fmt.Errorf("the metadata service describes a server other than %s", server)
 	}
 	var devices []listedDevice
 	if len(doc.Devices) > 0 {
@@ -53,7 +53,7 @@ func (r *Reader) DiskAddress(ctx context.Context, volumeID string) (device.Addre
 	}
 	found := disks[i]
 	if slices.ContainsFunc(disks, func(d listedDevice) bool { return isVolume(d) != (d.Bus == found.Bus && d.Address == found.Address) }) {
-		return device.Address{}, errors.New("the metadata service has no address that is its alone")
+		return device.Address{}, errors.New("the metadata service has no unique address for it")
 	}
 	return device.Address{Bus: found.Bus, ID: found.Address, AsOf: asked.Add(-maxAge)}, nil
 }

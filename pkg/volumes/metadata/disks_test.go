@@ -17,13 +17,13 @@ func TestDiskAddress(t *testing.T) {
 		card  = `{"type": "nic", "bus": "pci", "address": "0000:00:03.0", "mac": "fa:16:3e:00:00:01", "vlan": 7}`
 	)
 	for name, tc := range map[string]struct{ server, devices, err string }{
-		"listed":           {"server-1", "[" + card + "," + other + "," + ours + "]", ""},
-		"not listed":       {"server-1", "[" + other + "]", "does not list"},
-		"no devices":       {"server-1", "null", "does not list"},
-		"odd devices":      {"server-1", "{}", "read the devices"},
-		"two addresses":    {"server-1", "[" + ours + "," + strings.Replace(ours, "0:1", "0:3", 1) + "]", "its alone"},
-		"a shared address": {"server-1", "[" + ours + "," + strings.Replace(other, "0:2", "0:1", 1) + "]", "its alone"},
-		"another server":   {"server-2", "[" + ours + "]", "another server"},
+		"listed":              {"server-1", "[" + card + "," + other + "," + ours + "]", ""},
+		"not listed":          {"server-1", "[" + other + "]", "does not list"},
+		"no devices":          {"server-1", "null", "does not list"},
+		"odd devices":         {"server-1", "{}", "read the devices"},
+		"two addresses":       {"server-1", "[" + ours + "," + strings.Replace(ours, "0:1", "0:3", 1) + "]", "no unique address"},
+		"a shared address":    {"server-1", "[" + ours + "," + strings.Replace(other, "0:2", "0:1", 1) + "]", "no unique address"},
+		"a server other than": {"server-2", "[" + ours + "]", "a server other than"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The first answer is from before the attachment, and must not be used again.

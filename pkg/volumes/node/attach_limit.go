@@ -14,8 +14,8 @@ func (s *Service) attachLimit(ctx context.Context) int {
 	klog.FromContext(ctx).Info("The volume limit of this node", "limit", limit, "capacity", capacity, "reason", reason)
 	if limit > capacity {
 		// Contextual logging has no warnings.
-		klog.Warningf("Warning: node-volume-attach-limit is above what this machine appears to take: it is %d, and there is room for %d. "+
-			"Pods with further volumes are scheduled here and cannot start. Remove the key, so that each node counts its own room, or lower it", limit, capacity)
+		klog.Warningf("Warning: node-volume-attach-limit is %d, but this machine appears to support only %d volumes. Pods with "+
+			"additional volumes can be scheduled here but cannot start. Lower the value, or remove it so that each node determines its own limit", limit, capacity)
 	}
 	return limit
 }

@@ -64,7 +64,7 @@ func TestAttachLimit_ReasonLogged(t *testing.T) {
 }
 
 func TestAttachLimit_WarnsAboveCapacity(t *testing.T) {
-	warning := regexp.MustCompile(`(?m)^W.*node-volume-attach-limit.*room for 1\b`)
+	warning := regexp.MustCompile(`(?m)^W.*node-volume-attach-limit.*support only 1\b`)
 	for configured, want := range map[int]bool{0: false, 1: false, 2: true, 128: true, 256: false} {
 		if log := registrationLog(t, configured); warning.MatchString(log) != want {
 			t.Errorf("with %d: got the log %q, want a warning: %t", configured, log, want)

@@ -37,11 +37,11 @@ func grpcError(err error) error {
 func wayOut(err error) string {
 	switch {
 	case errors.Is(err, device.ErrAbsent):
-		return "; if this lasts, compare `openstack server volume list SERVER` with `lsblk -o +SERIAL` on this node, and move the Pod to another node, which attaches the volume again"
+		return "; if this persists, compare `openstack server volume list SERVER` with `lsblk -o +SERIAL` on this node, and move the Pod to another node, which attaches the volume again"
 	case errors.Is(err, device.ErrConflict):
 		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, drain and reboot it"
 	case errors.Is(err, device.ErrNotGrown):
-		return "; if this lasts, the server does not see the new size: stop the volume's Pods until it is detached, then start them again"
+		return "; if this persists, the server does not see the new size: stop the volume's Pods until it is detached, then start them again"
 	case errors.Is(err, device.ErrNotResizable):
 		return "; copy the data to a larger volume"
 	}
@@ -56,7 +56,7 @@ func wrongDevice(path string, mounted device.Number, volumeID string, actual dev
 
 // secondPath is the error for a volume with a single writer that is published already.
 func secondPath(volumeID, path string) error {
-	return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s: delete the Pod that has it there",
+	return errorf(codes.FailedPrecondition, "volume %s may be published at only one path on this node and is already published at %s: delete the Pod that uses that path",
 		volumeID, path)
 }
 

@@ -25,10 +25,10 @@ func TestSilentDisk_CallsAreRepeated(t *testing.T) {
 	w := usedFilesystem(t, "ext4")
 	c := mountCapability("ext4")
 	fillSysfs(t, w.ownSysfs(), map[string]string{"device/vpd_pg80": "\x00\x80\x00\x24" + volumeID, "device/rescan/unwritable": ""})
-	want(t, "stage", w.stage(c), codes.Unavailable, "no longer answers")
-	want(t, "publish", w.publish(c, w.target+"2", false), codes.Unavailable, "no longer answers")
+	want(t, "stage", w.stage(c), codes.Unavailable, "no longer reports")
+	want(t, "publish", w.publish(c, w.target+"2", false), codes.Unavailable, "no longer reports")
 	_, err := w.expand(w.target, small, c)
-	want(t, "expand", err, codes.Unavailable, "no longer answers")
+	want(t, "expand", err, codes.Unavailable, "no longer reports")
 	w.write("the first Pod keeps its mount")
 }
 

@@ -17,7 +17,7 @@ import (
 // volume.
 func (s *Service) protectFilesystem(d device.Disk, req stageRequest) error {
 	if req.readOnly && !s.host.IsReadOnly(d) && device.IsClaimed(d) { // its user may be writing
-		return fmt.Errorf("volume %s is requested read-only, and %s is in use%s: end that use, see `lsblk %[2]s` on this node", req.volumeID, d.Path, s.host.HeldBy(d))
+		return fmt.Errorf("volume %s is requested read-only, and %s is in use%s: find and stop what uses it with `lsblk %[2]s` on this node", req.volumeID, d.Path, s.host.HeldBy(d))
 	}
 	return device.SetReadOnly(d, !req.mayWrite())
 }

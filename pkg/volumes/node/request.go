@@ -115,7 +115,7 @@ func parsePublishRequest(r *csi.NodePublishVolumeRequest) (publishRequest, error
 	}
 	if r.GetVolumeContext()[ephemeral] == "true" {
 		return publishRequest{}, errorf(codes.InvalidArgument,
-			"inline ephemeral volumes (csi: in the Pod spec) are not supported: use a PVC, or a generic ephemeral volume with a claim template")
+			"inline ephemeral volumes (csi: in the Pod spec) are not supported: use a PVC, or a generic ephemeral volume with a volumeClaimTemplate")
 	}
 	if err := checkAbsolute("the target path", r.GetTargetPath()); err != nil {
 		return publishRequest{}, err

@@ -59,7 +59,7 @@ func TestRequests_Validated(t *testing.T) {
 		"publish without stage":     {publish(&csi.NodePublishVolumeRequest{VolumeId: "v", VolumeCapability: good, TargetPath: "/t"}), codes.FailedPrecondition, "stage the volume"},
 		"publish what is not there": {publish(&csi.NodePublishVolumeRequest{VolumeId: "v", VolumeCapability: good, TargetPath: "/t", StagingTargetPath: "/nowhere"}), codes.FailedPrecondition, "not staged"},
 		"publish raw, no device":    {publish(&csi.NodePublishVolumeRequest{VolumeId: "v", VolumeCapability: blockCapability(), TargetPath: "/t", StagingTargetPath: "/nowhere"}), codes.Unavailable, "no device"},
-		"inline":                    {publish(&csi.NodePublishVolumeRequest{VolumeId: "v", VolumeCapability: good, VolumeContext: map[string]string{"csi.storage.k8s.io/ephemeral": "true"}}), codes.InvalidArgument, "claim template"},
+		"inline":                    {publish(&csi.NodePublishVolumeRequest{VolumeId: "v", VolumeCapability: good, VolumeContext: map[string]string{"csi.storage.k8s.io/ephemeral": "true"}}), codes.InvalidArgument, "volumeClaimTemplate"},
 	} {
 		want(t, name, tc.err, tc.code, tc.part)
 	}

@@ -86,7 +86,7 @@ func (s *Service) checkReleased(ctx context.Context, volumeID string) error {
 	}
 	find := "`grep -l ' " + fs.number.String() + " ' /proc/*/mountinfo` on this node shows its processes"
 	if time.Since(fs.at) < releaseTimeout {
-		return errorf(codes.Unavailable, "the filesystem of volume %s is still mounted elsewhere, as in a container that has not ended; %s; after %s the volume is detached anyway",
+		return errorf(codes.Unavailable, "the filesystem of volume %s is still mounted elsewhere, for example in a container that is still running; %s; after %s the volume is detached anyway",
 			volumeID, find, releaseTimeout)
 	}
 	klog.FromContext(ctx).Info("The filesystem is still mounted elsewhere, and further writes to it are lost; "+find, "volume", volumeID, "device", d.Path, "flushError", device.Flush(d))

@@ -4,63 +4,63 @@ package verdict
 
 // QuotaUsedUp is for a request that a quota of Cinder refuses.
 func QuotaUsedUp() Remedy {
-	return remedy(0, "compare with `openstack limits show --absolute`; delete what is not needed, or the cloud operator can raise the quota, as in `openstack quota set --gigabytes 2000 PROJECT`")
+	return remedy(0, "compare with `openstack limits show --absolute`; delete what is not needed, or your OpenStack administrator can raise the quota, for example with `openstack quota set --gigabytes 2000 PROJECT`")
 }
 
 // QuotaTooLow is QuotaUsedUp for a known quota, by its name in the command.
 func QuotaTooLow(quota string) Remedy {
-	return remedy(0, "compare with `openstack limits show --absolute` and `openstack quota show`; use less, or the cloud operator can run `openstack quota set --%s LIMIT PROJECT`", quota)
+	return remedy(0, "compare with `openstack limits show --absolute` and `openstack quota show`; reduce usage, or your OpenStack administrator can run `openstack quota set --%s LIMIT PROJECT`", quota)
 }
 
 // Denied is for a write that the credentials do not allow.
 func Denied() Remedy {
-	return remedy(repeatedly, "give the driver credentials that allow the call, as from `openstack application credential create NAME`, or ask the cloud operator for the role")
+	return remedy(repeatedly, "give the driver a credential that allows the call, for example from `openstack application credential create NAME`, or ask your OpenStack administrator for the role")
 }
 
 // CloudFails is for a write that fails again and again for no reason that the driver knows.
 func CloudFails() Remedy {
-	return remedy(slowly, "give the cloud operator this message with its request ID; `openstack volume service list` and `openstack compute service list` show them what is down")
+	return remedy(slowly, "send this message and its request ID to your OpenStack administrator; `openstack volume service list` and `openstack compute service list` show which services are down")
 }
 
 // CinderFails is for an operation that Cinder accepts and then gives up, again and again.
 func CinderFails() Remedy {
-	return remedy(repeatedly, "`openstack --os-volume-api-version 3.3 volume message list` has Cinder's reasons; choose another type or size, "+
-		"or the cloud operator can check the backends with `openstack volume service list`")
+	return remedy(repeatedly, "`openstack --os-volume-api-version 3.3 volume message list` shows Cinder's reasons; choose another type or size, "+
+		"or your OpenStack administrator can check the backends with `openstack volume service list`")
 }
 
 // CinderRefuses is for a request that Cinder refuses although the volume shows no reason. Only
 // administrators see a migration, a frozen backend, and snapshots that a transfer has left in
 // another project.
 func CinderRefuses(volumeID string) Remedy {
-	return remedy(slowly, "the cloud operator can look for a migration, a frozen backend or snapshots of other projects with `openstack volume show %s`, "+
+	return remedy(slowly, "your OpenStack administrator can look for a migration, a frozen backend or snapshots of other projects with `openstack volume show %s`, "+
 		"and end a failed migration with `cinder reset-state --reset-migration-status %[1]s`", volumeID)
 }
 
 // NoBackupService is for a backup that Cinder cannot start or delete because no cinder-backup answers.
 func NoBackupService() Remedy {
-	return remedy(repeatedly, "the cloud operator can check with `openstack volume service list --service cinder-backup`; a cloud without that service has only type: snapshot")
+	return remedy(repeatedly, "your OpenStack administrator can check with `openstack volume service list --service cinder-backup`; a cloud without that service supports only type: snapshot")
 }
 
 // NotDeleted is for an object that comes back from its deletion for no visible reason. kind is as
 // in the command: "volume", "volume snapshot" or "volume backup".
 func NotDeleted(kind, id string) Remedy {
-	return remedy(repeatedly, "something that this project does not see may depend on it; the cloud operator can remove the cause and run `openstack %s delete --force %s`", kind, id)
+	return remedy(repeatedly, "a resource that is not visible to this project may depend on it; your OpenStack administrator can remove the cause and run `openstack %s delete --force %s`", kind, id)
 }
 
 // GroupSnapshotNotDeleted is NotDeleted for a group snapshot.
 func GroupSnapshotNotDeleted(id string) Remedy {
-	return remedy(repeatedly, "volumes that were restored from it may depend on it; the cloud operator can remove the cause and run "+
+	return remedy(repeatedly, "volumes that were restored from it may depend on it; your OpenStack administrator can remove the cause and run "+
 		"`openstack --os-volume-api-version 3.14 volume group snapshot delete %s`", id)
 }
 
 // DeleteVolumesFirst is for a volume or snapshot that the storage keeps for its clones.
 func DeleteVolumesFirst(id string) Remedy {
-	return remedy(0, "delete their PVCs, or those without a PVC as in `openstack volume delete %s`; to keep them, ask the cloud operator to flatten them", id)
+	return remedy(0, "delete their PVCs, or delete volumes without a PVC with `openstack volume delete %s`; to keep them, ask your OpenStack administrator to flatten them", id)
 }
 
 // DeleteCopiesFirst is for an object that snapshots or backups need.
 func DeleteCopiesFirst(kind, id string) Remedy {
-	return remedy(0, "delete their VolumeSnapshots (`kubectl get volumesnapshotcontents -o yaml` has the IDs), or those without one as in `openstack volume %s delete %s`", kind, id)
+	return remedy(0, "delete their VolumeSnapshots (`kubectl get volumesnapshotcontents -o yaml` shows the IDs), or delete those without a VolumeSnapshot with `openstack volume %s delete %s`", kind, id)
 }
 
 // DeleteGroupSnapshotFirst is for a volume whose snapshot is part of a group snapshot.
@@ -75,22 +75,22 @@ func LeaveGroup(groupID, volumeID string) Remedy {
 
 // StopPods is for a change that Cinder makes only to a detached volume.
 func StopPods() Remedy {
-	return remedy(0, "stop the Pods that use the PVC until it is done, as in `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
+	return remedy(0, "stop the Pods that use the PVC until the operation finishes, for example with `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
 }
 
 // ChangeClass is for a retype that Cinder has given up.
 func ChangeClass() Remedy {
-	return remedy(0, "give the PVC another volumeAttributesClassName: `kubectl -n NAMESPACE edit pvc CLAIM`")
+	return remedy(0, "give the PVC another volumeAttributesClassName: `kubectl -n NAMESPACE edit pvc NAME`")
 }
 
 // NovaRefuses is for an attachment that Nova rejects as invalid, as between availability zones.
 func NovaRefuses() Remedy {
-	return remedy(0, "run the Pod on a node that can have the volume: `kubectl cordon NODE`, then delete the Pod")
+	return remedy(0, "run the Pod on a node that can attach the volume: `kubectl cordon NODE`, then delete the Pod")
 }
 
 // AttachFails is for an attachment that Nova gives up or does not answer, again and again.
 func AttachFails(serverID string) Remedy {
-	return remedy(repeatedly, "give the cloud operator the output of `openstack server event list %s`; to use another node, run `kubectl cordon NODE` and delete the Pod", serverID)
+	return remedy(repeatedly, "send your OpenStack administrator the output of `openstack server event list %s`; to use another node, run `kubectl cordon NODE` and delete the Pod", serverID)
 }
 
 // ServerFull is for a server that takes no more disks.
@@ -100,7 +100,7 @@ func ServerFull(serverID string) Remedy {
 
 // DetachRefused is for a detachment that Nova refuses although neither server nor volume shows a reason.
 func DetachRefused(serverID, volumeID string) Remedy {
-	return remedy(repeatedly, "give the cloud operator the output of `openstack server event list %s`; "+
+	return remedy(repeatedly, "send your OpenStack administrator the output of `openstack server event list %s`; "+
 		"if Cinder refuses the detachment, they can run `openstack volume set --state in-use --attached %s`", serverID, volumeID).held()
 }
 

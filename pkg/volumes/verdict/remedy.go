@@ -51,7 +51,7 @@ func (r Remedy) held() Remedy {
 
 // Parts of remedies. A reset changes only Cinder's database, so it is safe only if the work has ended.
 const (
-	ifIdle           = "if Cinder no longer works on it, the cloud operator can run"
+	ifIdle           = "if Cinder is no longer processing it, your OpenStack administrator can run"
 	listAttachments  = "openstack --os-volume-api-version 3.27 volume attachment list --volume-id"
 	deleteAttachment = "openstack --os-volume-api-version 3.27 volume attachment delete"
 )
@@ -82,17 +82,17 @@ func OfVolume(v block.Volume) Remedy {
 	case block.StatusMaintenance:
 		r = remedy(copying(v.SizeGiB), "%s `cinder reset-state --state %s --reset-migration-status %s`", ifIdle, working, v.ID)
 	case block.StatusReserved, block.StatusAttaching, block.StatusErrorAttaching:
-		r = remedy(slowly, "see which server it is kept for with `%s %s`; if there is none, the cloud operator can run `%s`", listAttachments, v.ID, reset).held()
+		r = remedy(slowly, "see which server it is reserved for with `%s %s`; if there is none, your OpenStack administrator can run `%s`", listAttachments, v.ID, reset).held()
 	case block.StatusDetaching, block.StatusErrorDetaching:
 		r = ofDetachment(v, reset)
 	case block.StatusAwaitingTransfer:
 		r = remedy(0, "find the transfer with `openstack volume transfer request list` and cancel it with `openstack volume transfer request delete TRANSFER`")
 	case block.StatusErrorDeleting:
-		r = remedy(0, "the cloud operator can remove the cause and run `%s`", fail)
+		r = remedy(0, "your OpenStack administrator can remove the cause and run `%s`", fail)
 	case block.StatusErrorExtending, block.StatusErrorBackingUp:
-		r = remedy(0, "the cloud operator can run `%s`", reset)
+		r = remedy(0, "your OpenStack administrator can run `%s`", reset)
 	case block.StatusError, block.StatusErrorRestoring, block.StatusErrorManaging:
-		r = remedy(0, "if the data is intact, the cloud operator can run `%s`; otherwise restore a snapshot or backup into a new PVC", reset)
+		r = remedy(0, "if the data is intact, your OpenStack administrator can run `%s`; otherwise restore a snapshot or backup into a new PVC", reset)
 	default: // extending, or unknown here
 		r = remedy(slowly, "%s `%s`", ifIdle, reset)
 	}
@@ -105,9 +105,9 @@ func ofAttachments(v block.Volume) Remedy {
 	case len(v.Attachments) == 0 && v.Status == block.StatusAvailable:
 		return Remedy{}
 	case len(v.Attachments) == 0:
-		return remedy(briefly, "if `%s %s` shows no server, the cloud operator can run `openstack volume set --state available --detached %[2]s`", listAttachments, v.ID).held()
+		return remedy(briefly, "if `%s %s` shows no server, your OpenStack administrator can run `openstack volume set --state available --detached %[2]s`", listAttachments, v.ID).held()
 	case v.Status == block.StatusAvailable:
-		return remedy(briefly, "the status was reset although the volume is attached; the cloud operator can run `openstack volume set --state in-use --attached %s`", v.ID).held()
+		return remedy(briefly, "the status was reset although the volume is attached; your OpenStack administrator can run `openstack volume set --state in-use --attached %s`", v.ID).held()
 	default:
 		return OfHolder(v, v.Attachments[0])
 	}
@@ -117,10 +117,10 @@ func ofAttachments(v block.Volume) Remedy {
 // Nova detaches in no other status, and the server may still write (cinder/volume/api.py, begin_detaching).
 func ofDetachment(v block.Volume, reset string) Remedy {
 	if len(v.Attachments) != 1 {
-		return remedy(slowly, "if Nova no longer detaches it, the cloud operator can run `%s`", reset).held()
+		return remedy(slowly, "if Nova is no longer detaching it, your OpenStack administrator can run `%s`", reset).held()
 	}
 	return remedy(slowly, "see why with `openstack server event list %s`; if the guest does not release the disk, drain the node and run `openstack server reboot --hard %[1]s`; "+
-		"if the status does not change, the cloud operator can check the hypervisor and run `%s`", v.Attachments[0].ServerID, reset).held()
+		"if the status does not change, your OpenStack administrator can check the hypervisor and run `%s`", v.Attachments[0].ServerID, reset).held()
 }
 
 // OfHolder returns the way out for a volume that a working server has, or that is reserved for it.
@@ -141,11 +141,11 @@ func OfHolder(v block.Volume, a block.Attachment) Remedy {
 func OfMapping(v block.Volume, serverID string) Remedy {
 	switch v.Status {
 	case block.StatusReserved, block.StatusAttaching, block.StatusErrorAttaching, block.StatusErrorDetaching:
-		return remedy(slowly, "if Nova no longer works on the attachment (`openstack server event list %s`), the cloud operator can run "+
+		return remedy(slowly, "if Nova is no longer processing the attachment (`openstack server event list %s`), your OpenStack administrator can run "+
 			"`openstack volume set --state in-use --attached %s` and then `openstack server remove volume %[1]s %[2]s`", serverID, v.ID).held().since(v.UpdatedAt)
 	default: // nova/compute/manager.py, _delete_dangling_bdms
 		return remedy(briefly, "Nova has kept its record of an attachment that Cinder no longer has; drain the node and run `openstack server reboot --hard %s`, "+
-			"which removes most such records from OpenStack 2023.2 on; if this one stays, or on an older cloud, replace the node, but %s", serverID, hypervisor.DeletionWarning).held()
+			"which removes most such records since OpenStack 2023.2; if this one stays, or on an older cloud, replace the node, but %s", serverID, hypervisor.DeletionWarning).held()
 	}
 }
 
@@ -164,11 +164,11 @@ func OfServer(s block.Server) Remedy {
 	case s.Status == block.ServerError:
 		return remedy(0, "run `openstack server reboot --hard %s`; if that fails, deleting it frees its volumes, but %s", s.ID, hypervisor.DeletionWarning)
 	case s.Status == block.ServerBuild:
-		return remedy(2*slowly, "if Nova no longer builds the server, give the cloud operator the output of `openstack server event list %s`", s.ID)
+		return remedy(2*slowly, "if Nova is no longer building the server, send your OpenStack administrator the output of `openstack server event list %s`", s.ID)
 	case s.TaskState == "powering-off": // Nova accepts a request to stop a server whose hypervisor is down
 		return remedy(repeatedly, "if the server does not stop, its hypervisor may be down: %s", hypervisor.Advice(s.ID))
 	case s.TaskState != "":
-		return remedy(2*slowly, "if Nova no longer works on the server's task %s, the cloud operator can run `openstack server set --state active %s`", s.TaskState, s.ID)
+		return remedy(2*slowly, "if Nova is no longer processing the server's task %s, your OpenStack administrator can run `openstack server set --state active %s`", s.TaskState, s.ID)
 	default:
 		return Remedy{}
 	}
@@ -192,7 +192,7 @@ func ofCopy(kind, id string, status block.SnapshotStatus, sizeGiB int64) Remedy 
 	case block.SnapshotError:
 		return remedy(0, "delete its VolumeSnapshot with `kubectl -n NAMESPACE delete volumesnapshot NAME`, and use another one")
 	case block.SnapshotErrorDeleting:
-		return remedy(0, "the cloud operator can remove the cause and run `%s error %s`", set, id)
+		return remedy(0, "your OpenStack administrator can remove the cause and run `%s error %s`", set, id)
 	case block.SnapshotBackingUp, block.SnapshotRestoring:
 		return remedy(copying(sizeGiB), "%s `%s available %s`", ifIdle, set, id)
 	default: // creating, deleting, or unknown here
@@ -209,7 +209,7 @@ func OfGroupSnapshot(s block.GroupSnapshot) Remedy {
 	case block.SnapshotGone, block.SnapshotAvailable, block.SnapshotError:
 		return Remedy{}
 	case block.SnapshotErrorDeleting:
-		return remedy(0, "the cloud operator can remove the cause and run `%s group-snapshot --state error %s`", resetGroup, s.ID)
+		return remedy(0, "your OpenStack administrator can remove the cause and run `%s group-snapshot --state error %s`", resetGroup, s.ID)
 	default:
 		return remedy(2*slowly, "%s `%s group-snapshot --state error %s`", ifIdle, resetGroup, s.ID)
 	}
@@ -221,7 +221,7 @@ func OfGroup(g block.Group) Remedy {
 	case "", block.StatusAvailable:
 		return Remedy{}
 	case block.StatusError, block.StatusErrorDeleting:
-		return remedy(0, "group %s is %s; the cloud operator can run `%s group --state available %[1]s`", g.ID, g.Status, resetGroup)
+		return remedy(0, "group %s is %s; your OpenStack administrator can run `%s group --state available %[1]s`", g.ID, g.Status, resetGroup)
 	default:
 		return remedy(slowly, "group %s is %s; %s `%s group --state available %[1]s`", g.ID, g.Status, ifIdle, resetGroup)
 	}

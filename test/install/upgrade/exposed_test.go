@@ -42,7 +42,7 @@ func TestExposedInternalService(t *testing.T) {
 
 	w.takeOver(current)
 	w.untilWarned("amphora-db", "InternalServiceBesideFloatingIP", "Only clients")
-	w.untilWarned("ovn-db", "InternalServiceBesideFloatingIP", "can be reached from outside")
+	w.untilWarned("ovn-db", "InternalServiceBesideFloatingIP", "is reachable from outside")
 	w.calm()
 	after := w.look()
 	closed := w.Service("amphora-db").Annotations[id]

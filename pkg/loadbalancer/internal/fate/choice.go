@@ -191,7 +191,7 @@ func (g *Group) whyNotAlone() string {
 	if len(g.Others) == 0 {
 		return notOwner
 	}
-	return "the load balancer serves other Services, too: " + strings.Join(g.Others, ", ")
+	return "the load balancer also serves other Services: " + strings.Join(g.Others, ", ")
 }
 
 // addressError says why a floating IP ("": any) is not attached, or not removed.
