@@ -80,14 +80,14 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// commands returns the code under the page's headings, with the local charts in place of the published ones.
+// commands returns the code under the page's headings.
 func commands(t *testing.T, headings ...string) string {
 	t.Helper()
 	var blocks [][]string
 	for _, heading := range headings {
 		blocks = append(blocks, guide.Blocks(t, "run-in-a-management-cluster.md", heading)...)
 	}
-	return strings.ReplaceAll(strings.Join(slices.Concat(blocks...), "\n"), "oci://registry.example.com/team/", "./") + "\n"
+	return strings.Join(slices.Concat(blocks...), "\n") + "\n"
 }
 
 // mergeKubeconfigs writes a kubeconfig with a context for each file. None is current, so each command must choose one.
