@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"underlay/internal/finding"
 	"underlay/internal/lists"
 	"underlay/internal/text"
 	"underlay/pkg/explain"
@@ -21,7 +22,7 @@ func (p *planner) judgePaths(m *Move) string {
 			m.note("the way to the pods of Service %s is not fully checked: %s", o.key(), why)
 		}
 		for _, hop := range p.outagesOf(o) {
-			why := fmt.Sprintf("Service %s is %s here at %s (%s). %s", o.key(), hop.State, hop.Hop, hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
+			why := fmt.Sprintf("Service %s is %s in this cluster (%s: %s). %s", o.key(), hop.State, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
 			if lost := p.Old == nil && p.running == ""; lost || hop.State != explain.Broken {
 				m.note("%s", why)
 			} else if refusal := p.unlessNamed(o, m, why, "Correct that"); refusal != "" {
