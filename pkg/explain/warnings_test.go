@@ -67,6 +67,26 @@ func TestWarnings_OfService(t *testing.T) {
 	}
 }
 
+func TestWarnings_OfServiceThatIsReady(t *testing.T) {
+	for reason, arrange := range map[string]func(*cluster){
+		"InternalServiceBesideFloatingIP": func(w *cluster) {
+			w.service(func(s *v1.Service) { s.Annotations = map[string]string{internal: "true"} })
+			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: w.balancer().VIPPortID})
+		},
+		"PodsWaitForLoadBalancer": func(w *cluster) {
+			w.service()
+			w.servesPods()
+			w.gatedPod(time.Second)
+		},
+	} {
+		inCluster(t, reason, func(_ *testing.T, w *cluster) {
+			arrange(w)
+			w.warn("shop", "Service", "web", reason, reason)
+			w.wantShown(w.web(), nil, []string{reason}, reason)
+		})
+	}
+}
+
 func TestWarnings_OfNode(t *testing.T) {
 	all := []string{"NodeWithoutAddress", "NodeIPNotOnServer", "NodeFailoverHeld", "RouteLimitReached", "RoutesBlocked", "PodRoutesOff", "RouteRestored"}
 	for name, tt := range map[string]struct {
@@ -78,7 +98,10 @@ func TestWarnings_OfNode(t *testing.T) {
 		"a wrong --node-ip": {func(_ *cluster, n *v1.Node) {
 			n.Annotations = map[string]string{"alpha.kubernetes.io/provided-node-ip": "192.0.2.9"}
 		}, all[:2]},
-		"not Ready":      {func(_ *cluster, n *v1.Node) { n.Status.Conditions[0].Status = v1.ConditionUnknown }, []string{"NodeFailoverHeld"}},
+		"not Ready": {func(_ *cluster, n *v1.Node) { n.Status.Conditions[0].Status = v1.ConditionUnknown }, []string{"NodeFailoverHeld"}},
+		"out of service": {func(_ *cluster, n *v1.Node) {
+			n.Spec.Taints = []v1.Taint{{Key: v1.TaintNodeOutOfService, Effect: v1.TaintEffectNoExecute}}
+		}, []string{"NodeFailoverHeld"}},
 		"without routes": {func(w *cluster, _ *v1.Node) { w.cloud.SetRoutes(w.cloud.RouterID, nil) }, []string{"RouteLimitReached"}},
 		"the router cannot be read": {func(w *cluster, _ *v1.Node) {
 			w.cloud.AddFault(simulator.Fault{Match: "GET */routers/*"})
