@@ -387,7 +387,7 @@ func TestIsolation_CertificateWaitsForBarbican(t *testing.T) {
 		w.change("api", annotate("port.8.default-tls-container-ref", next))
 		w.join(1)
 		pass(4 * time.Minute)
-		w.wantCondition("db", "False Refused", "port TCP/443 waits")
+		w.wantCondition("db", "False Refused", "port TCP/443 is not served until")
 		if got := len(w.cloud.LoadBalancers()); got != 3 || len(w.balancer("db").Listeners) != 1 || w.get("db").Annotations[addressKey] == "" {
 			t.Errorf("got %d load balancers, want none for staging/web, and port 80 of db", got)
 		}
