@@ -155,7 +155,7 @@ func (bp *blueprint) check() error {
 }
 
 func notServed(now *observation, why error) error {
-	return fmt.Errorf("Service %s would not work on a new load balancer: %s", keyOf(now.query.Service), cloud.Text(why))
+	return fmt.Errorf("the Service %s would not work on a new load balancer: %s", keyOf(now.query.Service), cloud.Text(why))
 }
 
 // opened returns an error if the next load balancer would allow clients that the Service's present one blocks.

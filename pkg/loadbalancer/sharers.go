@@ -36,7 +36,7 @@ func (c *Controller) observeSharers(ctx context.Context, seen *observation) (all
 		}
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("Service %s cannot be checked: %s", keyOf(service), cloud.Text(err))
+			return nil, fmt.Errorf("the Service %s cannot be checked: %s", keyOf(service), cloud.Text(err))
 		case one.balancerID() == seen.balancerID() && one.hasJoined():
 			all = append(all, one)
 		}
@@ -87,7 +87,7 @@ func (all sharers) leaving() (found []*v1.Service) {
 func (all sharers) checkLeaving() error {
 	for _, s := range all.leaving() {
 		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.publish) {
-			return fmt.Errorf("Service %s needs it until its new load balancer is ready", keyOf(s))
+			return fmt.Errorf("the Service %s needs it until its new load balancer is ready", keyOf(s))
 		}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 // Failures of a step that hold up no other step.
 var (
 	// ErrPartial: the step was applied as far as the cloud allows.
-	ErrPartial = errors.New("Octavia accepts only some of the members")
+	ErrPartial = errors.New("only some of the members are accepted by Octavia")
 	// ErrPostponed: the step can wait, and nothing is wrong meanwhile.
 	ErrPostponed = errors.New("postponed")
 )
