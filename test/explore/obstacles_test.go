@@ -177,7 +177,7 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 	named, home := n.balancerOrSuccessor(s.Annotations[idKey]), w.home(n, s)
 	all.include(w.stuck(home) && w.mayWait(n, key(s), home), inError)
 	shares := w.record(key(s)).shares
-	all.add(shares != "" && named == nil, changes, "does not exist")
+	all.add(shares != "" && named == nil, changes, "does not exist", "no longer exists")
 	all.add(named != nil && named.ID == w.made.neighbour.Annotations[idKey], changes, "another cluster")
 	for _, b := range []*simulator.LoadBalancerState{named, home} {
 		if b != nil && len(w.family(key(s))) > 1 {
