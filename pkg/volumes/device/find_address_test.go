@@ -44,7 +44,7 @@ func TestFindAt(t *testing.T) {
 		"two controllers":               {address: scsi, devices: links{ours: "host2/2:0:0:1", "block/sda": "host3/3:0:0:1"}, class: device.ErrConflict, part: "all have"},
 		"a link that lags":              {address: scsi, devices: links{ours: "host2/2:0:0:2"}, byPath: links{"x-scsi-0:0:0:1": d.Path}, class: device.ErrConflict, part: "whose address"},
 		"another serial":                {address: scsi, devices: links{ours: "host2/2:0:0:1"}, files: map[string]string{ours + "/serial": "f" + volumeID[1:]}, class: device.ErrConflict, part: "whose serial"},
-		"metadata from before the disk": {address: device.Address{Bus: "scsi", ID: "0:0:0:1"}, devices: links{ours: "host2/2:0:0:1"}, class: device.ErrAbsent, part: "newer"},
+		"metadata from before the disk": {address: device.Address{Bus: "scsi", ID: "0:0:0:1"}, devices: links{ours: "host2/2:0:0:1"}, class: device.ErrAbsent, part: "attached after the metadata was written"},
 		"buses that may be renumbered":  {address: pciPort, devices: links{ours: "0000:05:00.0/virtio4"}, files: bridged, class: device.ErrAbsent, part: "does not identify"},
 		"a second controller":           {address: device.Address{Bus: "scsi", ID: "2:0:0:1", AsOf: now}, devices: links{ours: "host2/2:0:0:1"}, class: device.ErrAbsent, part: "does not identify"},
 		"no address":                    {address: device.Address{Bus: "scsi", ID: "none", AsOf: now}, byPath: links{"x-scsi-none": d.Path}, class: device.ErrAbsent, part: "does not identify"},
