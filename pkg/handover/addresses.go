@@ -76,7 +76,7 @@ func (p *planner) addressMoves(transfers []*transfer) (moves []Move) {
 // keepAddress adds the steps that give a floating IP to a Service. service is nil unless that may use it now.
 func (p *planner) keepAddress(f tree.FloatingIP, s owner.Service, service *v1.Service, m *Move) {
 	if !owner.HasClusterMark(f.Description) {
-		m.note("only a name says whose it is, and another cluster may have that name")
+		m.note("its owner is known only by name, and another cluster may have that name")
 	}
 	if service == nil || !p.canUse(s, service, f) {
 		m.note("it serves nothing yet. It is kept for the Service, which gets it when it needs a floating IP or asks for this one")

@@ -116,7 +116,7 @@ func (p *planner) refuseBalancer(t *transfer, all []*transfer) string {
 	case twin >= 0:
 		return fmt.Sprintf("load balancer %s is for the same Service. It may be that of another cluster with the same name: give --from only the old cluster's ID. If both are the old cluster's, delete the one that does not serve", all[twin].ID)
 	case t.Provisioning == tree.Failed:
-		return "it is in ERROR, and takes no change. Have it failed over first"
+		return "it is in ERROR and cannot be changed. Ask your OpenStack administrator to fail it over first"
 	}
 	return ""
 }

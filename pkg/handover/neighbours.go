@@ -149,7 +149,7 @@ func (p *planner) judgeVolumeOwner(d *disk, m *Move) string {
 	if p.names(d.claim) || p.names(volume) {
 		return ""
 	}
-	return fmt.Sprintf("only a name says whose it is. If it is the old cluster's, name %s", volume)
+	return fmt.Sprintf("its owner is known only by name. If it is the old cluster's, name %s", volume)
 }
 
 // judgeBalancerOwner notes that a load balancer serves servers which the request does not account for. It returns a
@@ -167,7 +167,7 @@ func (p *planner) judgeBalancerOwner(t *transfer, all []*transfer, m *Move) stri
 	why := fmt.Sprintf("its member, server %s, still exists, so its cluster may not be lost", server)
 	switch {
 	case p.Old != nil:
-		why = fmt.Sprintf("only a name says whose it is, and its member, server %s, is a node of neither cluster", server)
+		why = fmt.Sprintf("its owner is known only by name, and its member, server %s, is a node of neither cluster", server)
 	case len(rivals) > 0:
 		why += ". You may mean cluster " + text.Short(strings.Join(rivals, " or "))
 	case byName && slices.ContainsFunc(all, isDead):
@@ -186,7 +186,7 @@ func (p *planner) directionWarnings() []string {
 		return nil
 	}
 	const minutes = "2006-01-02 15:04"
-	return []string{fmt.Sprintf("The cluster that receives is older (created %s UTC) than the one that gives (%s). Unless you are going back, the contexts are swapped.",
+	return []string{fmt.Sprintf("The destination cluster is older (created %s UTC) than the source cluster (%s). Unless you are rolling back, the contexts are swapped.",
 		here.Format(minutes), there.Format(minutes))}
 }
 

@@ -19,7 +19,7 @@ func (p *planner) judgePaths(m *Move) string {
 			continue
 		}
 		if why := p.whyUnjudged(); why != "" {
-			m.note("the way to the pods of Service %s is not fully checked: %s", o.key(), why)
+			m.note("the path to the pods of Service %s is not fully checked: %s", o.key(), why)
 		}
 		for _, hop := range p.outagesOf(o) {
 			why := fmt.Sprintf("Service %s is %s in this cluster (%s: %s). %s", o.key(), hop.State, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))

@@ -158,7 +158,7 @@ func (b awaitBinding) apply(ctx context.Context, c *Clients) error {
 		case err != nil:
 			return "", err
 		case claim.Spec.VolumeName != "" && claim.Spec.VolumeName != b.volume:
-			return "", fmt.Errorf("the PVC has got PersistentVolume %s meanwhile; run the command again", claim.Spec.VolumeName)
+			return "", fmt.Errorf("the PVC was bound to PersistentVolume %s in the meantime; run the command again", claim.Spec.VolumeName)
 		case claim.Status.Phase != v1.ClaimBound:
 			return "the PVC is not bound; see its events", nil
 		}

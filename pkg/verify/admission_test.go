@@ -86,14 +86,14 @@ func TestAdmission_Causes(t *testing.T) {
 			objects: []runtime.Object{quota("pods=7", "pods=1")}, message: full,
 			cause: "ResourceQuota budget", fix: "underlay verify --selector 'kubernetes.io/hostname in (n0,n1)'",
 		},
-		"no room": {objects: []runtime.Object{quota("pods=4", "pods=4")}, message: full, cause: "ResourceQuota budget", fix: "# have the ResourceQuota raised,"},
+		"no room": {objects: []runtime.Object{quota("pods=4", "pods=4")}, message: full, cause: "ResourceQuota budget", fix: "# ask for a higher ResourceQuota,"},
 		"no load balancers": {
 			resource: "services", message: "exceeded quota: budget, requested: services.loadbalancers=1, used: services.loadbalancers=0, limited: services.loadbalancers=0",
 			cause: "ResourceQuota budget refuses the Service.", fix: "kubectl -n team describe resourcequota,limitrange",
 		},
 		"a larger claim": {
 			resource: "persistentvolumeclaims", message: "minimum storage usage per PersistentVolumeClaim is 2Gi, but request is 1Gi",
-			cause: "A LimitRange refuses the claim.", fix: "# have the LimitRange raised,",
+			cause: "A LimitRange refuses the PVC.", fix: "# ask for a higher LimitRange,",
 		},
 		"a label":     {message: byPolicy + "pods need the label team", cause: "ValidatingAdmissionPolicy house refuses", fix: "# add the label that it asks for: --label KEY=VALUE"},
 		"tolerations": {message: byPolicy + "no Tolerations", cause: "house", fix: `underlay verify --overrides '{"spec":{"tolerations":null}}'`},

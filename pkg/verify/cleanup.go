@@ -89,7 +89,7 @@ func (r *run) noteWhatIsLeft() {
 		r.note("See what is left with `kubectl -n %s get %s -l %s=%s`. The next run in this namespace removes it.", r.home.namespace, kinds, instanceLabel, r.home.id)
 		return
 	}
-	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes goes on deleting once the namespace is Terminating; until then the next run removes it.", r.home.namespace)
+	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.home.namespace)
 }
 
 // removal is the removal of one run's objects. They are deleted directly, since the namespace controller waits five

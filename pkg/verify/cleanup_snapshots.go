@@ -29,7 +29,7 @@ func (m *removal) restoring(ctx context.Context) bool {
 		return false
 	}
 	if !patient {
-		m.note("The restore into claim %s/%s has not ended, so Cinder may keep its volume. Look for pvc-%s in `openstack volume list`.", claim.Namespace, claim.Name, claim.UID)
+		m.note("The restore into PVC %s/%s has not finished, so Cinder may keep its volume. Look for pvc-%s in `openstack volume list`.", claim.Namespace, claim.Name, claim.UID)
 		m.unfinishedRestore = true
 	}
 	return patient

@@ -141,7 +141,7 @@ func (d *diagnosis) packetSizes() {
 		}}
 		switch {
 		case network == 0:
-			f.Cause = "The pods' MTU is larger than what the way between the nodes carries."
+			f.Cause = "The pods' MTU is larger than the MTU of the path between the nodes."
 		case network < p.MTU:
 			f.Cause = fmt.Sprintf("The pods' MTU is larger than that of the nodes' network, which is %d.", network)
 		default:
@@ -181,7 +181,7 @@ func (d *diagnosis) loadBalancer() {
 	case hop != nil:
 		f, evidence = d.fromOwnHop(hop, evidence)
 	case d.balancer.reached:
-		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no way to that address. " +
+		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no route to that address. " +
 			"If it has: the nodes' security groups or firewalls drop what the load balancer sends to the NodePorts, or kube-proxy does not run."
 		f.Fix = []text.Command{"# run this command on a machine that reaches the load balancers"}
 	default:

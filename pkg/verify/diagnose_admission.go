@@ -104,7 +104,7 @@ func (d *diagnosis) allowanceCause(refused *refusal, object string) Finding {
 		f.Fix = d.fitProbes(refused)
 	}
 	if len(f.Fix) == 0 {
-		f.Fix = []text.Command{text.Commandf("# have the %s raised,", string(refused.gate))}
+		f.Fix = []text.Command{text.Commandf("# ask for a higher %s,", string(refused.gate))}
 	}
 	f.Fix = append(f.Fix, anotherNamespace)
 	if d.home.shared() {

@@ -56,7 +56,7 @@ func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
 		return Finding{Reason: NoGateway, Cause: "The nodes' router has no external gateway.",
 			Fix: []text.Command{"openstack network list --external", text.Commandf("# connect the router %s to one of them with: openstack router set --external-gateway", r.ID)}}
 	case mayBeTheRouter && r.NoSNAT && !ipv6:
-		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies find no way back.",
+		return Finding{Reason: NoSNAT, Cause: "SNAT is turned off on the nodes' router, so replies cannot return.",
 			Fix: []text.Command{"# by default only an OpenStack administrator may do this:", text.Commandf("openstack router set --external-gateway %s --enable-snat %s", r.GatewayNetworkID, r.ID)}}
 	case translates && !ipv6:
 		return Finding{Reason: TargetSilent, Fix: []text.Command{"openstack security group rule list --egress --long"},

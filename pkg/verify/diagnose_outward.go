@@ -74,7 +74,7 @@ func (d *diagnosis) outsideNameCause(w outward) Finding {
 				"So the nodes have to masquerade what pods send to port 53."}
 	}
 	return Finding{Reason: NameNotResolved, Fix: append([]text.Command{"# only if a node resolves the name:"}, d.masquerade(w.from, ipv6)...),
-		Cause: "The cluster's DNS resolves Services, and gets no answer for outside names. The nodes' name servers are down, or pods have no way to them."}
+		Cause: "The cluster's DNS resolves Services, and gets no answer for outside names. The nodes' name servers are down, or pods cannot reach them."}
 }
 
 // usesDHCPAgent reports whether the servers of a subnet ask one of the agent's ports for names. The agent names its own

@@ -44,7 +44,7 @@ func (d *diagnosis) trailOf(p *path) trail {
 		case at != nil && !t.stale:
 			t.astray, t.stale, t.wrongNode = "the router sends its pods' packets to "+at.Name, true, at
 		case hop.IsValid() && t.astray == "":
-			t.astray = fmt.Sprintf("the router sends its pods' packets to %s, which is no node", hop)
+			t.astray = fmt.Sprintf("the router sends its pods' packets to %s, which is not a node", hop)
 		}
 	}
 	switch noHost, noRoute := p.Trace.NoHost, p.Trace.NoRoute; {
@@ -118,7 +118,7 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
 	case ovnOrLegacy:
 		f.Cause += " With OVN, which has no such agent, its databases are behind Neutron's."
 	case highlyAvailable:
-		f.Cause += " Less likely, this HA router keeps a stale route to a server that is no node."
+		f.Cause += " Less likely, this HA router keeps a stale route to a server that is not a node."
 	default:
 	}
 	return f

@@ -210,7 +210,7 @@ func TestDiagnose(t *testing.T) {
 		"stale route, no ICMP":                         {network{noRoute: []int{1}}, ha, "pod to pod: StaleRoute n1", "openstack router set --disable router"},
 		"stale route, no cloud":                        {network{noRoute: []int{1}, trace: via(nodeAddress(2))}, noCloud, "pod to pod: StaleRoute n1", "underlay explain node n1"},
 		"stopped agent":                                {network{noRoute: []int{1, 2}, trace: probe.Trace{NoRoute: routerAddress}}, nil, "pod to pod: RouteNotApplied n1 n2", "L3 agent has stopped"},
-		"stopped agent of an HA router":                {network{noRoute: []int{1}, trace: via(netip.MustParseAddr("203.0.113.1"))}, ha, "pod to pod: RouteNotApplied n1", "which is no node"},
+		"stopped agent of an HA router":                {network{noRoute: []int{1}, trace: via(netip.MustParseAddr("203.0.113.1"))}, ha, "pod to pod: RouteNotApplied n1", "which is not a node"},
 		"stopped agent, and a remote group that works": {network{noRoute: []int{1}}, remoteGroup, "pod to pod: RouteNotApplied n1", ""},
 		"no route works on an HA router":               {network{noRoute: all}, func(f *facts) { ha(f); remoteGroup(f) }, "pod to pod: StaleRoute n0 n1 n2", ""},
 		"route missing in the API":                     {network{noRoute: []int{1}}, hop("route", explain.Broken), "pod to pod: VisibleInAPI n1", "repair it"},

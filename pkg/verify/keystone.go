@@ -28,7 +28,7 @@ func KeystoneOf(authURL string, manager, driver *migration.Running) *Keystone {
 	case err != nil || parsed.Hostname() == "":
 		return &Keystone{Unchecked: "its address is not known"}
 	case isLoopback(parsed.Hostname()):
-		return &Keystone{Unchecked: "its address is one of loopback"}
+		return &Keystone{Unchecked: "it has a loopback address"}
 	case usesProxy(cmp.Or(driver, manager)):
 		return &Keystone{Unchecked: "the cluster has a proxy for it"}
 	}

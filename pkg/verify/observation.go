@@ -75,7 +75,7 @@ type outcome struct {
 const (
 	theProbes  = "the probes"
 	theService = "the Service"
-	theClaim   = "the claim"
+	theClaim   = "the PVC"
 
 	theSnapshot      = "the VolumeSnapshot"
 	theSnapshotClass = "the copy of the VolumeSnapshotClass"

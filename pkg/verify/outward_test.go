@@ -162,7 +162,7 @@ func TestKeystoneOf(t *testing.T) {
 	}{
 		"no driver":    {"http://[2001:db8::1]:5000/v3", nil, Keystone{Address: "[2001:db8::1]:5000"}},
 		"unknown":      {"", nil, Keystone{Unchecked: "its address is not known"}},
-		"a tunnel":     {"http://127.0.0.1:5000/v3", nil, Keystone{Unchecked: "its address is one of loopback"}},
+		"a tunnel":     {"http://127.0.0.1:5000/v3", nil, Keystone{Unchecked: "it has a loopback address"}},
 		"a driver":     {url, driver(func(*v1.PodSpec) {}), Keystone{Address: address, Needed: true}},
 		"host network": {url, driver(func(p *v1.PodSpec) { p.HostNetwork = true }), Keystone{Address: address}},
 		"host alias":   {url, driver(func(p *v1.PodSpec) { p.HostAliases = []v1.HostAlias{{IP: "192.0.2.1"}} }), Keystone{Address: address}},

@@ -267,7 +267,7 @@ func (r *run) diagnose(ctx context.Context) {
 		}
 	}
 	if warns[CheckKeystone] {
-		r.note("Pods may have no way to Keystone on purpose, so that is only a warning. To demand the way, add --egress %s.", r.Keystone.Address)
+		r.note("Access from pods to Keystone may be blocked on purpose, so this is only a warning. To require it, add --egress %s.", r.Keystone.Address)
 	}
 }
 

@@ -158,7 +158,7 @@ func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLoca
 		},
 	})
 	if err != nil {
-		return fmt.Errorf("create the claim: %w", err)
+		return fmt.Errorf("create the PVC: %w", err)
 	}
 	return nil
 }

@@ -171,7 +171,7 @@ func (r *display) showSummary(counts map[state]int) {
 	if counts[planned] > 0 {
 		summary += " Nothing was changed: add --apply."
 	} else if counts[failed] > 0 {
-		summary += " Run the command again to go on."
+		summary += " Run the command again to continue."
 	}
 	report.Line(r.out, "")
 	r.page.Hang(r.out, "", summary)

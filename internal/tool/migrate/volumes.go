@@ -31,7 +31,7 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 		pv := &volumes.Items[i]
 		filesystem := pv.Spec.VolumeMode == nil || *pv.Spec.VolumeMode == v1.PersistentVolumeFilesystem
 		if explain.VolumeID(pv) != "" && filesystem && slices.Contains(pv.Spec.AccessModes, v1.ReadWriteMany) {
-			p.Refused = append(p.Refused, fmt.Sprintf("PersistentVolume %s (claim %s) is a filesystem with ReadWriteMany: use ReadWriteOnce, or share files with another driver.", pv.Name, cmp.Or(status.ClaimOf(pv), "none")))
+			p.Refused = append(p.Refused, fmt.Sprintf("PersistentVolume %s (PVC %s) is a filesystem with ReadWriteMany: use ReadWriteOnce, or share files with another driver.", pv.Name, cmp.Or(status.ClaimOf(pv), "none")))
 		}
 	}
 	if len(p.Refused) > 0 {

@@ -74,7 +74,7 @@ func (f *Flags) options() (verify.Options, error) {
 	problems := []error{errSecrets, errLabels, errAnnotations, errRequests, errLimits, o.CheckOverrides()}
 
 	if f.Namespace != "" && len(validation.IsDNS1123Label(f.Namespace)) > 0 {
-		problems = append(problems, fmt.Errorf("--namespace: %q is no name of a namespace", text.Short(f.Namespace)))
+		problems = append(problems, fmt.Errorf("--namespace: %q is not a valid namespace name", text.Short(f.Namespace)))
 	}
 	if f.Egress != "" && !isHostPort(f.Egress) {
 		problems = append(problems, fmt.Errorf("--egress: %q is not a HOST:PORT such as example.org:443 or [2001:db8::1]:80", text.Short(f.Egress)))
@@ -86,7 +86,7 @@ func (f *Flags) options() (verify.Options, error) {
 		problems = append(problems, errors.New("--pod-timeout and --timeout must be between 1s and 1h"))
 	}
 	if f.SnapshotClass != "" && len(validation.IsDNS1123Subdomain(f.SnapshotClass)) > 0 {
-		problems = append(problems, fmt.Errorf("--snapshot-class: %q is no name of a VolumeSnapshotClass", text.Short(f.SnapshotClass)))
+		problems = append(problems, fmt.Errorf("--snapshot-class: %q is not a valid VolumeSnapshotClass name", text.Short(f.SnapshotClass)))
 	}
 	if f.SnapshotClass != "" && f.SnapshotTimeout < time.Second {
 		problems = append(problems, errors.New("--snapshot-timeout must be at least 1s"))
@@ -138,7 +138,7 @@ func parseLabels(given []string) (map[string]string, error) {
 			return nil, fmt.Errorf("--label: verify sets %s itself", key)
 		}
 		if len(validation.IsValidLabelValue(all[key])) > 0 {
-			return nil, fmt.Errorf("--label: %q is no value of a label; repeat the flag for several labels", text.Short(all[key]))
+			return nil, fmt.Errorf("--label: %q is not a valid label value; repeat the flag for several labels", text.Short(all[key]))
 		}
 	}
 	return all, err
@@ -153,7 +153,7 @@ func parseResources(flag string, given map[string]string) (v1.ResourceList, erro
 		}
 		amount, err := resource.ParseQuantity(given[name])
 		if err != nil || amount.Sign() < 0 {
-			return nil, fmt.Errorf("%s: %q is no amount such as 100m or 128Mi", flag, text.Short(given[name]))
+			return nil, fmt.Errorf("%s: %q is not a quantity such as 100m or 128Mi", flag, text.Short(given[name]))
 		}
 		all[v1.ResourceName(name)] = amount
 	}

@@ -147,20 +147,20 @@ func TestRepeat_EveryFlag(t *testing.T) {
 
 func TestFlags_Refused(t *testing.T) {
 	for want, change := range map[string]func(*Flags){
-		"--egress":                      func(f *Flags) { f.Egress = "example.org" },
-		"--selector":                    func(f *Flags) { f.Selector = "a in" },
-		"--timeout":                     func(f *Flags) { f.Timeout = 0 },
-		"--snapshot-class":              func(f *Flags) { f.SnapshotClass = "a/b" },
-		"--snapshot-timeout":            func(f *Flags) { f.SnapshotClass, f.SnapshotTimeout = "backup", 0 },
-		"--image-pull-secret":           func(f *Flags) { f.PullSecrets = []string{"name"} },
-		"--namespace":                   func(f *Flags) { f.Namespace = "a/b" },
-		"--label: verify sets":          func(f *Flags) { f.Labels = []string{"app.kubernetes.io/instance=a"} },
-		"repeat the flag":               func(f *Flags) { f.Labels = []string{"a=b,c=d"} },
-		"--annotation":                  func(f *Flags) { f.Annotations = []string{"a"} },
-		"--limits: \"-1\" is no amount": func(f *Flags) { f.Limits = map[string]string{"cpu": "-1"} },
-		"--requests: \"cpus\" is not":   func(f *Flags) { f.Requests = map[string]string{"cpus": "1"} },
-		"--overrides":                   func(f *Flags) { f.Overrides = "[]" },
-		"cpu is more than in --limits":  func(f *Flags) { f.Requests, f.Limits = map[string]string{"cpu": "2"}, map[string]string{"cpu": "1"} },
+		"--egress":                           func(f *Flags) { f.Egress = "example.org" },
+		"--selector":                         func(f *Flags) { f.Selector = "a in" },
+		"--timeout":                          func(f *Flags) { f.Timeout = 0 },
+		"--snapshot-class":                   func(f *Flags) { f.SnapshotClass = "a/b" },
+		"--snapshot-timeout":                 func(f *Flags) { f.SnapshotClass, f.SnapshotTimeout = "backup", 0 },
+		"--image-pull-secret":                func(f *Flags) { f.PullSecrets = []string{"name"} },
+		"--namespace":                        func(f *Flags) { f.Namespace = "a/b" },
+		"--label: verify sets":               func(f *Flags) { f.Labels = []string{"app.kubernetes.io/instance=a"} },
+		"repeat the flag":                    func(f *Flags) { f.Labels = []string{"a=b,c=d"} },
+		"--annotation":                       func(f *Flags) { f.Annotations = []string{"a"} },
+		"--limits: \"-1\" is not a quantity": func(f *Flags) { f.Limits = map[string]string{"cpu": "-1"} },
+		"--requests: \"cpus\" is not":        func(f *Flags) { f.Requests = map[string]string{"cpus": "1"} },
+		"--overrides":                        func(f *Flags) { f.Overrides = "[]" },
+		"cpu is more than in --limits":       func(f *Flags) { f.Requests, f.Limits = map[string]string{"cpu": "2"}, map[string]string{"cpu": "1"} },
 	} {
 		f := defaults()
 		change(&f)
