@@ -15,6 +15,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/flannel"
@@ -166,7 +167,14 @@ func (l *testLab) addPod(name, app, node string) pod {
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app": app}},
 		Spec: corev1.PodSpec{
 			NodeName: node, TerminationGracePeriodSeconds: new(int64),
-			Containers: []corev1.Container{{Name: "web", Image: lab.ProbeRef, Args: []string{"serve"}}},
+			Containers: []corev1.Container{{
+				Name: "web", Image: lab.ProbeRef, Args: []string{"serve"},
+				// A pod is Running before its program listens. Port 8080 opens last.
+				StartupProbe: &corev1.Probe{
+					ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(8080)}},
+					PeriodSeconds: 1, FailureThreshold: 60,
+				},
+			}},
 		},
 	}
 	if _, err := l.Client.CoreV1().Pods("default").Create(l.t.Context(), created, metav1.CreateOptions{}); err != nil {
@@ -175,8 +183,11 @@ func (l *testLab) addPod(name, app, node string) pod {
 	found := pod{Name: name, Node: node}
 	l.until(time.Minute, func(ctx context.Context) string {
 		now, err := l.Client.CoreV1().Pods("default").Get(ctx, name, metav1.GetOptions{})
-		if err != nil || now.Status.Phase != corev1.PodRunning || now.Status.PodIP == "" {
-			return fmt.Sprintf("%s does not run: %v", name, err)
+		if err != nil {
+			return err.Error()
+		}
+		if !slices.ContainsFunc(now.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready }) || now.Status.PodIP == "" {
+			return name + " is not ready"
 		}
 		found.IP = now.Status.PodIP
 		return ""
