@@ -70,6 +70,7 @@ func turnOutward(response *http.Response) error {
 // object is what the lab reads of any object in the cloud.
 type object struct {
 	ID, Name, Status string
+	Tags             []string
 	Routes           []struct{ Destination string }
 	Groups           []json.RawMessage            `json:"security_groups"`
 	Pairs            []map[string]json.RawMessage `json:"allowed_address_pairs"`

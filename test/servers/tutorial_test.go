@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"underlay/internal/owner"
 	"underlay/internal/testing/skip"
 	"underlay/test/internal/api"
 	"underlay/test/internal/guide"
@@ -199,19 +200,26 @@ func (l *lab) wantAdditions() {
 	if len(router.Routes) != routes {
 		l.t.Fatalf("got the routes %v, want %d", router.Routes, routes)
 	}
+	if !*onLink && len(owner.RouterTags(router.Tags)) != 1 {
+		l.t.Fatalf("the router has the tags %q, want the cluster's", router.Tags)
+	}
 	worker := list(l.t, l.cloud, "network", "/v2.0/ports?name=underlay-1", "ports")[0]
 	if len(worker.Pairs) != 1 || len(worker.Groups) != 2 {
 		l.t.Fatalf("the worker's port has %d address pairs and the groups %s, want one pair and a managed group", len(worker.Pairs), worker.Groups)
 	}
 }
 
-// rebootHard cuts the power of both servers, and waits until the pods of kube-system run again.
+// rebootHard cuts the power of both servers, and waits until the pods of kube-system run again. It also waits for the
+// old Lease to expire, which takes minutes with the settings and the slow clocks of emulated machines.
 func (l *lab) rebootHard() {
 	const bootIDs = `kubectl --kubeconfig kubeconfig --request-timeout 20s get nodes -o 'jsonpath={..bootID}'`
+	const leader = `kubectl --kubeconfig kubeconfig --request-timeout 20s -n kube-system get lease cloud-controller-manager -o 'jsonpath={..holderIdentity}'`
 	before := strings.Fields(l.until("the nodes name their boots", bootIDs))
+	oldLeader := l.until("the Lease names its holder", leader+" | grep .")
 	for _, server := range list(l.t, l.cloud, "compute", "/servers", "servers") {
 		must(l.t, l.rebootServer(l.t.Context(), server.ID))
 	}
 	l.until("both nodes have booted again", "ids=$("+bootIDs+`); grep -vE '`+strings.Join(before, "|")+`' <<<"$ids"`)
 	l.until("all pods are ready", "kubectl --kubeconfig kubeconfig wait --for=condition=Ready --timeout=1m pods --all --all-namespaces")
+	l.until("the controller manager has the Lease again", leader+" | grep -vF "+oldLeader)
 }
