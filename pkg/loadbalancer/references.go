@@ -99,15 +99,13 @@ func (k objectKind) isNamedIn(refusal *cloud.Error, value string) bool {
 func (r references) mistake(kind objectKind, id string, refusal *cloud.Error) (message, advice string) {
 	advice = fmt.Sprintf("choose one from `%s`", kind.list)
 	parent, external := r.networkOfSubnet(id), r.isExternal(id)
-	isNetwork := external || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
+	isNetwork := r.isNetwork(id)
 	switch {
 	case kind == externalNetworkKind && external && r.hasOnlyIPv6(id):
 		return "has no IPv4 subnet for floating IPs", advice
 	case kind == externalNetworkKind && errors.Is(refusal, cloudapi.ErrNoGateway):
 		return "is not connected to the load balancer's subnet by a router", "use the external network of that subnet's router, or remove the annotation"
-	case kind == externalNetworkKind && external, kind == networkKind && isNetwork, kind == subnetKind && parent != "":
-		return "", ""
-	case kind == portKind && slices.ContainsFunc(r.facts.Ports, func(p tree.Port) bool { return p.ID == id }):
+	case r.exists(kind, id):
 		return "", ""
 	case parent != "":
 		if kind == networkKind || kind == externalNetworkKind && r.isExternal(parent) {
@@ -121,6 +119,26 @@ func (r references) mistake(kind objectKind, id string, refusal *cloud.Error) (m
 	default:
 		return "is not " + kind.noun + " that this project can use", advice
 	}
+}
+
+// exists reports whether the lists have an object of that kind with the ID. They cover only Neutron's networks, subnets and ports.
+func (r references) exists(kind objectKind, id string) bool {
+	switch kind {
+	case externalNetworkKind:
+		return r.isExternal(id)
+	case networkKind:
+		return r.isNetwork(id)
+	case subnetKind:
+		return r.networkOfSubnet(id) != ""
+	case portKind:
+		return slices.ContainsFunc(r.facts.Ports, func(p tree.Port) bool { return p.ID == id })
+	default:
+		return false
+	}
+}
+
+func (r references) isNetwork(id string) bool {
+	return r.isExternal(id) || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
 }
 
 // networkOfSubnet returns "" for an ID that is not a known subnet. A cloud may hide the subnets of external networks.

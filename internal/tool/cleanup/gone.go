@@ -105,8 +105,9 @@ func (o *job) isGone(k *connect.Kube, unread error, project leftovers.Project) b
 	if address != nil && address.PortID == "" {
 		return true
 	}
-	mayAnswer := k == nil || isLocalFailure(unread) || address != nil && o.Target.Context != ""
-	return !o.mayHaveNodes(project, mayAnswer)
+	neverContacted := k == nil || isLocalFailure(unread)
+	addressInUse := address != nil && o.Target.Context != ""
+	return !o.mayHaveNodes(project, neverContacted || addressInUse)
 }
 
 // mayHaveNodes reports whether the project has a server that may be a node of the kubeconfig's cluster. mayAnswer is true
