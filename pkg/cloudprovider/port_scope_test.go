@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
@@ -20,6 +21,7 @@ var crowded = setup{crowd: cloudtest.Crowd{Ports: 500, Servers: 250, Balancers: 
 
 // Each limit is less than half of what whole lists of that kind would cost.
 func TestCrowdedProject_BytesAtRest(t *testing.T) {
+	skip.Slow(t)
 	s := crowded
 	s.crowd.Balancers = 210
 	s.run(t, 3, 5, func(m *manager) {

@@ -52,6 +52,7 @@ func TestRepair_KeptWhileCreatesFail(t *testing.T) {
 }
 
 func TestRepair_ResumesWithOctavia(t *testing.T) {
+	skip.Slow(t)
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
 		address := w.shows("web")
 		w.cloud.FailLoadBalancerCreates(1000)

@@ -166,6 +166,7 @@ func TestSharedNetwork_FullQuotaIsReported(t *testing.T) {
 
 // 0.5.0 published the VIP if there was no router or no quota, and stored nothing about it.
 func TestSharedNetwork_PublishedAddressStays(t *testing.T) {
+	skip.Slow(t)
 	from050 := func(w sharedNetwork) {
 		w.change("web", func(s *v1.Service) { s.Annotations[spec.LoadBalancerSettings] = "{}" })
 	}

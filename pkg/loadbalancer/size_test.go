@@ -8,6 +8,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/testing/skip"
 )
 
 // allocatedMiB returns what the process allocates during a function.
@@ -59,6 +61,7 @@ func TestSize_NewServiceIsRefusedWithoutACall(t *testing.T) {
 }
 
 func TestSize_RunningServiceFollowsNodes(t *testing.T) {
+	skip.Slow(t)
 	for name, grow := range longLists {
 		life(t, 1, []string{"manage-security-groups=true"}, withRanges(2), func(t *testing.T, w *fixture, _ *process) {
 			pass(time.Minute)

@@ -18,6 +18,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/skip"
 )
 
 // stepOf returns the current step of the snapshot check, or "".
@@ -91,6 +92,7 @@ func TestSnapshot_PassesDespite(t *testing.T) {
 }
 
 func TestSnapshot_Failures(t *testing.T) {
+	skip.Slow(t)
 	const mib = 1 << 20
 	for name, test := range map[string]struct {
 		change   func(*snapshotter)
@@ -221,6 +223,7 @@ func cancelAt(t *testing.T, v *Verifier, step string, after time.Duration) conte
 }
 
 func TestSnapshot_InterruptedAtEachStep(t *testing.T) {
+	skip.Slow(t)
 	for _, step := range []string{
 		"write data", "take the first snapshot", "change the data", "finish the first snapshot", "take the second snapshot",
 		"delete the second snapshot", "restore the first snapshot", "compare the restored data",

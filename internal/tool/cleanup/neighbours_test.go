@@ -13,6 +13,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
+	"underlay/internal/testing/skip"
 	"underlay/internal/testing/tooltest"
 	"underlay/internal/tool/connect"
 	"underlay/pkg/volumes/block"
@@ -22,6 +23,7 @@ import (
 // Two clusters have the default names, and one of them ends. The documented commands run in any order and repeatedly,
 // while any read fails. The neighbour, and what was kept, lose nothing, and in the end the other cluster is gone.
 func TestCleanup_NeighbourLosesNothing(t *testing.T) {
+	skip.Slow(t)
 	seeds := 400
 	if testing.Short() {
 		seeds = 40

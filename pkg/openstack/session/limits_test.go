@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"underlay/internal/cloud"
+	"underlay/internal/testing/skip"
 )
 
 // countedBody is a body without end that counts what is read of it.
@@ -51,6 +52,7 @@ func TestLimits_EndlessResponse(t *testing.T) {
 }
 
 func TestLimits_EndlessList(t *testing.T) {
+	skip.Slow(t)
 	for _, test := range []struct {
 		entries, padding, calls int
 		want                    string

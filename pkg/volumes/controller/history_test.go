@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"underlay/internal/testing/skip"
 )
 
 var (
@@ -25,6 +27,7 @@ var (
 //
 // The first history that fails is reduced to the steps that matter.
 func TestHistories(t *testing.T) {
+	skip.Slow(t)
 	for seed := *firstSeed; seed < *firstSeed+*historyCount; seed++ {
 		first := !t.Failed()
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

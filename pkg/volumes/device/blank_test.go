@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	_ "underlay/internal/testing/seeded"
+	"underlay/internal/testing/skip"
 	"underlay/pkg/volumes/device"
 )
 
@@ -38,6 +39,7 @@ func (s sparse) ReadAt(p []byte, at int64) (int, error) {
 // TestBlank_Signatures names the places where something known begins, on
 // devices of several sizes.
 func TestBlank_Signatures(t *testing.T) {
+	skip.Slow(t)
 	for _, size := range []int64{16 << 20, 1 << 30, 10<<30 + 512, 1 << 40} {
 		for name, at := range map[string]int64{
 			"xfs, LUKS, ceph": 0, "GPT, LVM": 512, "partition table": 510, "ext4, f2fs": 1024 + 56, "mdraid 1.2, bcache": 4096,
