@@ -134,7 +134,7 @@ func TestPage_FollowsCloud(t *testing.T) {
 		"the server that stopped":        `status ACTIVE, running → SHUTOFF, shut down</span>`,
 		"the server that left, in words": `<span>server worker-1\.with\.a\.rather\.long\.name\.example\.org removed</span>`,
 		"a next hop that is no server":   `<g class="node stray"`,
-		"that the cloud is missed":       `<p id="state" role="status" class="bad">no answer`,
+		"the lost connection":            `<p id="state" role="status" class="bad">disconnected`,
 	} {
 		if !regexp.MustCompile(pattern).MatchString(got) {
 			t.Errorf("the page lacks %s: %s", what, pattern)
