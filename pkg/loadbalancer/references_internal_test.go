@@ -1,0 +1,35 @@
+package loadbalancer
+
+import (
+	"testing"
+
+	"underlay/internal/cloud"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// An annotation is blamed only if the cloud's message has its value, and the lists lack an object of that kind.
+func TestReferences_OnlyUnknownNamedIDIsBlamed(t *testing.T) {
+	facts := spec.Facts{
+		ExternalNetworks: []tree.Network{{ID: "public", External: true}},
+		Subnets:          []tree.Subnet{{ID: "nodes", NetworkID: "private"}},
+		Ports:            []tree.Port{{ID: "vip"}},
+	}
+	for _, tt := range []struct {
+		key, value, refused string
+		blamed              bool
+	}{
+		{key: "floating-network-id", value: "public", refused: "public"},
+		{key: "network-id", value: "private", refused: "private"},
+		{key: "subnet-id", value: "nodes", refused: "nodes"},
+		{key: "port-id", value: "vip", refused: "vip"},
+		{key: "subnet-id", value: "unlisted", refused: "other"},
+		{key: "subnet-id", value: "unlisted", refused: "unlisted", blamed: true},
+	} {
+		r := references{annotations: map[string]string{spec.Prefix + tt.key: tt.value}, facts: facts}
+		got := r.check(spec.Prefix+tt.key, &cloud.Error{Class: cloud.ErrInvalid, Message: "Invalid input: " + tt.refused})
+		if (got != nil) != tt.blamed {
+			t.Errorf("%s=%s with %s refused: got %v, want blamed %t", tt.key, tt.value, tt.refused, got, tt.blamed)
+		}
+	}
+}
