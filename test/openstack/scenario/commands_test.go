@@ -84,6 +84,28 @@ func planAndStatus(t *testing.T, s *balancerSuite) {
 		}
 	}
 	s.explainsWeb(t, address)
+	s.deleteSecondListener(t)
+	f, code := s.plan(t)
+	if f.Changes == 0 { // the periodic check may have restored the listener before plan read the cloud
+		s.becomes(t, "TCP 80, members 2, "+anywhere, "TCP 443, members 2, "+anywhere)
+		s.deleteSecondListener(t)
+		f, code = s.plan(t)
+	}
+	if code != 2 || f.Changes == 0 || len(f.Services) != 1 || len(f.Services[0].Steps) != f.Changes {
+		t.Errorf("a listener is gone: got exit code %d and %+v, want 2 and its steps", code, f)
+	}
+	s.Edit("web", func(v *corev1.Service) { v.Annotations["touched"] = "yes" })
+	s.becomes(t, "TCP 80, members 2, "+anywhere, "TCP 443, members 2, "+anywhere)
+	s.Until(octaviaTime, "nothing is to do again", func(context.Context) bool {
+		f, code := s.plan(t)
+		return code == 0 && f.Changes == 0
+	})
+	s.Forget("web")
+}
+
+// deleteSecondListener deletes the listener of port 443, and waits until Octavia has finished.
+func (s *balancerSuite) deleteSecondListener(t *testing.T) {
+	t.Helper()
 	b := s.on.only(t)
 	var listeners struct{ Listeners []struct{ ID string } }
 	query := url.Values{"loadbalancer_id": {b.ID}, "protocol_port": {"443"}}
@@ -99,17 +121,6 @@ func planAndStatus(t *testing.T, s *balancerSuite) {
 		err := s.on.client.Do(ctx, http.MethodGet, balancing, "/v2/lbaas/loadbalancers/"+s.on.only(t).ID, nil, &b)
 		return err == nil && b.LoadBalancer.Status == "ACTIVE" && len(b.LoadBalancer.Listeners) == 1
 	})
-	f, code := s.plan(t)
-	if code != 2 || f.Changes == 0 || len(f.Services) != 1 || len(f.Services[0].Steps) != f.Changes {
-		t.Errorf("a listener is gone: got exit code %d and %+v, want 2 and its steps", code, f)
-	}
-	s.Edit("web", func(v *corev1.Service) { v.Annotations["touched"] = "yes" })
-	s.becomes(t, "TCP 80, members 2, "+anywhere, "TCP 443, members 2, "+anywhere)
-	s.Until(octaviaTime, "nothing is to do again", func(context.Context) bool {
-		f, code := s.plan(t)
-		return code == 0 && f.Changes == 0
-	})
-	s.Forget("web")
 }
 
 // explainsWeb: all that the cloud has to do for the Service is in order, and what it lacks is
