@@ -86,6 +86,8 @@ type demo struct {
 	starting bool
 	// joined is the number of the newest node.
 	joined int
+	// earlierCalls is the number of OpenStack API calls before the current stage.
+	earlierCalls int
 	// serving is true after the Service was created. shownService is its state as last printed.
 	serving      bool
 	shownService serviceState

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -138,6 +139,7 @@ func TestDemo_UserCluster(t *testing.T) {
 	if !out.await("Ctrl-C stops everything") {
 		t.Fatal(out)
 	}
+	checkCallTotal(t, out.String())
 	state := regexp.MustCompile(`source (\S+)/env`).FindStringSubmatch(out.String())[1]
 	explain := exec.CommandContext(ctx, state+"/bin/underlay", "explain", "web", "--kubeconfig", cluster.Kubeconfig(), "--cloud-config", state+"/cloud.conf", "--cluster-cidr=10.244.0.0/16")
 	if explained, _ := explain.CombinedOutput(); !bytes.Contains(explained, []byte("nothing is broken")) {
@@ -168,6 +170,27 @@ func TestDemo_UserCluster(t *testing.T) {
 	_, err = kubernetes.NewForConfigOrDie(config).DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Get(t.Context(), serviceName, metav1.GetOptions{})
 	if !apierrors.IsNotFound(err) {
 		t.Errorf("the endpoints of the Service: got %v, want them gone", err)
+	}
+}
+
+// checkCallTotal checks that the live page counts the API calls of all stages, and each stage only its own.
+func checkCallTotal(t *testing.T, transcript string) {
+	t.Helper()
+	sum := func(pattern, text string) int {
+		total := 0
+		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+			n, _ := strconv.Atoi(match[1])
+			total += n
+		}
+		return total
+	}
+	page, err := fetch(t.Context(), regexp.MustCompile(`Live page\s+(http://[\d.:]+)`).FindStringSubmatch(transcript)[1]+"/simulator/state")
+	if err != nil {
+		t.Fatal(err)
+	}
+	reads, total := sum(`calls:\s+(\d+)\s+read`, transcript), sum(`"(\d+) in total"`, page)
+	if reads == 0 || total < reads {
+		t.Errorf("the stages made %d reads, and the live page shows %d calls in total\n%s", reads, total, transcript)
 	}
 }
 

@@ -56,7 +56,7 @@ func (d *demo) startStage(ctx context.Context, stage stage) (sandbox.Observation
 	if err != nil {
 		return sandbox.Observation{}, err
 	}
-	d.cluster.Cloud.ResetCalls()
+	d.earlierCalls = len(d.cluster.Cloud.Calls())
 	return before, stage.do(ctx)
 }
 
@@ -104,7 +104,7 @@ func (d *demo) runStage(ctx context.Context, stage stage) error {
 // summary returns the result of a stage with its API calls.
 func (d *demo) summary(o sandbox.Observation) string {
 	reads, routerWrites, portWrites, balancerWrites := 0, 0, 0, 0
-	for _, call := range d.cluster.Cloud.Calls() {
+	for _, call := range d.cluster.Cloud.Calls()[d.earlierCalls:] {
 		switch {
 		case call.Method == http.MethodGet || call.Method == http.MethodHead:
 			reads++
