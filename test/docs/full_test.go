@@ -66,13 +66,14 @@ func TestFull_RunsEachPartOnce(t *testing.T) {
 	const (
 		quick      = "-short -count=1 -p 4 ./test/e2e"
 		guests     = "-timeout 150m ./test/guests"
-		amphorae   = "testbed -with ovn,octavia,barbican,amphora run"
+		amphorae   = "testbed -with ovn,octavia,barbican,amphora run hack/parts"
+		cilium     = "^TestCilium_"
 		kubernetes = "ran older-kubernetes"
 		scenarios  = "-v ./test/openstack/scenario"
 		lint       = "ran golangci-lint"
 		demo       = "ran start-demo"
 	)
-	full := []string{quick, guests, amphorae, kubernetes}
+	full := []string{quick, guests, amphorae, cilium, kubernetes}
 	for command, want := range map[string][]string{
 		"make test":                                {quick},
 		"make test FULL=yes":                       full,
