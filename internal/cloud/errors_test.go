@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"underlay/internal/cloud"
@@ -44,5 +45,32 @@ func TestNotInCatalog_OnlyAMissingEndpoint(t *testing.T) {
 		if got := cloud.NotInCatalog(fmt.Errorf("list: %w", err), "load-balancer"); got != want {
 			t.Errorf("%+v: got %t", *err, got)
 		}
+	}
+}
+
+func TestForbidden_NotAFailedLogin(t *testing.T) {
+	for name, c := range map[string]struct {
+		err                        cloud.Error
+		unauthenticated, forbidden bool
+	}{
+		"a role is missing":         {cloud.Error{Request: "GET /v2.0/ports", Status: 403}, false, true},
+		"an access rule is missing": {cloud.Error{Request: "GET /v2.0/ports", Status: 401, Barred: true}, true, true},
+		"the token is rejected":     {cloud.Error{Request: "GET /v2.0/ports", Status: 401}, true, false},
+		"Keystone issues no token":  {cloud.Error{Request: "POST /v3/auth/tokens", Status: 403}, true, false},
+		"an OIDC login fails":       {cloud.Error{Request: "POST /token", Status: 403, Login: true}, true, false},
+	} {
+		c.err.Class = cloud.ErrDenied
+		err := fmt.Errorf("list: %w", &c.err)
+		if cloud.Unauthenticated(err) != c.unauthenticated || cloud.Forbidden(err) != c.forbidden {
+			t.Errorf("%s: got Unauthenticated %t and Forbidden %t", name, cloud.Unauthenticated(err), cloud.Forbidden(err))
+		}
+	}
+}
+
+func TestRefusals_OfJoinedErrors(t *testing.T) {
+	invalid, missing := &cloud.Error{Class: cloud.ErrTooLarge}, &cloud.Error{Class: cloud.ErrNotFound}
+	err := errors.Join(fmt.Errorf("create: %w", invalid), &cloud.Error{Class: cloud.ErrUnavailable}, io.EOF, missing)
+	if got := cloud.Refusals(err); !slices.Equal(got, []*cloud.Error{invalid, missing}) {
+		t.Errorf("got %v, want the invalid request and the missing object", got)
 	}
 }

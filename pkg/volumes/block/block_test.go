@@ -75,3 +75,12 @@ func TestClusterID_NotInheritedFromABackup(t *testing.T) {
 		}
 	}
 }
+
+func TestIsTemporary_NotInheritedFromABackup(t *testing.T) {
+	temporary := block.Volume{Description: block.TemporaryDescription, SourceSnapshotID: "snapshot"}
+	restored := block.Volume{Description: block.TemporaryDescription, SourceBackupID: "backup"}
+	ordinary := block.Volume{SourceSnapshotID: "snapshot"}
+	if !temporary.IsTemporary() || restored.IsTemporary() || ordinary.IsTemporary() {
+		t.Errorf("got %t, %t and %t, want only the first", temporary.IsTemporary(), restored.IsTemporary(), ordinary.IsTemporary())
+	}
+}
