@@ -19,8 +19,11 @@ import (
 type cinder struct {
 	cloud *Cloud
 	// newest is the newest microversion, e.g. 71 for 3.71.
-	newest int
-	pace   VolumePace
+	newest  int
+	version CinderRelease
+	pace    VolumePace
+	// snapshotCopyTime is added to pace.Create for a volume from a snapshot.
+	snapshotCopyTime time.Duration
 	// work is under way; clock is the hour of the one that is being done.
 	work  []*cinderWork
 	clock time.Time
@@ -30,6 +33,8 @@ type cinder struct {
 	linkedClones bool
 	// backupDriver stores the content of backups.
 	backupDriver backupDriver
+	// noBackupService: no cinder-backup is running.
+	noBackupService bool
 	// ceph: volumes are RBD images.
 	ceph bool
 	// count numbers the rows.
@@ -59,7 +64,7 @@ func newCinder(c *Cloud) *cinder {
 	}
 	s.backupDriver = chunkedBackups{}
 	version, _ := parseMicroversion(c.options.MaxVolumeMicroversion)
-	s.newest = version[1]
+	s.newest, s.version = version[1], oldestCinderWith(version[1])
 	for _, zone := range c.options.VolumeZones {
 		for i := range 2 {
 			s.backends = append(s.backends, cinderBackend{host: "storage-" + zone + "-" + strconv.Itoa(i+1) + "@lvm#pool", zone: zone})

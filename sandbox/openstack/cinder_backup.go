@@ -11,6 +11,18 @@ import (
 // Backups as cinder/api/contrib/backups.py, cinder/api/v3/backups.py and
 // cinder/backup/api.py have them.
 
+// noBackupService is the message of ServiceNotFound in cinder/exception.py.
+const noBackupService = "Service cinder-backup could not be found."
+
+// SetBackupService starts or stops cinder-backup, which runs by default. Without it, new backups fail, and no backup can
+// be restored or deleted.
+func (c *Cloud) SetBackupService(running bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cinder.settle()
+	c.cinder.noBackupService = !running
+}
+
 func (c *cinder) registerBackups(t routeTable) {
 	list := cinderList[*cinderBackup]{
 		cloud: c.cloud, links: "backups_links",
@@ -47,7 +59,7 @@ func backupBrief(r *request, b *cinderBackup) map[string]any {
 func backupDetail(r *request, b *cinderBackup) map[string]any {
 	view := map[string]any{
 		"id": b.ID, "name": nullable(b.Name), "description": nullable(b.Description), "status": b.Status, "size": b.size, "object_count": b.objects,
-		"availability_zone": b.zone, "container": nullable(b.container), "created_at": cinderTime(b.Created), "updated_at": cinderTime(b.Updated),
+		"availability_zone": nullable(b.zone), "container": nullable(b.container), "created_at": cinderTime(b.Created), "updated_at": cinderTime(b.Updated),
 		"fail_reason": nullable(b.failReason), "volume_id": b.volumeID, "snapshot_id": nullable(b.snapshotID), "links": cinderLinks(r, "/backups/"+b.ID),
 		"is_incremental": b.parent != nil, "has_dependent_backups": b.dependents > 0, "data_timestamp": cinderTime(b.dataAt),
 	}
@@ -102,6 +114,9 @@ func (c *cinder) createBackup(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.noBackupService && !c.version.schedulesBackups() {
+		return nil, cinderErrorf(http.StatusServiceUnavailable, noBackupService)
+	}
 	if err := c.checkBackupQuota(v.ProjectID, v.size); err != nil {
 		return nil, err
 	}
@@ -115,7 +130,7 @@ func (c *cinder) createBackup(r *request) (any, error) {
 	if b.snapshotID != "" {
 		b.dataAt = source.base().Created
 	}
-	if b.zone == "" {
+	if b.zone == "" && c.version.fillsBackupZone() && !c.noBackupService {
 		b.zone = v.zone
 	}
 	if err := c.chain(b, wanted.Incremental); err != nil {
@@ -185,6 +200,15 @@ func (c *cinder) chain(b *cinderBackup, incremental bool) error {
 func (c *cinder) backUp(b *cinderBackup, v *cinderVolume, source cinderSource, requestID string) {
 	source.base().previousStatus = source.base().Status
 	c.transitionTo(source, cinderBackingUp)
+	if c.noBackupService {
+		c.later(b, c.pace.Create/2, func() {
+			if b.snapshotID == "" { // a snapshot stays "backing-up" (cinder/scheduler/manager.py, create_backup)
+				c.transitionTo(v, v.previousStatus)
+			}
+			c.failBackup(b, "Service not found for creating backup.", "create backup:Backup failed to schedule. Service not found for creating backup.", requestID)
+		})
+		return
+	}
 	size := b.size
 	c.later(b, c.pace.Backup/2, func() {
 		b.content, b.sourceSize = source.read()
@@ -241,6 +265,8 @@ func (c *cinder) deleteBackup(_ *request, b *cinderBackup) (any, error) {
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Backup status must be available or error")
 	case slices.ContainsFunc(c.backups.rows, func(other *cinderBackup) bool { return other.parent == b }):
 		return nil, cinderErrorf(http.StatusBadRequest, "Invalid backup: Incremental backups exist for this backup.")
+	case c.noBackupService:
+		return nil, cinderErrorf(http.StatusNotFound, noBackupService)
 	}
 	c.transitionTo(b, cinderDeleting)
 	c.later(b, c.pace.Backup, func() {

@@ -1,5 +1,10 @@
 package openstack
 
+import (
+	"cmp"
+	"strings"
+)
+
 // backupDriver stores the content of backups, as a driver of cinder-backup does.
 type backupDriver interface {
 	// store keeps what was read for a backup. It returns "" if that has succeeded.
@@ -35,7 +40,18 @@ func (chunkedBackups) store(b *cinderBackup) (failReason string) {
 func (chunkedBackups) abort(*cinderBackup) {}
 
 func (chunkedBackups) load(job cinderRestore) (content string, found bool) {
-	return job.backup.content, true
+	if !job.skipZeros {
+		return job.backup.content, true
+	}
+	// Zeros are skipped in every backup of the chain, so a block that became zero keeps its earlier data (_write_volume).
+	blocks := strings.Split(job.backup.content, blockSeparator)
+	for base := job.backup.parent; base != nil; base = base.parent {
+		earlier := strings.Split(base.content, blockSeparator)
+		for i := range min(len(blocks), len(earlier)) {
+			blocks[i] = cmp.Or(blocks[i], earlier[i])
+		}
+	}
+	return strings.Join(blocks, blockSeparator), true
 }
 
 func (chunkedBackups) remove(*cinderBackup) {}

@@ -96,17 +96,21 @@ func (c *cinder) build(v *cinderVolume, hints cinderHints, requestID string) {
 			c.transitionTo(v, "downloading")
 		}
 	})
-	c.later(v, c.pace.Create, func() {
+	duration := c.pace.Create
+	if v.snapshotID != "" {
+		duration += c.snapshotCopyTime
+	}
+	c.later(v, duration, func() {
 		b := c.backups.byID[v.backupID]
 		switch reason, failed := c.fails(CreateVolume); {
-		case failed || !found || v.backupID != "" && b == nil:
+		case failed, !found, v.backupID != "" && (b == nil || c.noBackupService):
 			c.transitionTo(v, cinderFailed)
 			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventCreateFailed, reason, requestID)
 			if reason != "" { // the scheduler tries again, and has nowhere left
 				c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventNoBackend, noBackend, requestID)
 			}
 		case b != nil: // the volume stays "creating"
-			c.restore(cinderRestore{backup: b, volume: v, newVolume: true, requestID: requestID})
+			c.restore(cinderRestore{backup: b, volume: v, skipZeros: c.version.skipsZeros(), requestID: requestID})
 		default:
 			v.content = content
 			c.transitionTo(v, cinderAvailable)

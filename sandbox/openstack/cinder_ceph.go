@@ -112,7 +112,7 @@ func (d *cephBackups) load(job cinderRestore) (content string, found bool) {
 	if !differential {
 		content = image.content
 	}
-	if job.newVolume && content != "" && (!differential || job.volume.encrypted) {
+	if job.skipZeros && content != "" && (!differential || job.volume.encrypted) {
 		return "shifted blocks of " + content, true
 	}
 	return content, true

@@ -16,9 +16,14 @@ type cinderSource interface {
 func (v *cinderVolume) read() (content string, sizeGiB int)   { return v.content, v.size }
 func (n *cinderSnapshot) read() (content string, sizeGiB int) { return n.content, n.size }
 
+// blockSeparator divides a token into blocks.
+const blockSeparator = "|"
+
 // WriteVolume replaces the content of a volume with a token that stands for its bytes. Snapshots, clones and
 // backups copy the token when Cinder would read the bytes, which is some time after it has answered. It
 // panics when there is no such volume.
+//
+// A token can have several blocks, separated by "|". An empty block stands for zeros.
 func (c *Cloud) WriteVolume(id, data string) {
 	c.changeVolume("write volume "+id, id, func(v *cinderVolume) { v.content = data })
 }

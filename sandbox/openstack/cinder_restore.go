@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -17,8 +18,8 @@ const restoredPrefix = "restore_backup_"
 type cinderRestore struct {
 	backup *cinderBackup
 	volume *cinderVolume
-	// newVolume: Cinder has created the volume for this restore, and so skips what is empty.
-	newVolume bool
+	// skipZeros: Cinder has created the volume for this restore, and so skips what is empty.
+	skipZeros bool
 	requestID string
 }
 
@@ -38,8 +39,11 @@ func (c *cinder) restoreBackup(r *request, b *cinderBackup) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.noBackupService {
+		return nil, cinderErrorf(http.StatusNotFound, noBackupService)
+	}
 	c.transitionTo(v, cinderRestoring)
-	c.restore(cinderRestore{backup: b, volume: v, newVolume: given(wanted.VolumeID) == "", requestID: r.RequestID})
+	c.restore(cinderRestore{backup: b, volume: v, skipZeros: given(wanted.VolumeID) == "" && c.version.skipsZeros(), requestID: r.RequestID})
 	return map[string]any{"restore": map[string]any{"backup_id": b.ID, "volume_id": v.ID, "volume_name": nullable(v.Name)}}, nil
 }
 
@@ -60,7 +64,7 @@ func (c *cinder) restoreTarget(r *request, b *cinderBackup, id, name string) (*c
 		return nil, err
 	}
 	v := &cinderVolume{
-		cinderBase: c.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: b.size, kind: c.types[0], zone: b.zone,
+		cinderBase: c.newBase(r.Token.ProjectID, r.Token.UserID, cinderCreating), size: b.size, kind: c.types[0], zone: cmp.Or(b.zone, c.backends[0].zone),
 	}
 	if v.Name = name; name == "" {
 		v.Name = restoredPrefix + b.ID
@@ -84,7 +88,8 @@ func (c *cinder) restore(job cinderRestore) {
 	c.later(v, c.pace.Backup-rest, func() {
 		content, status := c.transfer(job)
 		c.later(v, rest, func() {
-			if status != cinderBadRestore && (b.volumeID != v.ID || v.Metadata["src_backup_id"] != "") {
+			intoOriginal := b.volumeID == v.ID && v.Metadata["src_backup_id"] == ""
+			if status != cinderBadRestore && !intoOriginal && c.version.recordsSourceBackup() {
 				v.Metadata["src_backup_id"] = b.ID
 			}
 			v.content = content

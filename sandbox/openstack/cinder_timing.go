@@ -35,6 +35,14 @@ func (c *Cloud) SetVolumePace(pace VolumePace) {
 	c.cinder.pace = pace
 }
 
+// SetSnapshotCopyTime sets how much longer than VolumePace.Create it takes to create a volume from a snapshot. NFS, thick
+// LVM and RBD with rbd_flatten_volume_from_snapshot copy all data for that.
+func (c *Cloud) SetSnapshotCopyTime(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cinder.snapshotCopyTime = d
+}
+
 // VolumeWork is a kind of asynchronous work.
 type VolumeWork string
 

@@ -80,6 +80,12 @@ func (b Backup) IsComplete() bool {
 	return b.Status == SnapshotAvailable || b.Status == SnapshotRestoring
 }
 
+// NeverScheduled reports whether the backup failed because Cinder found no backup service for it
+// (cinder/scheduler/manager.py, create_backup). It holds no data.
+func (b Backup) NeverScheduled() bool {
+	return b.Status == SnapshotError && b.FailReason == "Service not found for creating backup."
+}
+
 // SourceVolumeID returns the volume whose data the backup holds. VolumeID differs from it if the backup was created
 // from a temporary volume.
 func (b Backup) SourceVolumeID() string {
