@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -23,7 +24,17 @@ type AccessRule struct {
 }
 
 // Matches reports whether the rule's path matches that of a call.
-func (r AccessRule) Matches(path string) bool { return pathExpression(r.Path).MatchString(path) }
+func (r AccessRule) Matches(path string) bool {
+	expression, found := pathExpressions.Load(r.Path)
+	if !found {
+		expression = pathExpression(r.Path)
+		pathExpressions.Store(r.Path, expression)
+	}
+	return expression.(*regexp.Regexp).MatchString(path)
+}
+
+// pathExpressions caches pathExpression: compiling the rules for each call costs more than serving it.
+var pathExpressions sync.Map
 
 type appCredential struct {
 	ID, Name, Secret string
