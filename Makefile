@@ -56,8 +56,9 @@ WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavi
 UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|oidc|openstack|servers|internal/helm|internal/cmd/nodesctl)')
 
 # QUICK_TEST runs no labs but those on the Kubernetes of the demo. The slowest of QUICK_PACKAGES start first.
+# test/week has only a slow test, so it is not even linked.
 QUICK_TEST     = $(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300)
-QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/agreement ./test/servers $(UNIT)
+QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/agreement ./test/servers $(filter-out underlay/test/week,$(UNIT))
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
 importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) " "}} ' \

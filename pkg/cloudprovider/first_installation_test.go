@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"underlay/internal/testing/cloudmodel"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/tool/cleanup"
@@ -34,12 +35,13 @@ import (
 
 // cloud.conf has only the credentials, and the lines that config check --cloud advises.
 func TestFirstInstallation(t *testing.T) {
-	for name, model := range cloudModels {
+	for name, model := range cloudmodel.All {
+		model.BarbicanUnreachable = false // config check and cleanup run on a machine that reaches all APIs
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				i := newInstallation(t, model)
-				if got := i.followCheck(); !slices.Equal(got, model.advised) {
-					t.Errorf("the check advises %q, want %q", got, model.advised)
+				if got := i.followCheck(); !slices.Equal(got, model.Advised) {
+					t.Errorf("the check advises %q, want %q", got, model.Advised)
 				}
 				if got := i.followCheck(); len(got) > 0 {
 					t.Errorf("the second check advises %q", got)
@@ -69,10 +71,10 @@ type installation struct {
 	podCIDRs []netip.Prefix
 }
 
-func newInstallation(t *testing.T, model cloudModel) *installation {
+func newInstallation(t *testing.T, model cloudmodel.Model) *installation {
 	t.Helper()
 	api := kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: installationID}})
-	i := &installation{manager: &manager{t: t, cloud: model.build(), api: api}, zones: model.options.Zones}
+	i := &installation{manager: &manager{t: t, cloud: model.Build(), api: api}, zones: model.Options.Zones}
 	for n, zone := range i.zones {
 		server := i.cloud.AddServer(simulator.ServerSpec{Name: fmt.Sprint("node-", n), Zone: zone, Networks: []simulator.NIC{{NetworkID: i.cloud.Nodes.ID}}})
 		kubetest.Create(t, api.CoreV1().Nodes(), kubetest.NewNode(server.Name, fmt.Sprintf("10.244.%d.0/24", n)))
@@ -80,7 +82,7 @@ func newInstallation(t *testing.T, model cloudModel) *installation {
 	}
 	i.cloud.AllowIngress(simulator.IngressSpec{From: netip.MustParsePrefix("0.0.0.0/0"), Protocol: "tcp", PortMin: 30000, PortMax: 32767})
 	i.cloud.AllowIngress(simulator.IngressSpec{From: netip.MustParsePrefix("0.0.0.0/0"), Protocol: "udp", PortMin: 30000, PortMax: 32767})
-	if model.onShared {
+	if model.OnShared {
 		i.setup.flags = RouteFlags{ConfigureCloudRoutes: true}
 		return i
 	}

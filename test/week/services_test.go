@@ -1,0 +1,99 @@
+package week
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"math/big"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/loadbalancer"
+	simulator "underlay/sandbox/openstack"
+)
+
+const annotationPrefix = "loadbalancer.openstack.org/"
+
+func (c *cluster) createPlainService() outcome {
+	annotations := map[string]string{}
+	if c.model.BarbicanUnreachable {
+		annotations[annotationPrefix+"default-tls-container-ref"] = "" // overrides cloud.conf
+	}
+	return c.createService("http", 80, "TCP", annotations)
+}
+
+// createTLSService uses the certificate of cloud.conf if there is one, and otherwise a Secret.
+func (c *cluster) createTLSService() outcome {
+	annotations := map[string]string{}
+	if !c.model.BarbicanUnreachable {
+		annotations[annotationPrefix+"tls-secrets"] = c.createTLSSecret().Name
+	}
+	return c.createService("https", 443, "TERMINATED_HTTPS", annotations)
+}
+
+// createService waits until the Service is ready, and has an address and a listener with the protocol.
+func (c *cluster) createService(name string, port int32, protocol string, annotations map[string]string) outcome {
+	services := c.api.CoreV1().Services(namespace)
+	kubetest.Create(c.t, services, &v1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: annotations},
+		Spec: v1.ServiceSpec{
+			Type: v1.ServiceTypeLoadBalancer, SessionAffinity: v1.ServiceAffinityNone, IPFamilies: []v1.IPFamily{v1.IPv4Protocol},
+			ExternalTrafficPolicy: v1.ServiceExternalTrafficPolicyCluster,
+			Ports:                 []v1.ServicePort{{Name: name, Protocol: v1.ProtocolTCP, Port: port, NodePort: 30000 + port}},
+		},
+	})
+	hasListener := func(b simulator.LoadBalancerState) bool {
+		return len(b.Listeners) == 1 && b.Listeners[0].Port == int(port) && b.Listeners[0].Protocol == protocol
+	}
+	return await(func() string {
+		status := kubetest.Get(c.t, services, name).Status
+		switch ready := meta.FindStatusCondition(status.Conditions, loadbalancer.ConditionReady); {
+		case ready != nil && ready.Status != metav1.ConditionTrue:
+			return ready.Reason
+		case len(status.LoadBalancer.Ingress) == 0:
+			return "no address"
+		case !slices.ContainsFunc(c.cloud.LoadBalancers(), hasListener):
+			return "no " + protocol + " listener"
+		}
+		return ""
+	})
+}
+
+func (c *cluster) createTLSSecret() *v1.Secret {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(c.t, err)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"shop.example"}, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 3, 0)}
+	public, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	must(c.t, err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	must(c.t, err)
+	return kubetest.Create(c.t, c.api.CoreV1().Secrets(namespace), &v1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "certificate"}, Type: v1.SecretTypeTLS,
+		Data: map[string][]byte{
+			v1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: public}),
+			v1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+		},
+	})
+}
+
+func (c *cluster) deleteServices() outcome {
+	services := c.api.CoreV1().Services(namespace)
+	var all []outcome
+	for _, name := range []string{"https", "http"} {
+		must(c.t, services.Delete(c.t.Context(), name, metav1.DeleteOptions{}))
+		all = append(all, await(func() string {
+			if _, err := services.Get(c.t.Context(), name, metav1.GetOptions{}); err == nil {
+				return "finalizer not removed"
+			}
+			return ""
+		}))
+	}
+	return combine(all)
+}
