@@ -217,7 +217,9 @@ func (f *claimFacts) volumeHop() Hop {
 		return unknown(hopVolume, f.volume.Err)
 	case f.volume.Value == nil:
 		return broken(hopVolume, id+" does not exist", "The volume was deleted in Cinder, or belongs to another project. Its data is gone, unless there is a backup or a snapshot.",
-			"openstack volume backup list", "openstack volume snapshot list", "# then delete the PVC and its PersistentVolume, and restore a backup or snapshot")
+			"openstack volume backup list", "openstack volume snapshot list",
+			"# set the reclaim policy to Retain, in case the volume is in another project",
+			"# then delete the PVC and its PersistentVolume, and restore a backup or snapshot")
 	}
 	v := f.volume.Value
 	evidence := fmt.Sprintf("%s, %s, %d GiB", v.ID, v.Status, v.SizeGiB)

@@ -143,7 +143,7 @@ func TestClaim_EveryHop(t *testing.T) {
 		}, want{"volume", "limit reached: gigabytes", "openstack quota show"}},
 		"nobody creates it":               {func(_ *cluster, d *disk) { d.unbound() }, want{"volume", "is not being provisioned", "kubectl -n cloud get pods -l run=csi "}},
 		"the PersistentVolume is deleted": {func(_ *cluster, d *disk) { d.volume, d.attachment, d.pod = nil, nil, nil }, want{"volume", "PersistentVolume was deleted", "openstack volume list --name pvc-1"}},
-		"the volume is deleted":           {func(w *cluster, d *disk) { d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"volume", "was deleted in Cinder", "openstack volume backup list"}},
+		"the volume is deleted":           {func(w *cluster, d *disk) { d.attached = false; w.cloud.RemoveVolume(d.id) }, want{"volume", "was deleted in Cinder", "reclaim policy to Retain"}},
 		"the volume is in an error":       {func(w *cluster, d *disk) { w.cloud.SetVolumeStatus(d.id, "error_extending"); d.attached = false }, want{"volume", "failed in Cinder", "openstack volume set --state available "}},
 		"it is detached by hand":          {func(_ *cluster, d *disk) { d.attached = false }, want{"attachment", "detached manually", "kubectl -n shop delete pod db-0"}},
 		"another server has it": {func(w *cluster, d *disk) {

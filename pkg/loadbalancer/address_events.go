@@ -73,9 +73,17 @@ func (c *Controller) recordKeptAddresses(seen *observation) {
 		neededByOthers := attached || claim.Contested || claim.Denied != ""
 		if why := seen.whyKept(f); why != "" && !neededByOthers {
 			c.events.Event(seen.query.Service, signals.FloatingIPKept, f.Address, fmt.Sprintf(
-				"Floating IP %s stays in the project, because %s. To release it, run: %s", f.Address, why, text.Commandf("openstack floating ip delete %s", f.Address)))
+				"Floating IP %s stays in the project, because %s. %s", f.Address, why, seen.adviseOnKept(f)))
 		}
 	}
+}
+
+// adviseOnKept returns the command that releases a floating IP only if it has this cluster's mark.
+func (seen *observation) adviseOnKept(f tree.FloatingIP) string {
+	if seen.query.Cluster.Marked(nil, f.Description) {
+		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))
+	}
+	return "To look up its owner, run: " + string(text.Commandf("openstack floating ip show %s", f.Address))
 }
 
 // whyKept says why a floating IP was not released; "" if the user has no reason to expect a release.

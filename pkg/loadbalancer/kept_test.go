@@ -114,9 +114,22 @@ func TestKeptFloatingIP_ExplicitlyFalse(t *testing.T) {
 			w.change("web", annotate("keep-floatingip", "false", "load-balancer-ip", w.shows("web")))
 			w.delete("web")
 			w.settle(time.Minute)
-			if left, events := w.cloud.FloatingIPs(), containing(p.said(), "FloatingIPKept"); len(left) != want || len(events) != want {
+			if left, events := w.cloud.FloatingIPs(), containing(p.said(), "openstack floating ip delete"); len(left) != want || len(events) != want {
 				t.Errorf("kept before: %s: got %+v and %q, want %d of each", keptBefore, left, events, want)
 			}
 		})
 	}
+}
+
+func TestKeptFloatingIP_NoAdviceToReleaseThatOfOthers(t *testing.T) {
+	life(t, 1, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		address := floating(ownNetwork, noPort)(w)
+		w.change("web", annotate("keep-floatingip", "false", "load-balancer-ip", address))
+		pass(time.Minute)
+		w.delete("web")
+		w.settle(time.Minute)
+		if events := containing(p.said(), "FloatingIPKept"); len(containing(events, "openstack floating ip show "+address)) != 1 {
+			t.Errorf("got %q", events)
+		}
+	})
 }

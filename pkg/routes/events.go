@@ -50,7 +50,7 @@ var (
 	}
 	eventForeignNextHop = telemetry.Event{
 		Reason: "ForeignNextHop", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Routed,
-		Meaning: "The router sends addresses of the node's pod CIDR to a port outside the cluster. A node without a route gets none and stays unavailable. A node with a route loses part of its pod traffic.",
+		Meaning: "The router sends addresses of the node's pod CIDR to a port outside the cluster. If that port accepts them, a node without a route gets none and stays unavailable. A node with a route loses part of its pod traffic.",
 		Advice:  "[Use a different cluster CIDR, or remove that route](../how-to/share-a-router.md#overlapping-pod-cidrs) if it is unused.",
 	}
 )

@@ -1,6 +1,7 @@
 package leftovers
 
 import (
+	"cmp"
 	"strings"
 
 	"underlay/internal/owner"
@@ -53,8 +54,14 @@ func (f *finder) noteKept() {
 		if owner.WasReplaced(address.Description) {
 			why = "kept by the handover that replaced it"
 		}
-		if address.PortID == "" {
+		switch needed := cmp.Or(f.Keep[address.ID], f.Spared[address.ID]); {
+		case address.PortID != "":
+		case needed != "":
+			why += ", and " + needed
+		case f.selector.UID != "" && owner.DescribedCluster(address.Description) == f.selector.UID:
 			why += ". If you no longer need it, run: openstack floating ip delete " + address.Address
+		default: // another cluster may have the same name
+			why += ". To look up its owner, run: openstack floating ip show " + address.Address
 		}
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: why})
 	}

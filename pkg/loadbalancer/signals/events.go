@@ -25,7 +25,7 @@ var (
 	FloatingIPKept = telemetry.Event{
 		Reason: "FloatingIPKept", Type: v1.EventTypeNormal, Object: "Service",
 		Meaning: "An unused floating IP was [not released](../explanation/addresses.md#when-a-floating-ip-is-released), although `keep-floatingip` is not `true`.",
-		Advice:  "If you no longer need the address, release it with the command in the message.",
+		Advice:  "If this cluster allocated the address and you no longer need it, release it with the command in the message. Otherwise, ask its owner.",
 	}
 	NameTaken = telemetry.Event{
 		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,

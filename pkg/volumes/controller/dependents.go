@@ -62,7 +62,7 @@ func (p *project) keptForSnapshots(ctx context.Context, volumeID string) error {
 	if len(snapshots) == 0 {
 		return nil
 	}
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, which must be deleted first: %s", volumeID, len(snapshots), enumerate(snapshots, snapshotLabel)),
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, and is deleted after they are gone: %s", volumeID, len(snapshots), enumerate(snapshots, snapshotLabel)),
 		deleteSnapshotFirst(snapshots[0]))
 }
 
@@ -95,6 +95,5 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 	slices.Reverse(later)
 	labels := enumerate(later, backupLabel)
 	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
-	remedy.Text = "wait until your retention policy has deleted them, or " + remedy.Text
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
 }

@@ -149,7 +149,7 @@ func (p *project) checkRetype(ctx context.Context, v block.Volume, t block.Type)
 		for _, s := range page {
 			if len(s.Metadata) > 0 {
 				return withRemedy(status.Errorf(codes.FailedPrecondition,
-					"volume %s has snapshot %s with metadata, and Cinder never finishes retyping such a volume; delete the snapshot first", id, snapshotLabel(s)), deleteSnapshotFirst(s))
+					"volume %s has snapshot %s with metadata, and Cinder never finishes retyping such a volume", id, snapshotLabel(s)), deleteSnapshotFirst(s))
 			}
 		}
 		if marker = next; marker == "" {

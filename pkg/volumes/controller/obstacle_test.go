@@ -240,10 +240,10 @@ var obstacles = []struct {
 	{"volume with a linked clone", "VolumeNotDeleted", func(s scene) (rpc, []string) {
 		s.cloud.SetLinkedClones(true)
 		clone := must(s.w, s.CreateVolume, fromVolume("pvc-2", 1, s.v)).GetVolume().GetVolumeId()
-		return s.remove(), []string{"openstack volume delete " + clone}
+		return s.remove(), []string{"openstack volume show " + clone}
 	}},
 	{"volume with a snapshot", "VolumeNotDeleted", func(s scene) (rpc, []string) {
-		return s.remove(), []string{"openstack volume snapshot delete " + s.snapshot("snapshot-1", s.v, nil).GetSnapshotId()}
+		return s.remove(), []string{"volume snapshot show " + s.snapshot("snapshot-1", s.v, nil).GetSnapshotId()}
 	}},
 	{"migration that members do not see", "VolumeNotDeleted", func(s scene) (rpc, []string) {
 		s.cloud.SetVolumeMigration(s.v, "migrating")
@@ -290,7 +290,7 @@ var obstacles = []struct {
 		s.cloud.SetLinkedClones(true)
 		id := s.snapshot("snapshot-1", s.v, nil).GetSnapshotId()
 		restored := must(s.w, s.CreateVolume, fromSnapshot("pvc-2", 1, id)).GetVolume().GetVolumeId()
-		return s.removeCopy(id), []string{restored + " (PersistentVolumeClaim shop/claim)", "openstack volume delete " + restored}
+		return s.removeCopy(id), []string{restored + " (PersistentVolumeClaim shop/claim)", "openstack volume show " + restored}
 	}},
 	{"snapshot fails to go", "SnapshotNotDeleted", func(s scene) (rpc, []string) {
 		id := s.snapshot("snapshot-1", s.v, nil).GetSnapshotId()
@@ -303,7 +303,7 @@ var obstacles = []struct {
 			ids = append(ids, s.snapshot(name, s.v, map[string]string{"type": "backup", "incremental": "true"}).GetSnapshotId())
 			s.ready(ids[len(ids)-1])
 		}
-		return s.removeCopy(ids[0]), []string{"openstack volume backup delete " + ids[1]}
+		return s.removeCopy(ids[0]), []string{"volume backup show " + ids[1]}
 	}},
 }
 
@@ -378,5 +378,22 @@ func TestObstacle_BackupStaysCreating(t *testing.T) {
 			t.Error(err)
 		}
 		s.wantEvent("SnapshotNotCreated", "snapcontent-1", "openstack volume backup set --state error "+id)
+	})
+}
+
+// Velero removes the VolumeSnapshot and its content when a backup is complete, and keeps only the ID. Then the namespace is
+// deleted by accident. The snapshot is now the backup, and the only thing that keeps the volume.
+func TestDelete_AdviceKeepsSnapshotOfBackupTool(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newCloud(t, 1)
+		p := w.start()
+		volume := p.create("data", 1).GetVolumeId()
+		p.snapshot("snapshot-1", volume, map[string]string{
+			"csi.storage.k8s.io/volumesnapshot/name": "velero-data-8z2d2", "csi.storage.k8s.io/volumesnapshot/namespace": "shop",
+		})
+		_, err := once(w, p.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: volume})
+		if err == nil || strings.Contains(err.Error(), "snapshot delete") || !strings.Contains(err.Error(), "backup tool") {
+			t.Errorf("want a refusal without a command that deletes the backup: %v", err)
+		}
 	})
 }

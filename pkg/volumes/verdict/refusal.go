@@ -44,6 +44,9 @@ func NoBackupService() Remedy {
 // NotDeleted is for an object that comes back from its deletion for no visible reason. kind is as
 // in the command: "volume", "volume snapshot" or "volume backup".
 func NotDeleted(kind, id string) Remedy {
+	if kind == "volume backup" { // on Ceph, deleting it without the driver's checks can erase another backup
+		return remedy(repeatedly, "other backups may depend on it; your OpenStack administrator can find the cause in the log of cinder-backup and with `openstack volume backup show %s`", id)
+	}
 	return remedy(repeatedly, "a resource that is not visible to this project may depend on it; your OpenStack administrator can remove the cause and run `openstack %s delete --force %s`", kind, id)
 }
 
@@ -55,17 +58,21 @@ func GroupSnapshotNotDeleted(id string) Remedy {
 
 // DeleteVolumesFirst is for a volume or snapshot that the storage keeps for its clones.
 func DeleteVolumesFirst(id string) Remedy {
-	return remedy(0, "delete their PVCs, or delete volumes without a PVC with `openstack volume delete %s`; to keep them, ask your OpenStack administrator to flatten them", id)
+	return remedy(0, "wait until their owners delete them, or ask your OpenStack administrator to flatten them; "+
+		"a volume without a PVC may belong to another cluster or to a running backup, so look up its owner with `openstack volume show %s`", id)
 }
 
-// DeleteCopiesFirst is for an object that snapshots or backups need.
+// DeleteCopiesFirst is for an object that snapshots or backups need. It has no command that deletes them: Velero removes
+// the VolumeSnapshot of each finished backup, so nothing proves that one is unused.
 func DeleteCopiesFirst(kind, id string) Remedy {
-	return remedy(0, "delete their VolumeSnapshots (`kubectl get volumesnapshotcontents -o yaml` shows the IDs), or delete those without a VolumeSnapshot with `openstack volume %s delete %s`", kind, id)
+	return remedy(0, "wait until your retention policy has deleted them, or delete the VolumeSnapshots that you no longer need (`kubectl get volumesnapshotcontents -o yaml` shows the IDs); "+
+		"a %s without a VolumeSnapshot may belong to a backup tool such as Velero, so look up its owner with `openstack --os-volume-api-version 3.43 volume %[1]s show %s`", kind, id)
 }
 
 // DeleteGroupSnapshotFirst is for a volume whose snapshot is part of a group snapshot.
 func DeleteGroupSnapshotFirst(id string) Remedy {
-	return remedy(0, "delete the VolumeGroupSnapshot, or if there is none run `openstack --os-volume-api-version 3.14 volume group snapshot delete %s`", id)
+	return remedy(0, "wait until the group snapshot expires, or delete its VolumeGroupSnapshot if you no longer need it; "+
+		"without one it may belong to a backup tool such as Velero, so look up its owner with `openstack --os-volume-api-version 3.14 volume group snapshot show %s`", id)
 }
 
 // LeaveGroup is for a volume whose group is in the way.

@@ -74,10 +74,12 @@ func TestRemedy_EveryBlockingServerHasACommand(t *testing.T) {
 func TestRemedy_CommandsNameTheirObjects(t *testing.T) {
 	for command, r := range map[string]verdict.Remedy{
 		"openstack volume show V":                         verdict.CinderRefuses("V"),
-		"openstack volume backup delete --force B":        verdict.NotDeleted("volume backup", "B"),
+		"openstack volume snapshot delete --force S":      verdict.NotDeleted("volume snapshot", "S"),
+		"openstack volume backup show B":                  verdict.NotDeleted("volume backup", "B"),
 		"volume group snapshot delete G":                  verdict.GroupSnapshotNotDeleted("G"),
-		"openstack volume delete V":                       verdict.DeleteVolumesFirst("V"),
-		"openstack volume snapshot delete C":              verdict.DeleteCopiesFirst("snapshot", "C"),
+		"volume group snapshot show G":                    verdict.DeleteGroupSnapshotFirst("G"),
+		"openstack volume show C":                         verdict.DeleteVolumesFirst("C"),
+		"volume snapshot show C":                          verdict.DeleteCopiesFirst("snapshot", "C"),
 		"--remove-volumes V G":                            verdict.LeaveGroup("G", "V"),
 		"openstack server event list S":                   verdict.AttachFails("S"),
 		"openstack server remove volume S V":              verdict.OfMapping(block.Volume{ID: "V", Status: block.StatusReserved}, "S"),
