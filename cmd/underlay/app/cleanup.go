@@ -48,7 +48,10 @@ Volumes, snapshots and backups that match the cluster ID or --volume-cluster are
 deleted only with --delete-volumes. A volume and its snapshots and backups are
 kept if it is attached, has a snapshot that someone else created, or matches
 only by a name that another cluster may use. If another cluster uses one of the
-selected volumes, all are kept.
+selected volumes, all are kept. Snapshots and backups are kept, with the data
+that they need, if another cluster in your kubectl context has a
+VolumeSnapshotContent for them. A backup tool such as Velero has none for its
+finished backups. To keep all Cinder backups, add --keep-backups.
 
 Use --orphans on a running cluster to delete only the resources whose Service no
 longer exists. The Services are checked again before each step.
@@ -91,6 +94,7 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.BoolVar(&o.StrayPorts, "stray-ports", false, "Also remove ports that Octavia created at least ten minutes ago for load balancers that do not exist.")
 	flags.StringVar(&o.VolumeCluster, "volume-cluster", "", "The CSI driver's --cluster, for volumes without a cluster ID. Default: the values of --cluster-id and --cluster-name.")
 	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --cluster-id or --volume-cluster, with all data.")
+	flags.BoolVar(&o.KeepBackups, "keep-backups", false, "With --delete-volumes: keep all Cinder backups. Snapshots are deleted with their volumes.")
 	flags.StringVar(&o.Target.Kubeconfig, "kubeconfig", "", "Run only if the cluster in this kubeconfig was deleted or is not the selected one. With --orphans: the kubeconfig of the running cluster.")
 	flags.StringVar(&o.Target.Context, "context", "", "The kubeconfig context. Default: the current context.")
 	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "Use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
@@ -100,7 +104,7 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Overall timeout. Each step can take a quarter of it.")
 	flags.StringVarP(&o.output, "output", "o", "text", "Output format: text or json. With json, nothing is removed without --yes.")
 	help.Section(flags, "Flags that select what is removed",
-		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes")
+		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes", "keep-backups")
 	help.Section(flags, targetSection, "cloud-config", "kubeconfig", "context", "os-cloud", "controller-manager")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cleanup.Invalid(err) })
 }

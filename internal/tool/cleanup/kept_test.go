@@ -266,11 +266,35 @@ func TestCleanup_VolumeAfterHandover(t *testing.T) {
 		}
 		w.snapshot("daily", moved, "prod")
 		code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
-		if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") {
+		if code != exitRemaining || !strings.Contains(out, "snapshot daily: its volume was handed over") || strings.Contains(out, "snapshot delete") {
 			t.Errorf("the old cluster: got exit code %d and\n%s", code, out)
 		}
 		if code, out = w.cleanup(Options{ClusterID: blue.UID, VolumeCluster: "prod", DeleteVolumes: true, Yes: true}); len(w.VolumeNames()) > 0 {
 			t.Errorf("the new cluster: got exit code %d and\n%s", code, out)
 		}
 	})
+}
+
+func TestCleanup_AdvisesReleaseOnlyOfOwnUnusedAddress(t *testing.T) {
+	marked := green.KeptFloatingIPDescription(owner.Service{Namespace: "shop", Name: "web"})
+	for name, c := range map[string]struct {
+		description     string
+		requested, want bool
+	}{
+		"unused":       {marked, false, true},
+		"requested":    {marked, true, false},
+		"only by name": {owner.KeptPrefix + "shop/web from cluster " + green.Name, false, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newBubbleLiving(t)
+			address := w.Cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.External.ID, Description: c.description}).Address
+			if c.requested {
+				w.Edit(func(s *v1.Service) { s.Spec.LoadBalancerIP = address })
+			}
+			_, out := w.cleanupAtHand(Options{ClusterID: green.UID, ClusterName: green.Name, ByName: true, JSON: true})
+			if !strings.Contains(out, address) || strings.Contains(out, "floating ip delete") != c.want {
+				t.Errorf("%s: got\n%s", name, out)
+			}
+		})
+	}
 }

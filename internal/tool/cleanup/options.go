@@ -24,6 +24,7 @@ type Options struct {
 	Router                 string
 	VolumeCluster          string
 	DeleteVolumes          bool
+	KeepBackups            bool
 	StrayPorts             bool
 	KeepAddresses          bool
 

@@ -2,6 +2,7 @@ package cleanup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -24,7 +25,7 @@ const (
 	planned state = "planned"
 	done    state = "done"
 	failed  state = "failed"
-	skipped state = "skipped" // a task that it depends on failed, or it is optional and not allowed
+	skipped state = "skipped" // a task that it depends on failed, it is optional and not allowed, or it returned errRecordStays
 )
 
 // task is one numbered step of a cleanup plan.
@@ -67,6 +68,8 @@ type removal struct {
 	orphans bool
 	// life has sentences on the age and the living servers of the cluster. They stand last, above the question.
 	life []string
+	// warning, if any, follows them.
+	warning string
 }
 
 // addPhases adds a phase for each list of tasks. A task runs only if all tasks of the lists before it are done.
@@ -125,7 +128,7 @@ func (c chain) run(ctx context.Context, patience time.Duration, ended func(*task
 		} else {
 			one.run(ctx, patience)
 		}
-		broken = one.state != done
+		broken = one.state != done && !errors.Is(one.err, errRecordStays)
 		ended(one)
 	}
 }
@@ -136,7 +139,7 @@ func (c *task) run(ctx context.Context, patience time.Duration) {
 	switch c.err = c.do(ctx); {
 	case c.err == nil:
 		c.state = done
-	case c.optional && cloud.Forbidden(c.err):
+	case c.optional && cloud.Forbidden(c.err), errors.Is(c.err, errRecordStays):
 		c.state = skipped
 	default:
 		c.state = failed
@@ -230,6 +233,10 @@ func (w *removal) list(out io.Writer, p *report.Page) {
 		for _, sentence := range w.life {
 			p.Hang(out, "", sentence, color.Bold)
 		}
+	}
+	if w.warning != "" {
+		report.Line(out, "")
+		p.Hang(out, "", w.warning, color.Bold)
 	}
 }
 

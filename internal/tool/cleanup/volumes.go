@@ -47,7 +47,7 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 	}
 	selection := dataSelection{
 		Names: clusters, UID: o.ClusterID, Narrow: o.VolumeCluster != "",
-		Servers: project.Servers, Owners: owners, AtHand: o.atHand,
+		Servers: project.Servers, Owners: owners, AtHand: o.atHand, KeepBackups: o.KeepBackups,
 		Neighbours: findNeighbours(project, o.ClusterID), WithPods: serversWithPods(project, o.CIDRs),
 	}
 	families := selection.Families(data)
@@ -63,15 +63,18 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 	if err != nil {
 		return err
 	}
-	var phase []chain
+	var deleted []*volumeFamily
 	for _, family := range families {
+		exit := o.exitFor(family, clusters)
 		if o.DeleteVolumes && family.Decision.deletable {
-			phase = append(phase, deleter.chain(family))
+			deleted = append(deleted, family)
 		} else {
-			work.retained = append(work.retained, retainFamily(family, o.exitFor(family, clusters))...)
+			work.retained = append(work.retained, retainFamily(family, exit)...)
 		}
+		work.retained = append(work.retained, o.retainBackups(family, exit)...)
 	}
-	work.phases = append(work.phases, phase)
+	work.phases = append(work.phases, lists.Map(deleted, deleter.chain))
+	work.warning = warnOfCopies(deleted)
 	return nil
 }
 
@@ -156,15 +159,15 @@ func retainFamily(f *volumeFamily, exit int) []retained {
 	for _, v := range f.Temporary {
 		all = append(all, retained{What: volumeLabel(v), Why: reason, Exit: exit})
 	}
-	for _, c := range slices.Concat(f.Snapshots, f.Backups) {
+	for _, c := range slices.Concat(f.Snapshots, f.deletableBackups()) {
 		kept := retained{What: c.String(), Why: reason, Exit: exit}
 		switch {
 		case f.Decision.deletable:
 		case f.Volume != nil:
 			kept.Why = "its volume is kept"
 		default:
-			kept.Why += ". If you do not need the " + c.Kind + ", run"
-			kept.Command = text.Commandf("openstack volume %s delete %s", c.Kind, c.ID)
+			kept.Why += ". To see who created the " + c.Kind + ", run"
+			kept.Command = text.Commandf("openstack --os-volume-api-version 3.43 volume %s show %s", c.Kind, c.ID)
 		}
 		all = append(all, kept)
 	}
