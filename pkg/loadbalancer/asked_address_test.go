@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/skip"
+	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -131,6 +132,42 @@ func TestRequestedAddress_UsedByAnotherService(t *testing.T) {
 				pass(2 * time.Minute)
 				w.wantCondition("dns", "True Served", id)
 			})
+		})
+	}
+}
+
+// These are the steps of "Get a static IP back" in the manual. Velero restores a Service with its annotations.
+func TestRequestedAddress_AfterLossOfCluster(t *testing.T) {
+	for _, restricted := range []bool{false, true} {
+		inBubble(t, func(t *testing.T) {
+			lost := newFixture(t, 1)
+			p := lost.start()
+			lost.service("web", nil)
+			address := lost.shows("web")
+			lost.change("web", annotate("load-balancer-ip", address))
+			pass(time.Minute)
+			p.end()
+
+			w := lost.second("99999999-5f0a-4f0b-9f52-3f4a6f6f2f11")
+			var description *string
+			if restricted {
+				w.conf, description = "restrict=addresses", new("")
+			}
+			w.join(5)
+			defer w.start().end()
+			w.service("web", func(s *v1.Service) { s.Annotations = lost.get("web").Annotations })
+			pass(time.Hour)
+			w.wantCondition("web", "False Failed", "openstack floating ip unset --port "+address)
+
+			client, _ := w.client()
+			if _, err := client.UpdateFloatingIP(t.Context(), w.cloud.FloatingIPs()[0].ID, &tree.VIP{}, description); err != nil {
+				t.Fatal(err)
+			}
+			pass(6 * time.Minute)
+			s, f := w.get("web"), w.cloud.FloatingIPs()[0]
+			if shown := s.Status.LoadBalancer.Ingress; len(shown) != 1 || shown[0].IP != address || f.PortID != w.cloud.LoadBalancer(s.Annotations[idKey]).VIPPortID {
+				t.Errorf("restricted: %v: got %+v and %+v", restricted, s.Status, f)
+			}
 		})
 	}
 }

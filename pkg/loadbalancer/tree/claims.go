@@ -23,7 +23,7 @@ type Claim struct {
 	// Pinned: the floating IP was created for another Service, which names it or has keep-floatingip, and may be
 	// leaving at the same time.
 	Pinned bool
-	// InUse names the other Service whose load balancer has the address, and says how to share it; "" if there is none.
+	// InUse names the other Service or cluster whose load balancer has the address, and says how to get it; "" if there is none.
 	InUse string
 }
 
