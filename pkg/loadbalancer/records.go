@@ -136,7 +136,10 @@ func (r *records) summaries() []summary {
 
 func (c *Controller) newRecord(service *v1.Service) *record {
 	rec := &record{service: service, listed: service}
-	rec.certificates = certificates.Set{Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.census, Service: spec.ServiceOf(service), Memory: &rec.memory}
+	rec.certificates = certificates.Set{
+		Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.census, Service: spec.ServiceOf(service), Memory: &rec.memory,
+		DefaultRef: c.options.Config.DefaultTLSContainerRef, ExternalStore: c.options.Config.ContainerStore == "external",
+	}
 	return rec
 }
 

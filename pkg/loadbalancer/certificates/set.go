@@ -32,6 +32,10 @@ type Set struct {
 	Service  owner.Service
 	// Memory has what Barbican, Octavia or HAProxy has refused.
 	Memory *retry.Memory
+	// DefaultRef is the certificate in cloud.conf, which every Service may use. ExternalStore is container-store=external,
+	// with which no reference is checked. In both cases, Barbican may be reachable only for Octavia.
+	DefaultRef    string
+	ExternalStore bool
 
 	stored []tree.Certificate
 	listed bool
@@ -229,10 +233,13 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 // stored for a Service of another namespace. It has that namespace's private key, and is deleted at its renewal. b is
 // the Service's load balancer, or nil. If Barbican cannot tell, the error wraps that of the cloud.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
+	if s.Barbican == nil || s.ExternalStore {
+		return nil
+	}
 	for i := range listeners {
 		for _, ref := range listeners[i].Settings.Refs() {
 			own := tree.IsPendingRef(ref) || slices.ContainsFunc(s.stored, func(c tree.Certificate) bool { return c.Ref == ref })
-			if own || s.Barbican == nil || len(Served([]tree.Certificate{{Ref: ref}}, b)) > 0 {
+			if own || ref == s.DefaultRef || len(Served([]tree.Certificate{{Ref: ref}}, b)) > 0 {
 				continue
 			}
 			if _, known := s.foreign[ref]; !known {

@@ -161,3 +161,23 @@ func TestSet_CheckForeign(t *testing.T) {
 		}
 	})
 }
+
+func TestSet_CheckForeignWithUnreachableBarbican(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.cloud.AddFault(simulator.Fault{Match: "GET /v1/secrets", Kind: simulator.DropBefore})
+		listeners := []tree.Listener{{Settings: tree.ListenerSettings{DefaultTLSContainerRef: &s.first}}}
+		for name, c := range map[string]struct {
+			set   certificates.Set
+			waits bool
+		}{
+			"the default":       {certificates.Set{DefaultRef: s.first}, false},
+			"an external store": {certificates.Set{ExternalStore: true}, false},
+			"another reference": {certificates.Set{DefaultRef: "wildcard"}, true},
+		} {
+			c.set.Barbican = s.Barbican
+			if err := c.set.CheckForeign(t.Context(), listeners, nil); (err != nil) != c.waits {
+				t.Errorf("%s: got %v", name, err)
+			}
+		}
+	})
+}
