@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -128,7 +129,7 @@ func TestKeptFloatingIP_NoAdviceToReleaseThatOfOthers(t *testing.T) {
 		pass(time.Minute)
 		w.delete("web")
 		w.settle(time.Minute)
-		if events := containing(p.said(), "FloatingIPKept"); len(containing(events, "openstack floating ip show "+address)) != 1 {
+		if events := containing(p.said(), "FloatingIPKept"); len(events) != 1 || !strings.Contains(events[0], "openstack floating ip show "+address) {
 			t.Errorf("got %q", events)
 		}
 	})
