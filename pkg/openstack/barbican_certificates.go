@@ -26,7 +26,7 @@ var keyManager = session.Service{
 
 // Operations on certificates. Storing the same certificate twice creates two secrets, so only a delete may be retried.
 var (
-	opSecretList   = session.Operation{Name: "secret_list", Method: http.MethodGet}
+	opSecretList   = session.Operation{Name: "secret_list", Method: http.MethodGet, Optional: true}
 	opSecretCreate = session.Operation{Name: "secret_create", Method: http.MethodPost}
 	opSecretDelete = session.Operation{Name: "secret_delete", Method: http.MethodDelete, Idempotent: true}
 )

@@ -12,9 +12,9 @@ import (
 // The calls of this file look up what cloud.conf names. The controllers make none of them, and of their access rules
 // only that for networks allows one.
 var (
-	opBalancerFlavorList = session.Operation{Name: "loadbalancer_flavor_list", Method: http.MethodGet}
-	opBalancerZoneList   = session.Operation{Name: "loadbalancer_zone_list", Method: http.MethodGet}
-	opSecretGet          = session.Operation{Name: "secret_get", Method: http.MethodGet}
+	opBalancerFlavorList = session.Operation{Name: "loadbalancer_flavor_list", Method: http.MethodGet, Optional: true}
+	opBalancerZoneList   = session.Operation{Name: "loadbalancer_zone_list", Method: http.MethodGet, Optional: true}
+	opSecretGet          = session.Operation{Name: "secret_get", Method: http.MethodGet, Optional: true}
 )
 
 // Offer is a flavor or an availability zone of Octavia. A zone has no ID.

@@ -20,7 +20,7 @@ var (
 	opMemberCreate = session.Operation{Name: "loadbalancer_member_create", Method: http.MethodPost}
 	opMemberUpdate = session.Operation{Name: "loadbalancer_member_update", Method: http.MethodPut, Idempotent: true}
 	opMemberDelete = session.Operation{Name: "loadbalancer_member_delete", Method: http.MethodDelete, Idempotent: true}
-	opStatusGet    = session.Operation{Name: "loadbalancer_status_get", Method: http.MethodGet}
+	opStatusGet    = session.Operation{Name: "loadbalancer_status_get", Method: http.MethodGet, Optional: true}
 )
 
 // octaviaMember is a member as Octavia returns it (octavia/api/v2/types/member.py).

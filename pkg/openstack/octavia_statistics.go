@@ -9,7 +9,7 @@ import (
 	"underlay/pkg/openstack/session"
 )
 
-var opStatisticsGet = session.Operation{Name: "loadbalancer_stats_get", Method: http.MethodGet}
+var opStatisticsGet = session.Operation{Name: "loadbalancer_stats_get", Method: http.MethodGet, Optional: true}
 
 var _ cloudapi.StatisticsCloud = (*Client)(nil)
 

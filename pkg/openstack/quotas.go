@@ -9,9 +9,9 @@ import (
 
 // The calls of this file are for checks of a project. The controllers make none of them, and their access rules allow none.
 var (
-	opNetworkQuotaGet  = session.Operation{Name: "network_quota_get", Method: http.MethodGet}
-	opBalancerQuotaGet = session.Operation{Name: "loadbalancer_quota_get", Method: http.MethodGet}
-	opProviderList     = session.Operation{Name: "loadbalancer_provider_list", Method: http.MethodGet}
+	opNetworkQuotaGet  = session.Operation{Name: "network_quota_get", Method: http.MethodGet, Optional: true}
+	opBalancerQuotaGet = session.Operation{Name: "loadbalancer_quota_get", Method: http.MethodGet, Optional: true}
+	opProviderList     = session.Operation{Name: "loadbalancer_provider_list", Method: http.MethodGet, Optional: true}
 )
 
 // Quota is the limit of a resource, -1 for none, and how much of it is taken.

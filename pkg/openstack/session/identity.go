@@ -33,12 +33,7 @@ func (s *Session) Identity(ctx context.Context) (Identity, error) {
 	}
 	slices.Sort(id.Roles)
 	if grant.rights.hasRules() {
-		id.Allows = func(method, path string) bool {
-			return slices.ContainsFunc(grant.rights.Credential.Rules, func(rule accessRule) bool {
-				_, own := splitVersion(rule.Path)
-				return rule.Method == method && (pathMatches(rule.Path, path) || pathMatches("/"+own, path))
-			})
-		}
+		id.Allows = func(method, path string) bool { return !grant.rights.forbids(Service{}, method, path) }
 	}
 	return id, nil
 }

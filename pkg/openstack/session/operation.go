@@ -17,6 +17,9 @@ type Operation struct {
 	// AdminOnly is true if the default policy reserves the call for administrators: a 403 is then no sign of a missing
 	// role.
 	AdminOnly bool
+	// Optional is true if working credentials may lack the access rule for the call. It is then denied without a request,
+	// because repeated 401s would raise the alert for rejected credentials.
+	Optional bool
 }
 
 // Write reports whether the call changes something.

@@ -8,10 +8,11 @@ import (
 	"strings"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 )
 
-// rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They only explain a denial:
-// the services give no reason, and no call is held back because of them.
+// rights are what a token allows, as Keystone returns it (keystone/common/render_token.py). They explain a denial, for
+// which the services give no reason. Only optional calls are skipped because of them.
 type rights struct {
 	Trust *struct {
 		Trustor struct{ ID string } `json:"trustor_user"`
@@ -80,14 +81,16 @@ func (r rights) roleCause(legacyRole string) string {
 		strings.Join(missing, " and "), shorten(strings.Join(names, ", ")), fix)
 }
 
+const (
+	useCurrentRules = "create a credential with the current rules in manifests/examples, or one without access rules"
+	missingRule     = "the access rules of the application credential do not allow this call: " + useCurrentRules
+)
+
 // ruleCause explains a 401 for a valid token with access rules. keystonemiddleware returns it if the service has no
 // service_type, if the catalog or the rules do not have that type, or if no rule matches the whole path as the service
 // sees it (auth_token/__init__.py, validate_allowed_request). Whether a proxy removes a prefix cannot be read.
 func (r rights) ruleCause(method, path string) string {
-	const (
-		serviceType = "the service has no service_type in [keystone_authtoken], or one that the catalog or the rules lack"
-		current     = "create a credential with the current rules in manifests/examples, or one without access rules"
-	)
+	const serviceType = "the service has no service_type in [keystone_authtoken], or one that the catalog or the rules lack"
 	prefix, own := splitVersion(path)
 	switch {
 	case r.allows(method, path):
@@ -95,9 +98,9 @@ func (r rights) ruleCause(method, path string) string {
 			": ask your OpenStack administrator to set it, or use a credential without access rules"
 	case r.allows(method, "/"+own):
 		return fmt.Sprintf("the access rules of the application credential do not cover the path prefix %s, or %s: %s",
-			strings.TrimSuffix(prefix, "/"), serviceType, current)
+			strings.TrimSuffix(prefix, "/"), serviceType, useCurrentRules)
 	}
-	return "the access rules of the application credential do not allow this call: " + current
+	return missingRule
 }
 
 // allows reports whether a rule for any service matches the call.
@@ -105,6 +108,30 @@ func (r rights) allows(method, path string) bool {
 	return slices.ContainsFunc(r.Credential.Rules, func(rule accessRule) bool {
 		return rule.Method == method && pathMatches(rule.Path, path)
 	})
+}
+
+// forbids reports whether no access rule can allow a call to the service. A proxy may change the prefix of the path, so
+// rules are also compared without it. If no rule has a known type of the service, it may have another one, and all count.
+func (r rights) forbids(of Service, method, path string) bool {
+	if !r.hasRules() {
+		return false
+	}
+	types := append([]string{of.Kind, of.Fallback}, of.Aliases...)
+	rules := lists.Filter(r.Credential.Rules, func(rule accessRule) bool { return slices.Contains(types, rule.Service) })
+	if len(rules) == 0 {
+		rules = r.Credential.Rules
+	}
+	return !slices.ContainsFunc(rules, func(rule accessRule) bool {
+		return rule.Method == method && (pathMatches(rule.Path, path) || pathMatches(withoutPrefix(rule.Path), withoutPrefix(path)))
+	})
+}
+
+// withoutPrefix returns a path from its version on, or all of a path that has none.
+func withoutPrefix(path string) string {
+	if _, own := splitVersion(path); own != "" {
+		return "/" + own
+	}
+	return path
 }
 
 // wildcards are those of a rule's path, after regexp.QuoteMeta.

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -24,6 +25,35 @@ func TestPathMatches(t *testing.T) {
 	} {
 		if got := pathMatches(c.pattern, c.path); got != c.want {
 			t.Errorf("%s and %s: got %t, want %t", c.pattern, c.path, got, c.want)
+		}
+	}
+}
+
+func TestRights_Forbids(t *testing.T) {
+	const zones = "/compute/v2.1/os-availability-zone"
+	servers := accessRule{"compute", "GET", "/**v2.1/servers/*"}
+	for name, test := range map[string]struct {
+		rules []accessRule
+		want  bool
+	}{
+		"no rules":                    {nil, false},
+		"the rule":                    {[]accessRule{servers, {"compute", "GET", "/**/os-availability-zone"}}, false},
+		"all below the prefix":        {[]accessRule{{"compute", "GET", "/compute/**"}}, false},
+		"a proxy removes the prefix":  {[]accessRule{{"compute", "GET", "/v2.1/os-availability-zone"}}, false},
+		"a proxy changes the prefix":  {[]accessRule{{"compute", "GET", "/nova/v2.1/os-availability-zone"}}, false},
+		"an alias":                    {[]accessRule{servers, {"alias", "GET", "/**"}}, false},
+		"an unknown service type":     {[]accessRule{{"computev21", "GET", "/**"}}, false},
+		"another path":                {[]accessRule{servers}, true},
+		"another method":              {[]accessRule{{"compute", "POST", "/**"}}, true},
+		"the path of another service": {[]accessRule{servers, {"block-storage", "GET", "/**/os-availability-zone"}}, true},
+	} {
+		var r rights
+		if err := json.Unmarshal([]byte(`{"application_credential": {}}`), &r); err != nil {
+			t.Fatal(err)
+		}
+		r.Credential.Rules = test.rules
+		if got := r.forbids(Service{Kind: "compute", Aliases: []string{"alias"}}, "GET", zones); got != test.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

@@ -25,7 +25,11 @@ func (t *token) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	operation := callOf(r).Name
+	call := callOf(r)
+	if call.Optional && grant.rights.forbids(call.service, r.Method, r.URL.Path) {
+		return nil, &cloud.Error{Class: cloud.ErrDenied, Barred: true, Request: requestName(r.Method, r.URL), Message: missingRule}
+	}
+	operation := call.Name
 	response, err := send(grant, r)
 	if err != nil || response.StatusCode != http.StatusUnauthorized || !t.mayReplace(grant, operation) {
 		t.record(grant, operation, response)

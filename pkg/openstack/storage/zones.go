@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	opZoneList   = session.Operation{Name: "availability_zone_list", Method: http.MethodGet}
-	opServerList = session.Operation{Name: "server_list", Method: http.MethodGet}
+	opZoneList   = session.Operation{Name: "availability_zone_list", Method: http.MethodGet, Optional: true}
+	opServerList = session.Operation{Name: "server_list", Method: http.MethodGet, Optional: true}
 )
 
 // zonesAge is how long lists of zones are cached: zones are added very rarely.
