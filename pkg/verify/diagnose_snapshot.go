@@ -8,11 +8,18 @@ import (
 
 const distrustSnapshots text.Command = "# do not rely on this class; upgrade the CSI driver, verify again, and take new snapshots"
 
+const useCurrentImage text.Command = "# name an image of this command's release with --image IMAGE"
+
 func (d *diagnosis) restoredSnapshot() {
 	if image := d.snapshot.oldImage; image != "" {
 		d.add(CheckSnapshot, nil, image+" wrote one file of 1 MiB", Finding{Reason: ImageUnusable,
 			Cause: "The probes' image is of an older release, which cannot write data with gaps. A restore that moves blocks may have gone unnoticed.",
-			Fix:   []text.Command{"# name an image of this command's release with --image IMAGE"}})
+			Fix:   []text.Command{useCurrentImage}})
+	}
+	if image := d.snapshot.imageWithoutZeros; image != "" {
+		d.add(CheckSnapshot, nil, image+" wrote no zeros", Finding{Reason: ImageUnusable,
+			Cause: "The probes' image is of an older release, which cannot zero blocks. A restore that returns their earlier data may have gone unnoticed.",
+			Fix:   []text.Command{useCurrentImage}})
 	}
 	err := d.snapshot.err
 	if err == nil {
@@ -25,6 +32,10 @@ func (d *diagnosis) restoredSnapshot() {
 			Fix: []text.Command{"# use a kubeconfig with that permission"}}
 	case refused != nil:
 		f = d.refusalCause(refused, d.snapshot.object)
+	case errors.Is(err, errIncremental):
+		f.Reason = RestoredDataDiffers
+		f.Cause = "The incremental backup did not restore the data that the volume had. Cinder skips zeroed blocks unless the CSI driver may restore into an existing volume."
+		f.Fix = []text.Command{"# upgrade the CSI driver, add the access rule POST /**/backups/*/restore to its credential, and verify again"}
 	case errors.Is(err, errDiffers):
 		f.Reason = RestoredDataDiffers
 		f.Cause = "The snapshot was ready, and did not restore the data that the volume had when it was taken."

@@ -25,6 +25,7 @@ var (
 	errTimedOut     = errors.New("not done")
 	errNotMounted   = errors.New("the restored volume could not be read")
 	errDiffers      = errors.New("the restored data differs")
+	errIncremental  = errors.New("incremental backup")
 )
 
 // snapshotOutcome is how the snapshot check has ended.
@@ -34,14 +35,21 @@ type snapshotOutcome struct {
 	object string
 	// oldImage is set if the check has passed with a probe that cannot write sparse files.
 	oldImage string
+	// imageWithoutZeros is the same for a probe that cannot overwrite blocks with zeros.
+	imageWithoutZeros string
 }
 
 // snapshotCheck restores a snapshot of the run's volume, after the volume has changed and a later snapshot was deleted.
+// If the class requests incremental backups, it first restores the later one too.
 type snapshotCheck struct {
 	*run
 	// writer is the node that has written the file, and blocks are those of the file.
 	writer *node
 	blocks []int64
+	// zeroed is true if the change has overwritten blocks with zeros.
+	zeroed bool
+	// comparer and restoredVolume name the pod and the PersistentVolume of the last restore.
+	comparer, restoredVolume string
 	// progress names the current step.
 	progress string
 }
@@ -56,22 +64,7 @@ func (r *run) checkSnapshots(ctx context.Context) {
 		return
 	}
 	c := &snapshotCheck{run: r}
-	steps := []struct {
-		name, object string
-		do           func(context.Context) error
-	}{
-		{"copy the class", theSnapshotClass, c.copyClass},
-		{"write data", theProbes, c.write},
-		{"take the first snapshot", theSnapshot, c.takeFirst},
-		// A backup is still being made, and must not get this change.
-		{"change the data", theProbes, c.change},
-		{"finish the first snapshot", theSnapshot, c.finishFirst},
-		{"take the second snapshot", theSnapshot, c.takeSecond},
-		{"delete the second snapshot", theSnapshot, c.deleteSecond},
-		{"restore the first snapshot", theClaim, c.claimRestored},
-		{"restore the first snapshot", theProbes, c.compare},
-	}
-	for _, s := range steps {
+	for _, s := range c.steps() {
 		c.progress = s.name
 		c.show("")
 		err := s.do(ctx)
@@ -84,12 +77,48 @@ func (r *run) checkSnapshots(ctx context.Context) {
 			return
 		}
 	}
-	if len(c.blocks) == 0 {
+	switch {
+	case len(c.blocks) == 0:
 		r.seen.snapshot.oldImage = r.Images[c.writer.image].Name
 		r.set(CheckSnapshot, Warning, "restored 1 MiB, but could not test data with gaps")
-		return
+	case !c.snapshotClass.isIncremental():
+		r.set(CheckSnapshot, Passed, "restored the first of two; all %d MiB match", len(c.blocks))
+	case !c.zeroed:
+		r.seen.snapshot.imageWithoutZeros = r.Images[c.writer.image].Name
+		r.set(CheckSnapshot, Warning, "restored both backups, but could not test zeroed blocks")
+	default:
+		r.set(CheckSnapshot, Passed, "restored both backups, one with zeroed blocks; all %d MiB match", len(c.blocks))
 	}
-	r.set(CheckSnapshot, Passed, "restored the first of two; all %d MiB match", len(c.blocks))
+}
+
+// snapshotStep is a step of the check, and the object that it creates or deletes.
+type snapshotStep struct {
+	name, object string
+	do           func(context.Context) error
+}
+
+func (c *snapshotCheck) steps() []snapshotStep {
+	steps := []snapshotStep{
+		{"copy the class", theSnapshotClass, c.copyClass},
+		{"write data", theProbes, c.write},
+		{"take the first snapshot", theSnapshot, c.takeFirst},
+		// A backup is still being made, and must not get this change.
+		{"change the data", theProbes, c.change},
+		{"finish the first snapshot", theSnapshot, c.finishFirst},
+		{"take the second snapshot", theSnapshot, c.takeSecond},
+	}
+	if c.snapshotClass.isIncremental() {
+		steps = append(steps, []snapshotStep{
+			{"restore the second snapshot", theClaim, c.claimRestored(c.home.secondSnapshot())},
+			{"restore the second snapshot", theProbes, c.compareSecond},
+			{"delete the restored volume", theClaim, c.deleteRestored},
+		}...)
+	}
+	return append(steps, []snapshotStep{
+		{"delete the second snapshot", theSnapshot, c.deleteSecond},
+		{"restore the first snapshot", theClaim, c.claimRestored(c.home.firstSnapshot())},
+		{"restore the first snapshot", theProbes, c.compareFirst},
+	}...)
 }
 
 // show reports the current step, with what delays it, which may be "".
@@ -120,10 +149,15 @@ func (c *snapshotCheck) write(ctx context.Context) error {
 }
 
 func (c *snapshotCheck) change(ctx context.Context) error {
-	task := probe.Task{Run: c.home.id + "-changed", Write: sparsePath, Sparse: true, Blocks: c.blocks}
-	_, err := c.useVolume(ctx, roleChanger, task, time.Now().Add(c.Timeout), []*node{c.writer})
+	task := probe.Task{Run: c.changedRun(), Write: sparsePath, Sparse: true, Blocks: c.blocks, Zeros: c.snapshotClass.isIncremental()}
+	j, err := c.useVolume(ctx, roleChanger, task, time.Now().Add(c.Timeout), []*node{c.writer})
+	if err == nil {
+		c.zeroed = j.result.Zeros
+	}
 	return err
 }
+
+func (c *snapshotCheck) changedRun() string { return c.home.id + "-changed" }
 
 func (c *snapshotCheck) takeFirst(ctx context.Context) error {
 	return c.take(ctx, c.home.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
@@ -183,15 +217,42 @@ func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
 	})
 }
 
-func (c *snapshotCheck) claimRestored(ctx context.Context) error {
-	source := &v1.TypedLocalObjectReference{APIGroup: &snapshotVersion.Group, Kind: "VolumeSnapshot", Name: c.home.firstSnapshot()}
-	return c.claimVolume(ctx, c.home.restoredClaim(), source)
+func (c *snapshotCheck) claimRestored(snapshot string) func(context.Context) error {
+	source := &v1.TypedLocalObjectReference{APIGroup: &snapshotVersion.Group, Kind: "VolumeSnapshot", Name: snapshot}
+	return func(ctx context.Context) error { return c.claimVolume(ctx, c.home.restoredClaim(), source) }
+}
+
+// deleteRestored frees the names and the quota of a restore for the next one.
+func (c *snapshotCheck) deleteRestored(ctx context.Context) error {
+	core := c.Kubernetes.CoreV1()
+	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+		podErr := core.Pods(c.home.namespace).Delete(ctx, c.comparer, metav1.DeleteOptions{})
+		claimErr := core.PersistentVolumeClaims(c.home.namespace).Delete(ctx, c.home.restoredClaim(), metav1.DeleteOptions{})
+		if apierrors.IsForbidden(podErr) || apierrors.IsForbidden(claimErr) {
+			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, errors.Join(podErr, claimErr))
+		}
+		_, volumeErr := core.PersistentVolumes().Get(ctx, c.restoredVolume, metav1.GetOptions{})
+		return absent(podErr) && absent(claimErr) && absent(volumeErr), delay{}, nil
+	})
+}
+
+func (c *snapshotCheck) compareFirst(ctx context.Context) error {
+	return c.compare(ctx, probe.Task{Read: sparsePath, Blocks: c.blocks})
+}
+
+func (c *snapshotCheck) compareSecond(ctx context.Context) error {
+	err := c.compare(ctx, probe.Task{Run: c.changedRun(), Read: sparsePath, Blocks: c.blocks, Zeros: c.zeroed})
+	if errors.Is(err, errDiffers) {
+		return fmt.Errorf("%w: %w", errIncremental, err)
+	}
+	return err
 }
 
 // compare creates its pod first, because the class may wait for a consumer.
-func (c *snapshotCheck) compare(ctx context.Context) error {
+func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
 	nodes := c.restoreNodes(ctx)
-	j := &job{pod: c.newVolumePod(roleComparer, c.home.restoredClaim(), probe.Task{Read: sparsePath, Blocks: c.blocks}, nodes)}
+	j := &job{pod: c.newVolumePod(roleComparer, c.home.restoredClaim(), task, nodes)}
+	c.comparer = j.pod.Name
 	if err := c.createPod(ctx, j.pod); err != nil {
 		return err
 	}
@@ -204,7 +265,8 @@ func (c *snapshotCheck) compare(ctx context.Context) error {
 		if why.message == "" && claim.Annotations[provisionerAnnotation] == "" {
 			why.message = c.warnings(ctx)[j.pod.Name] // the scheduler's
 		}
-		return claim.Spec.VolumeName != "", why, nil
+		c.restoredVolume = claim.Spec.VolumeName
+		return c.restoredVolume != "", why, nil
 	})
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -27,6 +28,12 @@ type snapshotClass struct {
 	Driver            string            `json:"driver"`
 	DeletionPolicy    string            `json:"deletionPolicy"`
 	Parameters        map[string]string `json:"parameters,omitempty"`
+}
+
+// isIncremental reports whether the class requests incremental backups.
+func (c *snapshotClass) isIncremental() bool {
+	incremental, _ := strconv.ParseBool(c.Parameters["incremental"])
+	return incremental && c.Parameters["type"] == "backup"
 }
 
 type volumeSnapshot struct {

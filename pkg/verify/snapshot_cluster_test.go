@@ -42,6 +42,8 @@ type snapshotter struct {
 	failure func(name string, age time.Duration) error
 	// damage changes what a restore writes.
 	damage func([]byte) []byte
+	// probeWithoutZeros is that of 0.6.0.
+	probeWithoutZeros bool
 	// oldProbe knows no sparse files. unmountable is about the restored volume. lateCopy reads the volume when the backup
 	// ends. With sharedImage, deleting a backup erases all. With undeletable, none is deleted.
 	noController, oldProbe, unmountable, lateCopy, sharedImage, undeletable bool
@@ -239,6 +241,7 @@ func (s *snapshotter) runProbe(pod *v1.Pod, task probe.Task) string {
 	} else {
 		task.Read = volume
 	}
+	task.Zeros = task.Zeros && !s.probeWithoutZeros
 	switch {
 	case s.oldProbe:
 		task.Sparse, task.Blocks = false, nil

@@ -75,6 +75,49 @@ func TestSnapshot_Passes(t *testing.T) {
 	})
 }
 
+// skipZeros restores as Cinder does in one step: zeros do not overwrite the data of the first backup.
+func skipZeros(s *snapshotter) {
+	s.damage = func(data []byte) []byte {
+		first := s.backups[s.snapshots()[0].Namespace+"-first"].data
+		for at := 0; at < len(data); at += 1 << 20 {
+			if block := data[at : at+1<<20]; slices.Max(block) == 0 {
+				copy(block, first[at:])
+			}
+		}
+		return data
+	}
+}
+
+func TestSnapshot_Incremental(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*snapshotter)
+		want   []string
+	}{
+		"exact":          {func(*snapshotter) {}, []string{"ok snapshot: restored both backups, one with zeroed blocks"}},
+		"skipped zeros":  {skipZeros, []string{"failed snapshot", "at 2 MiB it has data that was written at another time", "/backups/*/restore"}},
+		"erased base":    {func(s *snapshotter) { s.sharedImage = true }, []string{"failed snapshot", "at 0 MiB it has zeros"}},
+		"an older probe": {func(s *snapshotter) { s.probeWithoutZeros = true }, []string{"warning snapshot", "wrote no zeros"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, s := newSnapshotCluster(t)
+				for _, class := range s.classes() {
+					class.Parameters["incremental"] = "true"
+					s.store("volumesnapshotclasses", "VolumeSnapshotClass", &class)
+				}
+				test.change(s)
+				report := c.run(t.Context(), c.verifier(), snapshotOptions())
+				got := fmt.Sprint(checksOf(report), report.Findings, report.Warnings)
+				for _, want := range append(test.want, "ok cleanup: nothing is left") {
+					if !strings.Contains(got, want) {
+						t.Errorf("got %s\nwant %q", got, want)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestSnapshot_PassesDespite(t *testing.T) {
 	for name, change := range map[string]func(*snapshotter){
 		"a refusal that ends":        failing("second", 5*time.Second, "FailedPrecondition", "the volume is busy"),

@@ -64,6 +64,7 @@ func TestVerify_Snapshots(t *testing.T) {
 	step("an unknown class", func(w *testLab) { w.wantRefused("typo", "the Cinder driver has backup, snapshot") })
 	step("snapshots pass", func(w *testLab) { w.showVerify(0, "--snapshot-class", "snapshot") })
 	step("backups pass", func(w *testLab) { w.wantSnapshotCheck(verify.Passed, "--snapshot-class", "backup") })
+	step("incremental backups pass", incrementalBackupsPass)
 	step("Ctrl-C during a backup", func(w *testLab) {
 		r := w.signalAt("volumesnapshots", "second", os.Interrupt, "--snapshot-class", "backup")
 		w.report(r, 1, verify.Incomplete)
@@ -80,6 +81,20 @@ func TestVerify_Snapshots(t *testing.T) {
 		w.kubectl("delete", "crd", "volumesnapshotclasses.snapshot.storage.k8s.io")
 		w.wantRefused("backup", "install the CRDs")
 	})
+}
+
+func incrementalBackupsPass(w *testLab) {
+	parameters := `type: backup, incremental: "true"`
+	if onCeph() {
+		parameters += ", availability: posix" // backups in Ceph are full ones
+	}
+	w.apply(`apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshotClass
+metadata: {name: incremental}
+driver: cinder.csi.openstack.org
+deletionPolicy: Retain
+parameters: {` + parameters + "}\n")
+	w.wantSnapshotCheck(verify.Passed, "--snapshot-class", "incremental")
 }
 
 func noSnapshotController(w *testLab) {

@@ -53,6 +53,8 @@ type Task struct {
 	// and empty ranges. The probe chooses the blocks unless Blocks has their numbers. With Read, only Blocks are compared.
 	Sparse bool    `json:"sparse,omitempty"`
 	Blocks []int64 `json:"blocks,omitempty"`
+	// Zeros makes every second one of the blocks a block of zeros.
+	Zeros bool `json:"zeros,omitempty"`
 }
 
 // Result is what a probe saw. Pods and Nodes are in the order of the task.
@@ -69,6 +71,8 @@ type Result struct {
 	FileError string `json:"fileError,omitempty"`
 	// Blocks are those that were written of a sparse file; none if the probe is too old to know Task.Sparse.
 	Blocks []int64 `json:"blocks,omitempty"`
+	// Zeros is that of the task; false if the probe is too old to know it.
+	Zeros bool `json:"zeros,omitempty"`
 }
 
 // Failure is why there was no answer; "" if there was one.
@@ -165,6 +169,7 @@ func (t *Task) do(ctx context.Context) *Result {
 	if t.Ask.IsValid() {
 		all.Go(func() { r.Arrivals, r.Answered = t.arrivals(ctx) })
 	}
+	r.Zeros = t.Zeros
 	var err error
 	if r.Blocks, err = t.useFile(); err != nil {
 		r.FileError = err.Error()

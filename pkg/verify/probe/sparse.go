@@ -62,8 +62,8 @@ func (t *Task) writeSparse() (blocks []int64, err error) {
 	if len(blocks) == 0 {
 		return nil, fmt.Errorf("found no room for %s", t.Write)
 	}
-	for _, block := range blocks {
-		if _, err := file.WriteAt(blockContent(t.Run, block), block*blockSize); err != nil {
+	for i, block := range blocks {
+		if _, err := file.WriteAt(t.contentOf(i, block), block*blockSize); err != nil {
 			return nil, err
 		}
 	}
@@ -79,13 +79,13 @@ func (t *Task) compareSparse() error {
 	defer func() { _ = file.Close() }() // nothing was written
 	var differences []string
 	actual := make([]byte, blockSize)
-	for _, block := range t.Blocks {
+	for i, block := range t.Blocks {
 		switch _, err := file.ReadAt(actual, block*blockSize); {
 		case errors.Is(err, io.EOF):
 			differences = append(differences, fmt.Sprintf("at %d MiB the file has ended", block))
 		case err != nil:
 			return err
-		case !bytes.Equal(actual, blockContent(t.Run, block)):
+		case !bytes.Equal(actual, t.contentOf(i, block)):
 			differences = append(differences, fmt.Sprintf("at %d MiB it has %s", block, t.describeBlock(actual, block)))
 		}
 	}
@@ -93,6 +93,14 @@ func (t *Task) compareSparse() error {
 		return fmt.Errorf("%d of %d blocks of %s differ; %s", len(differences), len(t.Blocks), t.Read, differences[0])
 	}
 	return nil
+}
+
+// contentOf returns the content of the task's i-th block.
+func (t *Task) contentOf(i int, block int64) []byte {
+	if t.Zeros && i%2 == 1 {
+		return make([]byte, blockSize)
+	}
+	return blockContent(t.Run, block)
 }
 
 const blockLabel = "probe block "
