@@ -39,6 +39,8 @@ var (
 	// ErrUnavailable: the cloud did not do it and may do it later (429, 500,
 	// 502, 503, 504 on reads, no connection).
 	ErrUnavailable = errors.New("unavailable")
+	// ErrNoBackupService is an ErrUnavailable: Cinder has no running cinder-backup for the availability zone.
+	ErrNoBackupService = fmt.Errorf("backup service %w", ErrUnavailable)
 	// ErrUnsupported: this cloud does not have the API or extension.
 	ErrUnsupported = errors.New("not supported by this cloud")
 )
@@ -60,7 +62,8 @@ type Error struct {
 	RequestID string
 	// RetryAfter is the pause that the cloud asks for, 0 if it does not.
 	RetryAfter time.Duration
-	// Barred is true for a 401 that the credential's access rules cause: a new token does not help.
+	// Barred is true if the credential's access rules deny the call: a new token does not help. Status is 401, or 0 for
+	// an optional call that was not sent.
 	Barred bool
 	// Login is true for a step of a login through OpenID Connect.
 	Login bool

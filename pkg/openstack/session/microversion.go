@@ -65,12 +65,9 @@ func (s *Session) with(ctx context.Context, of Service, request func(client *gop
 	if !gophercloud.ResponseCodeIs(err, http.StatusNotAcceptable) {
 		return err
 	}
-	newest, err := s.ask(ctx, of, client)
-	if err != nil {
+	if minor, err = s.negotiate(ctx, of, client); err != nil {
 		return err
 	}
-	s.microversionCache.settle(client.Endpoint, newest)
-	minor = min(newest, of.Minor)
 	client.Microversion = of.microversion(minor)
 	return request(client, minor)
 }
@@ -86,6 +83,29 @@ func (s *Session) Minor(ctx context.Context, of Service) (int, error) {
 		return of.Oldest, nil
 	}
 	return s.microversionCache.of(client.Endpoint, of.Minor), nil
+}
+
+// Renegotiate is Minor, but asks a service that was older than preferred for its version again: it may have been
+// upgraded since.
+func (s *Session) Renegotiate(ctx context.Context, of Service) (int, error) {
+	client, err := s.ServiceClient(ctx, of)
+	if err != nil {
+		return 0, err
+	}
+	if s.microversionCache.of(client.Endpoint, of.Minor) == of.Minor {
+		return max(of.Minor, of.Oldest), nil
+	}
+	return s.negotiate(ctx, of, client)
+}
+
+// negotiate returns the newest microversion that both sides support, and uses it from now on.
+func (s *Session) negotiate(ctx context.Context, of Service, client *gophercloud.ServiceClient) (int, error) {
+	newest, err := s.ask(ctx, of, client)
+	if err != nil {
+		return 0, err
+	}
+	s.microversionCache.settle(client.Endpoint, newest)
+	return min(newest, of.Minor), nil
 }
 
 // microversion formats a minor version with the service's major version: "2.90" for a service at v2.1, "3.71" for one

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
 
 	"underlay/internal/cloud"
 	"underlay/pkg/openstack/session"
@@ -17,7 +20,7 @@ var (
 	opBackupCreate = session.Operation{Name: "backup_create", Method: http.MethodPost}
 	opBackupDelete = session.Operation{Name: "backup_delete", Method: http.MethodDelete, Idempotent: true}
 	// A repeated restore would overwrite the volume again.
-	opBackupRestore = session.Operation{Name: "backup_restore", Method: http.MethodPost}
+	opBackupRestore = session.Operation{Name: "backup_restore", Method: http.MethodPost, Optional: true}
 )
 
 type cinderBackup struct {
@@ -71,6 +74,22 @@ func (c *Client) BackupPage(ctx context.Context, volumeID, marker string, limit 
 	found, next, err := pageOfVolume(ctx, c, c.backupList(), volumeID, marker, limit, func(b cinderBackup) string { return b.Volume })
 	out, err := convert(found, err, cinderBackup.block)
 	return out, next, err
+}
+
+// NewestBackups lists the project's newest backups, at most limit, oldest first. more is true if there may be older ones.
+func (c *Client) NewestBackups(ctx context.Context, limit int) (backups []block.Backup, more bool, err error) {
+	list := c.backupList()
+	list.Query = url.Values{"sort": {"created_at:desc"}, "limit": {strconv.Itoa(limit)}}
+	found, next, err := session.ListPage[cinderBackup](ctx, c.session, list)
+	slices.Reverse(found)
+	backups, err = convert(found, err, cinderBackup.block)
+	return backups, next != nil, err
+}
+
+// BackupMicroversion returns the minor version of the API that backups use, such as 59 for Train. It is known only after
+// another call for backups.
+func (c *Client) BackupMicroversion(ctx context.Context) (int, error) {
+	return c.session.Renegotiate(ctx, c.backups)
 }
 
 // CreateBackup implements controller.Backups. Cinder's response has only the id and the name; the rest is as requested,

@@ -41,6 +41,11 @@ func isTransientStateError(message string) bool {
 
 // refineCinder returns the class of a Cinder error whose status is not enough to classify it, or nil.
 func refineCinder(resp session.ErrorResponse) error {
+	// Cinder checks this before it does anything. The status is 503 for a new backup, and otherwise 404
+	// (cinder/api/contrib/backups.py).
+	if strings.HasPrefix(resp.Message, "Service cinder-backup could not be found") {
+		return cloud.ErrNoBackupService
+	}
 	switch resp.Status {
 	case http.StatusBadRequest:
 		if isTransientStateError(resp.Message) {
@@ -48,11 +53,6 @@ func refineCinder(resp session.ErrorResponse) error {
 		}
 	case http.StatusNotFound:
 		return classifyCinderNotFound(resp)
-	case http.StatusServiceUnavailable:
-		// No cinder-backup is up (cinder/exception.py, ServiceNotFound), which Cinder checks before anything is done.
-		if strings.HasPrefix(resp.Message, "Service ") && strings.Contains(resp.Message, "could not be found") {
-			return cloud.ErrUnavailable
-		}
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	opLimits      = session.Operation{Name: "limits_get", Method: http.MethodGet}
-	opMessageList = session.Operation{Name: "message_list", Method: http.MethodGet}
+	opLimits      = session.Operation{Name: "limits_get", Method: http.MethodGet, Optional: true}
+	opMessageList = session.Operation{Name: "message_list", Method: http.MethodGet, Optional: true}
 )
 
 // Limits implements controller.Project.
@@ -30,13 +30,15 @@ func (c *Client) Limits(ctx context.Context) (block.Limits, error) {
 			}
 		}
 	}
+	absolute := &resp.Limits.Absolute
+	absolute.Backups, absolute.BackupGigabytes = -1, -1 // unlimited, unless the response has them
 	err := c.session.Send(ctx, session.Request{Op: opLimits, Service: c.cinder, Path: []string{"limits"}, Into: &resp})
-	absolute := resp.Limits.Absolute
 	return block.Limits{
 		MaxVolumes: absolute.Volumes, UsedVolumes: absolute.VolumesUsed,
 		MaxGigabytes: absolute.Gigabytes, UsedGigabytes: absolute.GigabytesUsed,
 		MaxBackups: max(absolute.Backups, 0), UsedBackups: absolute.BackupsUsed,
 		MaxBackupGigabytes: max(absolute.BackupGigabytes, 0), UsedBackupGigabytes: absolute.BackupGigabytesUsed,
+		ZeroBackups: absolute.Backups == 0, ZeroBackupGigabytes: absolute.BackupGigabytes == 0,
 	}, err
 }
 

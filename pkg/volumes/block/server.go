@@ -68,6 +68,8 @@ type Limits struct {
 	// MaxBackups and MaxBackupGigabytes are 0 unless Cinder shows a limit.
 	MaxBackups, UsedBackups                 int64
 	MaxBackupGigabytes, UsedBackupGigabytes int64
+	// ZeroBackups and ZeroBackupGigabytes are true if Cinder shows the limit 0, which allows no backup.
+	ZeroBackups, ZeroBackupGigabytes bool
 }
 
 // QuotaError is Cinder's refusal of a write that would exceed a known quota. It has the text and the class of Err.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strconv"
 
 	"google.golang.org/grpc/codes"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/cloud"
+	"underlay/internal/owner"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -69,23 +71,23 @@ func (c *copyOperation) watchProgress(ctx context.Context, backup volumeCopy) {
 
 // backupWriteError is writeError for a write that needs cinder-backup, which many clouds do not run.
 func backupWriteError(ctx context.Context, what string, err error) error {
-	if errors.Is(err, cloud.ErrUnavailable) {
+	if errors.Is(err, cloud.ErrNoBackupService) {
 		return withRemedy(writeError(ctx, what, err), verdict.NoBackupService())
 	}
 	return writeError(ctx, what, err)
 }
 
-// requestBackup takes the snapshot, waits until it is ready, and starts the backup.
+// requestBackup starts the backup, or deletes its source before a final error.
 func (c *copyOperation) requestBackup(ctx context.Context) error {
-	temporary := *c
-	temporary.metadata = maps.Clone(c.metadata)
-	temporary.metadata[metadataTemporary] = "true"
-	snapshot, err := temporary.snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err == nil {
-		err = c.startBackup(ctx, snapshot)
+	err := c.p.refusedBackups.recent(c.name)
+	if err == nil {
+		var snapshot volumeCopy
+		if snapshot, err = c.takeSourceSnapshot(ctx); err != nil {
+			return err
+		}
+		if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err == nil {
+			err = c.startBackup(ctx, snapshot)
+		}
 	}
 	if err == nil || isRetriable(status.Code(err)) {
 		return err
@@ -102,9 +104,16 @@ func (c *copyOperation) unstartedBackup() volumeCopy {
 	return volumeCopy{backup: true, name: c.name, volumeID: c.volumeID, metadata: c.metadata}
 }
 
-// startBackup sends the POST for a backup of the snapshot's data. A temporary volume is safe with every backup driver.
-// The snapshot itself is backed up only for incremental backups, which need the same volume ID each time, and if Cinder
-// does not create the temporary volume.
+// takeSourceSnapshot takes or finds the snapshot that has the data for the backup.
+func (c *copyOperation) takeSourceSnapshot(ctx context.Context) (volumeCopy, error) {
+	temporary := *c
+	temporary.metadata = maps.Clone(c.metadata)
+	temporary.metadata[metadataTemporary] = "true"
+	return temporary.snapshot(ctx)
+}
+
+// startBackup sends the POST for a backup of the snapshot's data. A temporary volume is safe with every backup driver, but
+// needs quota, and some backends copy all data for it. One that an earlier call has created is used in any case.
 func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) error {
 	source, err := c.p.existingVolume(ctx, c.volumeID)
 	if err != nil {
@@ -118,24 +127,31 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 		if err := c.checkBackupQuota(ctx, snapshot.sizeGiB); err != nil {
 			return err
 		}
-	}
-	if c.incremental && temporary.Status == block.StatusGone {
-		if started, err := c.backUpSnapshot(ctx, source, snapshot); started || err != nil {
+		if started, err := c.backUpSnapshot(ctx, source, snapshot, false); started || err != nil {
 			return err
 		}
 	}
 	temporary, err = c.ensureTemporaryVolume(ctx, temporary, source, snapshot)
 	switch {
 	case err == nil:
-		return c.sendBackup(ctx, block.BackupRequest{VolumeID: temporary.ID, Metadata: map[string]string{block.MetadataSourceVolume: source.ID}})
+		return c.backUpTemporaryVolume(ctx, source, temporary)
 	case isRetriable(status.Code(err)):
 		return err
 	}
-	if started, err := c.backUpSnapshot(ctx, source, snapshot); started || err != nil {
+	if started, err := c.backUpSnapshot(ctx, source, snapshot, true); started || err != nil {
 		return err
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume of %d GiB, because Cinder's Ceph backup driver loses data without one: %s",
 		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
+}
+
+// backUpTemporaryVolume starts the backup, and remembers a refusal that the next attempt could not foresee.
+func (c *copyOperation) backUpTemporaryVolume(ctx context.Context, source, temporary block.Volume) error {
+	err := c.sendBackup(ctx, source, block.BackupRequest{VolumeID: temporary.ID, Metadata: map[string]string{block.MetadataSourceVolume: source.ID}})
+	if err != nil && !isRetriable(status.Code(err)) && c.checkBackupQuota(ctx, temporary.SizeGiB) == nil {
+		c.p.refusedBackups.add(c.name, err)
+	}
+	return err
 }
 
 // checkBackupQuota returns an error if Cinder would refuse the backup for its quota. The sidecar repeats the request
@@ -144,12 +160,13 @@ func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) err
 	limits, _ := c.p.Limits(ctx)
 	for _, q := range []struct {
 		name                string
+		zero                bool
 		limit, used, needed int64
 	}{
-		{"backups", limits.MaxBackups, limits.UsedBackups, 1},
-		{"backup-gigabytes", limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
+		{"backups", limits.ZeroBackups, limits.MaxBackups, limits.UsedBackups, 1},
+		{"backup-gigabytes", limits.ZeroBackupGigabytes, limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
 	} {
-		if q.limit > 0 && q.used+q.needed > q.limit {
+		if q.zero || q.limit > 0 && q.used+q.needed > q.limit {
 			return withRemedy(status.Errorf(codes.ResourceExhausted, "create backup %s: %v: the quota for %s is %d, %d are used, and the backup needs %d",
 				c.name, cloud.ErrQuota, q.name, q.limit, q.used, q.needed), verdict.QuotaTooLow(q.name))
 		}
@@ -157,28 +174,35 @@ func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) err
 	return nil
 }
 
-// backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if that is not safe.
-func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy) (started bool, err error) {
+// backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if the backup needs a
+// temporary volume. lastResort is true after Cinder has not created that volume.
+func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy, lastResort bool) (started bool, err error) {
 	unlock, err := c.p.lockBackupsOf(ctx, source.ID)
 	if err != nil {
 		return false, err
 	}
 	defer unlock()
-	others, err := c.p.backupsOf(ctx, source.ID)
+	zone := cmp.Or(c.zone, source.AvailabilityZone)
+	known, err := c.p.relevantBackups(ctx, source, zone)
 	if err != nil {
 		return false, err
 	}
-	driver, err := c.p.detectDriver(ctx, others, cmp.Or(c.zone, source.AvailabilityZone))
-	if err != nil || driver == driverCeph {
-		return false, err
-	}
-	if driver == driverUnknown && source.Encrypted { // Ceph would cut off the end, see planCephRestore
+	driver, others := known.driverFor(source, zone), known.ofVolume(source.ID)
+	if driver == driverCeph {
 		return false, nil
 	}
-	if other := others.changing(); other != nil && driver == driverUnknown {
-		return false, awaitOtherBackup(*other, "backup "+c.name+" starts")
+	if driver == driverUnknown {
+		// One backup from a snapshot is safe on Ceph too, and later incremental backups need its volume ID. Without a
+		// backup service, Cinder would leave the snapshot in backing-up.
+		beginsChain := c.incremental && !slices.ContainsFunc(known, block.Backup.NeverScheduled)
+		if !beginsChain && !lastResort || source.Encrypted { // Ceph would cut off the end, see planCephRestore
+			return false, nil
+		}
+		if other := others.changing(); other != nil {
+			return false, awaitOtherBackup(*other, "backup "+c.name+" starts")
+		}
 	}
-	return true, c.sendBackup(ctx, block.BackupRequest{
+	return true, c.sendBackup(ctx, source, block.BackupRequest{
 		VolumeID: source.ID, SnapshotID: snapshot.id, Force: true,
 		Incremental: c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals),
 		Metadata:    map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
@@ -186,15 +210,22 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 }
 
 // sendBackup adds what all backups have to the request, and sends it.
-func (c *copyOperation) sendBackup(ctx context.Context, request block.BackupRequest) error {
+func (c *copyOperation) sendBackup(ctx context.Context, source block.Volume, request block.BackupRequest) error {
 	metadata := maps.Clone(c.metadata)
 	delete(metadata, block.MetadataSourceVolume) // a VolumeSnapshotClass cannot set it
 	maps.Copy(metadata, request.Metadata)
 	request.Name, request.Description, request.AvailabilityZone, request.Metadata = c.name, "Created by "+block.DriverName, c.zone, metadata
+	if namespace, name := source.Metadata[claimNamespace], source.Metadata[claimName]; name != "" {
+		metadata[claimNamespace], metadata[claimName] = namespace, name
+		request.Description = owner.TruncateName(request.Description + " for PVC " + namespace + "/" + name) // lists show no metadata
+	}
 	c.requested = true
 	b, err := sendPendingWrite(ctx, c.p.writes, "create backup "+c.name, func(ctx context.Context) (block.Backup, error) {
 		return c.p.CreateBackup(ctx, request)
 	})
+	if errors.Is(err, cloud.ErrNoBackupService) { // final, so that the VolumeSnapshot can be deleted
+		return withRemedy(status.Errorf(codes.FailedPrecondition, "create backup %s: %v", c.name, err), verdict.Remedy{Text: verdict.NoBackupService().Text})
+	}
 	if err != nil {
 		return backupWriteError(ctx, "create backup "+c.name, err)
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -140,20 +141,58 @@ func (p *project) backupsOf(ctx context.Context, volumeID string) (backupList, e
 	}
 }
 
-// detectDriver returns the driver that will store the next backup of a volume in a zone. It lists the backups of the
-// project only if those of the volume do not show it.
-func (p *project) detectDriver(ctx context.Context, ofVolume backupList, zone string) (backupDriver, error) {
-	if driver := ofVolume.inZone(zone).driver(); driver != driverUnknown {
-		return driver, nil
+// driverFor returns the driver that will store the next backup of a volume in a zone.
+//
+// From Ussuri to 2023.2, a backup that was requested without a zone shows none
+// (https://bugs.launchpad.net/cinder/+bug/1942154). It is in the zone of its volume. Those of other volumes count for
+// every zone, and Ceph is assumed if they differ.
+func (l backupList) driverFor(source block.Volume, zone string) backupDriver {
+	inZone := backupList(lists.Filter(l, func(b block.Backup) bool {
+		return b.AvailabilityZone == zone || b.SourceVolumeID() == source.ID && cmp.Or(b.AvailabilityZone, source.AvailabilityZone) == zone
+	}))
+	if driver := inZone.driver(); driver != driverUnknown {
+		return driver
 	}
-	all, err := p.backupsOf(ctx, "")
-	if driver := all.inZone(zone).driver(); driver != driverUnknown || err != nil {
-		return driver, err
+	if slices.ContainsFunc(l.inZone(""), func(b block.Backup) bool { return driverOf(b) == driverCeph }) {
+		return driverCeph
 	}
-	if ofVolume.fromSnapshots().driver() == driverCeph { // several zones may share one Ceph pool
-		return driverCeph, nil
+	if l.ofVolume(source.ID).fromSnapshots().driver() == driverCeph { // several zones may share one Ceph pool
+		return driverCeph
 	}
-	return driverUnknown, nil
+	return l.inZone("").driver()
+}
+
+// ofVolume returns the backups that Cinder files under a volume.
+func (l backupList) ofVolume(id string) backupList {
+	return lists.Filter(l, func(b block.Backup) bool { return b.VolumeID == id })
+}
+
+// newestBackups is how many of the project's backups are read first to find the driver.
+const newestBackups = 50
+
+// relevantBackups lists the backups of a volume, and enough of the project's others for driverFor.
+func (p *project) relevantBackups(ctx context.Context, source block.Volume, zone string) (backupList, error) {
+	inspector, can := p.Cloud.(backupInspector)
+	if !can {
+		return p.backupsOf(ctx, "")
+	}
+	newest, more, err := inspector.NewestBackups(ctx, newestBackups)
+	if err != nil {
+		return nil, readError(ctx, "list backups", err)
+	}
+	if !more {
+		return newest, nil
+	}
+	found, err := p.backupsOf(ctx, source.ID)
+	if err != nil {
+		return nil, err
+	}
+	found = append(found, lists.Filter(newest, func(b block.Backup) bool { return b.VolumeID != source.ID })...)
+	slices.SortStableFunc(found, func(a, b block.Backup) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	if found.driverFor(source, zone) == driverUnknown {
+		return p.backupsOf(ctx, "")
+	}
+	return found, nil
 }
 
 // lockBackupsOf keeps this process from creating or deleting other backups of a volume.

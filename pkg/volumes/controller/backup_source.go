@@ -15,8 +15,8 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// The source of a backup is its snapshot and, usually, a temporary volume that is created from the snapshot. Both are
-// found by the name of the backup, so a new process continues with them and deletes them.
+// The source of a backup is its snapshot and, where the backup driver may need it, a temporary volume that is created from
+// the snapshot. Both are found by the name of the backup, so a new process continues with them and deletes them.
 
 // temporaryVolumeName returns the name of the temporary volume for a backup.
 func temporaryVolumeName(backup string) string { return "backup-source-" + backup }

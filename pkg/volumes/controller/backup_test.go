@@ -212,18 +212,103 @@ func TestBackup_FullVolumeQuota(t *testing.T) {
 
 func TestBackup_FullBackupQuota(t *testing.T) {
 	for resource, flag := range map[string]string{"backups": "--backups", "backup_gigabytes": "--backup-gigabytes"} {
-		onPosix(t, func(w *testCloud, p *process, volume string) {
-			w.cloud.SetVolumeQuota(w.cloud.ProjectID(), resource, 1)
-			p.backUp("monday", volume, fullBackup)
-			before := w.left()
-			w.cloud.ResetCalls()
-			refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "quota set "+flag)
-			if got := w.cloud.Count("POST /volumes"); got > 0 {
-				w.t.Errorf("%d volumes were created for a backup that has no room", got)
+		onCeph(t, func(w *testCloud, p *process, volume string) {
+			for limit := range 2 {
+				w.cloud.SetVolumeQuota(w.cloud.ProjectID(), resource, limit)
+				if limit > 0 {
+					p.backUp("monday", volume, fullBackup)
+				}
+				before := w.left()
+				w.cloud.ResetCalls()
+				refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "quota set "+flag)
+				if got := w.cloud.Count("POST /volumes"); got > 0 {
+					w.t.Errorf("%d volumes were created for a backup that has no room", got)
+				}
+				w.wantLeft(before)
 			}
-			w.wantLeft(before)
 		})
 	}
+}
+
+func TestBackup_UnknownQuota(t *testing.T) {
+	for _, status := range []int{http.StatusOK, http.StatusForbidden} { // neither response has limits
+		onCeph(t, func(w *testCloud, p *process, volume string) {
+			w.cloud.AddFault(simulator.Fault{Match: "GET /limits", Status: status})
+			p.wantRestored(p.backUp("monday", volume, fullBackup), "monday")
+		})
+	}
+}
+
+func TestBackup_RefusalPausesCopies(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		before := w.left()
+		w.cloud.AddFault(simulator.Fault{Match: "POST /backups", Status: http.StatusForbidden})
+		w.cloud.ResetCalls()
+		for range 60 {
+			refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.PermissionDenied, "403")
+			time.Sleep(time.Minute)
+		}
+		if got := w.cloud.Count("POST /volumes"); got != 5 {
+			w.t.Errorf("the volume was copied %d times in an hour, want 5", got)
+		}
+		w.wantLeft(before)
+		w.cloud.ClearFaults()
+		p.backUp("another", volume, fullBackup)
+		time.Sleep(time.Hour)
+		must(w, p.CreateSnapshot, aCopy("backup", volume))
+	})
+}
+
+func TestBackup_NamesPVC(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		for _, name := range []string{"from-volume", "from-snapshot"} {
+			b := p.storedBackup(p.backUp(name, volume, fullBackup))
+			if b.Metadata["csi.storage.k8s.io/pvc/name"] != "claim" || !strings.HasSuffix(b.Description, " for PVC shop/claim") {
+				w.t.Errorf("got %+v", b)
+			}
+		}
+	})
+}
+
+// Release 0.6.0 leaves the same state for every full backup.
+func TestBackup_ContinuesWithTemporaryVolume(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.WriteVolume(volume, "requested")
+		w.cloud.AddFault(simulator.Fault{Match: "POST /backups", Kind: simulator.DropBefore})
+		_, _ = once(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: "begun", SourceVolumeId: volume, Parameters: fullBackup})
+		w.cloud.ClearFaults()
+		p.backUp("shows the driver", volume, fullBackup)
+		p.wantRestored(w.start().backUp("begun", volume, fullBackup), "requested")
+		if left := w.left(); len(left) != 3 {
+			w.t.Errorf("there is %q, want the volume and two backups", left)
+		}
+	})
+}
+
+func TestBackup_DriverAmongManyBackups(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		quick(w)
+		other, added := p.create("other", 1).GetVolumeId(), p.create("added", 1).GetVolumeId()
+		p.backUp("monday", volume, incrementalBackup)
+		for range 60 {
+			w.cloud.FailNextVolumeWork(simulator.CreateBackup, "the backend is away")
+			if _, err := p.client.CreateBackup(w.t.Context(), block.BackupRequest{VolumeID: other}); err != nil {
+				w.t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+		}
+		if p.storedBackup(p.backUp("added", added, fullBackup)).SnapshotID == "" {
+			w.t.Error("the oldest backup has not shown the driver")
+		}
+		if !p.storedBackup(p.backUp("tuesday", volume, incrementalBackup)).Incremental {
+			w.t.Error("the volume's earlier backup was not found")
+		}
+		w.cloud.SetCeph(true)
+		p.backUp("first on Ceph", added, fullBackup)
+		if p.storedBackup(p.backUp("wednesday", volume, fullBackup)).SnapshotID != "" {
+			w.t.Error("the newest backup has not shown that the cloud moved to Ceph")
+		}
+	})
 }
 
 // Until a backup of the project has finished, its driver is unknown. One backup from a snapshot is safe with each.

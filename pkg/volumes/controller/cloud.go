@@ -86,6 +86,14 @@ type backupRestorer interface {
 	RestoreBackup(ctx context.Context, backupID, volumeID string) error
 }
 
+// backupInspector is an optional part of Cloud. Without it, all backups are listed, and Cinder's release is unknown.
+type backupInspector interface {
+	// NewestBackups lists the project's newest backups, oldest first. more is true if there may be older ones.
+	NewestBackups(ctx context.Context, limit int) (backups []block.Backup, more bool, err error)
+	// BackupMicroversion returns the minor version of Cinder's API, after another call for backups.
+	BackupMicroversion(ctx context.Context) (int, error)
+}
+
 // Groups reads and writes volume groups and their snapshots (microversions 3.13, 3.14).
 type Groups interface {
 	Group(ctx context.Context, id string) (block.Group, error)

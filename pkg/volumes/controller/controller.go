@@ -91,8 +91,11 @@ type project struct {
 	postponed        postponedDeletions
 	// backupLocks are held from a check until the write that depends on it: by volume ID to create or delete a backup,
 	// and by backup ID to restore one.
-	backupLocks   keylock.Locks
-	restoreDenial restoreDenial
+	backupLocks    keylock.Locks
+	restoreDenial  restoreDenial
+	refusedBackups refusedBackups
+	// emptyBackups has the volume IDs, by backup ID, of backups without data that have outlived their VolumeSnapshots.
+	emptyBackups sync.Map
 }
 
 // New returns a Service. It makes no API call.

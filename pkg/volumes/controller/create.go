@@ -26,6 +26,8 @@ type creation struct {
 	requested bool
 	// restoreRequested is the same for the POST that restores a backup into the volume.
 	restoreRequested bool
+	// backup is the one to restore, after this call has read it.
+	backup volumeCopy
 	// preferredZone is a zone that was requested although any zone is acceptable. anyZone is true
 	// after that failed; Cinder then chooses.
 	preferredZone string
@@ -94,7 +96,7 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 			}
 		}
 		if rule.Action != verdict.Act && rule.Action != verdict.Clear {
-			if err := c.compare(ctx, v); err != nil {
+			if err := c.checkExisting(ctx, v); err != nil {
 				return v, err
 			}
 		}
@@ -117,6 +119,14 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 			return v, err
 		}
 	}
+}
+
+// checkExisting returns an error unless the call can continue with the volume.
+func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
+	if err := c.compare(ctx, v); err != nil {
+		return err
+	}
+	return c.warnOfEarlierRestore(ctx, v)
 }
 
 // finish completes the metadata and deletes duplicates of a volume that is available.
@@ -157,6 +167,7 @@ func (c *creation) create(ctx context.Context) error {
 		return writeError(ctx, "create volume "+c.request.name, err)
 	}
 	klog.FromContext(ctx).Info("Volume requested", "volume", v.ID, "name", v.Name, "sizeGiB", v.SizeGiB, "zone", v.AvailabilityZone)
+	c.warnOfPlainBackup(ctx, v)
 	return c.wait(ctx, v.ID)
 }
 

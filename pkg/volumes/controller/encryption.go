@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -51,6 +52,19 @@ func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) er
 		return sourceNotEncrypted(source.kind() + " " + source.id + " belongs to an unencrypted volume")
 	}
 	return nil
+}
+
+// warnOfPlainBackup records an event if a backup without encryption is restored into a volume of an encrypting type.
+// Cinder then drops the key of the volume. A refusal could block a restore in an emergency.
+func (c *creation) warnOfPlainBackup(ctx context.Context, target block.Volume) {
+	if !c.backup.backup || !target.Encrypted {
+		return
+	}
+	if encrypted, _ := c.p.isEncrypted(ctx, c.backup); !encrypted {
+		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventNotEncrypted, c.backup.id, fmt.Sprintf(
+			"Volume type %q encrypts, but backup %s shows no encryption, and Cinder restores a plain backup without encrypting it. "+
+				"To encrypt the data, copy the files to a new PVC of this StorageClass", target.Type, c.backup.id))
+	}
 }
 
 func sourceNotEncrypted(why string) error {

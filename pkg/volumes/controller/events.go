@@ -82,8 +82,13 @@ var (
 	}
 	eventRestoreUncertain = telemetry.Event{
 		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
-		Meaning: "A backup is restored under conditions in which Cinder's Ceph backup driver can return wrong data without an error. The message names the condition.",
+		Meaning: "A backup is restored under conditions in which Cinder can return wrong data without an error. The message names the condition.",
 		Advice:  "Check the restored data before you rely on it. If the message names an access rule, add it to the driver's credentials.",
+	}
+	eventNotEncrypted = telemetry.Event{
+		Reason: "RestoredDataNotEncrypted", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
+		Meaning: "A backup that shows no encryption is restored with an encrypting volume type. Cinder does not encrypt the restored data.",
+		Advice:  "Copy the files to a new PVC of the same StorageClass. To refuse such restores, set `requireEncryption` in the class.",
 	}
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
@@ -108,7 +113,7 @@ func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
 		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter, eventZoneHasNoNode,
-		eventInOtherZone, eventRestoreUncertain,
+		eventInOtherZone, eventRestoreUncertain, eventNotEncrypted,
 	}
 }
 

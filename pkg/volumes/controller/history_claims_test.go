@@ -3,6 +3,7 @@ package controller_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
@@ -95,7 +96,9 @@ func (r *historyRun) write(step historyStep) {
 
 func (r *historyRun) writeTo(c *modelClaim) {
 	if r.checkUnchanged(c) {
-		c.contents = append(c.contents, fmt.Sprintf("%s version %d", c.name, len(c.contents)))
+		blocks := []string{fmt.Sprintf("%s version %d", c.name, len(c.contents)), "a", "b", "c"}
+		blocks[1+len(c.contents)%3] = "" // each write zeroes another block
+		c.contents = append(c.contents, strings.Join(blocks, "|"))
 		r.w.cloud.WriteVolume(c.id, c.contents[len(c.contents)-1])
 	}
 }

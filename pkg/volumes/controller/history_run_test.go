@@ -47,6 +47,7 @@ type historyRun struct {
 func (h history) run(t *testing.T) (result historyResult) {
 	inBubble(t, func(t *testing.T) {
 		r := &historyRun{historySetup: h.setup, w: newCloud(t, 2), began: time.Now()}
+		r.w.cloud.SetCinderRelease(r.release)
 		r.w.cloud.SetCeph(r.ceph)
 		r.w.cloud.SetLinkedClones(r.linkedClones)
 		r.w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "fast", Encrypted: r.encrypted})
@@ -229,10 +230,11 @@ func (r *historyRun) checkSingleWriter() {
 // quota or rule.
 func (r *historyRun) checkRefusal(what string, err error) {
 	message := status.Convert(err).Message()
+	maySkipZeros := r.ceph && r.release >= simulator.CinderZed || r.release == simulator.CinderEpoxy && strings.Contains(message, "incremental")
 	switch {
 	case r.ended, r.cinderFailures > 0:
 	case r.volumeQuota >= 0 && strings.Contains(message, "quota"):
-	case r.oldRules && r.ceph && strings.Contains(message, "/backups/*/restore"):
+	case r.oldRules && maySkipZeros && strings.Contains(message, "/backups/*/restore"):
 	default:
 		r.violate("%s failed without a reason: %v", what, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/testing/skip"
+	simulator "underlay/sandbox/openstack"
 )
 
 var (
@@ -56,6 +57,7 @@ type history struct {
 
 // historySetup has what stays the same during a history.
 type historySetup struct {
+	release                       simulator.CinderRelease
 	ceph, encrypted, linkedClones bool
 	// volumeQuota is the number of volumes that the project may have, or -1.
 	volumeQuota int
@@ -120,6 +122,7 @@ func newHistory(seed uint64) history {
 	faults := oneOf(random, nil, interruptions, slices.Concat(interruptions, cinderFailures))
 	h.steps = randomSteps(random, slices.Concat(userActions, faults), 15+random.IntN(20))
 	h.setup.encrypted, h.setup.linkedClones = random.IntN(4) == 0, random.IntN(6) == 0
+	h.setup.release = oneOf(random, simulator.CinderEpoxy, simulator.CinderEpoxy, simulator.CinderZed, simulator.CinderTrain)
 	return h
 }
 

@@ -100,7 +100,7 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	{
 		Parameter{
 			Name: "type", Default: "snapshot", synonyms: []string{"snapshotType", "backup"},
-			Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created through a temporary snapshot and volume.",
+			Meaning: "`snapshot`, or `backup`: a copy outside the storage backend, created through a temporary snapshot.",
 		},
 		func(o *copyRequest, _, value string) error {
 			if value != "snapshot" && value != "backup" {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -16,10 +17,8 @@ import (
 	"underlay/pkg/volumes/verdict"
 )
 
-// A backup is restored in two steps: the driver creates an empty volume, and Cinder overwrites it. If Cinder creates the
-// volume itself, its Ceph backup driver may write the data to the wrong offsets
-// (https://bugs.launchpad.net/cinder/+bug/2155612, releases 2023.1 to 2025.2). That single step is used only if the
-// credentials do not allow the second one.
+// A restore has either one step, in which Cinder creates the volume from the backup, or two: the driver creates an empty
+// volume, and Cinder overwrites it. restore_plan.go chooses, and this file has the second step.
 
 // restoreRule is the access rule for the second step.
 const restoreRule = "POST /**/backups/*/restore"
@@ -39,84 +38,6 @@ func (c *creation) awaitsRestore(v block.Volume) bool {
 	return v.Description == c.s.targetDescription(backup) && !finished
 }
 
-// planRestore completes the request for a volume that gets the data of a backup, and returns the size that they need.
-func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *block.VolumeRequest) (sizeGiB int64, err error) {
-	driver, err := c.checkRestorable(ctx, backup)
-	if err != nil {
-		return 0, err
-	}
-	denial := c.p.restoreDenial.recent()
-	if request.Description = c.s.targetDescription(backup.id); denial != nil {
-		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
-	}
-	if driver != driverCeph {
-		return backup.sizeGiB, nil
-	}
-	return c.planCephRestore(ctx, backup, denial)
-}
-
-// planCephRestore returns the size of the volume that the Ceph driver needs, or an error if it would corrupt the data.
-// denial is why Cinder has to create the volume itself, or nil. That is correct only for a backup of an unencrypted RBD
-// volume that goes into another RBD volume, which the driver copies as a diff (cinder/backup/drivers/ceph.py,
-// _restore_volume). A project cannot see the backend of a volume, so that case gets a warning.
-//
-// The image of an encrypted volume is larger than the volume by its LUKS header, and the driver copies only as many bytes
-// as the target's size. It has done the same when it created a backup from a snapshot.
-func (c *creation) planCephRestore(ctx context.Context, backup volumeCopy, denial error) (sizeGiB int64, err error) {
-	encrypted, err := c.p.isEncrypted(ctx, backup)
-	if err != nil {
-		return 0, err
-	}
-	fromSnapshot := backup.stored.SnapshotID != ""
-	fix := "add the access rule `" + restoreRule + "` to the driver's application credential, or ask your OpenStack administrator to allow backup:restore"
-	switch {
-	case denial != nil && (fromSnapshot || encrypted):
-		return 0, withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder's Ceph backup driver restores backup %s correctly only into an existing volume, and the driver is not allowed to request that: %v",
-			backup.id, denial), verdict.Remedy{Text: fix})
-	case denial != nil:
-		c.warnUncertain(ctx, restoreRule, "The driver is not allowed to restore backup "+backup.id+" into an existing volume. Without that, Cinder's Ceph backup driver "+
-			"restores it correctly only if the original and the new volume are in Ceph too. Fix: "+fix)
-	case encrypted && fromSnapshot:
-		c.warnUncertain(ctx, "encrypted "+backup.id, "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of backup "+backup.id+". Check the restored data")
-	case encrypted:
-		return backup.sizeGiB + 1, nil
-	}
-	return backup.sizeGiB, nil
-}
-
-func (c *creation) warnUncertain(ctx context.Context, topic, message string) {
-	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, topic, message)
-}
-
-// checkRestorable returns an error if another backup has overwritten this one, and otherwise its driver.
-func (c *creation) checkRestorable(ctx context.Context, backup volumeCopy) (backupDriver, error) {
-	b := backup.stored
-	if driver := driverOf(b); driver == driverChunked || b.SnapshotID == "" && !b.Incremental {
-		return driver, nil
-	}
-	all, err := c.p.backupsOf(ctx, b.VolumeID)
-	if err != nil {
-		return driverUnknown, err
-	}
-	warning, err := all.checkOwnData(b)
-	if warning != "" {
-		c.warnUncertain(ctx, b.ID, warning)
-	}
-	return all.driverOfMember(b), err
-}
-
-// isEncrypted reports whether a backup or, if it still exists, its volume shows encryption.
-func (p *project) isEncrypted(ctx context.Context, backup volumeCopy) (bool, error) {
-	if backup.stored.HasKey {
-		return true, nil
-	}
-	v, err := p.volume(ctx, backup.volumeID)
-	if err != nil {
-		return false, readError(ctx, "read volume "+backup.volumeID, err)
-	}
-	return v.Encrypted, nil
-}
-
 // restore has Cinder overwrite an empty volume with the backup, and waits for that. The volume is deleted before an
 // error after which the sidecar may not call again.
 func (c *creation) restore(ctx context.Context, v block.Volume) error {
@@ -130,7 +51,8 @@ func (c *creation) restore(ctx context.Context, v block.Volume) error {
 	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
 		return abortedBy(kept, "%s; the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
 	}
-	if denied := c.p.restoreDenial.recent() != nil; !denied || status.Code(err) != codes.PermissionDenied {
+	denied := c.p.restoreDenial.recent() != nil && status.Code(err) == codes.PermissionDenied
+	if !denied && !errors.Is(err, errRestoreNotRecorded) {
 		return err
 	}
 	c.requested = false // planRestore now tries the single step
@@ -155,7 +77,7 @@ func (c *creation) requestRestore(ctx context.Context, v block.Volume) error {
 		return err
 	}
 	if !c.requested { // otherwise planRestore has just checked it
-		if _, err := c.checkRestorable(ctx, backup); err != nil {
+		if err := c.checkSecondStep(ctx, backup); err != nil {
 			return err
 		}
 	}
@@ -168,6 +90,22 @@ func (c *creation) requestRestore(ctx context.Context, v block.Volume) error {
 	}
 	klog.FromContext(ctx).Info("Backup is being restored", "backup", backup.id, "volume", v.ID)
 	return nil
+}
+
+// errRestoreNotRecorded is for an empty volume that release 0.6.0 has created on Train or earlier.
+var errRestoreNotRecorded = status.Error(codes.FailedPrecondition, "this release of Cinder does not show whether a backup was restored into an existing volume")
+
+// checkSecondStep returns an error if the backup must not be restored into the volume of an earlier call.
+func (c *creation) checkSecondStep(ctx context.Context, backup volumeCopy) error {
+	version, err := c.p.cinderVersion(ctx)
+	if err != nil {
+		return err
+	}
+	if !version.recordsRestore() {
+		return errRestoreNotRecorded
+	}
+	_, err = c.checkRestorable(ctx, backup)
+	return err
 }
 
 // lockRestore keeps this process from starting another restore of a backup. Cinder accepts a second one until the status
@@ -186,7 +124,7 @@ func (p *project) restoreBackup(ctx context.Context, backupID, volumeID string) 
 		err = restorer.RestoreBackup(ctx, backupID, volumeID)
 	}
 	if cloud.Forbidden(err) && p.restoreDenial.set(err) {
-		klog.FromContext(ctx).Info("The credentials do not allow restoring a backup into an existing volume, which some backups on Ceph need. Add the access rule to them",
+		klog.FromContext(ctx).Info("The credentials do not allow restoring a backup into an existing volume, which incremental backups and some backups on Ceph need. Add the access rule to them",
 			"rule", restoreRule, "err", err)
 	}
 	return err

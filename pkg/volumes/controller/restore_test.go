@@ -33,7 +33,8 @@ func (p *process) interruptRestore(name, backup string) string {
 
 func TestRestore_ContinuesWithEmptyVolume(t *testing.T) {
 	onBothDrivers(t, func(w *testCloud, p *process, volume string) {
-		backup := p.backUp("monday", volume, fullBackup)
+		p.backUp("sunday", volume, incrementalBackup)
+		backup := p.backUp("monday", volume, incrementalBackup)
 		empty := p.interruptRestore("restored", backup)
 		w.cloud.SetVolumeStatus(empty, "maintenance")
 		refused(w, p.CreateVolume, fromSnapshot("restored", 1, backup), codes.Aborted, "has not restored")
@@ -41,6 +42,9 @@ func TestRestore_ContinuesWithEmptyVolume(t *testing.T) {
 		got := must(w, w.start().CreateVolume, fromSnapshot("restored", 1, backup)).GetVolume()
 		if got.GetVolumeId() != empty || w.cloud.ReadVolume(empty) != "monday" || got.GetVolumeContext()[block.ContextOrigin] != block.OriginBackup {
 			w.t.Errorf("got %v with %q, want volume %s with the backup", got, w.cloud.ReadVolume(empty), empty)
+		}
+		if p.hasEvent("RestoredDataUncertain") {
+			w.t.Errorf("got the events %q", p.events)
 		}
 	})
 }
@@ -122,7 +126,8 @@ func TestRestore_OverwrittenMeanwhile(t *testing.T) {
 
 func TestRestore_SeveralAtOnce(t *testing.T) {
 	onBothDrivers(t, func(w *testCloud, p *process, volume string) {
-		backup := p.backUp("monday", volume, fullBackup)
+		p.backUp("sunday", volume, incrementalBackup)
+		backup := p.backUp("monday", volume, incrementalBackup)
 		var wg sync.WaitGroup
 		for _, name := range []string{"a", "b", "c"} {
 			wg.Go(func() {
@@ -139,9 +144,8 @@ func TestRestore_SeveralAtOnce(t *testing.T) {
 	})
 }
 
-func TestRestore_DeniedAndOverlapping(t *testing.T) {
+func TestRestore_OverlappingInOneStep(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
-		w.denyRestore()
 		backup := p.backUp("monday", volume, fullBackup)
 		p.wantRestored(backup, "monday")
 		var wg sync.WaitGroup
@@ -162,7 +166,7 @@ func TestRestore_Denied(t *testing.T) {
 		w.denyRestore()
 		p.wantRestored(p.oldBackup("monday", volume, false), "monday")
 		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
-		if len(p.events) > 0 || w.cloud.Count(restoreCall) != 1 {
+		if len(p.events) > 0 || w.cloud.Count(restoreCall) > 0 {
 			w.t.Errorf("got %d denied calls and the events %q", w.cloud.Count(restoreCall), p.events)
 		}
 	})

@@ -259,7 +259,7 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	if err != nil {
 		return nil, err
 	}
-	if kept { // the new cluster has no VolumeSnapshot that would finish the backup
+	if kept && !c.stored.NeverScheduled() { // the new cluster has no VolumeSnapshot that would finish the backup
 		if err := s.report(ctx, deleteOperation(c), p.deleteBackupSource(ctx, c)); err != nil {
 			return nil, err
 		}
@@ -268,7 +268,7 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 	if !c.backup && c.status != block.SnapshotGone {
 		p.deletedSnapshots.add(c.id)
 	}
-	if err := s.report(ctx, deleteOperation(c), p.deleteWithSource(ctx, c)); err != nil {
+	if err := s.report(ctx, deleteOperation(c), s.deleteRequested(ctx, p, c)); err != nil {
 		return nil, err
 	}
 	p.reportedBackups.Delete(c.id)
@@ -278,6 +278,17 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 
 func deleteOperation(c volumeCopy) operation {
 	return operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
+}
+
+// deleteRequested deletes the snapshot or backup of a DeleteSnapshot call.
+func (s *Service) deleteRequested(ctx context.Context, p *project, c volumeCopy) error {
+	if c.stored.NeverScheduled() {
+		return s.deleteUnscheduled(ctx, p, c)
+	}
+	if c.backup {
+		p.deleteEmptyBackups(ctx, c.volumeID)
+	}
+	return p.deleteWithSource(ctx, c)
 }
 
 // deleteWithSource deletes a snapshot, or a backup and what it was created from.

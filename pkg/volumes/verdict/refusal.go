@@ -38,7 +38,8 @@ func CinderRefuses(volumeID string) Remedy {
 
 // NoBackupService is for a backup that Cinder cannot start or delete because no cinder-backup answers.
 func NoBackupService() Remedy {
-	return remedy(repeatedly, "your OpenStack administrator can check with `openstack volume service list --service cinder-backup`; a cloud without that service supports only type: snapshot")
+	return remedy(repeatedly, "your OpenStack administrator can check with `openstack volume service list --service cinder-backup`; "+
+		"if it runs only in another zone, set the parameter availability of the VolumeSnapshotClass; a cloud without that service supports only type: snapshot")
 }
 
 // NotDeleted is for an object that comes back from its deletion for no visible reason. kind is as

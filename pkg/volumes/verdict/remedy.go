@@ -181,6 +181,9 @@ func OfSnapshot(s block.Snapshot) Remedy {
 
 // OfBackup returns the way out of the status of a backup.
 func OfBackup(b block.Backup) Remedy {
+	if b.NeverScheduled() {
+		return remedy(0, "create a new VolumeSnapshot when a backup service runs in the zone: %s", NoBackupService().Text)
+	}
 	return ofCopy("backup", b.ID, b.Status, b.SizeGiB).since(b.UpdatedAt)
 }
 

@@ -114,7 +114,9 @@ func (s *volumeSuite) rules() {
 	}
 	for _, r := range rules {
 		chosen := r.Service == blocks || r.Service == "compute" && strings.HasPrefix(r.Path, scoped) == inURL
-		if !chosen || slices.Contains(seldom, r) {
+		// Only incremental backups and those on Ceph need this rule. TestBackupDrivers has them.
+		forRestore := strings.HasSuffix(r.Path, "/restore")
+		if !chosen || forRestore || slices.Contains(seldom, r) {
 			continue
 		}
 		if !slices.ContainsFunc(calls, r.covers) {

@@ -122,6 +122,21 @@ func (s *backupSuite) releasedRules(volume string) {
 		s.refused(earlier, "/restore")
 	} else {
 		s.restores(earlier)
+		s.incrementalInOneStep(volume)
 	}
 	s.deleteBackups(backup, earlier)
+}
+
+// incrementalInOneStep expects a refusal from 2025.1, and an exact restore from Zed.
+func (s *backupSuite) incrementalInOneStep(volume string) {
+	backup := s.backUp(volume, "incremental", incremental)
+	if !s.showBackup(backup).Incremental {
+		s.Fatal("the backup is a full one")
+	}
+	if s.isZed() {
+		s.restores(backup)
+	} else {
+		s.refused(backup, "/restore")
+	}
+	s.deleteBackups(backup)
 }

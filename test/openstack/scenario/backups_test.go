@@ -213,8 +213,9 @@ func (s *backupSuite) deleteBackups(backups ...savedBackup) {
 // shownBackup is what Cinder tells of a backup.
 type shownBackup struct {
 	Status      string
-	Incremental bool `json:"is_incremental"`
-	Objects     int  `json:"object_count"`
+	Incremental bool   `json:"is_incremental"`
+	Objects     int    `json:"object_count"`
+	Snapshot    string `json:"snapshot_id"`
 }
 
 func (s *backupSuite) showBackup(backup savedBackup) shownBackup {
@@ -232,6 +233,9 @@ func (s *backupSuite) threeBackups(volume string) {
 	second := s.backUp(volume, "second", nil)
 	if slices.Equal(first.data, second.data) {
 		s.Fatal("the volume has not changed between two backups")
+	}
+	if got := s.showBackup(second); (got.Snapshot == "") != s.driver.isCeph() {
+		s.Errorf("got %+v, want a temporary volume only on Ceph", got)
 	}
 	s.restores(second)
 	s.deleteBackups(second)

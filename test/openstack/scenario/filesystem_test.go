@@ -32,13 +32,15 @@ func (s *volumeSuite) run(program string, args ...string) {
 	}
 }
 
-// changeFiles adds a file, overwrites another and deletes a third. The mount has a namespace of its own, so that no
-// other test inherits it.
+// changeFiles adds a file, overwrites another, deletes a third, and zeroes a part of a fourth that had data. The mount
+// has a namespace of its own, so that no other test inherits it.
 const changeFiles = `mount "$1" "$2"
 cd "$2"
 head -c 3M /dev/urandom >"$(mktemp file.XXXXXX)"
 head -c 2M /dev/urandom | dd of=database conv=notrunc status=none
 if [ -e log ]; then rm log; else head -c 1M /dev/urandom >log; fi
+[ -e zeroed ] || head -c 32M /dev/urandom >zeroed
+dd if=/dev/zero of=zeroed bs=3M count=1 seek="$(ls file.* | wc -l)" conv=notrunc status=none
 cd /
 umount "$2"`
 
