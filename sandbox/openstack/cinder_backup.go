@@ -202,9 +202,11 @@ func (c *cinder) backUp(b *cinderBackup, v *cinderVolume, source cinderSource, r
 	c.transitionTo(source, cinderBackingUp)
 	if c.noBackupService {
 		c.later(b, c.pace.Create/2, func() {
-			if b.snapshotID == "" { // a snapshot stays "backing-up" (cinder/scheduler/manager.py, create_backup)
-				c.transitionTo(v, v.previousStatus)
-			}
+			// The scheduler resets the volume even if the source is a snapshot. That stays "backing-up", and the volume
+			// usually has no status afterwards (cinder/scheduler/manager.py, create_backup).
+			status := v.Status
+			c.transitionTo(v, v.previousStatus)
+			v.previousStatus = status
 			c.failBackup(b, "Service not found for creating backup.", "create backup:Backup failed to schedule. Service not found for creating backup.", requestID)
 		})
 		return

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"strconv"
 
 	"google.golang.org/grpc/codes"
@@ -188,14 +187,12 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 		return false, err
 	}
 	driver, others := known.driverFor(source, zone), known.ofVolume(source.ID)
-	if driver == driverCeph {
+	if driver == driverCeph || !lastResort && c.p.lacksBackupService(ctx, known, zone) {
 		return false, nil
 	}
 	if driver == driverUnknown {
-		// One backup from a snapshot is safe on Ceph too, and later incremental backups need its volume ID. Without a
-		// backup service, Cinder would leave the snapshot in backing-up.
-		beginsChain := c.incremental && !slices.ContainsFunc(known, block.Backup.NeverScheduled)
-		if !beginsChain && !lastResort || source.Encrypted { // Ceph would cut off the end, see planCephRestore
+		// One backup from a snapshot is safe on Ceph too, and later incremental backups need its volume ID.
+		if !c.incremental && !lastResort || source.Encrypted { // Ceph would cut off the end, see planCephRestore
 			return false, nil
 		}
 		if other := others.changing(); other != nil {

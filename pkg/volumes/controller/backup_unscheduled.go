@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -13,6 +14,22 @@ import (
 
 // Cinder fails a backup for which it finds no backup service, and cannot delete it without one either. Such a backup has
 // no data, so it must not block the deletion of its VolumeSnapshot and namespace.
+
+// lacksBackupService reports whether the last backup in a zone was never scheduled. The next one must not be created from a
+// snapshot: if it fails too, Cinder clears the status of the snapshot's volume, which cannot be attached until an
+// administrator resets it (cinder/scheduler/manager.py, create_backup).
+func (p *project) lacksBackupService(ctx context.Context, known backupList, zone string) bool {
+	for _, b := range slices.Backward(known) {
+		if b.AvailabilityZone == "" && b.NeverScheduled() {
+			source, _ := p.volume(ctx, b.SourceVolumeID()) // an unknown zone counts for all
+			b.AvailabilityZone = source.AvailabilityZone
+		}
+		if b.AvailabilityZone == zone || b.AvailabilityZone == "" {
+			return b.NeverScheduled()
+		}
+	}
+	return false
+}
 
 // deleteUnscheduled deletes what it can of a backup that was never scheduled, and records an event for the rest.
 func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCopy) error {

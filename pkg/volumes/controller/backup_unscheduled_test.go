@@ -21,17 +21,40 @@ func (p *process) unscheduledBackup(name, volume string, parameters map[string]s
 	return id
 }
 
-func TestUnscheduledBackup_DoesNotBlockDeletion(t *testing.T) {
+func TestUnscheduledBackup_FromSnapshot(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
-		for _, day := range []string{"monday", "tuesday"} {
-			id := p.unscheduledBackup(day, volume, incrementalBackup)
-			must(w, p.DeleteSnapshot, deleteCopy(id))
-			p.wantEvent("SnapshotNotDeleted", id, "backup quota")
+		p.backUp("monday", volume, fullBackup)
+		id := p.unscheduledBackup("tuesday", volume, fullBackup)
+		p.wantEvent("SnapshotNotCreated", "status of volume "+volume)
+		time.Sleep(time.Hour)
+		refused(w, p.ControllerPublishVolume, publish(volume, w.nodes[0]), codes.Aborted, "without a status", "--state available "+volume)
+		must(w, p.DeleteSnapshot, deleteCopy(id))
+		p.wantEvent("SnapshotNotDeleted", id, "backup quota", "snapshot set --state available "+w.cloud.Snapshots()[0].ID)
+	})
+}
+
+func TestUnscheduledBackup_ProtectsVolumesOfItsZone(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a", "b")
+		p := w.start()
+		create := func(name, zone string) string {
+			return must(w, p.CreateVolume, inTopology(createRequest(name, 1), zone)).GetVolume().GetVolumeId()
 		}
-		if got := w.cloud.Snapshots(); len(got) != 1 || len(w.cloud.Volumes()) != 1 {
-			w.t.Fatalf("there is %q, want only the first snapshot left in backing-up", w.left())
+		first, second, distant := create("first", "a"), create("second", "a"), create("distant", "b")
+		p.backUp("shows the driver", first, fullBackup)
+		p.unscheduledBackup("first", first, fullBackup)
+		p.unscheduledBackup("second", second, incrementalBackup)
+		w.want(second, "available")
+		w.cloud.SetBackupService(true)
+		if p.storedBackup(p.backUp("distant", distant, incrementalBackup)).SnapshotID == "" {
+			t.Error("a backup in another zone has a temporary volume")
 		}
-		p.wantEvent("SnapshotNotDeleted", "snapshot set --state available "+w.cloud.Snapshots()[0].ID)
+		w.cloud.SetVolumeQuota("", "volumes", 3)
+		p.backUp("at a full quota", second, fullBackup)
+		w.cloud.SetVolumeQuota("", "volumes", -1)
+		if !p.storedBackup(p.backUp("afterwards", second, incrementalBackup)).Incremental {
+			t.Error("backups stay full ones after the outage")
+		}
 	})
 }
 

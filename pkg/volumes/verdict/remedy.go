@@ -182,7 +182,11 @@ func OfSnapshot(s block.Snapshot) Remedy {
 // OfBackup returns the way out of the status of a backup.
 func OfBackup(b block.Backup) Remedy {
 	if b.NeverScheduled() {
-		return remedy(0, "create a new VolumeSnapshot when a backup service runs in the zone: %s", NoBackupService().Text)
+		r := remedy(0, "create a new VolumeSnapshot when a backup service runs in the zone: %s", NoBackupService().Text)
+		if b.SnapshotID != "" {
+			r.Text += "; Cinder has also changed the status of volume " + b.VolumeID + ", which the administrator must reset to in-use or available"
+		}
+		return r
 	}
 	return ofCopy("backup", b.ID, b.Status, b.SizeGiB).since(b.UpdatedAt)
 }
