@@ -73,8 +73,11 @@ func TestVerify_Snapshots(t *testing.T) {
 		w.waitTool(w.signalAt("pvc", "restored", os.Kill, "--snapshot-class", "backup", "--namespace", "default"))
 		w.showVerify(0, "--namespace", "default")
 	})
+	step("a backup is recovered as the manual says", recoverBackup)
 	step("no snapshot controller", noSnapshotController)
 	if onCeph() {
+		w.step("a zone without a backup service", withoutBackupService)
+		before = w.storage()
 		step("the driver of 0.5.0 fails", releasedDriverFails)
 	}
 	w.step("no snapshot API", func(w *testLab) {

@@ -12,7 +12,7 @@ const Storage = "volumev3"
 
 // Volume is a volume of Cinder, or a snapshot of one.
 type Volume struct {
-	ID, Name, Status string
+	ID, Name, Description, Status string
 	// Size is in GiB.
 	Size     int
 	Metadata map[string]string
