@@ -124,6 +124,7 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 	}
 	if temporary.Status == block.StatusGone {
 		if err := c.checkBackupQuota(ctx, snapshot.sizeGiB); err != nil {
+			c.p.deleteEmptyBackups(ctx, "") // may free quota for the next attempt
 			return err
 		}
 		if started, err := c.backUpSnapshot(ctx, source, snapshot, false); started || err != nil {
@@ -181,18 +182,17 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 		return false, err
 	}
 	defer unlock()
-	zone := cmp.Or(c.zone, source.AvailabilityZone)
-	known, err := c.p.relevantBackups(ctx, source, zone)
+	inZone := c.p.filterZone(ctx, source, cmp.Or(c.zone, source.AvailabilityZone))
+	known, err := c.p.relevantBackups(ctx, source, inZone)
 	if err != nil {
 		return false, err
 	}
-	driver, others := known.driverFor(source, zone), known.ofVolume(source.ID)
-	if driver == driverCeph || !lastResort && c.p.lacksBackupService(ctx, known, zone) {
+	driver, others := known.driverFor(source.ID, inZone), known.ofVolume(source.ID)
+	if driver == driverCeph || !lastResort && !c.prefersSnapshot(driver, known, inZone) {
 		return false, nil
 	}
-	if driver == driverUnknown {
-		// One backup from a snapshot is safe on Ceph too, and later incremental backups need its volume ID.
-		if !c.incremental && !lastResort || source.Encrypted { // Ceph would cut off the end, see planCephRestore
+	if driver == driverUnknown { // one backup from a snapshot is safe on Ceph too
+		if source.Encrypted { // Ceph would cut off the end, see planCephRestore
 			return false, nil
 		}
 		if other := others.changing(); other != nil {
@@ -204,6 +204,18 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 		Incremental: c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals),
 		Metadata:    map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
 	})
+}
+
+// prefersSnapshot reports whether a backup that is not known to go to Ceph should do without a temporary volume.
+func (c *copyOperation) prefersSnapshot(driver backupDriver, known backupList, inZone zoneFilter) bool {
+	switch {
+	case c.temporaryVolume, known.lacksBackupService(inZone):
+		return false
+	case c.incremental: // all backups of a chain need the same volume ID
+		return true
+	default:
+		return driver == driverChunked && !known.snapshotTimedOut()
+	}
 }
 
 // sendBackup adds what all backups have to the request, and sends it.

@@ -44,7 +44,7 @@ func driverOf(b block.Backup) backupDriver {
 	}
 }
 
-// backupList has backups, oldest first. Its methods are pure.
+// backupList has backups, oldest first.
 type backupList []block.Backup
 
 // driver returns the driver of the newest backup that shows one.
@@ -141,25 +141,60 @@ func (p *project) backupsOf(ctx context.Context, volumeID string) (backupList, e
 	}
 }
 
-// driverFor returns the driver that will store the next backup of a volume in a zone.
-//
-// From Ussuri to 2023.2, a backup that was requested without a zone shows none
-// (https://bugs.launchpad.net/cinder/+bug/1942154). It is in the zone of its volume. Those of other volumes count for
-// every zone, and Ceph is assumed if they differ.
-func (l backupList) driverFor(source block.Volume, zone string) backupDriver {
-	inZone := backupList(lists.Filter(l, func(b block.Backup) bool {
-		return b.AvailabilityZone == zone || b.SourceVolumeID() == source.ID && cmp.Or(b.AvailabilityZone, source.AvailabilityZone) == zone
-	}))
-	if driver := inZone.driver(); driver != driverUnknown {
-		return driver
+// zoneFilter reports whether a backup is known to be in the zone of the next one.
+type zoneFilter func(block.Backup) bool
+
+// filterZone returns the filter for a zone. From Ussuri to 2023.2, a backup that was requested without a zone shows none
+// (https://bugs.launchpad.net/cinder/+bug/1942154). It is in the zone of its volume, which the filter reads if Cinder has
+// several: another zone may have another driver, or no backup service.
+func (p *project) filterZone(ctx context.Context, source block.Volume, zone string) zoneFilter {
+	byVolume := map[string]string{source.ID: source.AvailabilityZone}
+	return func(b block.Backup) bool {
+		if known := cmp.Or(b.AvailabilityZone, byVolume[b.SourceVolumeID()]); known != "" {
+			return known == zone
+		}
+		if all, _ := p.Zones(ctx); len(all) == 1 {
+			return all[0] == zone
+		}
+		if _, read := byVolume[b.SourceVolumeID()]; !read && len(byVolume) <= newestBackups {
+			v, _ := p.volume(ctx, b.SourceVolumeID())
+			byVolume[b.SourceVolumeID()] = v.AvailabilityZone
+		}
+		return byVolume[b.SourceVolumeID()] == zone
 	}
-	if slices.ContainsFunc(l.inZone(""), func(b block.Backup) bool { return driverOf(b) == driverCeph }) {
+}
+
+// driverFor returns the driver that will store the next backup of a volume.
+func (l backupList) driverFor(volumeID string, inZone zoneFilter) backupDriver {
+	for _, b := range slices.Backward(l) {
+		if driver := driverOf(b); driver != driverUnknown && inZone(b) {
+			return driver
+		}
+	}
+	// A backup without a zone may be in any, and several zones may share one Ceph pool.
+	isCeph := func(b block.Backup) bool { return driverOf(b) == driverCeph }
+	if slices.ContainsFunc(l.inZone(""), isCeph) || l.ofVolume(volumeID).fromSnapshots().driver() == driverCeph {
 		return driverCeph
 	}
-	if l.ofVolume(source.ID).fromSnapshots().driver() == driverCeph { // several zones may share one Ceph pool
-		return driverCeph
+	return driverUnknown
+}
+
+// lacksBackupService reports whether the last backup in the zone was never scheduled. If that happens to the backup of a
+// snapshot, Cinder clears the status of the snapshot's volume, which cannot be attached until an administrator resets it
+// (cinder/scheduler/manager.py, create_backup).
+func (l backupList) lacksBackupService(inZone zoneFilter) bool {
+	for _, b := range slices.Backward(l) {
+		if inZone(b) {
+			return b.NeverScheduled()
+		}
 	}
-	return l.inZone("").driver()
+	return false
+}
+
+// snapshotTimedOut reports whether the backup of a snapshot has failed with a timeout inside Cinder. Up to Xena, that
+// happens if the backend copies the snapshot slowly (https://bugs.launchpad.net/cinder/+bug/1916843).
+func (l backupList) snapshotTimedOut() bool {
+	return slices.ContainsFunc(l.fromSnapshots(), func(b block.Backup) bool { return strings.Contains(b.FailReason, "Timed out waiting for a reply") })
 }
 
 // ofVolume returns the backups that Cinder files under a volume.
@@ -167,11 +202,12 @@ func (l backupList) ofVolume(id string) backupList {
 	return lists.Filter(l, func(b block.Backup) bool { return b.VolumeID == id })
 }
 
-// newestBackups is how many of the project's backups are read first to find the driver.
+// newestBackups is how many of the project's backups are read first to find the driver. It also limits the volumes that
+// are read for their zones.
 const newestBackups = 50
 
 // relevantBackups lists the backups of a volume, and enough of the project's others for driverFor.
-func (p *project) relevantBackups(ctx context.Context, source block.Volume, zone string) (backupList, error) {
+func (p *project) relevantBackups(ctx context.Context, source block.Volume, inZone zoneFilter) (backupList, error) {
 	inspector, can := p.Cloud.(backupInspector)
 	if !can {
 		return p.backupsOf(ctx, "")
@@ -189,7 +225,7 @@ func (p *project) relevantBackups(ctx context.Context, source block.Volume, zone
 	}
 	found = append(found, lists.Filter(newest, func(b block.Backup) bool { return b.VolumeID != source.ID })...)
 	slices.SortStableFunc(found, func(a, b block.Backup) int { return a.CreatedAt.Compare(b.CreatedAt) })
-	if found.driverFor(source, zone) == driverUnknown {
+	if found.driverFor(source.ID, inZone) == driverUnknown {
 		return p.backupsOf(ctx, "")
 	}
 	return found, nil

@@ -1,31 +1,65 @@
-package controller
+package controller_test
 
 import (
 	"testing"
+	"time"
 
-	"underlay/pkg/volumes/block"
+	simulator "underlay/sandbox/openstack"
 )
 
-func TestDriverFor(t *testing.T) {
-	chunked := func(volume, zone string) block.Backup {
-		return block.Backup{VolumeID: volume, AvailabilityZone: zone, Status: block.SnapshotAvailable}
+func (p *process) createIn(name, zone string) string {
+	p.w.t.Helper()
+	return must(p.w, p.CreateVolume, inTopology(createRequest(name, 1), zone)).GetVolume().GetVolumeId()
+}
+
+// wantSource takes a backup, and checks whether it was created from a "snapshot" or a temporary "volume".
+func (p *process) wantSource(name, volume string, parameters map[string]string, want string) {
+	p.w.t.Helper()
+	if got := p.storedBackup(p.backUp(name, volume, parameters)); (got.SnapshotID != "") != (want == "snapshot") {
+		p.w.t.Errorf("backup %q was not created from a %s", name, want)
 	}
-	ceph := func(volume, zone string) block.Backup {
-		return block.Backup{VolumeID: volume, AvailabilityZone: zone, Status: block.SnapshotAvailable, NoObjects: true}
-	}
-	for name, test := range map[string]struct {
-		backups backupList
-		want    backupDriver
-	}{
-		"another zone":                   {backupList{chunked("own", "b")}, driverUnknown},
-		"the newest of the zone":         {backupList{chunked("own", "a"), ceph("other", "a")}, driverCeph},
-		"no zone":                        {backupList{chunked("other", "")}, driverChunked},
-		"no zones, and two drivers":      {backupList{ceph("other", ""), chunked("third", "")}, driverCeph},
-		"no zones, and the volume's own": {backupList{chunked("own", ""), ceph("other", "")}, driverChunked},
-		"with and without a zone":        {backupList{ceph("other", ""), chunked("other", "a")}, driverChunked},
-	} {
-		if got := test.backups.driverFor(block.Volume{ID: "own", AvailabilityZone: "a"}, "a"); got != test.want {
-			t.Errorf("%s: got %d, want %d", name, got, test.want)
-		}
-	}
+}
+
+func TestBackupSource_ZonesOnZed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a", "b", "c")
+		w.cloud.SetCinderRelease(simulator.CinderZed)
+		p := w.start()
+		p.wantSource("the first", p.createIn("a-1", "a"), fullBackup, "volume")
+		w.cloud.SetCeph(true)
+		p.wantSource("in a zone with Ceph", p.createIn("b-1", "b"), fullBackup, "volume")
+		p.wantSource("in a zone without backups", p.createIn("c-1", "c"), incrementalBackup, "volume")
+		w.cloud.SetCeph(false)
+		p.wantSource("in the first zone", p.createIn("a-2", "a"), fullBackup, "snapshot")
+	})
+}
+
+func TestBackupSource_DeletedVolumeOnZed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a")
+		w.cloud.SetCinderRelease(simulator.CinderZed)
+		p := w.start()
+		old := p.createIn("old", "a")
+		p.backUp("old", old, fullBackup)
+		p.delete(old)
+		p.wantSource("new", p.createIn("new", "a"), fullBackup, "snapshot")
+	})
+}
+
+func TestBackupSource_Parameter(t *testing.T) {
+	onPosix(t, func(_ *testCloud, p *process, volume string) {
+		p.backUp("monday", volume, fullBackup)
+		p.wantSource("tuesday", volume, map[string]string{"type": "backup", "temporaryVolume": "true"}, "volume")
+	})
+}
+
+func TestBackupSource_AfterTimeoutInCinder(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		p.backUp("monday", volume, fullBackup)
+		w.cloud.FailNextVolumeWork(simulator.CreateBackup, "Timed out waiting for a reply to message ID 7")
+		p.snapshot("tuesday", volume, fullBackup)
+		time.Sleep(time.Minute)
+		p.wantSource("wednesday", volume, fullBackup, "volume")
+		p.wantSource("thursday", volume, fullBackup, "volume")
+	})
 }

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,22 +13,6 @@ import (
 
 // Cinder fails a backup for which it finds no backup service, and cannot delete it without one either. Such a backup has
 // no data, so it must not block the deletion of its VolumeSnapshot and namespace.
-
-// lacksBackupService reports whether the last backup in a zone was never scheduled. The next one must not be created from a
-// snapshot: if it fails too, Cinder clears the status of the snapshot's volume, which cannot be attached until an
-// administrator resets it (cinder/scheduler/manager.py, create_backup).
-func (p *project) lacksBackupService(ctx context.Context, known backupList, zone string) bool {
-	for _, b := range slices.Backward(known) {
-		if b.AvailabilityZone == "" && b.NeverScheduled() {
-			source, _ := p.volume(ctx, b.SourceVolumeID()) // an unknown zone counts for all
-			b.AvailabilityZone = source.AvailabilityZone
-		}
-		if b.AvailabilityZone == zone || b.AvailabilityZone == "" {
-			return b.NeverScheduled()
-		}
-	}
-	return false
-}
 
 // deleteUnscheduled deletes what it can of a backup that was never scheduled, and records an event for the rest.
 func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCopy) error {
@@ -46,11 +29,11 @@ func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCop
 	return nil
 }
 
-// deleteEmptyBackups tries again to delete the backups of a volume that deleteUnscheduled has left in this process. The
-// backup service may be running again, and an incremental one keeps Cinder from deleting its base.
+// deleteEmptyBackups tries again to delete the backups that deleteUnscheduled has left in this process: those of a volume,
+// or for "" all. They use quota, and an incremental one keeps Cinder from deleting its base. It stops at the first failure.
 func (p *project) deleteEmptyBackups(ctx context.Context, volumeID string) {
 	for id, volume := range p.emptyBackups.Range {
-		if volume != volumeID {
+		if volumeID != "" && volume != volumeID {
 			continue
 		}
 		c, err := p.volumeCopy(ctx, id.(string))
@@ -59,7 +42,7 @@ func (p *project) deleteEmptyBackups(ctx context.Context, volumeID string) {
 		}
 		if err != nil {
 			klog.FromContext(ctx).V(2).Info("A backup that never started is not deleted yet", "backup", id, "err", err)
-			continue
+			return
 		}
 		p.emptyBackups.Delete(id)
 	}

@@ -37,18 +37,13 @@ func TestUnscheduledBackup_ProtectsVolumesOfItsZone(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := withVolumeZones(t, "a", "b")
 		p := w.start()
-		create := func(name, zone string) string {
-			return must(w, p.CreateVolume, inTopology(createRequest(name, 1), zone)).GetVolume().GetVolumeId()
-		}
-		first, second, distant := create("first", "a"), create("second", "a"), create("distant", "b")
+		first, second, distant := p.createIn("first", "a"), p.createIn("second", "a"), p.createIn("distant", "b")
 		p.backUp("shows the driver", first, fullBackup)
 		p.unscheduledBackup("first", first, fullBackup)
 		p.unscheduledBackup("second", second, incrementalBackup)
 		w.want(second, "available")
 		w.cloud.SetBackupService(true)
-		if p.storedBackup(p.backUp("distant", distant, incrementalBackup)).SnapshotID == "" {
-			t.Error("a backup in another zone has a temporary volume")
-		}
+		p.wantSource("in another zone", distant, incrementalBackup, "snapshot")
 		w.cloud.SetVolumeQuota("", "volumes", 3)
 		p.backUp("at a full quota", second, fullBackup)
 		w.cloud.SetVolumeQuota("", "volumes", -1)
@@ -86,5 +81,15 @@ func TestUnscheduledBackup_RefusedOnTrain(t *testing.T) {
 		before := w.left()
 		refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "availability")
 		w.wantLeft(before)
+	})
+}
+
+func TestUnscheduledBackup_DeletedAtFullQuota(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetVolumeQuota("", "backups", 1)
+		must(w, p.DeleteSnapshot, deleteCopy(p.unscheduledBackup("monday", volume, fullBackup)))
+		w.cloud.SetBackupService(true)
+		refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "quota")
+		must(w, p.CreateSnapshot, aCopy("backup", volume))
 	})
 }

@@ -94,6 +94,8 @@ type project struct {
 	backupLocks    keylock.Locks
 	restoreDenial  restoreDenial
 	refusedBackups refusedBackups
+	// failedRestores has the backups whose restore has failed lately.
+	failedRestores recentIDs
 	// emptyBackups has the volume IDs, by backup ID, of backups without data that have outlived their VolumeSnapshots.
 	emptyBackups sync.Map
 }

@@ -186,8 +186,9 @@ func creationSettled(v block.Volume) bool {
 // final only after the volume is gone.
 func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	why, restoreFailed := c.p.failureReason(ctx, v.ID), v.Status == block.StatusErrorRestoring
-	if why == "" && c.s.isRestored(c.request, v) {
-		why = c.restoreFailure(ctx)
+	if c.s.isRestored(c.request, v) {
+		c.p.failedRestores.add(c.request.sourceSnapshotID)
+		why = cmp.Or(why, c.restoreFailure(ctx))
 	}
 	why = cmp.Or(why, "Cinder reports no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {

@@ -128,6 +128,18 @@ var snapshotClass = parameterTable[copyRequest]{on: "VolumeSnapshotClass", rows:
 	},
 	{
 		Parameter{
+			Name: "temporaryVolume", Default: "false", Ours: true,
+			Meaning: "`true`: backups are created from a [temporary volume](../how-to/back-up-volumes.md#outages-of-the-backup-service) outside Ceph too, if the quota allows. They are then full ones.",
+		},
+		func(o *copyRequest, _, value string) (err error) {
+			if o.temporaryVolume, err = strconv.ParseBool(value); err != nil {
+				return invalidArgument("the parameter temporaryVolume of a VolumeSnapshotClass is true or false, not %q", value)
+			}
+			return nil
+		},
+	},
+	{
+		Parameter{
 			Name: "maxIncrementalBackups", Default: strconv.Itoa(defaultMaxIncrementals), Ours: true,
 			Meaning: "With `incremental`: after this many incremental backups, the next one is a full backup, so that older backups can expire.",
 		},

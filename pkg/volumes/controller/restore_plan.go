@@ -60,8 +60,10 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 	c.backup = backup
 	denial := c.p.restoreDenial.recent()
 	exactInOneStep := driver == driverChunked && !backup.stored.Incremental
+	// After a failure, only two steps show whether the volume or the backup service is the cause.
+	preferOneStep := exactInOneStep && !c.p.failedRestores.has(backup.id)
 	request.Description = c.s.targetDescription(backup.id)
-	if exactInOneStep || denial != nil || !version.recordsRestore() {
+	if preferOneStep || denial != nil || !version.recordsRestore() {
 		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
 	}
 	if exactInOneStep || !version.maySkipZeros() {

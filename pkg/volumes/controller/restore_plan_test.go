@@ -120,3 +120,16 @@ func TestRestore_PlainIntoEncryptingType(t *testing.T) {
 		})
 	}
 }
+
+func TestRestore_WithoutBackupService(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		w.cloud.SetBackupService(false)
+		if _, err := once(w, p.CreateVolume, fromSnapshot("restored", 2, backup)); err == nil {
+			w.t.Fatal("the restore has succeeded")
+		}
+		refused(w, p.CreateVolume, fromSnapshot("restored", 2, backup), codes.Unavailable, "cinder-backup")
+		w.cloud.SetBackupService(true)
+		p.wantRestored(backup, "monday")
+	})
+}

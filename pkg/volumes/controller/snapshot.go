@@ -24,6 +24,8 @@ type copyRequest struct {
 	zone string
 	// incremental is true if the backup should be based on the latest one of the volume.
 	incremental bool
+	// temporaryVolume is true if the backup should have a temporary volume with every backup driver.
+	temporaryVolume bool
 	// maxIncrementals is how many incremental backups follow a full one at most.
 	maxIncrementals int
 	metadata        map[string]string
