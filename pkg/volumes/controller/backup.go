@@ -145,10 +145,10 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
 }
 
-// backUpTemporaryVolume starts the backup, and remembers a refusal that the next attempt could not foresee.
+// backUpTemporaryVolume starts the backup, and remembers a refusal.
 func (c *copyOperation) backUpTemporaryVolume(ctx context.Context, source, temporary block.Volume) error {
 	err := c.sendBackup(ctx, source, block.BackupRequest{VolumeID: temporary.ID, Metadata: map[string]string{block.MetadataSourceVolume: source.ID}})
-	if err != nil && !isRetriable(status.Code(err)) && c.checkBackupQuota(ctx, temporary.SizeGiB) == nil {
+	if err != nil && !isRetriable(status.Code(err)) {
 		c.p.refusedBackups.add(c.name, err)
 	}
 	return err

@@ -1,9 +1,11 @@
 package controller_test
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
+	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -61,5 +63,24 @@ func TestBackupSource_AfterTimeoutInCinder(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.wantSource("wednesday", volume, fullBackup, "volume")
 		p.wantSource("thursday", volume, fullBackup, "volume")
+	})
+}
+
+func TestBackupSource_ReadsFewVolumes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a", "b")
+		w.cloud.SetCinderRelease(simulator.CinderZed)
+		p := w.start()
+		for i := range 100 {
+			if _, err := p.client.CreateBackup(t.Context(), block.BackupRequest{VolumeID: p.createIn(strconv.Itoa(i), "a")}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		volume := p.createIn("distant", "b")
+		w.cloud.ResetCalls()
+		p.snapshot("monday", volume, fullBackup)
+		if _, reads := w.calls(); len(reads) > 70 {
+			t.Errorf("got %d reads of volumes", len(reads))
+		}
 	})
 }

@@ -259,6 +259,17 @@ func TestBackup_RefusalPausesCopies(t *testing.T) {
 	})
 }
 
+func TestBackup_OutageCausesNoPause(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.AddFault(simulator.Fault{Match: "POST /backups", Status: http.StatusConflict})
+		for range 5 {
+			refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.Aborted)
+		}
+		w.cloud.ClearFaults()
+		must(w, p.CreateSnapshot, aCopy("backup", volume))
+	})
+}
+
 func TestBackup_NamesPVC(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
 		for _, name := range []string{"from-volume", "from-snapshot"} {

@@ -93,3 +93,13 @@ func TestUnscheduledBackup_DeletedAtFullQuota(t *testing.T) {
 		must(w, p.CreateSnapshot, aCopy("backup", volume))
 	})
 }
+
+func TestUnscheduledBackup_TemporaryVolumeUndeletable(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetBackupService(false)
+		w.cloud.FailNextVolumeWork(simulator.DeleteVolume, "the backend is away")
+		id := p.snapshot("monday", volume, fullBackup).GetSnapshotId()
+		time.Sleep(time.Minute)
+		refused(w, p.DeleteSnapshot, deleteCopy(id), codes.FailedPrecondition, "error_deleting")
+	})
+}

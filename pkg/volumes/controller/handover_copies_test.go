@@ -103,3 +103,13 @@ func TestHandedOver_DuringBackup(t *testing.T) {
 		}
 	})
 }
+
+func TestHandedOver_ReleasesUnscheduledBackup(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		if err := p.client.SetMetadata(w.t.Context(), volume, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + volume}); err != nil {
+			w.t.Fatal(err)
+		}
+		old := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{cloud.ErrNotFound} })
+		must(w, old.DeleteSnapshot, deleteCopy(p.unscheduledBackup("monday", volume, incrementalBackup)))
+	})
+}

@@ -121,8 +121,7 @@ func (c *creation) warnOfSkippedZeros(ctx context.Context) {
 
 // warnOfEarlierRestore records the events for a restore that an earlier call has begun, possibly in an earlier release.
 func (c *creation) warnOfEarlierRestore(ctx context.Context, v block.Volume) (err error) {
-	returned := v.Metadata[block.MetadataRestoredAs] == v.ID
-	if c.backup.id != "" || returned || !c.s.isRestored(c.request, v) {
+	if c.backup.id != "" || !c.s.isRestored(c.request, v) {
 		return nil
 	}
 	if c.backup, err = c.p.volumeCopy(ctx, c.request.sourceSnapshotID); err != nil {
