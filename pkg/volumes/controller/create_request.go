@@ -34,6 +34,8 @@ type createRequest struct {
 	multiWriter bool
 	// encrypted is true if the volume must be.
 	encrypted bool
+	// sparseRestore is true if Cinder may skip the zeros of a full backup.
+	sparseRestore bool
 }
 
 // sizeRange is a range in GiB; a maxGiB of 0 is no limit.

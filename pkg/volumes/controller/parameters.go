@@ -66,6 +66,18 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 		func(o *createRequest, _, value string) error { return appendMetadata(o.metadata, value) },
 	},
 	{
+		Parameter{
+			Name: "sparseRestore", Default: "false", Ours: true,
+			Meaning: "`true`: a full backup that is not in Ceph is restored [without writing its zeros](../how-to/back-up-volumes.md#sparse-restores). Do not set it for volumes on NFS.",
+		},
+		func(o *createRequest, _, value string) (err error) {
+			if o.sparseRestore, err = strconv.ParseBool(value); err != nil {
+				return invalidArgument("the parameter sparseRestore of a StorageClass is true or false, not %q", value)
+			}
+			return nil
+		},
+	},
+	{
 		Parameter{Name: "metadata/" + anyKey, Default: "none", Meaning: "Sets one key of the volumes' metadata.", Ours: true},
 		func(o *createRequest, key, value string) error { o.metadata[key] = value; return nil },
 	},

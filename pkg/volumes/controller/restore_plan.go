@@ -17,6 +17,9 @@ import (
 //     earlier data back (cinder/backup/chunkeddriver.py, _write_volume).
 //   - The Ceph driver may write the data that follow zeros to the wrong offsets
 //     (https://bugs.launchpad.net/cinder/+bug/2155612, up to 2025.2).
+//
+// It also shortens a volume that is a file, as on NFS: Cinder truncates the file before a restore, so it ends with the last
+// block that is not zero (cinder/backup/manager.py, _run_restore). A project cannot see whether its volumes are files.
 
 // cinderVersion is the minor version of Cinder's API, which is all that a project can see of its release.
 type cinderVersion int
@@ -60,14 +63,15 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 	c.backup = backup
 	denial := c.p.restoreDenial.recent()
 	exactInOneStep := driver == driverChunked && !backup.stored.Incremental
+	keepsSize := c.request.sparseRestore || !version.maySkipZeros()
 	// After a failure, only two steps show whether the volume or the backup service is the cause.
-	preferOneStep := exactInOneStep && !c.p.failedRestores.has(backup.id)
+	preferOneStep := exactInOneStep && keepsSize && !c.p.failedRestores.has(backup.id)
 	request.Description = c.s.targetDescription(backup.id)
 	if preferOneStep || denial != nil || !version.recordsRestore() {
 		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
 	}
 	if exactInOneStep || !version.maySkipZeros() {
-		denial = nil // it does no harm
+		denial = nil // no data are at risk
 	}
 	switch {
 	case driver == driverCeph:

@@ -124,12 +124,31 @@ func TestRestore_PlainIntoEncryptingType(t *testing.T) {
 func TestRestore_WithoutBackupService(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
 		backup := p.backUp("monday", volume, fullBackup)
+		request := fromSnapshot("restored", 2, backup)
+		request.Parameters["sparseRestore"] = "true"
 		w.cloud.SetBackupService(false)
-		if _, err := once(w, p.CreateVolume, fromSnapshot("restored", 2, backup)); err == nil {
+		if _, err := once(w, p.CreateVolume, request); err == nil {
 			w.t.Fatal("the restore has succeeded")
 		}
-		refused(w, p.CreateVolume, fromSnapshot("restored", 2, backup), codes.Unavailable, "cinder-backup")
+		refused(w, p.CreateVolume, request, codes.Unavailable, "cinder-backup")
 		w.cloud.SetBackupService(true)
 		p.wantRestored(backup, "monday")
 	})
+}
+
+func TestRestore_SparseOnlyOnRequest(t *testing.T) {
+	for sparse, want := range map[string]int{"false": 2, "true": 1} {
+		onPosix(t, func(w *testCloud, p *process, volume string) {
+			for data, backup := range map[string]string{"data|": p.zeroedBackup(volume), "full": p.backUp("full", volume, fullBackup)} {
+				request := fromSnapshot(backup, 1, backup)
+				request.Parameters["sparseRestore"] = sparse
+				if got := w.cloud.ReadVolume(must(w, p.CreateVolume, request).GetVolume().GetVolumeId()); got != data {
+					w.t.Errorf("restored %q, want %q", got, data)
+				}
+			}
+			if got := w.cloud.Count(restoreCall); got != want {
+				w.t.Errorf("sparseRestore %s: %d restores had two steps, want %d", sparse, got, want)
+			}
+		})
+	}
 }

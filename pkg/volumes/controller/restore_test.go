@@ -144,8 +144,9 @@ func TestRestore_SeveralAtOnce(t *testing.T) {
 	})
 }
 
-func TestRestore_OverlappingInOneStep(t *testing.T) {
+func TestRestore_DeniedAndOverlapping(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.denyRestore()
 		backup := p.backUp("monday", volume, fullBackup)
 		p.wantRestored(backup, "monday")
 		var wg sync.WaitGroup
@@ -166,7 +167,7 @@ func TestRestore_Denied(t *testing.T) {
 		w.denyRestore()
 		p.wantRestored(p.oldBackup("monday", volume, false), "monday")
 		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
-		if len(p.events) > 0 || w.cloud.Count(restoreCall) > 0 {
+		if len(p.events) > 0 || w.cloud.Count(restoreCall) != 1 {
 			w.t.Errorf("got %d denied calls and the events %q", w.cloud.Count(restoreCall), p.events)
 		}
 	})
