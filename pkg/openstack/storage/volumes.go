@@ -55,9 +55,6 @@ func (v cinderVolume) block() block.Volume {
 		Encrypted: v.Encrypted, Multiattach: v.Multiattach, GroupID: v.Group,
 		MigrationStatus: cmp.Or(v.Migration, v.Migstat), Metadata: v.Metadata, CreatedAt: v.CreatedAt.Time, UpdatedAt: v.UpdatedAt.Time,
 	}
-	if v.ID != "" && v.Status == "" { // after a backup of its snapshot has found no backup service
-		out.Status = "without a status"
-	}
 	for _, a := range v.Attachments {
 		out.Attachments = append(out.Attachments, block.Attachment{ID: a.ID, ServerID: a.Server, Device: a.Device, Host: a.Host})
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,7 +134,7 @@ func refusalError(v verdict.Verdict, object, state, detail string) error {
 
 // volumeRefusal is refusalError for a volume, with the way out of its status.
 func volumeRefusal(rule verdict.Verdict, v block.Volume, detail string) error {
-	refusal := refusalError(rule, "volume "+v.ID, string(v.Status), detail)
+	refusal := refusalError(rule, "volume "+v.ID, cmp.Or(string(v.Status), "without a status"), detail)
 	if rule.Code == codes.NotFound { // it is being deleted, and of no more use to this RPC
 		return refusal
 	}
