@@ -125,7 +125,7 @@ func writeErrorCode(err error) codes.Code {
 
 // refusalError returns the status for a verdict that refuses. detail may be empty.
 func refusalError(v verdict.Verdict, object, state, detail string) error {
-	text := fmt.Sprintf("%s is %s: %s", object, state, v.Reason)
+	text := fmt.Sprintf("%s is %s: %s", object, cmp.Or(state, "without a status"), v.Reason)
 	if detail != "" {
 		text += " (" + detail + ")"
 	}
@@ -134,7 +134,7 @@ func refusalError(v verdict.Verdict, object, state, detail string) error {
 
 // volumeRefusal is refusalError for a volume, with the way out of its status.
 func volumeRefusal(rule verdict.Verdict, v block.Volume, detail string) error {
-	refusal := refusalError(rule, "volume "+v.ID, cmp.Or(string(v.Status), "without a status"), detail)
+	refusal := refusalError(rule, "volume "+v.ID, string(v.Status), detail)
 	if rule.Code == codes.NotFound { // it is being deleted, and of no more use to this RPC
 		return refusal
 	}
