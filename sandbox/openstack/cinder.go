@@ -33,6 +33,8 @@ type cinder struct {
 	linkedClones bool
 	// backupDriver stores the content of backups.
 	backupDriver backupDriver
+	// fileVolumes: the backend stores each volume in a file.
+	fileVolumes bool
 	// noBackupService: no cinder-backup is running.
 	noBackupService bool
 	// ceph: volumes are RBD images.

@@ -97,7 +97,7 @@ func (c *cinder) grow(v *cinderVolume, size int, requestID string) {
 		c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventExtendFailed, reason, requestID)
 		return
 	}
-	v.size = size
+	v.size, v.truncated = size, false
 	c.transitionTo(v, v.previousStatus)
 }
 

@@ -34,10 +34,14 @@ func (c *Cloud) ReadVolume(id string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cinder.settle()
-	if v := c.cinder.volumes.byID[id]; v != nil {
+	switch v := c.cinder.volumes.byID[id]; {
+	case v == nil:
+		return ""
+	case v.truncated:
+		return "truncated " + v.content
+	default:
 		return v.content
 	}
-	return ""
 }
 
 // SnapshotState is a snapshot as it is now.

@@ -92,7 +92,7 @@ func (c *cinder) restore(job cinderRestore) {
 			if status != cinderBadRestore && !intoOriginal && c.version.recordsSourceBackup() {
 				v.Metadata["src_backup_id"] = b.ID
 			}
-			v.content = content
+			v.content, v.truncated = content, status == cinderAvailable && c.truncates(job)
 			c.transitionTo(v, status)
 		})
 	})
@@ -131,4 +131,19 @@ func (saved backedUpVolume) applyTo(v *cinderVolume) {
 	if len(saved.metadata) > 0 {
 		v.Metadata = maps.Clone(saved.metadata)
 	}
+}
+
+// SetFileVolumes makes the backend store each volume in a file, as NFS does. Cinder truncates that file before a restore,
+// so a chunked backup driver can leave it too short. ReadVolume shows that until the volume is extended.
+func (c *Cloud) SetFileVolumes(files bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cinder.settle()
+	c.cinder.fileVolumes = files
+}
+
+// truncates reports whether a restore does not write the end of a file. Every volume is taken to end with zeros.
+func (c *cinder) truncates(job cinderRestore) bool {
+	_, chunked := c.backupDriver.(chunkedBackups)
+	return c.fileVolumes && chunked && (job.skipZeros || job.volume.size > job.backup.sourceSize)
 }

@@ -122,6 +122,8 @@ type cinderVolume struct {
 	migration                      string
 	// content stands for the bytes; "" is an empty volume.
 	content string
+	// truncated: the file of the volume is shorter than its size.
+	truncated bool
 }
 
 // cinderAttachment ties a volume to a server. Its status is "reserved",

@@ -120,13 +120,13 @@ func (c *cluster) deleteBackups(claims []*claim, selected func(*backup) bool) []
 }
 
 // restore creates a PVC from the backup of a day, compares its content, and deletes it.
-func (c *cluster) restore(original *claim, day string) outcome {
+func (c *cluster) restore(original *claim, day string, sizeGiB int64) outcome {
 	b := lists.Find(original.backups, func(b *backup) bool { return b.day == day && b.ready })
 	if b == nil {
 		return outcome{result: "no backup"}
 	}
 	pvc := &claim{
-		name: original.name + "-" + day, sizeGiB: original.sizeGiB, volumeType: original.volumeType,
+		name: original.name + "-" + day, sizeGiB: sizeGiB, volumeType: original.volumeType,
 		source: &csi.VolumeContentSource{Type: &csi.VolumeContentSource_Snapshot{Snapshot: &csi.VolumeContentSource_SnapshotSource{SnapshotId: b.id}}},
 	}
 	defer c.deleteClaim(pvc) // a failure shows in the leak check
@@ -134,8 +134,12 @@ func (c *cluster) restore(original *claim, day string) outcome {
 	if restored.took == never {
 		return restored
 	}
-	restored.result = "exact"
-	if got := c.cloud.ReadVolume(pvc.volume.GetVolumeId()); got != b.content {
+	switch got := c.cloud.ReadVolume(pvc.volume.GetVolumeId()); got {
+	case b.content:
+		restored.result = "exact"
+	case "truncated " + b.content:
+		restored.result = "TOO SHORT"
+	default:
 		logf(c.t, "  restored %q, want %q", got, b.content)
 		restored.result = "WRONG DATA"
 	}

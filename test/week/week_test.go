@@ -101,7 +101,7 @@ func (c *cluster) week() {
 	c.step("expire Tue", func() outcome { return c.expire(large, "Tue") })
 
 	c.beginDay("Thu")
-	c.step("restore Wed", func() outcome { return c.restore(large[0], "Wed") })
+	c.step("restore Wed", func() outcome { return c.restore(large[0], "Wed", large[0].sizeGiB) })
 	c.step("PVCs of 10 GiB", func() outcome { return c.createClaims(small) })
 	c.step("incremental backups", func() outcome { return c.backUp(small, "a|b") })
 
@@ -112,10 +112,10 @@ func (c *cluster) week() {
 	c.step("zero a block, back up", func() outcome { return c.backUp(small, "c|") })
 
 	c.beginDay("Sun")
-	c.step("restore Thu, plain", func() outcome { return c.restore(small[0], "Thu") })
+	c.step("restore Thu into 20 GiB", func() outcome { return c.restore(small[0], "Thu", 20) })
 	c.step("expire Thu", func() outcome { return c.expire(small, "Thu") })
 	for _, pvc := range small {
-		c.step("restore Sat, "+pvc.name, func() outcome { return c.restore(pvc, "Sat") })
+		c.step("restore Sat, "+pvc.name, func() outcome { return c.restore(pvc, "Sat", pvc.sizeGiB) })
 	}
 	c.step("delete backups and PVCs", func() outcome { return c.deleteStorage(all) })
 	c.withControllerManager(func() {

@@ -33,6 +33,8 @@ type Model struct {
 	// Ceph stores volumes and backups in Ceph. Otherwise the backup driver is a chunked one, such as Swift, S3 or NFS.
 	Ceph            bool
 	NoBackupService bool
+	// FileVolumes stores each volume in a file, as NFS does.
+	FileVolumes bool
 	// SnapshotCopyTime is how much longer it takes to create a volume from a snapshot, as on NFS and thick LVM.
 	SnapshotCopyTime time.Duration
 
@@ -71,6 +73,7 @@ func (m Model) Build() *cloudtest.Cloud {
 		c.SetCinderRelease(m.Cinder)
 	}
 	c.SetCeph(m.Ceph)
+	c.SetFileVolumes(m.FileVolumes)
 	c.SetBackupService(!m.NoBackupService)
 	c.SetSnapshotCopyTime(m.SnapshotCopyTime)
 	if m.BarbicanUnreachable {

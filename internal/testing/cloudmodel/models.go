@@ -53,10 +53,10 @@ var All = map[string]Model{
 	// https://github.com/SovereignCloudStack/standards: scs-0121 (zones), scs-0123 (Barbican is optional) and scs-0126 (at
 	// least one floating IP). Assumed: the only provider is ovn.
 	"minimal": {
-		Summary:   "The minimum of Sovereign Cloud Stack: one floating IP, no Barbican. Assumed: only the provider ovn, which has no TLS.",
+		Summary:   "The minimum of Sovereign Cloud Stack: one floating IP, no Barbican. Assumed: only the provider ovn, which has no TLS, and volumes on NFS.",
 		Options:   simulator.Options{Zones: []string{"az1", "az2", "az3"}, VolumeZones: []string{"nova"}, DisabledProviders: []string{"amphora", "octavia"}},
 		Externals: []string{"public"}, MissingServices: []string{"key-manager"}, NetworkQuotas: map[string]int{"floatingip": 1},
-		Advised: []string{"lb-provider=ovn"},
+		Advised: []string{"lb-provider=ovn"}, FileVolumes: true,
 	},
 	// https://clouddocs.web.cern.ch/availability_techniques/: vm_placement.html and volume_placement.html. Assumed: volumes
 	// attach across zones, the networks, the release and the backup driver.
@@ -84,9 +84,9 @@ var All = map[string]Model{
 		Cinder: simulator.CinderEpoxy, VolumeQuotas: defaultVolumeQuotas,
 	},
 	"train-slow-copy": {
-		Summary: "Cinder of Train with chunked backups. Creating a volume from a snapshot takes 15 minutes.",
+		Summary: "Cinder of Train with volumes on NFS and chunked backups. Creating a volume from a snapshot takes 15 minutes.",
 		Options: simulator.Options{Zones: []string{"nova"}}, Externals: []string{"public"},
-		Cinder: simulator.CinderTrain, SnapshotCopyTime: 15 * time.Minute,
+		Cinder: simulator.CinderTrain, FileVolumes: true, SnapshotCopyTime: 15 * time.Minute,
 	},
 	"zed-ceph": {
 		Summary: "Cinder of Zed with backups in Ceph.",

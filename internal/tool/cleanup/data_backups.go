@@ -41,7 +41,8 @@ func (f *volumeFamily) addBackup(b block.Backup, m dataMark, whyKept string) {
 		Kind: "backup", ID: b.ID, Name: b.Name, Mark: m,
 		WhyKept: whyKept, Creating: b.Status == block.SnapshotCreating, NeverScheduled: b.NeverScheduled(),
 	})
-	if f.LastFromSnapshot == "" && b.SnapshotID != "" && b.IsComplete() && whyKept == "" {
+	completeFromSnapshot := b.SnapshotID != "" && b.IsComplete()
+	if f.LastFromSnapshot == "" && completeFromSnapshot && whyKept == "" {
 		f.LastFromSnapshot = b.ID
 	}
 }

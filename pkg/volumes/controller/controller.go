@@ -96,6 +96,8 @@ type project struct {
 	refusedBackups refusedBackups
 	// failedRestores has the backups whose restore has failed lately.
 	failedRestores recentIDs
+	// notExtendable has the names of volumes that are restored at their requested size; see restore_larger.go.
+	notExtendable recentIDs
 	// emptyBackups has the volume IDs, by backup ID, of backups without data that have outlived their VolumeSnapshots.
 	emptyBackups sync.Map
 }

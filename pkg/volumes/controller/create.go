@@ -102,10 +102,14 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 		}
 		switch rule.Action {
 		case verdict.Done:
-			if !c.awaitsRestore(v) {
+			switch {
+			case c.awaitsRestore(v):
+				err = c.restore(ctx, v)
+			case c.awaitsExtension(v):
+				err = c.extend(ctx, v)
+			default:
 				return v, c.finish(ctx, v, duplicates)
 			}
-			err = c.restore(ctx, v)
 		case verdict.Act:
 			err = c.create(ctx)
 		case verdict.Wait:
@@ -157,6 +161,10 @@ func (c *creation) create(ctx context.Context) error {
 	v, err := sendPendingWrite(ctx, c.p.writes, "create volume "+c.request.name, func(ctx context.Context) (block.Volume, error) {
 		return c.p.CreateVolume(ctx, request)
 	})
+	if c.isReducedSizeRefused(request, err) {
+		c.restartAtRequestedSize(ctx)
+		return nil
+	}
 	if errors.Is(err, cloud.ErrInvalid) && c.retryInAnyZone() {
 		return nil
 	}

@@ -124,7 +124,8 @@ func (p *project) restoreBackup(ctx context.Context, backupID, volumeID string) 
 		err = restorer.RestoreBackup(ctx, backupID, volumeID)
 	}
 	if cloud.Forbidden(err) && p.restoreDenial.set(err) {
-		klog.FromContext(ctx).Info("The credentials do not allow restoring a backup into an existing volume, which incremental backups and some backups on Ceph need. Add the access rule to them",
+		klog.FromContext(ctx).Info("The credentials do not allow restoring a backup into an existing volume, which incremental backups and some backups on Ceph need. "+
+			"Add the access rule to them. Until then, if your volumes are files, as on NFS, expand each restored PVC before you use it",
 			"rule", restoreRule, "err", err)
 	}
 	return err

@@ -71,7 +71,7 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
 	}
 	if exactInOneStep || !version.maySkipZeros() {
-		denial = nil // no data are at risk
+		denial = nil // the single step writes no wrong data
 	}
 	switch {
 	case driver == driverCeph:
@@ -81,6 +81,7 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 	case denial != nil:
 		c.warnOfSkippedZeros(ctx)
 	}
+	c.planExtension(request)
 	return backup.sizeGiB, nil
 }
 

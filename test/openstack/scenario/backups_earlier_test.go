@@ -3,6 +3,7 @@ package scenario_test
 import (
 	"context"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 
@@ -117,11 +118,15 @@ func (s *backupSuite) releasedRules(volume string) {
 	s.ControllerClient = csi.NewControllerClient(startDriver(s.T, s.on, s.on.restricted(s.T, rules)))
 	earlier := s.backUpFromSnapshot(volume, "earlier", "available")
 	backup := s.backUp(volume, "new", nil)
-	s.restores(backup)
+	sizeGiB := backup.sizeGiB()
+	if os.Getenv(storageBackend) != "ceph" && !s.isZed() {
+		sizeGiB++ // as the manual advises for volumes that are files
+	}
+	s.restoresInto(backup, sizeGiB)
 	if s.driver.isCeph() {
 		s.refused(earlier, "/restore")
 	} else {
-		s.restores(earlier)
+		s.restoresInto(earlier, sizeGiB)
 		s.incrementalInOneStep(volume)
 	}
 	s.deleteBackups(backup, earlier)

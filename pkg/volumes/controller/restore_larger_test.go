@@ -1,0 +1,126 @@
+package controller_test
+
+import (
+	"net/http"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	simulator "underlay/sandbox/openstack"
+)
+
+const volumeActionCall = "POST /volumes/*/action"
+
+// wantRestoredAt checks that the backup "monday" is restored into one volume of that size.
+func (p *process) wantRestoredAt(backup string, sizeGiB int64) {
+	p.w.t.Helper()
+	got := must(p.w, p.CreateVolume, fromSnapshot("restored", sizeGiB, backup)).GetVolume()
+	data, all := p.w.cloud.ReadVolume(got.GetVolumeId()), p.w.named("restored")
+	if data != "monday" || got.GetCapacityBytes() != sizeGiB*gib || len(all) != 1 {
+		p.w.t.Errorf("got %v with %q of %+v, want only the backup in %d GiB", got, data, all, sizeGiB)
+	}
+}
+
+func TestRestoreLarger_FileVolumes(t *testing.T) {
+	for _, release := range []simulator.CinderRelease{simulator.CinderTrain, simulator.CinderZed, simulator.CinderEpoxy} {
+		for _, sizeGiB := range []int64{1, 2, 5} {
+			onPosix(t, func(w *testCloud, p *process, volume string) {
+				w.cloud.SetCinderRelease(release)
+				w.cloud.SetFileVolumes(true)
+				backup := p.backUp("monday", volume, fullBackup)
+				p.wantRestoredAt(backup, sizeGiB)
+				refused(w, p.CreateVolume, fromSnapshot("restored", sizeGiB+1, backup), codes.AlreadyExists)
+			})
+		}
+	}
+}
+
+func TestRestoreLarger_CephNeedsNoExtension(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		p.wantRestoredAt(p.backUp("monday", volume, fullBackup), 5)
+		if got := w.cloud.Count(volumeActionCall); got != 0 {
+			w.t.Errorf("got %d extensions", got)
+		}
+	})
+}
+
+// interruptExtension leaves a restored volume of 4 GiB.
+func (p *process) interruptExtension(backup string) {
+	p.w.t.Helper()
+	p.w.cloud.AddFault(simulator.Fault{Match: volumeActionCall, Status: http.StatusServiceUnavailable})
+	defer p.w.cloud.ClearFaults()
+	refused(p.w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.Aborted, "extend")
+}
+
+func TestRestoreLarger_ContinuesAfterRestart(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetFileVolumes(true)
+		backup := p.backUp("monday", volume, fullBackup)
+		p.interruptExtension(backup)
+		w.start().wantRestoredAt(backup, 5)
+		if got := w.cloud.Count(restoreCall); got != 1 {
+			w.t.Errorf("the backup was restored %d times", got)
+		}
+	})
+}
+
+func TestRestoreLarger_FallsBackToRequestedSize(t *testing.T) {
+	for name, obstruct := range map[string]func(*testCloud){
+		"extension fails": func(w *testCloud) { w.cloud.FailNextVolumeWork(simulator.ExtendVolume, "no space") },
+		"extension denied": func(w *testCloud) {
+			w.cloud.AddFault(simulator.Fault{Match: volumeActionCall, Status: http.StatusForbidden})
+		},
+		"minimum size": func(w *testCloud) {
+			w.cloud.AddFault(simulator.Fault{Match: "POST /volumes", Nth: 1, Status: http.StatusBadRequest, Message: "The size 4 is below the minimum of 5."})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPosix(t, func(w *testCloud, p *process, volume string) {
+				backup := p.backUp("monday", volume, fullBackup)
+				obstruct(w)
+				p.wantRestoredAt(backup, 5)
+				p.wantEvent("RestoredDataUncertain", "expand the PVC")
+			})
+		})
+	}
+}
+
+func TestRestoreLarger_InvalidRequestFails(t *testing.T) {
+	for message, warned := range map[string]bool{"The size is above the maximum.": true, "The zone is invalid.": false} {
+		onPosix(t, func(w *testCloud, p *process, volume string) {
+			backup := p.backUp("monday", volume, fullBackup)
+			w.cloud.AddFault(simulator.Fault{Match: "POST /volumes", Status: http.StatusBadRequest, Message: message})
+			refused(w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.InvalidArgument, message)
+			if p.hasEvent("RestoredDataUncertain") != warned {
+				w.t.Errorf("%s Got the events %q", message, p.events)
+			}
+		})
+	}
+}
+
+func TestRestoreLarger_ExceededQuotaLeavesNoVolume(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		before := w.left()
+		w.cloud.SetVolumeQuota(w.cloud.ProjectID(), "gigabytes", 5)
+		for range 2 {
+			refused(w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.ResourceExhausted, "gigabytes")
+		}
+		w.wantLeft(before)
+		if got := w.cloud.Count(restoreCall); got != 1 {
+			w.t.Errorf("the backup was restored %d times", got)
+		}
+	})
+}
+
+func TestRestoreLarger_KeepsOnlyCopy(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		p.interruptExtension(backup)
+		must(w, p.DeleteSnapshot, deleteCopy(backup))
+		w.cloud.SetVolumeQuota(w.cloud.ProjectID(), "gigabytes", 5)
+		refused(w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.Aborted, "is kept")
+		w.cloud.SetVolumeQuota(w.cloud.ProjectID(), "gigabytes", 6)
+		p.wantRestoredAt(backup, 5)
+	})
+}
