@@ -206,6 +206,10 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	if !restoreFailed && c.retryInAnyZone() {
 		return nil
 	}
+	if !restoreFailed && c.awaitsExtension(v) { // Cinder's scheduler can have a minimum size
+		c.restartAtRequestedSize(ctx)
+		return nil
+	}
 	code := codes.FailedPrecondition
 	if !restoreFailed && c.canReschedule(ctx, v) {
 		code = codes.ResourceExhausted

@@ -35,7 +35,7 @@ func (c *creation) awaitsExtension(v block.Volume) bool {
 
 // extend gives a restored volume the requested size, or deletes it so that the restore can start again.
 func (c *creation) extend(ctx context.Context, v block.Volume) error {
-	_, err := (&expansion{p: c.p, desired: c.request.sizes, reset: true}).run(ctx, v)
+	_, err := (&expansion{p: c.p, desired: c.request.sizes}).run(ctx, v)
 	if err == nil || isRetriable(status.Code(err)) {
 		return err
 	}

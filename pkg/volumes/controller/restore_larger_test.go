@@ -67,6 +67,7 @@ func TestRestoreLarger_ContinuesAfterRestart(t *testing.T) {
 func TestRestoreLarger_FallsBackToRequestedSize(t *testing.T) {
 	for name, obstruct := range map[string]func(*testCloud){
 		"extension fails": func(w *testCloud) { w.cloud.FailNextVolumeWork(simulator.ExtendVolume, "no space") },
+		"not scheduled":   func(w *testCloud) { w.cloud.FailNextVolumeWork(simulator.CreateVolume, "no valid backend") },
 		"extension denied": func(w *testCloud) {
 			w.cloud.AddFault(simulator.Fault{Match: volumeActionCall, Status: http.StatusForbidden})
 		},
@@ -121,6 +122,16 @@ func TestRestoreLarger_KeepsOnlyCopy(t *testing.T) {
 		w.cloud.SetVolumeQuota(w.cloud.ProjectID(), "gigabytes", 5)
 		refused(w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.Aborted, "is kept")
 		w.cloud.SetVolumeQuota(w.cloud.ProjectID(), "gigabytes", 6)
+		p.wantRestoredAt(backup, 5)
+	})
+}
+
+func TestRestoreLarger_ExtendsAfterFailedRestore(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetFileVolumes(true)
+		backup := p.backUp("monday", volume, fullBackup)
+		w.cloud.FailNextVolumeWork(simulator.RestoreBackup, "the backend is away")
+		refused(w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.FailedPrecondition, "restore of backup")
 		p.wantRestoredAt(backup, 5)
 	})
 }
