@@ -37,6 +37,7 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 	}
 	o.protect(&project, owners)
 	work, remover := &removal{stepTimeout: o.Timeout / stepsPerTimeout}, leftovers.NewRemover(client)
+	known := &ClusterList{project: project, clusters: leftovers.Clusters(project), lives: leftovers.Lives(project), atHand: o.atHand.UID}
 	if o.selector() != (leftovers.Selector{}) {
 		found := leftovers.Find(project, o.selector())
 		o.addFound(remover, found, portOwners(project), work)
@@ -44,15 +45,24 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 			return nil, err
 		}
 		work.life = o.describeLife(project, owners)
+		routers, err := readTaggedRouters(ctx, client, project)
+		if err != nil {
+			work.retained = append(work.retained, retained{What: "routes that were not selected", Why: listFailure(err)})
+		}
+		known.addRouters(routers)
 	}
-	if err := o.addRoutes(ctx, client, project, owners, work); err != nil {
+	if err := o.addRoutes(ctx, client, project, owners, known.routers[o.ClusterID], work); err != nil {
 		return nil, err
 	}
 	o.addStrayPorts(remover, project, work)
 	if err := o.volumes(ctx, store, project, owners, work); err != nil {
 		return nil, err
 	}
-	o.noteUnknownID(leftovers.Clusters(project), work)
+	o.noteUnselectedRoutes(known, work)
+	o.noteUnselectedIDs(known, work)
+	if len(known.routers[o.ClusterID]) == 0 {
+		o.noteUnknownID(leftovers.Clusters(project), work)
+	}
 	return work, nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/text"
@@ -27,8 +29,14 @@ type ClusterList struct {
 	clusters []leftovers.Cluster
 	lives    map[leftovers.Selector]leftovers.Life
 	volumes  []volumeCluster
-	// noServers and noVolumes are why those could not be read.
-	noServers, noVolumes error
+	// routers has the routers with a cluster's tag and routes, by cluster ID.
+	routers map[string][]taggedRouter
+	// partlyCounted has the IDs of the clusters whose only known server is the one in a router tag.
+	partlyCounted sets.Set[string]
+	// commands has the cleanup command for each cluster that has no servers.
+	commands map[leftovers.Selector]text.Command
+	// noServers, noVolumes and noRouters are why those could not be read.
+	noServers, noVolumes, noRouters error
 	// atHand is the ID of the cluster that kube leads to, or "".
 	atHand string
 	kube   *connect.Kube
@@ -53,6 +61,14 @@ func ListClusters(ctx context.Context, client *openstack.Client, store *storage.
 func (o *job) listClusters(ctx context.Context, out io.Writer, client *openstack.Client, store *storage.Client, project leftovers.Project) error {
 	l := ListClusters(ctx, client, store, project, "")
 	l.kube, l.atHand, _ = o.identify(ctx) // the list needs no cluster
+	hasResources := len(l.clusters)+len(l.volumes) > 0
+	var routers []taggedRouter
+	routers, l.noRouters = readTaggedRouters(ctx, client, l.project)
+	l.addRouters(routers)
+	l.commands = map[leftovers.Selector]text.Command{}
+	for _, c := range lists.Filter(l.clusters, l.hasNoServers) {
+		l.commands[c.Selector()] = o.commandFor(l, c.Selector(), l.routers[c.UID])
+	}
 	if !o.JSON {
 		l.showForCleanup(out, report.NewPage(out))
 	} else if err := l.WriteJSON(out); err != nil {
@@ -61,7 +77,7 @@ func (o *job) listClusters(ctx context.Context, out io.Writer, client *openstack
 	switch {
 	case l.noVolumes != nil && !errors.Is(l.noVolumes, cloud.ErrDenied):
 		return &report.ExitError{Code: exitFailed}
-	case len(l.clusters)+len(l.volumes) > 0:
+	case hasResources, len(l.commands) > 0: // the routes of a running cluster do not count
 		return &report.ExitError{Code: exitRemaining}
 	}
 	return nil
@@ -92,13 +108,39 @@ func (l *ClusterList) Show(out io.Writer, p *report.Page, none string, hint func
 func (l *ClusterList) showForCleanup(out io.Writer, p *report.Page) {
 	hint := func(name string) string { return " To list them, add --volume-cluster " + text.Quote(name) + "." }
 	l.Show(out, p, "No cluster has a load balancer, a floating IP or a security group in this project.", hint)
-	p.Hang(out, "- ", "To include routes and address pairs, add --cluster-cidr.")
+	if l.noRouters != nil {
+		p.Hang(out, "- ", "Routers: "+listFailure(l.noRouters)+".")
+	}
+	p.Hang(out, "- ", "Routes on a router without a cluster's tag are not shown. To include routes and address pairs, add --cluster-cidr.")
+	l.showCommands(out, p)
 	if len(l.clusters) > 0 {
 		report.Line(out, "\nNothing was removed. To list the resources of one cluster, add --cluster-id ID.")
 	}
 	if slices.ContainsFunc(l.clusters, func(c leftovers.Cluster) bool { return c.UID == "" }) {
 		report.Line(out, "For a cluster without an ID, use --cluster-name NAME --by-name.")
 	}
+}
+
+// showCommands prints the command for each cluster that has no servers.
+func (l *ClusterList) showCommands(out io.Writer, p *report.Page) {
+	for _, c := range lists.Filter(l.clusters, l.hasNoServers) {
+		advice := " To review and remove its resources, run:"
+		if slices.ContainsFunc(l.routers[c.UID], func(r taggedRouter) bool { return len(r.stale) > 0 }) {
+			advice = " Check that the following CIDRs were those of its pods." + advice
+		}
+		report.Line(out, "")
+		p.Hang(out, "", l.describe(c)+advice)
+		p.Command(out, "  ", l.commands[c.Selector()])
+	}
+}
+
+// describe returns the sentences about a cluster's servers and routers.
+func (l *ClusterList) describe(c leftovers.Cluster) string {
+	life := l.lives[c.Selector()]
+	if l.partlyCounted.Has(c.UID) {
+		return "Cluster " + c.UID + " has at least " + l.project.DescribeServers(life.Servers()) + "." + l.describeRouters(c)
+	}
+	return describeCluster(l.project, c.Selector(), life) + l.describeRouters(c)
 }
 
 // serversUnknown reports whether it proves nothing that a cluster shows no living server.
@@ -114,8 +156,10 @@ func (l *ClusterList) showTable(out io.Writer, p *report.Page) {
 		servers := strconv.Itoa(life.Servers().Len())
 		if l.serversUnknown(life) {
 			servers = "?"
+		} else if l.partlyCounted.Has(c.UID) {
+			servers += "+"
 		}
-		t.Add(report.Cell{Text: cmp.Or(c.UID, "-"), Untruncated: true}, report.Plain(strings.Join(c.Names, ",")), report.Plain(age(life.Created)), report.Plain(servers),
+		t.Add(report.Cell{Text: cmp.Or(c.UID, "-"), Untruncated: true}, report.Plain(cmp.Or(strings.Join(c.Names, ","), "-")), report.Plain(age(life.Created)), report.Plain(servers),
 			report.Plain(strconv.Itoa(c.Balancers)), report.Plain(strconv.Itoa(c.FloatingIPs)), report.Plain(strconv.Itoa(c.Groups)))
 	}
 	t.Write(out, p)
@@ -132,7 +176,7 @@ func (l *ClusterList) showSignsOfLife(out io.Writer, p *report.Page) {
 	}
 	for _, c := range l.clusters {
 		if life := l.lives[c.Selector()]; life.Servers().Len() > 0 || l.serversUnknown(life) {
-			p.Hang(out, "- ", describeCluster(l.project, c.Selector(), life))
+			p.Hang(out, "- ", l.describe(c))
 		}
 	}
 }

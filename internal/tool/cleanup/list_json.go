@@ -14,6 +14,8 @@ type clustersDocument struct {
 	Volumes  []volumeCount  `json:"volumes"`
 	LeftOut  string         `json:"volumesLeftOut,omitempty"`
 	AtHand   string         `json:"kubeconfigCluster,omitempty"`
+	// RoutersLeftOut is why clusters that have only routes are not included.
+	RoutersLeftOut string `json:"routersLeftOut,omitempty"`
 }
 
 type clusterEntry struct {
@@ -25,6 +27,15 @@ type clusterEntry struct {
 	Created        time.Time `json:"created,omitzero"`
 	Servers        []string  `json:"servers,omitzero"`
 	ServersUnknown bool      `json:"serversUnknown,omitempty"`
+	// Routers have the cluster's tag. Command removes the resources of a cluster that has no servers.
+	Routers []routerEntry `json:"routers,omitempty"`
+	Command string        `json:"command,omitempty"`
+}
+
+type routerEntry struct {
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Routes int    `json:"routes"`
 }
 
 // volumeCount is the number of volumes that the CSI driver created for a cluster.
@@ -59,11 +70,18 @@ func (l *ClusterList) WriteJSON(out io.Writer) error {
 	}
 	document := newClustersDocument(l.clusters, volumes, l.noVolumes)
 	document.AtHand = l.atHand
+	if l.noRouters != nil {
+		document.RoutersLeftOut = listFailure(l.noRouters)
+	}
 	for i, c := range l.clusters {
 		entry, life := &document.Clusters[i], l.lives[c.Selector()]
 		entry.Created = life.Created
 		entry.Servers = l.project.ServerNames(life.Servers())
 		entry.ServersUnknown = l.serversUnknown(life)
+		entry.Command = string(l.commands[c.Selector()])
+		for _, r := range l.routers[c.UID] {
+			entry.Routers = append(entry.Routers, routerEntry{r.Router.ID, r.Router.Name, len(r.Routes)})
+		}
 	}
 	return report.WriteJSON(out, document)
 }

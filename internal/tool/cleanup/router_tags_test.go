@@ -169,6 +169,7 @@ func TestRouterTag_InterruptedRunCanBeRepeated(t *testing.T) {
 			{Match: "PUT /v2.0/routers/*/remove_extraroutes"},
 			{Match: "DELETE /v2.0/routers/*/tags/*"},
 			{Match: "GET /v2.0/routers/*", Nth: 2, Every: 1},
+			{Match: "GET /v2.0/routers/*", Nth: 3, Every: 1},
 		} {
 			w, s := newTaggedCluster(t)
 			w.Cloud.AddFault(fault)

@@ -17,7 +17,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/internal/text"
-	"underlay/internal/tool/report"
+	"underlay/internal/tool/connect"
 	"underlay/pkg/loadbalancer/leftovers"
 	"underlay/pkg/openstack"
 	"underlay/pkg/routes"
@@ -28,11 +28,11 @@ const routesAndPairs = "routes and address pairs"
 // addRoutes adds the routes and address pairs inside --cluster-cidr, and then the cluster's tag on the router. Those of an
 // existing server need proof that it is the cluster's, or --router. Neither overrules evidence of another cluster in the
 // CIDR, or a failed read that could have been such evidence.
-func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
+func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project leftovers.Project, owners leftovers.Owners, surveyed []taggedRouter, work *removal) error {
 	if len(o.CIDRs) == 0 {
 		return nil
 	}
-	found, tagged, err := o.findRouteLeftovers(ctx, client, project.Servers)
+	found, tagged, err := o.findRouteLeftovers(ctx, client, project, owners, work)
 	if err != nil {
 		return err
 	}
@@ -49,10 +49,13 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 		var doubtful sets.Set[string]
 		found, doubtful = spareRoutes(found, func(server string) bool { return project.Servers[server] != "" && owners.Foreign(server) })
 		if doubtful.Len() > 0 {
-			work.retained = append(work.retained, o.retainDoubtful(project.DescribeServers(doubtful), found.Router, owners.Unread, contested))
+			work.retained = append(work.retained, o.retainDoubtful(project, doubtful, found.Router, owners.Unread, contested))
 		}
 	}
 	onRouter, onPorts := routeTasks(client, found, project.Servers)
+	if len(found.Routes) == 0 && slices.ContainsFunc(surveyed, func(r taggedRouter) bool { return len(r.stale) > 0 }) {
+		tagged = nil // the CIDR may be wrong, and without its tag the cluster would no longer be listed
+	}
 	untag := o.tagRemovals(client, tagged, found, project)
 	if provenByTag && o.Router == "" {
 		// The tag needs its route as proof, so an interrupted run must leave the routes until the address pairs are gone.
@@ -85,13 +88,15 @@ func (o *job) spareOtherClusters(found routes.Leftovers, project leftovers.Proje
 }
 
 // retainDoubtful explains why the routes of servers are kept that may be another cluster's.
-func (o *job) retainDoubtful(servers string, router routes.Router, unread error, contested bool) retained {
-	kept := retained{What: routesAndPairs, Why: "they may belong to another cluster, and are in use on " + servers + ". ", Exit: exitRemaining}
+func (o *job) retainDoubtful(project leftovers.Project, servers sets.Set[string], router routes.Router, unread error, contested bool) retained {
+	kept := retained{What: routesAndPairs, Why: "they may belong to another cluster, and are in use on " + project.DescribeServers(servers) + ". ", Exit: exitRemaining}
 	switch id := cmp.Or(router.ID, o.routerID()); {
 	case unread != nil:
 		kept.Why += "Their owner could not be checked: " + unread.Error()
 	case contested:
 		kept.Why += "Another cluster uses the same router and CIDR"
+	case o.hasOtherClustersTag(router, project):
+		kept.Why += "The router is tagged by " + describeTags(router) + ". Add --router only if these servers belong to the cluster that you are removing"
 	case id == "":
 		kept.Why += "If these servers are nodes of this cluster, point kubectl at it and try again"
 	default:
@@ -101,10 +106,15 @@ func (o *job) retainDoubtful(servers string, router routes.Router, unread error,
 	return kept
 }
 
-// commandWithRouter returns the command that removes the routes from a router. It asks for confirmation, and deletes no
-// volumes.
-func (o *job) commandWithRouter(id string) text.Command {
-	command := text.Command("underlay cleanup")
+// commandWithRouter returns the command that removes the routes from a router.
+func (o Options) commandWithRouter(id string) text.Command {
+	o.Router = id
+	return o.command()
+}
+
+// command returns a command line for the options. It asks for confirmation, and deletes no volumes.
+func (o Options) command() text.Command {
+	command := connect.Options{Program: o.Target.Program}.Suggest("underlay cleanup")
 	add := func(flag text.Command, value string) {
 		if value != "" {
 			command += " " + flag + text.Commandf(" %s", value)
@@ -122,10 +132,8 @@ func (o *job) commandWithRouter(id string) text.Command {
 	if o.KeepAddresses {
 		command += " --keep-floating-ips"
 	}
-	for _, cidr := range o.CIDRs {
-		add("--cluster-cidr", cidr.String())
-	}
-	add("--router", id)
+	add("--cluster-cidr", strings.Join(lists.Map(o.CIDRs, netip.Prefix.String), ","))
+	add("--router", o.Router)
 	return command
 }
 
@@ -159,7 +167,7 @@ func routerLabel(r routes.Router) string {
 // findRouteLeftovers searches the given router, else the routers with the cluster's tag, else all routers of the project.
 // In the last case the router must be given if existing servers use its routes, since they may belong to another cluster.
 // tagged are the searched routers that have the cluster's tag.
-func (o *job) findRouteLeftovers(ctx context.Context, client *openstack.Client, servers map[string]string) (_ routes.Leftovers, tagged []routes.Router, _ error) {
+func (o *job) findRouteLeftovers(ctx context.Context, client *openstack.Client, project leftovers.Project, owners leftovers.Owners, work *removal) (_ routes.Leftovers, tagged []routes.Router, _ error) {
 	ports, err := client.Ports(ctx, time.Minute)
 	if err != nil {
 		return routes.Leftovers{}, nil, fmt.Errorf("list ports: %w", err)
@@ -188,8 +196,11 @@ func (o *job) findRouteLeftovers(ctx context.Context, client *openstack.Client, 
 		return routes.Leftovers{}, tagged, err
 	}
 	identified := o.routerID() != "" || len(tagged) > 0
-	if len(found) > 1 || !identified && isUsed(found[0], servers) {
-		return routes.Leftovers{}, nil, o.errWhichRouter(found, servers)
+	switch {
+	case !identified && (len(found) > 1 || isUsed(found[0], project.Servers)):
+		return routes.Leftovers{}, nil, o.skipOtherRouters(found, project, owners, work)
+	case len(found) > 1:
+		return routes.Leftovers{}, nil, o.errWhichRouter(found, project, owners)
 	}
 	return found[0], tagged, nil
 }
@@ -230,25 +241,6 @@ func isUsed(r routes.Leftovers, servers map[string]string) bool {
 func leadsTo(r routes.Leftovers, matches func(server string) bool) bool {
 	return slices.ContainsFunc(r.Routes, func(x routes.LeftoverRoute) bool { return matches(x.DeviceID) }) ||
 		slices.ContainsFunc(r.Pairs, func(x routes.LeftoverPairs) bool { return matches(x.DeviceID) })
-}
-
-// errWhichRouter returns the error for routers that may be another cluster's: two clusters of a project may have the
-// same pod CIDR.
-func (o *job) errWhichRouter(found []routes.Leftovers, servers map[string]string) error {
-	lines := []string{"the routes inside --cluster-cidr may belong to another cluster"}
-	for _, r := range found {
-		line := fmt.Sprintf("  router %s: %s, %s with address pairs", routerLabel(r.Router), step.Count(len(r.Routes), "route"), step.Count(len(r.Pairs), "port"))
-		if isUsed(r, servers) {
-			line += "; used by existing servers"
-		}
-		lines = append(lines, line)
-	}
-	advice, id := "If one of these is this cluster's router, run with its ID:", "ID"
-	if len(found) == 1 {
-		advice, id = "If those servers belong to this cluster, run:", found[0].Router.ID
-	}
-	lines = append(lines, "Nothing was removed. "+advice, "  "+string(o.commandWithRouter(id)))
-	return &report.ExitError{Code: exitRemaining, Err: errors.New(strings.Join(lines, "\n"))}
 }
 
 // portsWithoutRouter removes the ports on subnets with a router: the router of the cluster is gone,

@@ -1,0 +1,90 @@
+package cleanup
+
+import (
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/routes"
+)
+
+// noteUnselectedRoutes reports the routes that --cluster-cidr does not select on the routers with the cluster's tag. They
+// do not affect the exit code: scripts omit the flag to remove everything else.
+func (o *job) noteUnselectedRoutes(l *ClusterList, work *removal) {
+	for _, r := range l.routers[o.ClusterID] {
+		kept := retained{What: "routes on router " + routerLabel(r.Router), Why: "the router has this cluster's tag. "}
+		selected := o.selectedRoutes(r.Router)
+		r.stale = lists.Filter(r.stale, func(route routes.LeftoverRoute) bool { return !slices.Contains(selected, route.Route) })
+		switch {
+		case len(r.stale) > 0 && l.hasNoServers(leftovers.Cluster{UID: o.ClusterID}):
+			kept.What = step.Count(len(r.stale), "route") + " on router " + routerLabel(r.Router)
+			kept.Why += "Routes block the deletion of the network. If these are the cluster's pod CIDRs, run"
+			kept.Command = o.commandFor(l, leftovers.Selector{UID: o.ClusterID}, []taggedRouter{r})
+		case len(selected) == 0:
+			kept.Why += "To remove the cluster's routes, pass its pod CIDR with --cluster-cidr"
+		default:
+			continue
+		}
+		work.retained = append(work.retained, kept)
+	}
+}
+
+// selectedRoutes returns the routes of a router that the options select.
+func (o *job) selectedRoutes(router routes.Router) []routes.Route {
+	if o.routerID() != "" && o.routerID() != router.ID {
+		return nil
+	}
+	return lists.Map(routes.FindLeftovers(router, nil, nil, o.CIDRs).Routes, func(r routes.LeftoverRoute) routes.Route { return r.Route })
+}
+
+// noteUnselectedIDs reports the clusters that the user may have meant by --cluster-name, which does not select resources
+// with a cluster ID. That is an error only if the name matches nothing else and the cluster has no servers, because a
+// running cluster may have replaced the selected one.
+func (o *job) noteUnselectedIDs(l *ClusterList, work *removal) {
+	if o.ClusterID != "" || o.ClusterName == "" {
+		return
+	}
+	_, nameMatches := l.lives[o.selector()]
+	nameIsKnown := slices.ContainsFunc(l.clusters, func(c leftovers.Cluster) bool { return slices.Contains(c.Names, o.ClusterName) })
+	for _, c := range lists.Filter(l.clusters, func(c leftovers.Cluster) bool { return c.UID != "" }) {
+		kept, hasName := retained{What: "cluster " + c.UID}, slices.Contains(c.Names, o.ClusterName)
+		switch {
+		case hasName:
+			kept.Why = "it has this name, but --by-name does not select resources that have a cluster ID."
+		case !nameIsKnown && len(c.Names) == 0 && l.hasNoServers(c) && len(work.all()) == 0:
+			kept.Why = "its name is unknown." + l.describeRouters(c)
+		default:
+			continue
+		}
+		if l.hasNoServers(c) {
+			kept.Why += " It has no servers. To review and remove its resources, run"
+			kept.Command = o.commandFor(l, c.Selector(), l.routers[c.UID])
+			if hasName && !nameMatches {
+				kept.Exit = exitRemaining
+			}
+		} else {
+			kept.Why += " It may still be running"
+		}
+		work.retained = append(work.retained, kept)
+	}
+}
+
+// commandFor returns the command that removes a cluster's resources and the stale routes of the routers. OpenStack has
+// no record of the cluster's pod CIDR, so the command has the destination of each route.
+func (o *job) commandFor(l *ClusterList, cluster leftovers.Selector, routers []taggedRouter) text.Command {
+	next := Options{Target: o.Target, ClusterID: cluster.UID, ClusterName: cluster.Name, ByName: cluster.Name != "", KeepAddresses: o.KeepAddresses}
+	for _, r := range routers {
+		next.CIDRs = append(next.CIDRs, lists.Map(r.stale, destinationOf)...)
+		if len(r.stale) > 0 && o.configuredRouter != "" && o.configuredRouter != r.Router.ID {
+			next.Router = r.Router.ID
+		}
+	}
+	if o.Target.Kubeconfig == "" || l.atHand == "" || next.ByName {
+		return next.command()
+	}
+	// With --kubeconfig, any running cluster stops a command that has a CIDR. With the variable, that cluster is protected.
+	next.Target.Kubeconfig = ""
+	return text.Commandf("KUBECONFIG=%s ", o.Target.Kubeconfig) + next.command()
+}
