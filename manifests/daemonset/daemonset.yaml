@@ -58,6 +58,9 @@ spec:
           operator: Exists
         - key: CriticalAddonsOnly
           operator: Exists
+        # Cluster API removes this taint only after the node has a provider ID.
+        - key: node.cluster.x-k8s.io/uninitialized
+          effect: NoSchedule
         # A network plugin may taint a node until its agent runs, and the agent may wait for the node's address.
         - key: node.cilium.io/agent-not-ready
           operator: Exists

@@ -127,7 +127,7 @@ func (s *tracer) checkController(ctx context.Context) Hop {
 		return h.asWarning()
 	}
 	stopped := func(evidence string) Hop {
-		return broken(hopController, evidence, managerStopped, p.start()...).asWarning()
+		return s.withTaints(ctx, p, broken(hopController, evidence, managerStopped, p.start()...)).asWarning()
 	}
 	wanted := s.lease()
 	var leases result[[]coordination.Lease]

@@ -55,7 +55,7 @@ func (s *tracer) startupHop(ctx context.Context, hop string, p program, effect s
 	}
 	h := broken(hop, trouble.evidence, sentence(trouble.cause)+" "+effect, trouble.fix...)
 	h.cannotStart = true
-	return h
+	return s.withTaints(ctx, p, h)
 }
 
 // sentence ends a text that is not empty with a period.

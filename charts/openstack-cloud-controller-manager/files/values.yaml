@@ -90,7 +90,7 @@ nodeSelector: {}
 controlPlaneOnly: true
 # The affinity of the pods. Required node terms replace the label that controlPlaneOnly requires.
 affinity: {}
-# Taints that the pods tolerate. Those that this controller or Cilium removes are always tolerated, and so is
+# Taints that the pods tolerate. Those that this controller, Cluster API or Cilium removes are always tolerated, and so is
 # every NoSchedule taint if a DaemonSet runs only on the control plane.
 tolerations:
   - key: node-role.kubernetes.io/control-plane
