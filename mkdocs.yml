@@ -30,7 +30,8 @@ nav:
       - how-to/deploy-volumes.md
       - how-to/use-the-tool.md
       - Kustomize and static pods: how-to/deploy-without-helm.md
-      - Terraform, Cluster API, k3s and others: how-to/live-with-a-provisioner.md
+      - how-to/use-cluster-api.md
+      - Terraform, k3s and others: how-to/live-with-a-provisioner.md
       - how-to/use-a-proxy.md
   - Migration:
       - Migrate from upstream: how-to/move-to-underlay.md
