@@ -58,6 +58,9 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 	if err := o.volumes(ctx, store, project, owners, work); err != nil {
 		return nil, err
 	}
+	if work.onlyOthersRoutes && len(work.all()) > 0 {
+		return nil, errIDAndCIDRDisagree
+	}
 	o.noteUnselectedRoutes(known, work)
 	o.noteUnselectedIDs(known, work)
 	if len(known.routers[o.ClusterID]) == 0 {

@@ -15,6 +15,10 @@ import (
 	"underlay/pkg/routes"
 )
 
+// errIDAndCIDRDisagree stops a removal, because the ID may be the wrong one of the two.
+var errIDAndCIDRDisagree = &report.ExitError{Code: exitRemaining, Err: errors.New("the routes inside --cluster-cidr belong to other clusters\n" +
+	"Nothing was removed. Check --cluster-id, and run the command again without --cluster-cidr")}
+
 // skipOtherRouters is for a search that has not identified the cluster's router. It succeeds if all the routes are those
 // of other clusters, as they are in a second run. Otherwise the user must choose among the remaining routers.
 func (o *job) skipOtherRouters(found []routes.Leftovers, project leftovers.Project, owners leftovers.Owners, work *removal) error {
@@ -22,6 +26,7 @@ func (o *job) skipOtherRouters(found []routes.Leftovers, project leftovers.Proje
 	if len(candidates) > 0 {
 		return o.errWhichRouter(candidates, project, owners)
 	}
+	work.onlyOthersRoutes = true
 	work.retained = append(work.retained, retained{
 		What: "routes on " + step.Count(len(found), "router"), Why: "they are inside --cluster-cidr, but belong to other clusters",
 	})

@@ -184,6 +184,13 @@ func TestRoutes_OtherClustersRouter(t *testing.T) {
 			w.successor(s, "10.6.0.99")
 			w.expect(routesOfDeadIn("10.244.8.0/21"), exitRemaining, "--router ID")
 		},
+		"the selected cluster has other resources": func(w *tenant, _ *tooltest.Stack) {
+			own := w.AddStack("own", "10.7.0.0/24", "10.245", 1)
+			w.Service(own, dead, "web")
+			w.Die(own)
+			w.expect(removeRoutesOfDead(), exitRemaining, "without --cluster-cidr", "!steps done")
+			w.expect(Options{ClusterID: dead.UID}, 0, "steps done")
+		},
 		"a deleted cluster": func(w *tenant, _ *tooltest.Stack) {
 			w.Die(w.sibling("third", third))
 			w.expect(removeRoutesOfDead(), 0, noCommand, "!remove 2 routes")

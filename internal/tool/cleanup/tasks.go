@@ -66,6 +66,8 @@ type removal struct {
 	unknownID string
 	// orphans: the plan is only about those.
 	orphans bool
+	// onlyOthersRoutes: all routes inside --cluster-cidr belong to other clusters.
+	onlyOthersRoutes bool
 	// life has sentences on the age and the living servers of the cluster. They stand last, above the question.
 	life []string
 	// warning, if any, follows them.
