@@ -27,6 +27,9 @@ func ReadyCondition(node *v1.Node) v1.NodeCondition {
 // Ready reports whether the Node's Ready condition is True.
 func Ready(node *v1.Node) bool { return ReadyCondition(node).Status == v1.ConditionTrue }
 
+// NotReady reports whether the Node has a Ready condition that is not True.
+func NotReady(node *v1.Node) bool { return ReadyCondition(node).Status != "" && !Ready(node) }
+
 // Unreachable reports whether the kubelet has stopped reporting: the Node's Ready condition is Unknown.
 func Unreachable(node *v1.Node) bool { return ReadyCondition(node).Status == v1.ConditionUnknown }
 
@@ -53,6 +56,12 @@ var removalTaints = []string{"ToBeDeletedByClusterAutoscaler", "karpenter.sh/dis
 // MarkedForRemoval reports whether the Node is being deleted or has an autoscaler's removal taint. A cordon does not count.
 func MarkedForRemoval(node *v1.Node) bool {
 	return node.DeletionTimestamp != nil || hasTaint(node, removalTaints...)
+}
+
+// BeingReplaced reports whether Cluster API is draining the Node in a rolling update. It taints all old Nodes at once, and
+// cordons each one shortly before it deletes the server.
+func BeingReplaced(node *v1.Node) bool {
+	return node.Spec.Unschedulable && hasTaint(node, "node.cluster.x-k8s.io/outdated-revision")
 }
 
 func hasTaint(node *v1.Node, keys ...string) bool {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/nodestate"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/spec"
 )
@@ -30,7 +31,11 @@ func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
 	}
-	return usesLocalNodes(service) && slices.ContainsFunc(c.listNodes(), func(n *v1.Node) bool { return spec.Draining(n) && !spec.Down(n) })
+	return usesLocalNodes(service) && c.anyNodeBeingRemoved()
+}
+
+func (c *Controller) anyNodeBeingRemoved() bool {
+	return slices.ContainsFunc(c.listNodes(), func(n *v1.Node) bool { return spec.Draining(n) && !spec.Down(n) })
 }
 
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
@@ -115,6 +120,9 @@ func (c *Controller) memberChanged(was, is *v1.Node) bool {
 		if state(was) != state(is) {
 			return true
 		}
+	}
+	if nodestate.NotReady(was) != nodestate.NotReady(is) && c.anyNodeBeingRemoved() {
+		return true
 	}
 	sameServer := was.Spec.ProviderID == is.Spec.ProviderID && slices.Equal(was.Status.Addresses, is.Status.Addresses)
 	return !sameServer || c.selectionChanged(was, is)

@@ -28,18 +28,9 @@ type backend struct {
 // findBackends finds an address, a port and a subnet for each node and family.
 func (r *resolver) findBackends() {
 	for _, family := range r.families {
-		r.backends = append(r.backends, r.backendsOf(family)...)
+		r.backends = append(r.backends, withWeights(r.backendsOf(family))...)
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
-	best := nodeDown
-	for _, m := range r.backends {
-		best = min(best, m.state)
-	}
-	for _, m := range lists.Pointers(r.backends) {
-		if m.state == best {
-			m.weight = 1
-		}
-	}
 	early := r.facts.Balancer == nil && r.awaitsNodes()
 	if len(r.backends) == 0 && !early && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.servedByPods }) {
 		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.whyNoNodes, "no node has an address of its IP families"))
@@ -53,6 +44,25 @@ func (r *resolver) findBackends() {
 			}
 		}
 	}
+}
+
+// withWeights lets the backends with the best state get new connections. Nodes that are being removed keep getting them
+// while no other node is ready.
+func withWeights(backends []backend) []backend {
+	best := nodeDown
+	for _, m := range backends {
+		if m.notReady {
+			best = min(best, max(m.state, nodeDraining))
+		} else {
+			best = min(best, m.state)
+		}
+	}
+	for _, m := range lists.Pointers(backends) {
+		if m.state <= best {
+			m.weight = 1
+		}
+	}
+	return backends
 }
 
 // backendsOf finds the addresses of one family; of nodes with the same address the first that is not leaving is used.

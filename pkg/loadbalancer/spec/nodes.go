@@ -29,6 +29,7 @@ type node struct {
 	leaving     bool
 	state       nodeState
 	initialized bool
+	notReady    bool
 }
 
 // nodeState ranks the nodes of one Service, the best first. New connections go to the nodes with the best state that any
@@ -146,7 +147,7 @@ func selected(n *v1.Node, selector map[string]string) bool {
 }
 
 func newNode(n *v1.Node) node {
-	out := node{name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, leaving: Draining(n), initialized: initialized(n)}
+	out := node{name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, leaving: Draining(n), initialized: initialized(n), notReady: nodestate.NotReady(n)}
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {
 			if a.Type == kind && familyOfText(a.Address) != "" {
@@ -171,9 +172,9 @@ func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 }
 
 // Draining reports whether a node is being removed, or is Down. A node that is being removed gets new connections only for
-// its own pods of a Service with externalTrafficPolicy=Local. A cordoned node is not draining: its pods keep running.
+// its own pods of a Service with externalTrafficPolicy=Local. A cordon alone does not count: the pods keep running.
 func Draining(n *v1.Node) bool {
-	return nodestate.MarkedForRemoval(n) || Down(n)
+	return nodestate.MarkedForRemoval(n) || nodestate.BeingReplaced(n) || Down(n)
 }
 
 // Down reports whether a node's server is shut off, or the node is OutOfService. Its own pods get no connections either.
