@@ -44,7 +44,7 @@ type buildHistory struct {
 	notCreated bool
 	// refusals counts the consecutive requests for the former private address that Octavia has refused.
 	refusals int
-	// refusedPolicy is a QoS policy that Octavia does not accept from these credentials, or "".
+	// refusedPolicy is a QoS policy that Octavia has refused during the current replacement, or "".
 	refusedPolicy string
 	// passed is when a new load balancer was last seen ready.
 	passed time.Time

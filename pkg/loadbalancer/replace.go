@@ -386,6 +386,7 @@ func (p *replacer) recordReplaced(rec *record, a *assessment, by string) {
 		p.events.Event(rec.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.because()))
 	}
 	if old := a.blueprint.old; old.VIPQoSPolicyID != a.blueprint.balancer.VIPQoSPolicyID {
+		rec.builds.refusedPolicy = ""
 		p.events.Event(rec.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
 			"The replacement of load balancer %s does not have its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
 			old.ID, old.VIPQoSPolicyID, text.Commandf("openstack loadbalancer set --vip-qos-policy-id %s %s", old.VIPQoSPolicyID, old.Name)))
