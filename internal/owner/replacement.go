@@ -29,22 +29,32 @@ type Origin struct {
 }
 
 const (
-	// maxFormerIDs limits FormerIDs. The first one always stays.
+	// maxFormerIDs limits FormerIDs. The first one always stays, and so do those that are in use.
 	maxFormerIDs = 24
 	// maxEarlierRequests limits EarlierRequests. The latest ones stay.
 	maxEarlierRequests = 100
 )
 
-// Successor returns the origin of the load balancer that replaces the one with this origin and ID.
-func (o Origin) Successor(id string) Origin {
-	former := o.FormerIDs.Items()
-	if o.Replaces != "" {
-		former = append(former, o.Replaces)
+// Predecessors returns FormerIDs and Replaces.
+func (o Origin) Predecessors() []string {
+	if o.Replaces == "" {
+		return o.FormerIDs.Items()
 	}
-	if excess := len(former) - maxFormerIDs; excess > 0 {
-		former = slices.Delete(former, 1, 1+excess)
+	return append(o.FormerIDs.Items(), o.Replaces)
+}
+
+// Successor returns the origin of the load balancer that replaces the one with this origin and ID. inUse are the IDs that
+// Services name.
+func (o Origin) Successor(id string, inUse ...string) Origin {
+	var kept []string
+	all := o.Predecessors()
+	for i, former := range all {
+		recent := len(all)-i < maxFormerIDs
+		if i == 0 || recent || slices.Contains(inUse, former) {
+			kept = append(kept, former)
+		}
 	}
-	return Origin{Replaces: id, FormerIDs: NewHistory(former)}
+	return Origin{Replaces: id, FormerIDs: NewHistory(kept)}
 }
 
 // Fulfilling returns the origin with a request ("": none), and with those that were fulfilled before, the oldest first.

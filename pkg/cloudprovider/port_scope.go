@@ -29,8 +29,8 @@ func (p *Provider) portScope() neutron.Scope {
 		scope.Addresses = append(scope.Addresses, fixedAddresses(node)...)
 	}
 	for _, service := range p.listServices() {
-		scope.Ports = append(scope.Ports, annotatedID(service, spec.PortID))
-		scope.Balancers = append(scope.Balancers, annotatedID(service, spec.LoadBalancerID))
+		scope.Ports = append(scope.Ports, validID(service.Annotations[spec.PortID]))
+		scope.Balancers = append(scope.Balancers, validID(spec.BalancerID(service)))
 	}
 	if p.routes == nil {
 		return scope
@@ -52,9 +52,9 @@ func fixedAddresses(node *v1.Node) []string {
 	return byType[v1.NodeExternalIP]
 }
 
-// annotatedID returns the UUID in an annotation, or "".
-func annotatedID(service *v1.Service, key string) string {
-	if id, ok := config.ParseUUID(strings.TrimSpace(service.Annotations[key])); ok {
+// validID returns the UUID in the value of an annotation, or "".
+func validID(value string) string {
+	if id, ok := config.ParseUUID(strings.TrimSpace(value)); ok {
 		return id
 	}
 	return ""

@@ -193,7 +193,7 @@ func (s awaitServices) checkService(ctx context.Context, c *Clients, who owner.S
 		return "", err
 	}
 	waiting := fmt.Sprintf("Service %s does not show the address", who)
-	if spec.BalancerID(service) != s.ID {
+	if named := spec.BalancerID(service); named != s.ID && !slices.Contains(s.Origin().Predecessors(), named) {
 		return waiting, annotate(ctx, c.New, who, spec.LoadBalancerID, s.ID)
 	}
 	addresses, err := c.Cloud.FloatingIPs(ctx, s.Public().PortID)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
 	netutils "k8s.io/utils/net"
 
 	"underlay/internal/lists"
@@ -59,6 +60,15 @@ func (seen *observation) previousVIPs(done []step.Step) (all []string) {
 func (seen *observation) replacesNamed() bool {
 	named := spec.BalancerID(seen.query.Service)
 	return named != "" && seen.actual.Balancer != nil && seen.actual.Balancer.Origin().Replaces == named
+}
+
+// warnOfExternalIPs records an event if a Service that lists addresses in spec.externalIPs has got an arbitrary floating IP.
+func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
+	if len(service.Spec.ExternalIPs) > 0 && spec.AskedAddress(service) == "" && hasStep[plan.CreateFloatingIP](done) {
+		c.events.Event(service, signals.ExternalIPsIgnored, "", fmt.Sprintf(
+			"A new floating IP was allocated, because spec.externalIPs is not used for the load balancer. To use the floating IP %s, set the annotation %sload-balancer-ip",
+			service.Spec.ExternalIPs[0], spec.Prefix))
+	}
 }
 
 // recordKeptAddresses records an event for a floating IP that the Service has given up, and that stays in the project

@@ -224,7 +224,7 @@ func (bp *blueprint) restored() tree.Desired {
 
 // origin returns that of the replacement, which has yet to restore the given private address ("": none).
 func (bp *blueprint) origin(restores string) owner.Origin {
-	origin := bp.old.Origin().Successor(bp.old.ID)
+	origin := bp.sharers[0].successorOf(bp.old.Origin(), bp.old.ID)
 	origin.Restores = restores
 	return origin.Fulfilling(bp.request, bp.sharers[0].intent.FulfilledRequests(bp.old))
 }
@@ -265,7 +265,7 @@ func (seen *observation) trial() *tree.Balancer {
 // setOriginOfNew completes the desired state of a Service without a load balancer. A new one has the current settings, and
 // so fulfills any request.
 func (seen *observation) setOriginOfNew() {
-	origin := owner.Origin{}.Fulfilling(seen.query.Request(), seen.intent.FulfilledRequests(&tree.Balancer{}))
+	origin := seen.originAfterLoss().Fulfilling(seen.query.Request(), seen.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := seen.trial(); trial != nil {
 		origin = trial.Origin()
 		deleted := tree.Balancer{VIP: trial.Public()}

@@ -119,7 +119,7 @@ func (p *servicePatch) setCondition(rec *record, condition metav1.Condition) {
 	condition.ObservedGeneration = rec.service.Generation
 	conditions := slices.Clone(rec.service.Status.Conditions)
 	if meta.SetStatusCondition(&conditions, condition) {
-		p.Status.Conditions = []conditionPatch{{Type: ConditionReady, Condition: meta.FindStatusCondition(conditions, ConditionReady)}}
+		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: ConditionReady, Condition: meta.FindStatusCondition(conditions, ConditionReady)})
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/testing/skip"
+	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -28,11 +29,11 @@ func (f *fixture) exists(balancerID string) bool { return f.cloud.LoadBalancer(b
 func (f *fixture) wantServedAt(address string, names ...string) {
 	f.t.Helper()
 	var want, got []int
-	id := f.get(names[0]).Annotations[idKey]
+	id := spec.BalancerID(f.get(names[0]))
 	for _, name := range names {
 		s := f.get(name)
-		if f.shows(name) != address || s.Annotations[idKey] != id {
-			f.t.Errorf("%s shows %s on %s, want %s on %s: %+v", name, f.shows(name), s.Annotations[idKey], address, id, s.Status.Conditions)
+		if f.shows(name) != address || spec.BalancerID(s) != id {
+			f.t.Errorf("%s shows %s on %s, want %s on %s: %+v", name, f.shows(name), spec.BalancerID(s), address, id, s.Status.Conditions)
 		}
 		for _, port := range s.Spec.Ports {
 			want = append(want, int(port.Port))

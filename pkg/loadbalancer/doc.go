@@ -21,11 +21,12 @@
 //     Service's status, condition, events and metrics (report.go). EnsureLoadBalancer then returns.
 //
 // Between tasks, the process keeps a record of each Service (records.go): what has failed, and what was reported. What
-// has to outlast a restart is in the Service's annotations, and in the tags and descriptions of the cloud's objects.
+// has to outlast a restart is in the Service's annotations and conditions, and in the tags and descriptions of the cloud's objects.
 //
 // # Beside that way
 //
 //	guard.go                         the one way in which an address is taken, moved or released
+//	balancer_id.go                   when the annotation load-balancer-id is written, and when a user's value stays
 //	ending.go                        whether a Service has ended, without which nothing of it is removed
 //	repair.go                        the evidence on a load balancer that is broken, or is to be replaced on request
 //	blueprint.go, rehearsal.go       what its replacement would be, with the old or with the current settings

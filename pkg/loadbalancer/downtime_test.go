@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"underlay/internal/testing/skip"
+	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -197,7 +198,7 @@ func (r *downtimeRun) checkFinalState(c *downtimeClient) {
 	if lost || !slices.Equal(b.AdditionalVIPs, c.original.AdditionalVIPs) {
 		t.Errorf("%s: got the private addresses %q %v, want %q %v", c.service, b.VIPAddress, b.AdditionalVIPs, c.original.VIPAddress, c.original.AdditionalVIPs)
 	}
-	if got := r.w.get(c.service).Annotations[idKey]; got != c.current.ID {
+	if got := spec.BalancerID(r.w.get(c.service)); got != c.current.ID {
 		t.Errorf("%s: the annotation names load balancer %s, want %s", c.service, got, c.current.ID)
 	}
 	if c.hasOpenRequest() {

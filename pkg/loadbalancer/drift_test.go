@@ -173,7 +173,8 @@ func (f *fixture) drifted() string {
 func (f *fixture) shape(name string) string {
 	f.t.Helper()
 	b := f.balancer(name)
-	text := []string{fmt.Sprintf("%d tags", len(b.Tags))}
+	tags := slices.DeleteFunc(b.Tags, func(tag string) bool { return strings.HasPrefix(tag, "underlay_replaces_") })
+	text := []string{fmt.Sprintf("%d tags", len(tags))}
 	for _, l := range b.Listeners {
 		text = append(text, fmt.Sprint("listener ", l.Protocol, l.Port, l.ConnectionLimit, l.AllowedCIDRs, l.DefaultPoolID != ""))
 	}

@@ -96,6 +96,7 @@ func (c *Controller) recordState(ctx context.Context, r *reconcile, seen *observ
 	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
 	c.recordLostAddress(ctx, seen, done)
+	c.warnOfExternalIPs(rec.service, done)
 	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
 		c.recordKeptAddresses(seen)
 	}

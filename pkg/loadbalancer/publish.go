@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/cloud-provider/service/helpers"
@@ -18,6 +19,7 @@ import (
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -71,6 +73,17 @@ func (p *servicePatch) annotate(service *v1.Service, key string, value *string) 
 	p.Metadata.Annotations[key] = value
 }
 
+// storeCondition adds a condition to the patch if its message differs from that in conditions. nil removes it.
+func (p *servicePatch) storeCondition(conditions []metav1.Condition, conditionType string, want *metav1.Condition) {
+	switch have := meta.FindStatusCondition(conditions, conditionType); {
+	case want == nil && have != nil:
+		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: conditionType, Directive: "delete"})
+	case want != nil && (have == nil || have.Message != want.Message):
+		want.LastTransitionTime = metav1.Now()
+		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: conditionType, Condition: want})
+	}
+}
+
 // show adds the status and the annotations where they differ, and returns the status. failure is what is not as asked.
 func (p *servicePatch) show(rec *record, seen *observation, failure error) *v1.LoadBalancerStatus {
 	service := rec.service
@@ -80,9 +93,8 @@ func (p *servicePatch) show(rec *record, seen *observation, failure error) *v1.L
 	}
 	if b := seen.actual.Balancer; b != nil && address != "" {
 		p.annotate(service, spec.LoadBalancerAddress, &address) // even if the status shows a host name
-		if seen.grant.Refused == nil && spec.BalancerID(service) != b.ID {
-			p.annotate(service, spec.LoadBalancerID, &b.ID)
-			p.Metadata.ResourceVersion = service.ResourceVersion // the user may be naming one to share right now
+		if seen.grant.Refused == nil {
+			p.setBalancerID(service, seen)
 		}
 		if seen.invalid == nil {
 			stale := len(seen.actual.Certificates) > len(certificates.Served(seen.actual.Certificates, b))
@@ -126,7 +138,9 @@ func (c *Controller) removeTraces(ctx context.Context, rec *record, seen *observ
 	if conditionOf(listed) != nil || conditionOf(rec.service) != nil {
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
-	patch.setExemptions(slices.Concat(listed.Status.Conditions, rec.service.Status.Conditions), nil)
+	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced} {
+		patch.storeCondition(slices.Concat(listed.Status.Conditions, rec.service.Status.Conditions), conditionType, nil)
+	}
 	if !deleted && seen != nil && assign.Served(rec.service) {
 		patch.annotate(rec.service, spec.LoadBalancerAddress, nil)
 		patch.annotate(rec.service, spec.LoadBalancerSettings, nil)
@@ -154,6 +168,7 @@ func (c *Controller) patch(ctx context.Context, rec *record, p *servicePatch) er
 		return nil
 	}
 	service := rec.service
+	c.warnOfOverwritten(service, p)
 	p.Metadata.UID = service.UID
 	body, err := json.Marshal(p)
 	if err != nil {

@@ -144,7 +144,7 @@ func (c *Controller) newRecord(service *v1.Service) *record {
 }
 
 // follow takes the informer's version of the Service, and reports whether that asks for something else. What has
-// failed may then be tried again at once.
+// failed may then be tried again at once, unless only the ID of the load balancer differs.
 func (rec *record) follow(listed *v1.Service) (changed bool) {
 	if listed == rec.listed {
 		return false
@@ -152,6 +152,8 @@ func (rec *record) follow(listed *v1.Service) (changed bool) {
 	changed = spec.Differs(rec.service, listed)
 	if changed {
 		rec.reported.outdated = true
+	}
+	if changed && differsBeyondID(rec.service, listed) {
 		rec.edited = true
 		rec.builds.forgetFailures()
 		rec.builds.edited = true

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -94,7 +95,7 @@ func TestSharing_ErrorDeletedManually(t *testing.T) {
 		pass(7 * time.Minute)
 		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
 		pass(7 * time.Minute)
-		if b := w.balancer("web"); len(b.Listeners) != 2 || w.get("api").Annotations[idKey] != b.ID || w.shows("api") != w.shows("web") {
+		if b := w.balancer("web"); len(b.Listeners) != 2 || spec.BalancerID(w.get("api")) != b.ID || w.shows("api") != w.shows("web") {
 			t.Errorf("both are to be on the owner's new load balancer: %d listeners, api has %v", len(b.Listeners), w.get("api").Annotations)
 		}
 	})

@@ -84,7 +84,7 @@ func (w *world) disturb(name string) (target, bool) {
 		return target{}, false
 	}
 	var t target
-	if t.balancer = n.balancer(s.Annotations[idKey]); t.balancer == nil || w.foreign[t.balancer.ID] {
+	if t.balancer = n.balancer(currentID(s)); t.balancer == nil || w.foreign[t.balancer.ID] {
 		return t, false
 	}
 	if t.listener = find(t.balancer.Listeners, func(l *simulator.ListenerState) bool { return holds(name, l) }); t.listener == nil {

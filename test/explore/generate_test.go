@@ -197,6 +197,7 @@ func (g *generator) allMoves() []choice {
 	nth := func() string { return fmt.Sprint(1 + g.below(4)) }
 	return []choice{
 		{4, g.copy},
+		{2, func() { g.add("operator", g.service(), g.one("unannotate", "reapply")) }},
 		{3, func() { g.add("recreate", g.service()); g.maybeEdit() }},
 		{1, func() { g.add("edit", g.service(), "type="+g.one("ClusterIP", "class", "class")) }},
 		{1, func() { g.add("edit", g.service(), "type=LoadBalancer") }},

@@ -62,7 +62,7 @@ func (w *world) judgeBalancerLeaks(n network, b *simulator.LoadBalancerState) *b
 	// annotation.
 	provable := func(name string) bool {
 		s, hasMembers := n.service(name), func(p simulator.PoolState) bool { return len(p.Members) > 0 }
-		return !w.foreign[b.ID] || wishOf(s).served && s.Annotations[idKey] == b.ID || !w.unwatched[name] && slices.ContainsFunc(partsOf(name, b).Pools, hasMembers)
+		return !w.foreign[b.ID] || wishOf(s).served && currentID(s) == b.ID || !w.unwatched[name] && slices.ContainsFunc(partsOf(name, b).Pools, hasMembers)
 	}
 	for _, l := range b.Listeners {
 		name := holder(&l)
@@ -141,7 +141,7 @@ func (w *world) awaitsHeir(n network, ip *simulator.FloatingIPState) bool {
 		return false
 	}
 	return slices.ContainsFunc(n.Services, func(s v1.Service) bool {
-		return wishOf(&s).served && !w.wish(&s).internal && shown(&s) == ip.Address && s.Annotations[idKey] == b.ID && tagged(b, key(&s))
+		return wishOf(&s).served && !w.wish(&s).internal && shown(&s) == ip.Address && currentID(&s) == b.ID && tagged(b, key(&s))
 	})
 }
 

@@ -62,7 +62,7 @@ func (w *world) judgeLiving(before, after network) *breach {
 		}
 		staying := slices.DeleteFunc(tenants(b, ""), func(name string) bool {
 			s := before.service(name)
-			return !wishOf(s).served || s.Annotations[idKey] != b.ID || before.balancerAt(shown(s)) != b
+			return !wishOf(s).served || currentID(s) != b.ID || before.balancerAt(shown(s)) != b
 		})
 		if len(staying) > 0 {
 			return newBreach("Continuity", "a write deletes %s, which serves %v", b.Name, staying)
@@ -111,5 +111,8 @@ func predecessor(b *simulator.LoadBalancerState) string {
 
 // balancerOrSuccessor returns the load balancer with the ID, else the one that has replaced it, or nil.
 func (n network) balancerOrSuccessor(id string) *simulator.LoadBalancerState {
-	return cmp.Or(n.balancer(id), find(n.Balancers, func(b *simulator.LoadBalancerState) bool { return id != "" && predecessor(b) == id }))
+	succeeds := func(b *simulator.LoadBalancerState) bool {
+		return id != "" && strings.Contains(strings.Join(b.Tags, " "), id)
+	}
+	return cmp.Or(n.balancer(id), find(n.Balancers, succeeds))
 }

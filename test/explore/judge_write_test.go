@@ -322,7 +322,7 @@ func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 // crowdedOut reports whether a guest has no listener left, and each of its ports is one that another Service there has
 // and wants. It then holds nothing, not even its address.
 func (w *world) crowdedOut(n network, s *v1.Service) bool {
-	b := n.balancer(s.Annotations[idKey])
+	b := n.balancer(currentID(s))
 	return b != nil && len(partsOf(key(s), b).Listeners) == 0 && all(s.Spec.Ports, func(p v1.ServicePort) bool {
 		l := listenerAt(b, p.Protocol, int(p.Port))
 		return l != nil && wishOf(n.service(holder(l))).served && wishOf(n.service(holder(l))).has(p.Protocol, int(p.Port))

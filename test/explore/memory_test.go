@@ -290,7 +290,7 @@ func (w *world) noteWishes() {
 // names: nothing tells it from one that was written for that. Nor does anything, once a hand has given it a status.
 func (w *world) noteCopies(n network) {
 	for _, s := range n.Services {
-		r, b := w.record(key(&s)), n.finished().balancer(s.Annotations[idKey])
+		r, b := w.record(key(&s)), n.finished().balancer(currentID(&s))
 		if r.original == "" || r.address != "" || b == nil || w.foreign[b.ID] && r.shares != b.ID || strings.HasSuffix(b.Name, "_"+s.Name) && !r.forged {
 			continue
 		}

@@ -174,7 +174,7 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 	all.include(len(wish.ranges) > 0 && w.cannotRestrict(s), w.rangesObstacle(s))
 	w.memberObstacles(n, s, &all)
 	// The load balancer that the Service names, and the one that it is on, may differ.
-	named, home := n.balancerOrSuccessor(s.Annotations[idKey]), w.home(n, s)
+	named, home := n.balancerOrSuccessor(currentID(s)), w.home(n, s)
 	all.include(w.stuck(home) && w.mayWait(n, key(s), home), inError)
 	shares := w.record(key(s)).shares
 	all.add(shares != "" && named == nil, changes, "does not exist", "no longer exists")

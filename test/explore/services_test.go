@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -64,6 +65,7 @@ var edits = map[string]func(w *world, s *v1.Service, value string){
 	"ports":    (*world).setPorts,
 	"ranges":   (*world).setRanges,
 	"share":    (*world).share,
+	"reapply":  (*world).reapply,
 	"pin":      (*world).pin,
 	"port":     (*world).pinPort,
 	"type":     (*world).setType,
@@ -189,7 +191,7 @@ func (w *world) setInternal(s *v1.Service, value string) {
 func (w *world) share(s *v1.Service, with string) {
 	id := map[string]string{"hand": w.made.balancer, "neighbour": w.made.neighbour.Annotations[idKey]}[with]
 	if other := w.service(with); other != nil {
-		id = other.Annotations[idKey]
+		id = currentID(other)
 	}
 	if id == "" && with != "" || id == s.Annotations[idKey] {
 		return
@@ -408,6 +410,15 @@ func (w *world) overwriteStatus(args []string) {
 	}
 	w.record(args[0]).forged = true
 	must(w.api.CoreV1().Services(s.Namespace).UpdateStatus(w.t.Context(), s, metav1.UpdateOptions{}))
+}
+
+// currentID is the ID in the annotation of a Service, or that of the replacement which its status names.
+func currentID(s *v1.Service) string {
+	id := s.Annotations[idKey]
+	if c := meta.FindStatusCondition(s.Status.Conditions, "LoadBalancerReplaced"); c != nil && id != "" && strings.Contains(c.Message, id) {
+		return strings.Fields(c.Message)[0]
+	}
+	return id
 }
 
 // shown is the address in the status of a Service, or "". Of two, it is the IPv4 address.

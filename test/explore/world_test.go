@@ -175,6 +175,7 @@ var moves = map[string]func(w *world, args []string){
 	"hand": (*world).hand, "router": (*world).router, "break": (*world).breakOctavia, "quota": (*world).quota,
 	"fail": (*world).fail, "outage": (*world).outage, "crash": (*world).crash, "stop": (*world).stop, "restart": (*world).restart,
 	"configure": (*world).configure, "open-nodes": (*world).openNodes, "inherit": (*world).inherit, "tune": (*world).tune,
+	"operator": (*world).operator,
 }
 
 func (w *world) pass(d time.Duration) {

@@ -22,6 +22,9 @@ func tuneCollector() {
 // trim drops what is large and read by nobody from an object for the informers' cache. The API server keeps both: an
 // update without managedFields leaves them as they are, and the status of a Node is only patched.
 func trim(object any) (any, error) {
+	if service, ok := object.(*v1.Service); ok && service.Spec.Type == v1.ServiceTypeLoadBalancer {
+		return object, nil // its managedFields show which annotations a manifest sets
+	}
 	if accessor, err := meta.Accessor(object); err == nil {
 		accessor.SetManagedFields(nil)
 	}

@@ -22,6 +22,16 @@ func TestTrim_KeepsAllButManagedFieldsAndImages(t *testing.T) {
 	}
 }
 
+func TestTrim_KeepsManagedFieldsOfLoadBalancers(t *testing.T) {
+	for serviceType, want := range map[v1.ServiceType]int{v1.ServiceTypeLoadBalancer: 1, v1.ServiceTypeClusterIP: 0} {
+		service := &v1.Service{Spec: v1.ServiceSpec{Type: serviceType}}
+		service.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "helm"}}
+		if _, err := trim(service); err != nil || len(service.ManagedFields) != want {
+			t.Errorf("%s: got %v and %v, want %d entries", serviceType, err, service.ManagedFields, want)
+		}
+	}
+}
+
 func TestTuneCollector_EnvironmentWins(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(200))
 	for value, want := range map[string]int{"": gcPercent, "200": 200} {

@@ -97,6 +97,9 @@ func (o *Options) restorePart(ctx context.Context, s *report.Screen, m *movePlan
 		if err := tagPorts(ctx, s, m.cluster.Kubernetes, object.running); err != nil {
 			return fmt.Errorf("%s was not changed: %w", object.running, err)
 		}
+		if object.running.Program == migration.ControllerManager {
+			updateBalancerIDs(ctx, s, m.cluster.Kubernetes)
+		}
 		now, err := object.running.Rollout(ctx, m.cluster.Kubernetes)
 		worked := err == nil && now.Done && object.State == stateUnderlay
 		undoable := worked && !o.Force

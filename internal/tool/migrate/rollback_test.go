@@ -5,9 +5,11 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/tooltest"
+	"underlay/pkg/loadbalancer/spec"
 )
 
 func back(o *Options) { o.Back = true }
@@ -44,6 +46,21 @@ func TestBack_RefusesRewrittenPods(t *testing.T) {
 		})
 		code, out := w.migrate(back, func(o *Options) { o.Target.Context = "prod" })
 		w.wants(code, out, 1, "DaemonSet cloud/occm was changed after the move", want, "nothing was changed")
+	}
+}
+
+func TestBack_WritesCurrentBalancerID(t *testing.T) {
+	const former, current = "00000000-0000-4000-8000-000000000001", "00000000-0000-4000-8000-000000000002"
+	w := newMoved(t, func(*appsv1.DaemonSet) {})
+	guest := &v1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "guest", Annotations: map[string]string{spec.LoadBalancerID: former}}}
+	guest.Status.Conditions = []metav1.Condition{{Type: "LoadBalancerReplaced", Message: current + " replaces " + former}}
+	if err := w.Kube.Tracker().Add(guest); err != nil {
+		t.Fatal(err)
+	}
+	code, out := w.runMigrate(back)
+	w.wants(code, out, 0, "shop/guest", "manifest")
+	if got, err := w.Kube.CoreV1().Services("shop").Get(t.Context(), "guest", metav1.GetOptions{}); err != nil || got.Annotations[spec.LoadBalancerID] != current {
+		t.Errorf("got %v, %v, want the ID %s", got, err, current)
 	}
 }
 

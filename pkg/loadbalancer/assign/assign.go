@@ -223,11 +223,13 @@ func (a *assigner) otherNamed(name string) *party {
 	return lists.Find(a.others(keyOfName(name)), func(p *party) bool { return p.who.MatchesBalancerName(name) })
 }
 
-// addSharers adds the Services that name one of the Service's load balancers to its neighbours.
+// addSharers adds the Services that name one of the Service's load balancers, or a predecessor, to its neighbours.
 func (a *assigner) addSharers() {
 	keys := []key{{byBalancer, a.grant.MissingID}}
-	for id := range a.Trees {
-		keys = append(keys, key{byBalancer, id})
+	for _, b := range a.Trees {
+		for _, id := range append(b.Origin().Predecessors(), b.ID) {
+			keys = append(keys, key{byBalancer, id})
+		}
 	}
 	a.addNeighbours(a.others(keys...))
 }

@@ -27,6 +27,17 @@ var (
 		Meaning: "An unused floating IP was [not released](../explanation/addresses.md#when-a-floating-ip-is-released), although `keep-floatingip` is not `true`.",
 		Advice:  "If this cluster allocated the address and you no longer need it, release it with the command in the message. Otherwise, ask its owner.",
 	}
+	ExternalIPsIgnored = telemetry.Event{
+		Reason: "ExternalIPsIgnored", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
+		Meaning: "The Service got a new floating IP, because `spec.externalIPs` does not select one. Envoy Gateway copies `spec.addresses` of a Gateway to that field.",
+		Advice:  "To use an existing floating IP, set the annotation `loadbalancer.openstack.org/load-balancer-ip`.",
+	}
+	AnnotationOverwritten = telemetry.Event{
+		Reason: "AnnotationOverwritten", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
+		Meaning: "A manifest sets an annotation in which Underlay records the state of the load balancer, for example because it was exported from a cluster. " +
+			"The next server-side apply will conflict.",
+		Advice: "Remove the annotation from the manifest. To request an address, set `loadbalancer.openstack.org/load-balancer-ip`.",
+	}
 	NameTaken = telemetry.Event{
 		Reason: "LoadBalancerNameTaken", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "A load balancer with this name belongs to another cluster or has an unknown owner, so the Service gets a new one.",
@@ -42,7 +53,7 @@ var (
 	Replaced = telemetry.Event{
 		Reason: "LoadBalancerReplaced", Type: v1.EventTypeNormal, Object: "Service",
 		Meaning: "The load balancer was [replaced](../how-to/replace-a-load-balancer.md#downtime). With a floating IP, this event appears twice.",
-		Advice:  "Update any manifests that contain the old `load-balancer-id`.",
+		Advice:  "None. Manifests can keep the old `load-balancer-id`.",
 	}
 	NotReplaced = telemetry.Event{
 		Reason: "LoadBalancerNotReplaced", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
@@ -122,6 +133,6 @@ var (
 // Events are all events about load balancers.
 var Events = slices.Concat([]telemetry.Event{
 	NotSynced, Gone, AddressChanged, FloatingIPKept, NameTaken, Failed, Replaced, NotReplaced, ManualSettingsNoted, AdoptionPaused, Incomplete,
-	MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed,
+	MembersRefused, Unhealthy, Repaired, GroupRestored, Exposed, ExternalIPsIgnored, AnnotationOverwritten,
 	CertificateReplaced, CertificateExpires, CertificateLeft, PodsWait,
 }, spec.Events)

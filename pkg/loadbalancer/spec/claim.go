@@ -28,7 +28,7 @@ type Claim struct {
 	VIP6 string
 	// Ignored: FloatingIP has no effect, because the Service was taken over with another.
 	Ignored bool
-	// HadPortID is the port that it named and had at its last reconcile, or "".
+	// HadPortID is the port that it named, or whose floating IP it had inherited, at its last reconcile; or "".
 	HadPortID string
 	// Shown is the first of ShownAddresses, or "".
 	Shown string
@@ -61,7 +61,7 @@ func ClaimOf(in Input) Claim {
 	}
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
 		recorded := in.Service.Annotations[LoadBalancerAddress]
-		c.HadPortID = intent.lastApplied.PortID.Value()
+		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())
 		c.Recorded = recorded == c.Shown || slices.Contains(shown, recorded)
 	}
 	for i := range intent.ports {
@@ -133,12 +133,12 @@ func (intent Intent) WithoutKnownAddresses(lost []string) Intent {
 	return intent
 }
 
-// BalancerID is the id of the load balancer that the Service names, as the APIs write ids; a value that is not an id is
-// returned unchanged, and "" where there is none.
+// BalancerID is the id of the load balancer that the Service names, or of the replacement that its status records, as
+// the APIs write ids; a value that is not an id is returned unchanged, and "" where there is none.
 func BalancerID(service *v1.Service) string {
 	text := strings.TrimSpace(service.Annotations[LoadBalancerID])
 	id, _ := config.ParseUUID(text)
-	return cmp.Or(id, text)
+	return stored.IDsOf(service).Resolve(cmp.Or(id, text))
 }
 
 // Internal reports whether the Service must not be reachable from outside: its annotation or internal-lb says so. An

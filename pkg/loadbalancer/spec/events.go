@@ -26,8 +26,8 @@ func (n Notice) NotAsAsked() bool {
 // The reasons of notices.
 var (
 	UnknownAnnotation = warning(telemetry.Event{Reason: "UnknownAnnotation",
-		Meaning: "An annotation is ignored because its name or prefix is wrong.",
-		Advice:  "Use the suggested name, or remove the annotation."})
+		Meaning: "An annotation is ignored because its name or prefix is wrong, or because it tunes a port that the Service does not have.",
+		Advice:  "Use the suggested name, add the port, or remove the annotation."})
 	SettingNotSupported = warning(telemetry.Event{Reason: "SettingNotSupported",
 		Meaning: "Octavia or the provider does not support a setting. The Service works without it.",
 		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."})

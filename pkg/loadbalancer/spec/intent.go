@@ -290,7 +290,7 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 	}
 	for key, value := range service.Annotations {
 		if token, name, ok := splitPort(key); ok {
-			r.checkToken(key, token)
+			r.checkToken(w, key, token)
 			if !declared[name].PerPort {
 				r.refuse(key, value, "is not a per-port annotation", suggest(name, perPort))
 			}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -129,9 +130,20 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 	return scope{s.reader, lists.Filter(s.tokens, func(token string) bool { return token != number || token == port.Name })}
 }
 
-// checkToken rejects an annotation for a port that the Service does not have.
-func (r *reader) checkToken(key, token string) {
-	if x := r.ports; !x.names.Has(token) && !x.numbers.Has(token) && len(x.numbers) > 0 {
+// checkToken reports an annotation for a port that the Service does not have. A Gateway controller may add the port
+// later, but a mistyped port must not leave the intended one without its TLS or protocol settings.
+func (r *reader) checkToken(intent *Intent, key, token string) {
+	switch x := r.ports; {
+	case x.names.Has(token), x.numbers.Has(token), len(x.numbers) == 0:
+	case isTuning(nameOf(key)):
+		intent.notice(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(token), x.advice())
+	default:
 		r.refuse(key, "", "the Service has no port "+strconv.Quote(text.Short(token)), x.advice())
 	}
+}
+
+// isTuning reports whether an annotation only sets a timeout, a connection limit, the algorithm or the health monitor.
+func isTuning(name string) bool {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return slices.ContainsFunc([]string{"timeout-", "connection-limit", method, enableMonitor, "health-monitor-"}, hasPrefix)
 }

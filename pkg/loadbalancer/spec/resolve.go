@@ -120,6 +120,9 @@ func (r *resolver) balancer() {
 		r.keepExisting(r.facts.Balancer)
 		return
 	}
+	if r.notes != nil && r.lastApplied.Adopted.HasValue() { // so that lost notes can be taken again
+		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
+	}
 	b.Provider = r.creation.provider.value
 	if b.FlavorID = r.creation.flavor.value; b.FlavorID != "" && !r.caps.Has(tree.Flavors) {
 		b.FlavorID = ""

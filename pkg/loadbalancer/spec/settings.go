@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
@@ -120,6 +121,9 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		intent.recordOwnBalancer(&all, actual)
 	default:
 		all.SharedWith.Set(actual.Balancer.Label())
+		if f := lists.First(actual.FloatingIPs, actual.Balancer.Behind); f != nil && intent.cluster.CreatedFloatingIP(intent.service, f.Description) {
+			all.SharedPortID.Set(f.PortID)
+		}
 	}
 	return all.String()
 }

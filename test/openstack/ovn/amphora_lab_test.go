@@ -20,6 +20,7 @@ import (
 
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/test/internal/packets"
 	"underlay/test/internal/testcluster"
 )
@@ -219,7 +220,7 @@ func (l *lab) balancerID(service string) string {
 	l.t.Helper()
 	var id string
 	l.Until(balancerTime, service+" names its load balancer", func(context.Context) bool {
-		id = l.Service(service).Annotations[testcluster.Annotation+"load-balancer-id"]
+		id = spec.BalancerID(l.Service(service))
 		return id != ""
 	})
 	return id

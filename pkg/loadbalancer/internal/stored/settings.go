@@ -23,6 +23,8 @@ type Settings struct {
 
 	// SharedWith is the name of the load balancer on which the Service is a guest.
 	SharedWith Entry[string]
+	// SharedPortID is the VIP port of that load balancer, if the Service has inherited the floating IP there.
+	SharedPortID Entry[string]
 	// Replaces is the ID of a shared load balancer that was lost, and that the Service has recreated.
 	Replaces Entry[string]
 	// FulfilledRequest is the digest of the last value of the annotation replace that a replacement has fulfilled.
@@ -84,6 +86,7 @@ var fields = map[string]func(*Settings) field{
 	"pool-tags":              func(s *Settings) field { return &s.PoolTags },
 	"manage-security-groups": func(s *Settings) field { return &s.ManageSecurityGroups },
 	sharedWithKey:            func(s *Settings) field { return &s.SharedWith },
+	"shared-port-id":         func(s *Settings) field { return &s.SharedPortID },
 	"replaces":               func(s *Settings) field { return &s.Replaces },
 	"replace":                func(s *Settings) field { return &s.FulfilledRequest },
 	"earlier-requests":       func(s *Settings) field { return &s.EarlierRequests },

@@ -1,0 +1,214 @@
+package loadbalancer_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/testing/skip"
+	simulator "underlay/sandbox/openstack"
+)
+
+func (f *fixture) replaceWeb() {
+	f.change("web", annotate("replace", f.balancer("web").ID))
+	pass(4 * time.Minute)
+}
+
+func (f *fixture) recreateWeb() {
+	f.cloud.DeleteLoadBalancer(f.balancer("web").ID)
+	pass(6 * time.Minute)
+}
+
+func (f *fixture) wantAnnotatedID(name, want string) {
+	f.t.Helper()
+	if got := f.get(name).Annotations[idKey]; got != want {
+		f.t.Errorf("%s has the ID %s in its annotation, want %s", name, got, want)
+	}
+}
+
+func onlyID(id string) func(*v1.Service) {
+	return func(s *v1.Service) { s.Annotations = map[string]string{idKey: id} }
+}
+
+// appliedByHelm records an annotation as server-side apply does.
+func appliedByHelm(key string) func(*v1.Service) {
+	return func(s *v1.Service) {
+		s.ManagedFields = []metav1.ManagedFieldsEntry{{
+			Manager: "helm", Operation: metav1.ManagedFieldsOperationApply, APIVersion: "v1", FieldsType: "FieldsV1",
+			FieldsV1: metav1.NewFieldsV1(fmt.Sprintf(`{"f:metadata":{"f:annotations":{"f:%s":{}}}}`, key)),
+		}}
+	}
+}
+
+func TestBalancerID_GuestKeepsIt(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		first, address := w.balancer("web").ID, w.shows("api")
+		for _, change := range []func(){w.replaceWeb, w.recreateWeb} {
+			change()
+			w.wantServedAt(address, "web", "api")
+			w.wantAnnotatedID("api", first)
+			w.wantAnnotatedID("web", w.balancer("web").ID)
+		}
+		w.delete("api")
+		pass(time.Minute)
+		w.service("api", onlyID(first), tcp(81))
+		pass(time.Minute)
+		w.wantServedAt(address, "web", "api")
+
+		w.change("api", func(s *v1.Service) { s.Spec.Type = v1.ServiceTypeNodePort })
+		pass(time.Minute)
+		if got := w.get("api").Status.Conditions; len(got) > 0 {
+			t.Errorf("a Service without a load balancer has the conditions %+v", got)
+		}
+	})
+}
+
+func TestBalancerID_StaysInTagsWhileInUse(t *testing.T) {
+	skip.Slow(t)
+	life(t, 1, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		w.replaceWeb()
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		declared := w.balancer("web").ID
+		for range 14 { // each creates two load balancers
+			w.replaceWeb()
+		}
+		w.wantAnnotatedID("api", declared)
+		if tags := w.balancer("web").Tags; !strings.Contains(strings.Join(tags, " "), declared) {
+			t.Errorf("got the tags %v, want %s in them", tags, declared)
+		}
+	})
+}
+
+// The owner's annotations are removed, so its new load balancer does not name the deleted one.
+func TestBalancerID_GuestFollowsOwnerByName(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		first, address := w.balancer("web").ID, w.shows("api")
+		w.cloud.DeleteLoadBalancer(first)
+		w.change("web", func(s *v1.Service) { s.Annotations = nil })
+		pass(6 * time.Minute)
+		w.wantServedAt(address, "web", "api")
+		w.wantAnnotatedID("api", first)
+	})
+}
+
+func TestBalancerID_GuestRecreates(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		first, address := w.balancer("web").ID, w.shows("api")
+		w.delete("web")
+		pass(time.Minute)
+		w.recreateWeb()
+		w.wantServedAt(address, "api")
+		w.wantAnnotatedID("api", first)
+	})
+}
+
+func TestBalancerID_OwnerDeclaresIt(t *testing.T) {
+	for _, serverSide := range []bool{true, false} {
+		life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+			first, address := w.balancer("web").ID, w.shows("web")
+			if serverSide {
+				w.change("web", appliedByHelm(idKey))
+			} else {
+				w.replaceWeb()
+				w.change("web", onlyID(first))
+			}
+			w.replaceWeb()
+			w.wantServedAt(address, "web")
+			w.wantAnnotatedID("web", first)
+		})
+	}
+}
+
+func TestBalancerID_CopyInheritsNothing(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		original := w.get("web")
+		w.delete("web")
+		pass(time.Minute)
+		w.service("copy", func(s *v1.Service) { s.Annotations = original.Annotations; appliedByHelm(idKey)(s) })
+		w.settle(time.Minute)
+		b := w.balancer("copy")
+		if slices.ContainsFunc(b.Tags, func(tag string) bool { return strings.Contains(tag, original.Annotations[idKey]) }) {
+			t.Errorf("the load balancer of the copy has the tags %v", b.Tags)
+		}
+		w.wantAnnotatedID("copy", b.ID)
+		p.wantEventWith("AnnotationOverwritten", idKey, "helm")
+	})
+}
+
+func TestBalancerID_CorrectionAppliesPromptly(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.service("api", onlyID("00000000-0000-4000-8000-000000000000"), tcp(81))
+		pass(20 * time.Minute)
+		w.change("api", onlyID(w.balancer("web").ID))
+		pass(20 * time.Second)
+		w.wantServedAt(w.shows("web"), "web", "api")
+	})
+}
+
+// An operator keeps removing the controller's annotations. The load balancer fails while a request names a broken zone.
+func TestBalancerID_RemovalKeepsBackoff(t *testing.T) {
+	for _, period := range []time.Duration{time.Second, 5 * time.Second} {
+		life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+			failed := w.balancer("web").ID
+			w.cloud.SetLoadBalancerPace(stockPace)
+			w.cloud.AddLoadBalancerZone("az2")
+			w.cloud.SetZoneBootFault("az2", simulator.BootWithoutHost)
+			w.failFailover(failed)
+			for range 10 * time.Minute / period {
+				w.change("web", func(s *v1.Service) {
+					s.Annotations = map[string]string{prefix + "availability-zone": "az2", prefix + "replace": "1"}
+				})
+				pass(period)
+			}
+			if w.exists(failed) || w.creates() > 10 {
+				t.Errorf("every %s: got %d creates, want at most 10; the failed load balancer exists: %t", period, w.creates(), w.exists(failed))
+			}
+		})
+	}
+}
+
+func TestRecreation_StaysAdopted(t *testing.T) {
+	adoptedLife(t, tuneByHand, func(_ *testing.T, w *fixture, p *process) {
+		w.recreateWeb()
+		p.end()
+		w.change("web", func(s *v1.Service) { s.Annotations = nil })
+		defer w.start().end()
+		pass(3 * time.Minute)
+		w.checkAllowed(80, staffCIDR)
+	})
+}
+
+// Without its stored settings, as after upstream, the guest does not wait for the owner, and both create a load balancer.
+func TestRecreation_HasOneSuccessor(t *testing.T) {
+	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		first, address := w.balancer("web").ID, w.shows("web")
+		p.end()
+		w.cloud.DeleteLoadBalancer(first)
+		w.change("api", func(s *v1.Service) { delete(s.Annotations, prefix+"load-balancer-settings") })
+		pass(time.Minute)
+		defer w.start().end()
+		for range 120 {
+			pass(time.Second)
+			for _, b := range w.cloud.LoadBalancers() {
+				if strings.HasSuffix(b.Name, "_api") && slices.Contains(b.Tags, "underlay_replaces_"+first) {
+					t.Fatalf("the guest's load balancer has the tags %v", b.Tags)
+				}
+			}
+		}
+		w.wantServedAt(address, "web", "api")
+	})
+}
