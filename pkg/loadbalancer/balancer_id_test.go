@@ -190,7 +190,7 @@ func TestRecreation_StaysAdopted(t *testing.T) {
 	})
 }
 
-// Without its stored settings, as after upstream, the guest does not wait for the owner, and both create a load balancer.
+// The guest has no stored settings, as after a migration from upstream.
 func TestRecreation_HasOneSuccessor(t *testing.T) {
 	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))

@@ -144,7 +144,7 @@ func (a *assigner) successor() *tree.Balancer {
 		g.Refused = fmt.Errorf("annotation %s names load balancer %s, which does not exist; specify an existing one, or remove the annotation", spec.LoadBalancerID, text.Short(a.named))
 		return nil
 	}
-	if !a.wasGuest() || a.claim.Shown == "" {
+	if a.claim.Shown == "" || !a.sharedMissing() {
 		return nil
 	}
 	if leader := a.otherLeader(); leader != nil {
@@ -154,6 +154,13 @@ func (a *assigner) successor() *tree.Balancer {
 		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists, and a new one would make the Service public; specify another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
 	}
 	return nil
+}
+
+// sharedMissing reports whether the Service was a guest on the missing load balancer. If its settings were removed, that
+// shows only in another Service with the same ID and a better claim to the address.
+func (a *assigner) sharedMissing() bool {
+	holder := a.holdingGuest()
+	return a.wasGuest() || holder != nil && holder.claim.Valid
 }
 
 // possibleSuccessors returns the load balancers for which maySucceed holds.
