@@ -12,9 +12,11 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // Both the controller and users write the annotation load-balancer-id. A user's value stays when the load balancer is
@@ -83,19 +85,34 @@ func (seen *observation) successorOf(origin owner.Origin, id string) owner.Origi
 	return origin.Successor(id, inUse...)
 }
 
-// originAfterLoss returns the origin of a new load balancer, which names the deleted one that has served the Service. Only
-// the Service that keeps the address gets one. A copy of it has its annotations, but not its status.
-func (seen *observation) originAfterLoss() owner.Origin {
-	lost := seen.actual.MissingID
-	keepsAddress := spec.ClaimOf(seen.query.Input).Recorded && len(seen.grant.Lost) == 0
-	if lost == "" || !keepsAddress {
-		return owner.Origin{}
+// originAfterLoss returns the origin of a new load balancer, which names the deleted one that it takes the place of.
+func (seen *observation) originAfterLoss() (origin owner.Origin) {
+	service := seen.serviceWithLostID()
+	if service == nil {
+		return origin
 	}
-	var origin owner.Origin
-	if ids := stored.IDsOf(seen.query.Service); ids.Current == lost {
+	lost := spec.BalancerID(service)
+	if ids := stored.IDsOf(service); ids.Current == lost {
 		origin.FormerIDs = owner.NewHistory(ids.Former)
 	}
 	return seen.successorOf(origin, lost)
+}
+
+// serviceWithLostID returns a Service that names the deleted load balancer of this one, or nil. That is the Service itself
+// if it keeps its address, which a copy does not. If its annotations were removed, it is one of its guests.
+func (seen *observation) serviceWithLostID() *v1.Service {
+	q := &seen.query
+	if seen.actual.MissingID != "" && spec.ClaimOf(q.Input).Recorded && len(seen.grant.Lost) == 0 {
+		return q.Service
+	}
+	return lists.Find(q.services, func(s *v1.Service) bool {
+		served := assign.Wants(s) && len(s.Status.LoadBalancer.Ingress) > 0
+		if !served || annotatedID(s) == "" || !spec.ServiceOf(q.Service).MatchesBalancerName(spec.MentionsOf(s).SharedWith) {
+			return false
+		}
+		id := spec.BalancerID(s)
+		return !slices.ContainsFunc(seen.project, func(b *tree.Balancer) bool { return b.ID == id || slices.Contains(b.Origin().Predecessors(), id) })
+	})
 }
 
 // differsBeyondID is spec.Differs without the annotation load-balancer-id, which some operators keep removing or restoring.

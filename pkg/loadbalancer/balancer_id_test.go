@@ -87,17 +87,50 @@ func TestBalancerID_StaysInTagsWhileInUse(t *testing.T) {
 	})
 }
 
-// The owner's annotations are removed, so its new load balancer does not name the deleted one.
+// Release 0.6.0 has recreated the load balancer without naming the deleted one, and has rewritten the guest's ID.
 func TestBalancerID_GuestFollowsOwnerByName(t *testing.T) {
 	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		const deleted = "00000000-0000-4000-8000-000000000000"
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		w.change("api", annotate("load-balancer-id", deleted))
+		pass(2 * time.Minute)
+		w.wantServedAt(w.shows("web"), "web", "api")
+		w.wantAnnotatedID("api", deleted)
+	})
+}
+
+func TestRecreation_OwnerWithoutAnnotations(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
 		first, address := w.balancer("web").ID, w.shows("api")
+		p.end()
 		w.cloud.DeleteLoadBalancer(first)
 		w.change("web", func(s *v1.Service) { s.Annotations = nil })
-		pass(6 * time.Minute)
+		pass(time.Minute)
+		defer w.start().end()
+		pass(3 * time.Minute)
+		w.delete("api")
+		pass(time.Minute)
+		w.service("api", onlyID(first), tcp(81))
+		pass(time.Minute)
 		w.wantServedAt(address, "web", "api")
-		w.wantAnnotatedID("api", first)
+	})
+}
+
+// The guest has inherited the floating IP meanwhile.
+func TestRecreation_OwnerWasReinstalled(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		address := w.shows("api")
+		w.delete("web")
+		pass(2 * time.Minute)
+		w.service("web", nil)
+		pass(2 * time.Minute)
+		w.recreateWeb()
+		w.wantServedAt(address, "web", "api")
 	})
 }
 

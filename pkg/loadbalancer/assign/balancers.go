@@ -157,10 +157,11 @@ func (a *assigner) successor() *tree.Balancer {
 }
 
 // sharedMissing reports whether the Service was a guest on the missing load balancer. If its settings were removed, that
-// shows only in another Service with the same ID and a better claim to the address.
+// shows only in another Service with the same ID and a better claim to the address, unless that is its own guest.
 func (a *assigner) sharedMissing() bool {
 	holder := a.holdingGuest()
-	return a.wasGuest() || holder != nil && holder.claim.Valid
+	otherRecreates := holder != nil && holder.claim.Valid && !a.who.MatchesBalancerName(holder.claim.SharedWith)
+	return a.wasGuest() || otherRecreates
 }
 
 // possibleSuccessors returns the load balancers for which maySucceed holds.
