@@ -1,7 +1,6 @@
 package explore
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"testing"
@@ -34,7 +33,10 @@ func (w *world) operator(args []string) {
 
 // reapply restores the ID that the Service's manifest names.
 func (w *world) reapply(s *v1.Service, _ string) {
-	annotate(s, idKey, cmp.Or(w.record(key(s)).shares, s.Annotations[idKey]))
+	if r := w.record(key(s)); r.shares != "" && r.shares != s.Annotations[idKey] {
+		annotate(s, idKey, r.shares)
+		r.mayMove = true // a copy has got its own load balancer meanwhile
+	}
 }
 
 // judgeDeclaredIDs: a Service keeps the ID from its manifest while it is on a successor of that load balancer.
