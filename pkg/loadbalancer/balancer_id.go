@@ -12,7 +12,6 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/config"
-	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/signals"
 	"underlay/pkg/loadbalancer/spec"
@@ -85,34 +84,36 @@ func (seen *observation) successorOf(origin owner.Origin, id string) owner.Origi
 	return origin.Successor(id, inUse...)
 }
 
-// originAfterLoss returns the origin of a new load balancer, which names the deleted one that it takes the place of.
+// originAfterLoss returns the origin of a new load balancer, which names the deleted one whose address it gets. A copy of
+// the Service has its annotations but not its status, and gets an empty origin.
 func (seen *observation) originAfterLoss() (origin owner.Origin) {
-	service := seen.serviceWithLostID()
-	if service == nil {
+	lost, claim := seen.actual.MissingID, spec.ClaimOf(seen.query.Input)
+	switch {
+	case claim.Shown == "", len(seen.grant.Lost) > 0:
 		return origin
+	case lost == "", !claim.Recorded: // its annotations were removed
+		// Not Replaces, which would allow the deletion of the load balancer that a guest names.
+		return owner.Origin{FormerIDs: owner.NewHistory(seen.missingIDsOfGuests())}
 	}
-	lost := spec.BalancerID(service)
-	if ids := stored.IDsOf(service); ids.Current == lost {
+	if ids := stored.IDsOf(seen.query.Service); ids.Current == lost {
 		origin.FormerIDs = owner.NewHistory(ids.Former)
 	}
 	return seen.successorOf(origin, lost)
 }
 
-// serviceWithLostID returns a Service that names the deleted load balancer of this one, or nil. That is the Service itself
-// if it keeps its address, which a copy does not. If its annotations were removed, it is one of its guests.
-func (seen *observation) serviceWithLostID() *v1.Service {
-	q := &seen.query
-	if seen.actual.MissingID != "" && spec.ClaimOf(q.Input).Recorded && len(seen.grant.Lost) == 0 {
-		return q.Service
-	}
-	return lists.Find(q.services, func(s *v1.Service) bool {
-		served := assign.Wants(s) && len(s.Status.LoadBalancer.Ingress) > 0
-		if !served || annotatedID(s) == "" || !spec.ServiceOf(q.Service).MatchesBalancerName(spec.MentionsOf(s).SharedWith) {
-			return false
+// missingIDsOfGuests returns the IDs that the Service's guests name, and that lead to no load balancer.
+func (seen *observation) missingIDsOfGuests() (ids []string) {
+	self := spec.ServiceOf(seen.query.Service)
+	for _, s := range seen.query.services {
+		id := annotatedID(s)
+		if id == "" || !self.MatchesBalancerName(spec.MentionsOf(s).SharedWith) {
+			continue
 		}
-		id := spec.BalancerID(s)
-		return !slices.ContainsFunc(seen.project, func(b *tree.Balancer) bool { return b.ID == id || slices.Contains(b.Origin().Predecessors(), id) })
-	})
+		if !slices.ContainsFunc(seen.project, func(b *tree.Balancer) bool { return b.ID == id || slices.Contains(b.Origin().Predecessors(), id) }) {
+			ids = append(ids, id)
+		}
+	}
+	return lists.Unique(ids)
 }
 
 // differsBeyondID is spec.Differs without the annotation load-balancer-id, which some operators keep removing or restoring.

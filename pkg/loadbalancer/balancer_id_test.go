@@ -224,8 +224,8 @@ func TestRecreation_StaysAdopted(t *testing.T) {
 }
 
 // The guest has no stored settings, as after a migration from upstream.
-func TestRecreation_HasOneSuccessor(t *testing.T) {
-	life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+func TestRecreation_GuestWithoutSettings(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
 		w.share("api", nil, tcp(81))
 		w.settle(time.Minute)
 		first, address := w.balancer("web").ID, w.shows("web")
@@ -234,14 +234,72 @@ func TestRecreation_HasOneSuccessor(t *testing.T) {
 		w.change("api", func(s *v1.Service) { delete(s.Annotations, prefix+"load-balancer-settings") })
 		pass(time.Minute)
 		defer w.start().end()
-		for range 120 {
-			pass(time.Second)
-			for _, b := range w.cloud.LoadBalancers() {
-				if strings.HasSuffix(b.Name, "_api") && slices.Contains(b.Tags, "underlay_replaces_"+first) {
-					t.Fatalf("the guest's load balancer has the tags %v", b.Tags)
-				}
-			}
-		}
+		pass(2 * time.Minute)
 		w.wantServedAt(address, "web", "api")
+	})
+}
+
+func (f *fixture) wantNoSuccessor(name, id string) {
+	f.t.Helper()
+	for _, b := range f.cloud.LoadBalancers() {
+		if strings.HasSuffix(b.Name, "_"+name) && strings.Contains(strings.Join(b.Tags, " "), id) {
+			f.t.Fatalf("the load balancer of %s has the tags %v", name, b.Tags)
+		}
+	}
+}
+
+// The guest has no stored settings, and does not wait for an invalid owner. That keeps its address.
+func TestRecreation_InvalidOwner(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		first, address := w.balancer("web").ID, w.shows("web")
+		p.end()
+		w.cloud.DeleteLoadBalancer(first)
+		w.change("web", annotate("class", "unknown"))
+		w.change("api", func(s *v1.Service) { delete(s.Annotations, prefix+"load-balancer-settings") })
+		pass(time.Minute)
+		defer w.start().end()
+		pass(3 * time.Minute)
+		w.wantServedAt(w.shows("api"), "api")
+		w.wantNoSuccessor("api", first)
+		w.change("web", func(s *v1.Service) { delete(s.Annotations, prefix+"class") })
+		pass(3 * time.Minute)
+		w.wantServedAt(address, "web")
+	})
+}
+
+func TestRecreation_OwnerReturnsMeanwhile(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		first := w.balancer("web").ID
+		w.delete("web")
+		pass(time.Minute)
+		w.cloud.SetLoadBalancerPace(stockPace)
+		w.cloud.DeleteLoadBalancer(first)
+		w.within(5*time.Minute, "the guest creates a load balancer", func() bool { return w.creates() > 0 })
+		w.service("web", nil)
+		pass(5 * time.Minute)
+		w.wantNoSuccessor("web", first)
+		w.wantCondition("api", "True Served", "")
+	})
+}
+
+func TestRecreation_GuestMovesMeanwhile(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
+		w.share("api", nil, tcp(81))
+		w.service("other", nil)
+		w.settle(time.Minute)
+		other := w.balancer("other").ID
+		p.end()
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		w.change("web", func(s *v1.Service) { s.Annotations = nil })
+		w.change("api", annotate("load-balancer-id", other))
+		pass(time.Minute)
+		defer w.start().end()
+		pass(3 * time.Minute)
+		w.wantNoSuccessor("web", other)
+		w.wantServedAt(w.shows("other"), "other", "api")
 	})
 }
