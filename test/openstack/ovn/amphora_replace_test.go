@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"underlay/test/internal/tenant"
 	"underlay/test/internal/testcluster"
@@ -31,7 +32,39 @@ func TestAmphora_Replace(t *testing.T) {
 }
 
 func replaceOnRequest(l *lab) {
-	l.replaceUnderLoad("requested", func() { l.edit("requested", annotated("replace", "1")) })
+	l.replaceUnderLoad("requested", func() {
+		old := l.onlyBalancer(l.t)
+		known := l.portAddresses()
+		l.edit("requested", annotated("replace", "1"))
+		// Neutron reuses the address of a deleted amphora only by chance, so every new address gets a stale ARP entry.
+		l.Until(replacementTime, "the floating IP has moved", func(context.Context) bool {
+			time.Sleep(time.Second)
+			now := l.portAddresses()
+			for address := range now.Difference(known) {
+				l.t.Logf("the nodes have a stale ARP entry for %s", address)
+				for _, node := range l.nodes {
+					node.Host.IP(l.t, "neigh replace "+address+" lladdr fa:16:3e:00:00:01 nud stale dev eth0")
+				}
+			}
+			known = now
+			return l.balancerID("requested") != old.ID
+		})
+	})
+}
+
+// portAddresses returns the addresses of all ports on the nodes' network.
+func (l *lab) portAddresses() sets.Set[string] {
+	ports, err := l.cloud.Ports(l.t.Context(), l.cloud.Net.ID)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	addresses := sets.New[string]()
+	for i := range ports {
+		for _, ip := range ports[i].FixedIPs {
+			addresses.Insert(ip.Address)
+		}
+	}
+	return addresses
 }
 
 func replaceWithoutAgent(l *lab) {
@@ -43,7 +76,7 @@ func replaceWithoutAgent(l *lab) {
 }
 
 func replaceWithOVN(l *lab) {
-	l.replaceUnderLoad("migrated", func() { l.edit("migrated", annotated("lb-provider", "ovn", "replace", "1")) })
+	l.replaceUnderLoad("migrated", func() { l.edit("migrated", annotated("lb-provider", "ovn", "enable-health-monitor", "false", "replace", "1")) })
 	if got := l.onlyBalancer(l.t).Provider; got != "ovn" {
 		l.t.Errorf("got the provider %s, want ovn", got)
 	}
@@ -53,7 +86,7 @@ func replaceWithOVN(l *lab) {
 // gap between answers until the private address is restored.
 func (l *lab) replaceUnderLoad(service string, trigger func()) {
 	l.t.Helper()
-	l.create(service, nil, 80)
+	l.create(service, annotated("enable-health-monitor", "true"), 80)
 	web := l.client(service, 80)
 	l.answers(web, allNodes...)
 	l.settled()
