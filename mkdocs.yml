@@ -106,8 +106,7 @@ nav:
       - Stuck volume states: reference/volume-states.md
       - reference/distributions.md
       - explanation/terms.md
-      - CCM performance: explanation/scale.md
-      - explanation/volumes-cost.md
+      - Performance and scalability: explanation/scale.md
       - explanation/recovery-times.md
   - Development:
       - developing/architecture.md
@@ -118,6 +117,8 @@ nav:
           - States of volumes: developing/volume-decisions.md
           - Routes and nodes: developing/design-of-routes.md
           - CLI output: developing/design-of-the-tool.md
+          - Performance: developing/performance.md
+          - explanation/volumes-cost.md
       - Decisions:
           - Overview: adr/README.md
           - adr/0001-observe-plan-apply.md
