@@ -33,6 +33,8 @@ func updateBalancerIDs(ctx context.Context, s *report.Screen, cluster kubernetes
 		if _, err := cluster.CoreV1().Services(service.Namespace).Patch(ctx, service.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
 			advice = fmt.Sprintf("Set it yourself, because the update failed: %v", err)
 		}
-		s.Note(fmt.Sprintf("Service %s/%s needs %s in %s. %s", service.Namespace, service.Name, current, spec.LoadBalancerID, advice))
+		s.Note(fmt.Sprintf("Service %s/%s needs this annotation:", service.Namespace, service.Name))
+		s.Note(spec.LoadBalancerID + "=" + current)
+		s.Note(advice)
 	}
 }
