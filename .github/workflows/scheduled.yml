@@ -25,14 +25,15 @@ jobs:
           - test-disks test-sanity
           - explore
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           fetch-depth: 0 # the upgrade tests build released commits
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with:
           go-version: 1.26.x
           check-latest: true
+          cache: false # the tests run as root, with other cache folders
       - run: sudo hack/packages
       # Loop devices need root. Without CI=true, a test is skipped if the runner lacks what it needs.
       - run: sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"

@@ -60,6 +60,17 @@ func TestWorkflows_TargetsExist(t *testing.T) {
 	}
 }
 
+// The owner of an action can move its tags.
+func TestWorkflows_ActionsPinned(t *testing.T) {
+	for name, text := range workflows(t) {
+		for _, use := range regexp.MustCompile(`uses: \S+@(\S+)`).FindAllStringSubmatch(text, -1) {
+			if len(use[1]) != 40 {
+				t.Errorf("%s: want a commit in %q", name, use[0])
+			}
+		}
+	}
+}
+
 func TestDependabot_EveryModuleAndTool(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "git", "-C", "../..", "ls-files", "go.mod", "*/go.mod").Output()
 	if err != nil || len(out) == 0 {
