@@ -29,8 +29,8 @@ export CGO_ENABLED ?= 0
 export GOFLAGS     := $(filter-out $(VARIANT),$(GOFLAGS)) $(VARIANT)
 
 # Demo, make test and lint share a second variant, in which only the standard library is optimized. Nothing that is
-# installed, released or measured is built with it.
-QUICK_VARIANT := '-gcflags=all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
+# installed, released or measured is built with it. .ci/run needs the first variant anyway, and turns this one off.
+QUICK_VARIANT ?= '-gcflags=all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 QUICK         := env GOFLAGS="$$GOFLAGS $(QUICK_VARIANT)"
 
 # A plain go test skips the labs.
@@ -185,7 +185,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 # test-unit plays the explorer's fixed histories. With TIME, it also searches for new ones.
 PARTS := test-on-amphorae test-cilium test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ceph test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
-	test test-short test-plain test-darwin test-unit test-race test-guests test-node-config \
+	test test-slow test-plain test-darwin test-unit test-race test-guests test-node-config \
 	$(if $(TIME),| explore) \
 	test-servers
 
@@ -217,14 +217,19 @@ test-unit: ## All tests of packages; fails below 80 % coverage
 
 cover: test-unit ## The same as test-unit
 
-# SLOW packages have short tests that make test skips. pkg/loadbalancer takes longest, so it starts first.
+test-short: test-slow ## What make test leaves to CI: slow tests, the race detector
+	@$(MAKE) --no-print-directory test-race SHORT=1
+
+# SLOW packages have short tests that make test skips. Those of the RACED packages run in test-race.
 SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' cmd hack internal pkg sandbox test | sed 's|/[^/]*$$||; s|^|underlay/|'))
 
-test-short: ## What make test leaves to CI: slow tests, the race detector
-	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
-	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped --raw-command -- bash -c "status=0; \
-		go test -json $(call test_flags,300) -short -count=1 -p 3 ./test/e2e ./sandbox/demo $(filter-out $(RACED),$(SLOW)) || status=1; \
-		CGO_ENABLED=1 go test -json $(call test_flags,300) -short $(RACE) underlay/pkg/loadbalancer $(RACED) && exit \$$status"
+# CRASH_TESTS fail or kill a controller at each of its calls. They are too large for the race detector.
+CRASH_TESTS := -run '^Test(Faults|(Group)?Lifecycle)_' ./pkg/loadbalancer ./pkg/routes ./pkg/volumes/controller
+
+test-slow: ## The part of test-short without the race detector
+	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) \
+		-short -count=1 -p 3 ./test/e2e ./sandbox/demo $(filter-out $(RACED),$(SLOW))
+	@$(NO_CLOUD) $(SUMMARY) -- $(call test_flags,300) -count=1 $(CRASH_TESTS)
 
 # A lab that does not skip builds or installs something into the cache folder, which stays empty otherwise.
 LAB_PACKAGES = ./sandbox/cluster ./sandbox/demo ./sandbox/kubernetes $(filter-out $(UNIT),$(shell go list ./test/...))
@@ -242,8 +247,11 @@ flakes: ## make test, repeated and shuffled under load (TIME=20m)
 	@$(QUICK) $(GO) run ./hack/controlplane
 	@$(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) hack/flakes $(or $(TIME),20m) $(or $(PACKAGES),$(QUICK_PACKAGES))
 
-test-race: ## All packages that import sync, with the race detector
-	@$(NO_CLOUD) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -short $(RACE) $(CONCURRENT)
+# pkg/loadbalancer takes longest, so it starts first. The low priority lets labs that run at the same time meet their deadlines.
+test-race: ## The race detector on packages that import sync (SHORT=1)
+	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
+	@$(NO_CLOUD) $(if $(SHORT),UNDERLAY_WITHOUT=all) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) \
+		-timeout 60m -short $(RACE) underlay/pkg/loadbalancer $(if $(SHORT),$(RACED),$(CONCURRENT))
 
 test-e2e: ## End to end on a real API server (SHORT=1: fewer cases)
 	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race $(if $(SHORT),-skip FixEndsOutage) ./test/e2e
@@ -255,7 +263,7 @@ test-guides: ## The commands of the tutorial and the everyday guides
 	$(NO_CLOUD) $(LAB) ./test/e2e/guides
 
 INSTALL_ALL   := ./test/install/... ./test/internal/helm
-INSTALL_SHORT := ./test/install/charts ./test/install/manifests ./test/install/upgrade
+INSTALL_SHORT := ./test/install/upgrade ./test/install/charts ./test/install/manifests
 
 test-install: ## Charts, manifests, upgrades (SHORT=1: only these), releases
 	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles $(if $(SHORT),$(INSTALL_SHORT),$(INSTALL_ALL))
