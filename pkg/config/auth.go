@@ -138,6 +138,23 @@ func (a authChecker) missing(key, why, advice string) {
 	}
 }
 
+// howToSet returns the advice for a missing key, in the terms of the source that has the URL of Keystone.
+func (a authChecker) howToSet(name string) string {
+	key, url := a.b.section.key(name), a.b.values["auth-url"]
+	if url != nil && len(key.Env) > 0 && len(key.Clouds) > 0 {
+		inClouds, variable := key.Clouds[0]+" in "+a.b.values["clouds-file"].text(), "the environment variable "+key.Env[0]
+		switch {
+		case url.origin.Kind == FromEnvironment:
+			return "set " + variable
+		case url.origin.Kind == FromClouds && a.b.name != "": // a named section ignores the environment
+			return "set " + inClouds
+		case url.origin.Kind == FromClouds:
+			return "set " + inClouds + ", or " + variable
+		}
+	}
+	return "write " + name + "=…"
+}
+
 // trustee replaces the user by the trustee if there is a trust.
 func (a authChecker) trustee() {
 	if a.g.TrustID == "" {
@@ -160,13 +177,13 @@ func (a authChecker) applicationCredential() {
 	a.refuse(ByApplicationCredential, "password", "trust-id", "token")
 	a.ignore(Warning, "an application credential has a project of its own", "tenant-id", "tenant-name", "tenant-domain-id", "tenant-domain-name")
 	if a.g.ApplicationCredentialSecret == "" {
-		a.missing("application-credential-secret", "the secret of the application credential is missing", "write application-credential-secret=…")
+		a.missing("application-credential-secret", "the secret of the application credential is missing", a.howToSet("application-credential-secret"))
 	}
 	if a.g.ApplicationCredentialID != "" {
 		return
 	}
 	if a.g.ApplicationCredentialName == "" {
-		a.missing("application-credential-id", "the application credential has neither id nor name", "write application-credential-id=…")
+		a.missing("application-credential-id", "the application credential has neither id nor name", a.howToSet("application-credential-id"))
 		return
 	}
 	if a.g.UserID == "" && a.g.Username == "" {
@@ -199,7 +216,7 @@ func (a authChecker) password() {
 			"write application-credential-id and application-credential-secret, or username and password")
 		return
 	case a.g.Password == "":
-		a.missing("password", "the password is missing", "write password=…")
+		a.missing("password", "the password is missing", a.howToSet("password"))
 	default:
 		a.user()
 	}

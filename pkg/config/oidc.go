@@ -98,7 +98,7 @@ func (a authChecker) grant() {
 // require reports a key that has no value; what says what it stands for.
 func (a authChecker) require(key, what string) {
 	if !a.b.has(key) {
-		a.missing(key, what+" is missing", "write "+key+"=…")
+		a.missing(key, what+" is missing", a.howToSet(key))
 	}
 }
 
