@@ -3,9 +3,9 @@
 package logging
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
+	"strings"
 
 	"github.com/go-logr/logr"
 	"k8s.io/component-base/featuregate"
@@ -37,9 +37,11 @@ func Install(to logr.Logger) {
 	}
 	options := []klog.LoggerOption{klog.ContextualLogger(true)}
 	if writer, ok := to.GetSink().(textlogger.KlogBufferWriter); ok { // gets the finished lines of klog.Infof
-		options = append(options, klog.WriteKlogBuffer(func(line []byte) {
-			if !bytes.Contains(line, []byte(inClusterWarning)) {
-				writer.WriteKlogBuffer([]byte(text.Line(string(line)) + "\n"))
+		options = append(options, klog.WriteKlogBuffer(func(buffer []byte) {
+			line := string(buffer)
+			hidden := isRoutineLine(line) && !to.V(routineLevel).Enabled()
+			if !hidden && !strings.Contains(line, inClusterWarning) {
+				writer.WriteKlogBuffer([]byte(text.Line(line) + "\n"))
 			}
 		}))
 	}

@@ -3,6 +3,7 @@ package logging_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log"
 	"log/slog"
 	"net/http"
@@ -146,5 +147,25 @@ func TestApply(t *testing.T) {
 	first := klog.Background()
 	if logging.Install(first); klog.Background() != first {
 		t.Error("the filter is installed twice")
+	}
+}
+
+func TestInstall_UnchangedRoutesFromLevel4(t *testing.T) {
+	for _, format := range []string{"text", "json"} {
+		for level, want := range map[logsapi.VerbosityLevel]int{2: 2, 3: 2, 4: 5} {
+			t.Run(fmt.Sprint(format, level), func(t *testing.T) {
+				out := capture(t, func(c *logsapi.LoggingConfiguration) { c.Format, c.Verbosity = format, level })
+				for _, action := range []string{"keep", "add"} {
+					klog.Infof("action for Node %q with CIDR %q: %q", "a", "10.244.0.0/24", action)
+				}
+				for _, status := range []bool{false, true} {
+					klog.V(2).Infof("set node a with NodeNetworkUnavailable=%t was canceled because it is already set", status)
+				}
+				klog.Errorf(`action for Node "a" with CIDR "10.244.0.0/24": "keep"`)
+				if got := strings.Count(out.String(), "logging_test.go:"); got != want {
+					t.Errorf("got %d lines that name their caller, want %d:\n%s", got, want, out)
+				}
+			})
+		}
 	}
 }

@@ -24,6 +24,11 @@ func (s sink) Enabled(level int) bool { return s.next.Enabled(level) }
 
 // Info implements logr.LogSink.
 func (s sink) Info(level int, message string, pairs ...any) {
+	if isRoutine(message) {
+		if level = max(level, routineLevel); !s.next.Enabled(level) {
+			return
+		}
+	}
 	s.next.Info(level, text.Line(message), filterPairs(pairs)...)
 }
 

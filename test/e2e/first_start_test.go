@@ -42,7 +42,7 @@ func TestFirstStart_Quiet(t *testing.T) {
 	twins := []simulator.Server{{ID: "11111111-1111-4111-8111-111111111111", Name: "node-1"}}
 	other := &cloudtest.OtherRegion{Next: w.Cloud.Transport(), Servers: twins}
 	w.JoinAll(1, 2)
-	c := w.Lead(append([]string{confFlag(t, other.Serve(t, w.Cloud)+"[Route]\n")}, quick...)...)
+	c := w.Lead(append([]string{confFlag(t, other.Serve(t, w.Cloud)+"[Route]\n"), "-v=4"}, quick...)...)
 	w.Settled(time.Minute)
 
 	edge := kubetest.NewNode("edge-1", "10.244.200.0/24")
