@@ -35,3 +35,13 @@ func TestFold_CommandRunsAsPrinted(t *testing.T) {
 		t.Errorf("got\n%s", folded)
 	}
 }
+
+func TestCommandLines_KeepIndentAndPipe(t *testing.T) {
+	for length := 1; length < 100; length++ {
+		lines := commandLines("     ", "kubectl -n kube-system logs -l "+strings.Repeat("a", length)+" -c main --since=1h | grep -F web", 80)
+		got := "\n" + strings.Join(lines, "\n")
+		if strings.Count(got, "\n ") != len(lines) || !strings.HasSuffix(got, "| grep -F web") {
+			t.Errorf("got%s", got)
+		}
+	}
+}
