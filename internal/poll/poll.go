@@ -62,7 +62,7 @@ type Source[T any] struct {
 }
 
 // Poller polls one kind of object for all waiters, with one goroutine that runs while there are any. The interval grows
-// with the age of the youngest wait. If the typical duration of the work is known, the first poll is made when it is
+// with the age of the youngest wait. If the typical duration of the work is known, the interval is MaxInterval until it is
 // about to end.
 type Poller[T any] struct {
 	source Source[T]
@@ -220,7 +220,8 @@ func (p *Poller[T]) isQueued(x *wait[T]) bool { return x.kind != "" && x.kind ==
 func (p *Poller[T]) next(x *wait[T], now time.Time) time.Time {
 	elapsed, expected := now.Sub(x.began), p.durations.expected(x.kind)
 	if elapsed < expected {
-		return now.Add(max(expected-elapsed, MinInterval))
+		// The expectation may come from a single slow operation, such as a write to an unreachable amphora.
+		return now.Add(min(max(expected-elapsed, MinInterval), MaxInterval))
 	}
 	gap := (elapsed - expected) / time.Duration(cmp.Or(p.source.AgeDivisor, 3))
 	if p.isQueued(x) && len(p.waits) >= busyThreshold {
