@@ -9,12 +9,12 @@ import (
 
 // Version returns the version of Octavia's API.
 func (s *Snapshot) Version(ctx context.Context) Result[tree.Version] {
-	return Once(ctx, s, "version of Octavia", s.Cloud.APIVersion)
+	return once(ctx, s, Octavia, "version of Octavia", s.Cloud.APIVersion)
 }
 
 // balancers lists the load balancer with an ID, or for "" all.
 func (s *Snapshot) balancers(ctx context.Context, id string) listed[tree.Balancer] {
-	return list(ctx, s, "load balancers "+id, func(ctx context.Context) ([]tree.Balancer, error) {
+	return list(ctx, s, Octavia, "load balancers "+id, func(ctx context.Context) ([]tree.Balancer, error) {
 		found, err := s.Lists.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 		return ofBalancer(id, found, err)
 	})
@@ -50,7 +50,7 @@ func (s *Snapshot) ListsBalancer(ctx context.Context, id string) bool {
 // lack the parts of another project's load balancer.
 func partsOf[T any](ctx context.Context, s *Snapshot, what, id string, read func(context.Context, string) ([]T, error), balancer func(*T) string) Result[[]T] {
 	of := func(id string) listed[T] {
-		return list(ctx, s, what+" "+id, func(ctx context.Context) ([]T, error) {
+		return list(ctx, s, Octavia, what+" "+id, func(ctx context.Context) ([]T, error) {
 			found, err := read(ctx, id)
 			return ofBalancer(id, found, err)
 		})
@@ -79,11 +79,11 @@ func (s *Snapshot) Pools(ctx context.Context, balancerID string) Result[[]tree.P
 
 // Members costs a call for each pool: Octavia lists members in no other way with their weights.
 func (s *Snapshot) Members(ctx context.Context, poolID string) Result[[]tree.Member] {
-	return Once(ctx, s, "members "+poolID, func(ctx context.Context) ([]tree.Member, error) { return unlessGone(s.Cloud.Members(ctx, poolID)) })
+	return once(ctx, s, Octavia, "members "+poolID, func(ctx context.Context) ([]tree.Member, error) { return unlessGone(s.Cloud.Members(ctx, poolID)) })
 }
 
 func (s *Snapshot) monitors(ctx context.Context) listed[tree.Monitor] {
-	return list(ctx, s, "health monitors", s.Cloud.Monitors)
+	return list(ctx, s, Octavia, "health monitors", s.Cloud.Monitors)
 }
 
 // Monitors returns the health monitors of the project.

@@ -42,7 +42,7 @@ func listObjects[T any, L metav1.ListInterface](ctx context.Context, s *Snapshot
 		namespace = metav1.NamespaceAll
 	}
 	key := strings.TrimSpace(strings.Join([]string{q.what, namespace, options.LabelSelector, options.FieldSelector}, " "))
-	return list(ctx, s, key, func(ctx context.Context) ([]T, error) {
+	return list(ctx, s, Kubernetes, key, func(ctx context.Context) ([]T, error) {
 		if s.Kubernetes == nil {
 			return nil, ErrNoCluster
 		}
@@ -108,7 +108,7 @@ func named(name string) metav1.ListOptions {
 
 // ClusterUID returns the UID of the kube-system namespace.
 func (s *Snapshot) ClusterUID(ctx context.Context) Result[string] {
-	return Once(ctx, s, "cluster UID", func(ctx context.Context) (string, error) {
+	return once(ctx, s, Kubernetes, "cluster UID", func(ctx context.Context) (string, error) {
 		if s.Kubernetes == nil {
 			return "", ErrNoCluster
 		}

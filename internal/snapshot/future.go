@@ -16,6 +16,8 @@ type Result[T any] struct {
 type Future[T any] struct {
 	done   chan struct{}
 	result Result[T]
+	// api is the one to name if the read fails, or "".
+	api API
 }
 
 // ErrNoAnswer is the error of a read whose caller could wait no longer. It is a context.DeadlineExceeded.
@@ -69,6 +71,8 @@ func (f *Future[T]) failure() error {
 	}
 	return f.result.Err
 }
+
+func (f *Future[T]) awaitFailure(ctx context.Context) error { return f.Await(ctx).Err }
 
 // Together runs functions at once, and waits for them.
 func Together(all ...func()) {

@@ -28,9 +28,9 @@ func by[T any](name string, key func(*T) string) index[T] {
 	return index[T]{name, func(item *T) []string { return []string{key(item)} }}
 }
 
-// list is Once for a list.
-func list[T any](ctx context.Context, s *Snapshot, key string, read func(context.Context) ([]T, error)) listed[T] {
-	return listed[T](Once(ctx, s, key, func(ctx context.Context) (*listing[T], error) {
+// list is once for a list.
+func list[T any](ctx context.Context, s *Snapshot, api API, key string, read func(context.Context) ([]T, error)) listed[T] {
+	return listed[T](once(ctx, s, api, key, func(ctx context.Context) (*listing[T], error) {
 		items, err := read(ctx)
 		if err != nil {
 			return nil, err

@@ -16,12 +16,12 @@ import (
 
 // Features returns the extensions of Neutron that pod routes need.
 func (s *Snapshot) Features(ctx context.Context) Result[routes.Features] {
-	return Once(ctx, s, "extensions", s.Cloud.Features)
+	return once(ctx, s, Neutron, "extensions", s.Cloud.Features)
 }
 
 // PortIndex returns the ports of the project. With an error, the index is empty.
 func (s *Snapshot) PortIndex(ctx context.Context) Result[*neutron.PortIndex] {
-	found := Once(ctx, s, "ports", func(ctx context.Context) (*neutron.PortIndex, error) {
+	found := once(ctx, s, Neutron, "ports", func(ctx context.Context) (*neutron.PortIndex, error) {
 		ports, err := s.Lists.Ports(ctx, s.maxAge())
 		return neutron.IndexPorts(ports), err
 	})
@@ -43,7 +43,7 @@ func (s *Snapshot) PortGone(ctx context.Context, id string) Result[bool] {
 	if id == "" || s.PortIndex(ctx).Value.Port(id) != nil {
 		return Result[bool]{}
 	}
-	return Once(ctx, s, "port "+id, func(ctx context.Context) (bool, error) {
+	return once(ctx, s, Neutron, "port "+id, func(ctx context.Context) (bool, error) {
 		_, err := s.Cloud.Port(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) {
 			return true, nil
@@ -54,26 +54,26 @@ func (s *Snapshot) PortGone(ctx context.Context, id string) Result[bool] {
 
 // DisabledPorts returns the IDs of the project's ports that are disabled.
 func (s *Snapshot) DisabledPorts(ctx context.Context) Result[[]string] {
-	return Once(ctx, s, "disabled ports", s.Cloud.DisabledPorts)
+	return once(ctx, s, Neutron, "disabled ports", s.Cloud.DisabledPorts)
 }
 
 // DisabledNetworks returns the IDs of the visible networks that are disabled.
 func (s *Snapshot) DisabledNetworks(ctx context.Context) Result[[]string] {
-	return Once(ctx, s, "disabled networks", s.Cloud.DisabledNetworks)
+	return once(ctx, s, Neutron, "disabled networks", s.Cloud.DisabledNetworks)
 }
 
 // Subnets returns the visible subnets.
 func (s *Snapshot) Subnets(ctx context.Context) Result[[]tree.Subnet] {
-	return Once(ctx, s, "subnets", s.Lists.Subnets)
+	return once(ctx, s, Neutron, "subnets", s.Lists.Subnets)
 }
 
 // ExternalNetworks returns the visible external networks.
 func (s *Snapshot) ExternalNetworks(ctx context.Context) Result[[]tree.Network] {
-	return Once(ctx, s, "external networks", s.Cloud.ExternalNetworks)
+	return once(ctx, s, Neutron, "external networks", s.Cloud.ExternalNetworks)
 }
 
 func (s *Snapshot) groups(ctx context.Context) listed[tree.SecurityGroup] {
-	return list(ctx, s, "security groups", func(ctx context.Context) ([]tree.SecurityGroup, error) { return s.Lists.SecurityGroups(ctx, "") })
+	return list(ctx, s, Neutron, "security groups", func(ctx context.Context) ([]tree.SecurityGroup, error) { return s.Lists.SecurityGroups(ctx, "") })
 }
 
 // Groups returns the security groups of the project.
@@ -87,7 +87,7 @@ func (s *Snapshot) GroupsNamed(ctx context.Context, name string) Result[[]tree.S
 }
 
 func (s *Snapshot) floatingIPs(ctx context.Context) listed[tree.FloatingIP] {
-	return list(ctx, s, "floating IPs", func(ctx context.Context) ([]tree.FloatingIP, error) { return s.Lists.FloatingIPs(ctx, "") })
+	return list(ctx, s, Neutron, "floating IPs", func(ctx context.Context) ([]tree.FloatingIP, error) { return s.Lists.FloatingIPs(ctx, "") })
 }
 
 // FloatingIPs returns those of the project.
@@ -107,7 +107,7 @@ func (s *Snapshot) FloatingIP(ctx context.Context, address string) Result[*tree.
 
 // Router returns a router, or nil if these credentials see none with that ID.
 func (s *Snapshot) Router(ctx context.Context, id string) Result[*neutron.RouterState] {
-	return Once(ctx, s, "router "+id, func(ctx context.Context) (*neutron.RouterState, error) {
+	return once(ctx, s, Neutron, "router "+id, func(ctx context.Context) (*neutron.RouterState, error) {
 		found, err := s.Cloud.RouterState(ctx, id)
 		if err != nil {
 			return unlessGone[*neutron.RouterState](nil, fmt.Errorf("read the router: %w", err))
@@ -118,7 +118,7 @@ func (s *Snapshot) Router(ctx context.Context, id string) Result[*neutron.Router
 
 // RouterIDs finds the routers with an interface on a subnet. The list of ports lacks those of other projects.
 func (s *Snapshot) RouterIDs(ctx context.Context, subnetID string) Result[[]string] {
-	return Once(ctx, s, "routers on "+subnetID, func(ctx context.Context) ([]string, error) {
+	return once(ctx, s, Neutron, "routers on "+subnetID, func(ctx context.Context) ([]string, error) {
 		var ids []string
 		for _, p := range s.PortIndex(ctx).Value.InterfacesOn(subnetID) {
 			ids = append(ids, p.DeviceID)
@@ -151,7 +151,7 @@ func (s *Snapshot) RoutersOn(ctx context.Context, subnetID string) Result[[]*neu
 
 // OnlyRouter returns the ID of the project's router if it has just one, and the credentials may list them; else "".
 func (s *Snapshot) OnlyRouter(ctx context.Context) string {
-	if all := Once(ctx, s, "routers", s.Cloud.RouterStates).Value; len(all) == 1 {
+	if all := once(ctx, s, Neutron, "routers", s.Cloud.RouterStates).Value; len(all) == 1 {
 		return all[0].ID
 	}
 	return ""
@@ -159,7 +159,7 @@ func (s *Snapshot) OnlyRouter(ctx context.Context) string {
 
 // ForeignRouter is routes.DescribeForeignRouter.
 func (s *Snapshot) ForeignRouter(ctx context.Context, id string, subnets []string) string {
-	return Once(ctx, s, "owner of router "+id+" on "+strings.Join(subnets, ", "), func(ctx context.Context) (string, error) {
+	return once(ctx, s, Neutron, "owner of router "+id+" on "+strings.Join(subnets, ", "), func(ctx context.Context) (string, error) {
 		return routes.DescribeForeignRouter(ctx, s.Cloud, id, subnets), nil
 	}).Value
 }
@@ -177,5 +177,5 @@ func (s *Snapshot) NetworkQuotas(ctx context.Context) Result[map[string]openstac
 	if !can {
 		return Result[map[string]openstack.Quota]{Err: cloud.ErrUnsupported}
 	}
-	return Once(ctx, s, "network quotas", quotas.NetworkQuotas)
+	return once(ctx, s, Neutron, "network quotas", quotas.NetworkQuotas)
 }

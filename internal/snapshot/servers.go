@@ -12,7 +12,7 @@ import (
 )
 
 func (s *Snapshot) servers(ctx context.Context) listed[instances.Server] {
-	return list(ctx, s, "servers", func(ctx context.Context) ([]instances.Server, error) { return s.Cloud.Servers(ctx, s.maxAge()) })
+	return list(ctx, s, Nova, "servers", func(ctx context.Context) ([]instances.Server, error) { return s.Cloud.Servers(ctx, s.maxAge()) })
 }
 
 // Servers returns those of the project.
@@ -35,7 +35,7 @@ func (s *Snapshot) Server(ctx context.Context, id string, many bool) Result[*ins
 			return found
 		}
 	}
-	return Once(ctx, s, "server "+id, func(ctx context.Context) (*instances.Server, error) {
+	return once(ctx, s, Nova, "server "+id, func(ctx context.Context) (*instances.Server, error) {
 		found, err := s.Cloud.Server(ctx, id)
 		if err != nil {
 			return unlessGone[*instances.Server](nil, err)
@@ -61,7 +61,7 @@ func (s *Snapshot) Volume(ctx context.Context, id string) Result[*block.Volume] 
 			return found
 		}
 	}
-	return Once(ctx, s, "volume "+id, func(ctx context.Context) (*block.Volume, error) {
+	return once(ctx, s, CinderAPI, "volume "+id, func(ctx context.Context) (*block.Volume, error) {
 		found, err := s.Cinder.Volume(ctx, id)
 		if err != nil {
 			return unlessGone[*block.Volume](nil, fmt.Errorf("read the volume: %w", err))
@@ -113,7 +113,7 @@ func (s *Snapshot) Backups(ctx context.Context) Result[[]block.Backup] {
 
 // listOfCinder is list for all pages of a list.
 func listOfCinder[T any](ctx context.Context, s *Snapshot, what string, read func(ctx context.Context, marker string) ([]T, string, error)) listed[T] {
-	return list(ctx, s, what, func(ctx context.Context) ([]T, error) {
+	return list(ctx, s, CinderAPI, what, func(ctx context.Context) ([]T, error) {
 		var all []T
 		for marker := ""; ; {
 			page, next, err := read(ctx, marker)

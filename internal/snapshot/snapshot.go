@@ -3,6 +3,7 @@
 // writes plans from a snapshot, and reads the one object again before each write.
 //
 //	snapshot.go  the reads in progress, and those that have failed
+//	unread.go    which APIs could not be read, and why
 //	listing.go   lists with indexes, so that a look-up costs no scan
 //	cluster.go   Kubernetes
 //	events.go    its events
@@ -14,6 +15,7 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -21,6 +23,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"underlay/internal/cloud"
 	"underlay/internal/neutron"
 	"underlay/pkg/instances"
 	"underlay/pkg/loadbalancer/cloudapi"
@@ -101,7 +104,10 @@ type Snapshot struct {
 }
 
 // outcome is a read of any type.
-type outcome interface{ failure() error }
+type outcome interface {
+	failure() error
+	awaitFailure(ctx context.Context) error
+}
 
 // listCacheTTL is the maximum age of a list that the client shares. The process runs for only one command.
 const listCacheTTL = time.Minute
@@ -125,14 +131,32 @@ func New(o Options) *Snapshot {
 // Once returns the result of the first read with that key. The key names the part for people, as in "ports", and
 // always stands for the same type.
 func Once[T any](ctx context.Context, s *Snapshot, key string, read func(context.Context) (T, error)) Result[T] {
+	return once(ctx, s, "", key, read)
+}
+
+// once is Once for a known API, whose failure goes to the context's Recorder.
+func once[T any](ctx context.Context, s *Snapshot, api API, key string, read func(context.Context) (T, error)) Result[T] {
 	s.mu.Lock()
 	f, begun := s.reads[key].(*Future[T])
 	if !begun {
-		f = Begin(ctx, func(ctx context.Context) (T, error) { return within(ctx, s.Timeout, read) })
+		f = Begin(ctx, func(ctx context.Context) (T, error) {
+			value, err := within(ctx, s.Timeout, read)
+			if api != "" && errors.Is(err, cloud.ErrUnavailable) {
+				err = unavailableError{err, api}
+			}
+			return value, err
+		})
+		if ctx.Err() == nil { // otherwise another API has used up the time
+			f.api = api
+		}
 		s.reads[key] = f
 	}
 	s.mu.Unlock()
-	return f.Await(ctx)
+	found := f.Await(ctx)
+	if found.Err != nil {
+		record(ctx, f.api, f)
+	}
+	return found
 }
 
 // within calls read, unless the context has ended. After a timeout, which 0 turns off, the error is that of the context.
@@ -174,5 +198,5 @@ func (s *Snapshot) Failures() []Failure {
 
 // Project returns the ID of the project.
 func (s *Snapshot) Project(ctx context.Context) Result[string] {
-	return Once(ctx, s, "project", s.Cloud.Project)
+	return once(ctx, s, Keystone, "project", s.Cloud.Project)
 }

@@ -1,12 +1,14 @@
 package explain
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -48,10 +50,19 @@ func (s *tracer) preview(ctx context.Context, service *v1.Service) result[loadba
 	all := s.previews.get(func() *snapshot.Future[previews] {
 		return snapshot.Begin(ctx, func(ctx context.Context) (previews, error) { return s.dryRun(ctx, service) })
 	}).Await(ctx)
+	one := all.Value[service.Namespace+"/"+service.Name]
 	if all.Err != nil {
-		return result[loadbalancer.Preview]{Err: all.Err}
+		one = result[loadbalancer.Preview]{Err: all.Err}
 	}
-	return all.Value[service.Namespace+"/"+service.Name]
+	recordReadError(ctx, one.Err)
+	return one
+}
+
+// recordReadError records the error of a dry run, which also reads without the snapshot.
+func recordReadError(ctx context.Context, err error) {
+	if isReadError(err) {
+		snapshot.Record(ctx, snapshot.OpenStack, err)
+	}
 }
 
 // dryRun plans for one Service, or for all of the whole cluster.
@@ -172,7 +183,7 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	var h Hop
 	switch {
 	case f.preview.Err != nil && first(path, func(h *Hop) bool { return h.State == Unknown }) != nil:
-		return none(hopPlan, "skipped, because another check could not be completed")
+		return none(hopPlan, evidenceSkipped)
 	case errors.Is(f.preview.Err, errConfigAssumed):
 		return unchecked(hopPlan, errConfigAssumed.Error())
 	case f.preview.Err != nil:
@@ -190,13 +201,24 @@ func (f *serviceFacts) planHop(path []Hop) Hop {
 	case len(steps) > 0:
 		h = f.driftHop(steps)
 	case p.HeldBack != nil:
-		h = broken(hopPlan, "an invalid setting was not applied", "The Service has an invalid value: "+cloud.Text(p.HeldBack), f.kubectl("describe"), f.kubectl("edit"))
+		h = broken(hopPlan, "an invalid setting was not applied", "The Service has an invalid value: "+describeHeldBack(&p), f.kubectl("describe"), f.kubectl("edit"))
 	case len(p.Steps) > 0:
 		return ok(hopPlan, "the pending changes do not affect traffic")
 	default:
 		return ok(hopPlan, "no changes are pending")
 	}
 	return planFinding(h, path, p.Err != nil)
+}
+
+// describeHeldBack prefers the text of the warnings, which also says what applies until the values are corrected.
+func describeHeldBack(p *loadbalancer.Preview) string {
+	var messages []string
+	for _, notice := range p.Warnings {
+		if notice.Reason == spec.SettingHeldBack {
+			messages = append(messages, oneLine(notice.Message))
+		}
+	}
+	return cmp.Or(strings.Join(messages, "; "), cloud.Text(p.HeldBack))
 }
 
 // driftHop is the hop for steps that the controller manager has not applied.
@@ -269,6 +291,7 @@ func (s *tracer) routePlanHop(ctx context.Context) Hop {
 		}).Plan(ctx)
 		return steps, err
 	}).Await(ctx)
+	recordReadError(ctx, steps.Err)
 	switch {
 	case apierrors.IsForbidden(steps.Err), cloud.Forbidden(steps.Err):
 		return unread(hopPlan, steps.Err)

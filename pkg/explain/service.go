@@ -45,6 +45,9 @@ func (f *serviceFacts) chain() *Chain {
 			f.addressHop(), f.routerHop(), f.vipHop(), f.balancerHop(m), f.listenersHop(), f.poolsHop(m), f.unlessScaledToZero(f.membersHop(m)),
 			f.nodesHop(m), f.groupsHop(m), f.unlessScaledToZero(f.nodePortsHop(m)), f.proxyHop(m), f.wayHop(m), f.policyHop(m), f.podsHop(m),
 		}
+		if cmp.Or(f.balancer.Err, f.members.Err) != nil {
+			markSkipped(hops)
+		}
 	case f.service.Spec.Type == v1.ServiceTypeExternalName:
 		hops = []Hop{unchecked(hopAddress, "the Service is a DNS alias for "+f.service.Spec.ExternalName)}
 	default:
@@ -54,6 +57,17 @@ func (f *serviceFacts) chain() *Chain {
 		hops = append(hops, f.planHop(hops), f.running)
 	}
 	return newChain(KindService, f.service.Namespace+"/"+f.service.Name, append(hops, f.edit...)...).warn(f.currentWarnings(), f.warnings.Err)
+}
+
+const evidenceSkipped = "skipped, because another check could not be completed"
+
+// markSkipped keeps the hops that had nothing to check from reporting as missing what could not be read.
+func markSkipped(hops []Hop) {
+	for _, h := range Pointers(hops) {
+		if h.State == None && !h.doubt {
+			h.Evidence = evidenceSkipped
+		}
+	}
 }
 
 // enabled reports whether the controller manager keeps load balancers at all.

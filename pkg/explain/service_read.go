@@ -199,6 +199,9 @@ func (s *tracer) readPods(ctx context.Context, f *serviceFacts) {
 			f.waiting = snapshot.Begin(ctx, func(ctx context.Context) ([]readiness.WaitingPod, error) {
 				return readiness.Waiting(ctx, s.Kubernetes, f.service, f.endpoints.Value)
 			}).Await(ctx)
+			if ctx.Err() == nil {
+				snapshot.Record(ctx, snapshot.Kubernetes, f.waiting.Err)
+			}
 		}
 	})
 }

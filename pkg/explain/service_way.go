@@ -72,6 +72,9 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 			}
 		}
 	}
+	if len(hops) == 0 && f.served() && len(m.all) == 0 {
+		return none(hopWay, "no members found")
+	}
 	if len(hops) == 0 {
 		return none(hopWay, "there are no ready pods to check")
 	}

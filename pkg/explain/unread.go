@@ -2,7 +2,6 @@ package explain
 
 import (
 	"errors"
-	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -19,6 +18,9 @@ func unknown(hop string, err error) Hop {
 	case cloud.Unauthenticated(err) && errors.Is(err, cloud.ErrDenied) && !cloud.Forbidden(err):
 		h.Cause = "Keystone rejects the credentials: they are wrong, expired or deleted. If the controller manager uses the same credentials, it cannot make changes either."
 		h.Fix = []string{"openstack application credential list", "# put valid credentials in cloud.conf, or run this command with --os-cloud to use different ones"}
+	case errors.Is(err, cloud.ErrUnavailable):
+		h.Cause = string(snapshot.APIOf(err, snapshot.OpenStack)) + " is unavailable, or cannot be reached from this machine. If the cluster cannot reach it either, changes that need it are delayed."
+		h.Fix = []string{"# check the service's endpoint, and contact your OpenStack administrator if the error persists:", "openstack catalog list"}
 	}
 	return h
 }
@@ -39,17 +41,4 @@ func uncheckedByError(hop, subject string, err error) Hop {
 }
 
 // reason returns a short explanation of a read error.
-func reason(err error) string {
-	var status apierrors.APIStatus
-	switch {
-	case snapshot.TimedOut(err):
-		return "could not be read: the request timed out"
-	case apierrors.IsForbidden(err) && errors.As(err, &status) && status.Status().Details != nil:
-		return fmt.Sprintf("could not be read: you do not have permission to list %s", status.Status().Details.Kind)
-	}
-	var cloudErr *cloud.Error
-	if cloud.Unauthenticated(err) && errors.As(err, &cloudErr) { // the same for every call
-		err = cloudErr
-	}
-	return "could not be read: " + cloud.Text(err)
-}
+func reason(err error) string { return "could not be read: " + snapshot.Reason(err) }

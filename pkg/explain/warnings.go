@@ -2,6 +2,7 @@ package explain
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -59,12 +60,21 @@ func (c *Chain) warn(warnings []Warning, unread error) *Chain {
 		c.Hops[len(c.Hops)-1].Fix = []string{}
 	}
 	for _, w := range warnings {
-		isCause := slices.ContainsFunc(c.Hops, func(h Hop) bool { return h.Cause != "" && strings.Contains(h.Cause, w.Message) })
+		isCause := slices.ContainsFunc(c.Hops, func(h Hop) bool { return w.isPartOf(h.Cause) })
 		if !isCause && !slices.ContainsFunc(c.Warnings, w.repeats) {
 			c.Warnings = append(c.Warnings, w)
 		}
 	}
 	return c
+}
+
+// syncFailure matches what precedes the error in a SyncLoadBalancerFailed event. Releases up to 0.6.0 write the last part.
+var syncFailure = regexp.MustCompile(`^Error syncing load balancer: (failed to \w+ load balancer: )?(\w+ load balancer of Service \S+: )?`)
+
+// isPartOf reports whether a cause has all that the warning says. The two may join several errors differently.
+func (w Warning) isPartOf(cause string) bool {
+	parts := strings.Split(syncFailure.ReplaceAllString(w.Message, ""), "; ")
+	return cause != "" && !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(cause, part) })
 }
 
 func (w Warning) repeats(other Warning) bool {

@@ -171,3 +171,35 @@ func TestWarnings_OfPVC(t *testing.T) {
 		})
 	}
 }
+
+func TestWarnings_InvalidAnnotationsShownOnce(t *testing.T) {
+	const framework = "Error syncing load balancer: failed to ensure load balancer: "
+	invalid := func(s *v1.Service) {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, "loadbalancer.openstack.org/connection-limit", "plenty")
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, "loadbalancer.openstack.org/timeout-client-data", "ages")
+	}
+	wantOnce := func(t *testing.T, chain *explain.Chain) {
+		if at := chain.BrokenHop(); at == nil || !strings.Contains(at.Cause, "plenty") || !strings.Contains(at.Cause, "ages") || len(chain.Warnings) > 0 {
+			t.Errorf("want both values in the cause and no warning, got\n%s", show(chain))
+		}
+	}
+	for name, prefix := range map[string]string{"new Service": framework, "event of 0.6.0": framework + "ensure load balancer of Service shop/web: "} {
+		inCluster(t, name, func(t *testing.T, w *cluster) {
+			s := newService("web")
+			s.Annotations = map[string]string{internal: "plenty", "loadbalancer.openstack.org/class": "ages"}
+			w.create(s)
+			err := w.ensure(s)
+			if err == nil || strings.Contains(err.Error(), "ensure load balancer") {
+				t.Fatalf("got %v, want an error that does not repeat the framework's prefix", err)
+			}
+			w.warn("shop", "Service", "web", "SyncLoadBalancerFailed", prefix+err.Error())
+			wantOnce(t, w.web())
+		})
+	}
+	inCluster(t, "edited Service", func(t *testing.T, w *cluster) {
+		w.service()
+		w.change("web", invalid)
+		w.warn("shop", "Service", "web", "SettingHeldBack", "replaced by the dry run")
+		wantOnce(t, w.web())
+	})
+}

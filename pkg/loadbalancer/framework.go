@@ -3,7 +3,6 @@ package loadbalancer
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -42,7 +41,7 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 	case errors.Is(result.err, errUnfinished):
 		return nil, cloudprovider.ImplementedElsewhere
 	case result.err != nil:
-		return nil, cloud.ForEvent(fmt.Errorf("ensure load balancer of Service %s: %w", keyOf(service), result.err))
+		return nil, cloud.ForEvent(result.err)
 	case result.status == nil || result.service.UID != service.UID:
 		return nil, cloudprovider.ImplementedElsewhere // the Service waits for the first nodes, or was deleted meanwhile
 	}
@@ -68,7 +67,7 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 	case result.reported:
 		return cloudprovider.ImplementedElsewhere
 	case result.err != nil:
-		return cloud.ForEvent(fmt.Errorf("update load balancer of Service %s: %w", keyOf(service), result.err))
+		return cloud.ForEvent(result.err)
 	}
 	return nil
 }
@@ -85,7 +84,7 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 	result := c.await(ctx, service, request{priority: forService, leaving: service}, c.callers.crowded)
 	switch {
 	case result.err != nil && !result.serving:
-		return cloud.ForEvent(fmt.Errorf("delete load balancer of Service %s: %w", keyOf(service), result.err))
+		return cloud.ForEvent(result.err)
 	case !assign.Wants(service) && c.services.now().wants(service):
 		return errWantedAgain // after nil, the framework would take the finalizer and the status
 	}

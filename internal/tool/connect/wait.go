@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/report"
 	"underlay/pkg/locate"
 )
@@ -73,6 +74,7 @@ func (w *Waiter) Run(ctx context.Context, read func(context.Context) error) erro
 func (w *Waiter) Login(ctx context.Context, c *locate.Cloud) error {
 	return c.Explain(w.Run(ctx, func(ctx context.Context) error {
 		_, err := c.Client.Project(ctx)
+		snapshot.Record(ctx, snapshot.Keystone, err)
 		return err
 	}))
 }

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
@@ -59,17 +60,24 @@ func Explain(ctx context.Context, out io.Writer, args []string, o Options) error
 	}
 	ctx, cancel := o.withTimeout(ctx)
 	defer cancel()
+	ctx, reads := snapshot.WithRecorder(ctx)
 	cluster.SettleRoutes(ctx, reader)
 	anywhere := asked.namespace == "" && o.Target.Namespace == ""
 	asked.namespace = cmp.Or(asked.namespace, cluster.Namespace)
 	chains, err := asked.follow(ctx, reader)
+	if asked.meansOtherKind(err) {
+		if o.Target.Namespace != "" {
+			return unsupportedKind(asked.namespace)
+		}
+		return errors.Join(unsupportedKind(asked.namespace), fmt.Errorf("if %s is a namespace: %w", asked.namespace, err))
+	}
 	if errors.Is(err, explain.ErrNoObject) && anywhere {
 		return errors.Join(err, suggestNamespace(ctx, reader.Kubernetes, asked))
 	}
 	if err != nil {
-		return err
+		return withUnread(ctx, reads, err)
 	}
-	return o.printChains(out, chains)
+	return o.printChains(out, chains, unreadAPIs(ctx, reads, chains[0].Hops))
 }
 
 // explainWithoutCloud prints why Underlay's pods cannot start, if that is so. It always returns an error.
@@ -95,16 +103,16 @@ func (o *Options) withTimeout(ctx context.Context) (context.Context, context.Can
 }
 
 // printChains prints the first of the paths at an address, and names the others.
-func (o *Options) printChains(out io.Writer, chains []*explain.Chain) error {
+func (o *Options) printChains(out io.Writer, chains []*explain.Chain, unread []snapshot.Unread) error {
 	chain, stderr := chains[0], o.Target.Remarks()
 	for _, other := range chains[1:] {
-		report.NarrowPage(stderr).Hang(stderr, "", "Another resource has the same address. "+headline(other))
+		report.NarrowPage(stderr).Hang(stderr, "", "Another resource has the same address. "+headline(other, unread))
 	}
 	for _, hop := range chain.Hops {
 		o.Target.SuggestAll(hop.Fix)
 	}
 	if !o.JSON {
-		showChain(out, report.NarrowPage(out), chain, o.Target)
+		showChain(out, report.NarrowPage(out), chain, unread, o.Target)
 	} else if err := report.WriteJSON(out, chain); err != nil {
 		return err
 	}
@@ -112,15 +120,16 @@ func (o *Options) printChains(out io.Writer, chains []*explain.Chain) error {
 }
 
 func (o *Options) explainCluster(ctx context.Context, out io.Writer, cluster *connect.Cluster, reader *explain.Reader) error {
+	ctx, reads := snapshot.WithRecorder(ctx)
 	overview, err := o.readOverview(ctx, cluster, reader)
 	if err != nil {
-		return err
+		return withUnread(ctx, reads, err)
 	}
 	for _, finding := range overview.Findings {
 		o.Target.SuggestAll(finding.Fix)
 	}
 	if !o.JSON {
-		showOverview(out, report.NarrowPage(out), overview, o.Target)
+		showOverview(out, report.NarrowPage(out), overview, unreadAPIs(ctx, reads, lists.Map(overview.Findings, hopOf)), o.Target)
 	} else if err := report.WriteJSON(out, overview); err != nil {
 		return err
 	}

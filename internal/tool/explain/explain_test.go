@@ -84,6 +84,9 @@ func TestExplain_Arguments(t *testing.T) {
 		"with the address 192.0.2.1":    {"192.0.2.1"},
 		"PersistentVolume pvc-9":        {"pv/pvc-9"},
 		"unsupported kind job":          {"job", "web-0"},
+		"unsupported kind deploy:":      {"deploy/web", "-n", "shop"},
+		"kind deployment.apps:":         {"deployment.apps/web"},
+		"if ingress is a namespace":     {"ingress/web"},
 		"find pod default/web-9":        {"pod/web-9"},
 		"is not a valid name":           {"node", "shop/blue-0"},
 		"PersistentVolumeClaim shop/db": {"pvc/db", "-n", "shop"},
@@ -104,7 +107,7 @@ func TestExplain_MarksBrokenHop(t *testing.T) {
 	w.Cloud.SetLoadBalancerStatus(w.Cloud.LoadBalancers()[0].ID, "ERROR")
 	code, out := w.explain("text", "svc/web", "-n", "shop")
 	for _, want := range []string{
-		"Service shop/web is broken. Failed check: load balancer\n", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on the load balancer failed", "\nFix:\n  openstack loadbalancer failover ",
+		"Service shop/web is broken. Failed check: load balancer\nThis report is incomplete: the Kubernetes API server", "\n> broken    load balancer    ", "\n  unknown   pods", "\nCause: The last operation on the load balancer failed", "\nFix:\n  openstack loadbalancer failover ",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
@@ -219,9 +222,10 @@ func TestExplain_TakesPod(t *testing.T) {
 	w := newLiving(t)
 	kubetest.Create(t, w.Kube.CoreV1().Pods("shop"), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "db-0"}, Spec: v1.PodSpec{NodeName: "blue-0"}})
 	kubetest.Create(t, w.Kube.CoreV1().Services("pods"), &v1.Service{ObjectMeta: metav1.ObjectMeta{Name: "api"}, Spec: v1.ServiceSpec{Ports: []v1.ServicePort{{Port: 80}}}})
+	kubetest.Create(t, w.Kube.CoreV1().Pods("jobs"), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "mail"}})
 	for args, want := range map[string]string{
 		"pod/db-0 -n shop": "Pod shop/db-0", "po shop/db-0": "Pod shop/db-0", "shop/db-0": "Pod shop/db-0",
-		"pod/db-0": "another namespace: shop/db-0", "pods/api": "Service pods/api",
+		"pod/db-0": "another namespace: shop/db-0", "pods/api": "Service pods/api", "jobs/mail": "Pod jobs/mail",
 	} {
 		if _, out := w.explain("text", strings.Fields(args)...); !strings.Contains(out, want) {
 			t.Errorf("%s: no %q in\n%s", args, want, out)

@@ -9,6 +9,7 @@ import (
 
 	"underlay/internal/finding"
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
@@ -22,8 +23,11 @@ const (
 )
 
 // showChain prints a line for each hop, marks the one to repair, and prints each cause with its fix.
-func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.Options) {
-	p.Hang(out, "", headline(c), color.Bold)
+func showChain(out io.Writer, p *report.Page, c *explain.Chain, unread []snapshot.Unread, target connect.Options) {
+	p.Hang(out, "", headline(c, unread), color.Bold)
+	if c.BrokenHop() != nil {
+		ShowUnread(out, p, unread)
+	}
 	report.Line(out, "")
 	states, hops := 0, 0
 	for _, hop := range c.Hops {
@@ -49,7 +53,7 @@ func showChain(out io.Writer, p *report.Page, c *explain.Chain, target connect.O
 	}
 	ShowWarnings(out, p, c.Warnings, "svc")
 	ofStorage := c.Kind == explain.KindClaim || c.Kind == explain.KindVolume
-	if at == nil && len(c.Unread()) == 0 && !ofStorage {
+	if at == nil && len(c.Unread()) == 0 && len(unread) == 0 && !ofStorage {
 		showUnseen(out, p, target)
 	}
 }
@@ -82,14 +86,16 @@ func Commands(fix []string) []text.Command {
 }
 
 // headline returns the first line of the output, which summarizes the result.
-func headline(c *explain.Chain) string {
+func headline(c *explain.Chain, unread []snapshot.Unread) string {
 	name := c.Kind + " " + c.Name
 	waits := slices.IndexFunc(c.Hops, func(h explain.Hop) bool { return h.State == explain.Waiting })
 	switch at := c.BrokenHop(); {
 	case at != nil:
 		return name + " is " + string(at.State) + ". Failed check: " + finding.Label(at.Hop)
+	case len(unread) > 0:
+		return name + incomplete + ": " + describeUnread(unread)
 	case len(c.Unread()) > 0:
-		return name + ": no problem was found, but requests failed for: " + finding.Labels(c.Unread())
+		return name + incomplete + firstUnknown(c.Hops)
 	case waits >= 0:
 		return name + " is waiting for an operation to finish: " + finding.Label(c.Hops[waits].Hop)
 	case len(c.Unchecked) > 0:
@@ -101,17 +107,20 @@ func headline(c *explain.Chain) string {
 }
 
 // showOverview prints each finding with what it affects, its cause and its fix.
-func showOverview(out io.Writer, p *report.Page, o *explain.Overview, target connect.Options) {
+func showOverview(out io.Writer, p *report.Page, o *explain.Overview, unread []snapshot.Unread, target connect.Options) {
 	name, nodes := "Cluster "+o.Name, step.Count(o.Checked[explain.KindNode], "node")+", "
 	if target.Namespace != "" {
 		name, nodes = "Namespace "+target.Namespace, ""
 	}
-	p.Hang(out, "", overviewHeadline(name, o), color.Bold)
+	p.Hang(out, "", overviewHeadline(name, o, unread), color.Bold)
+	if o.Has(explain.Broken, explain.Degraded) {
+		ShowUnread(out, p, unread)
+	}
 	p.Print(out, "Checked: %s%s with a load balancer, %s", nodes,
 		step.Count(o.Checked[explain.KindService], "Service"), step.Count(o.Checked[explain.KindClaim], "PVC"))
 	p.Findings(out, lists.Map(o.Findings, printable))
 	ShowWarnings(out, p, o.Warnings, "svc")
-	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) {
+	if !o.Has(explain.Broken, explain.Degraded, explain.Unknown) && len(unread) == 0 {
 		showUnseen(out, p, target)
 	}
 }
@@ -126,14 +135,18 @@ func ShowStartupFailures(out io.Writer, p *report.Page, all []finding.Finding) {
 	report.Line(out, "")
 }
 
-func overviewHeadline(name string, o *explain.Overview) string {
+func overviewHeadline(name string, o *explain.Overview, unread []snapshot.Unread) string {
 	found := slices.DeleteFunc(slices.Clone(o.Findings), func(f explain.Finding) bool { return f.State != explain.Broken && f.State != explain.Degraded })
 	switch {
 	case len(found) == 1:
 		return name + " has 1 problem"
 	case len(found) > 1:
 		return fmt.Sprintf("%s has %d problems, listed by severity", name, len(found))
-	case o.Has(explain.Unknown, explain.None):
+	case len(unread) > 0:
+		return name + incomplete + ": " + describeUnread(unread)
+	case o.Has(explain.Unknown):
+		return name + incomplete + firstUnknown(lists.Map(o.Findings, hopOf))
+	case o.Has(explain.None):
 		return name + ": no problem was found, but some checks were skipped"
 	case len(o.Warnings) > 0:
 		return name + ": no problem was found" + butWarnings(o.Warnings)

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"underlay/pkg/explain"
 )
 
@@ -22,6 +24,8 @@ type target struct {
 	port int
 	// orNamespace is the word for the kind pod, if it can also be the namespace of NAMESPACE/NAME.
 	orNamespace string
+	// orKind: the namespace of NAMESPACE/NAME is also the name of an unsupported kind.
+	orKind bool
 }
 
 // The kinds of objects, as the command line has them.
@@ -40,6 +44,26 @@ var kindNames = map[string]string{
 	"pvc": KindClaim, "pvcs": KindClaim, "persistentvolumeclaim": KindClaim, "persistentvolumeclaims": KindClaim, "claim": KindClaim,
 	"pv": KindVolume, "pvs": KindVolume, "persistentvolume": KindVolume, "persistentvolumes": KindVolume,
 	"pod": KindPod, "pods": KindPod, "po": KindPod,
+}
+
+// otherKinds are kubectl's names for common kinds that the command does not take.
+var otherKinds = strings.Fields(`deploy deployment deployments sts statefulset statefulsets ds daemonset daemonsets
+	rs replicaset replicasets job jobs cj cronjob cronjobs ing ingress ingresses gateway gateways ep endpoints
+	endpointslice endpointslices ns namespace namespaces cm configmap configmaps secret secrets
+	sc storageclass storageclasses vs volumesnapshot volumesnapshots volumeattachment volumeattachments`)
+
+// isOtherKind also recognizes a kind with its API group, such as deployment.apps. A namespace has no dot.
+func isOtherKind(word string) bool {
+	return slices.Contains(otherKinds, strings.ToLower(word)) || strings.Contains(word, ".")
+}
+
+// meansOtherKind reports whether the error of follow shows that a word such as "deploy" was not meant as a namespace.
+func (t target) meansOtherKind(err error) bool {
+	return t.orKind && (errors.Is(err, explain.ErrNoObject) || apierrors.IsForbidden(err))
+}
+
+func unsupportedKind(word string) error {
+	return fmt.Errorf("unsupported kind %s: use service, node, pod, pvc or pv", word)
 }
 
 // KindOf returns the kind that a word stands for, or "".
@@ -68,11 +92,11 @@ func parseTarget(args []string) (target, error) {
 		}
 		t.kind, parts = kind, parts[1:]
 	} else if len(args) > 1 {
-		return t, fmt.Errorf("unsupported kind %s: use service, node, pod, pvc or pv", args[0])
+		return t, unsupportedKind(args[0])
 	}
 	t.name = parts[len(parts)-1]
 	if len(parts) == 2 {
-		t.namespace = parts[0]
+		t.namespace, t.orKind = parts[0], t.kind == "" && isOtherKind(parts[0])
 	}
 	mostParts := 2
 	if t.kind == KindNode || t.kind == KindVolume { // these have no namespace

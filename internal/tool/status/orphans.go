@@ -62,6 +62,9 @@ func (s *reading) readOrphans(ctx context.Context) error {
 	// A Service is created before its objects, so the Services are read again, after the cloud.
 	services, err := connect.ListServices(ctx, reader.Kubernetes)
 	if err != nil {
+		if ctx.Err() == nil {
+			snapshot.Record(ctx, snapshot.Kubernetes, err)
+		}
 		return fmt.Errorf("look for orphans: %w", err)
 	}
 	cluster := owner.Cluster{Name: reader.ClusterName, UID: read.ClusterUID(ctx).Value, Alias: explain.Alias(services)}

@@ -17,6 +17,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/snapshot"
 	"underlay/internal/tool/connect"
+	explaincmd "underlay/internal/tool/explain"
 	"underlay/internal/tool/report"
 	"underlay/pkg/explain"
 )
@@ -37,12 +38,20 @@ func Run(ctx context.Context, out io.Writer, o Options) error {
 	if err != nil {
 		return runWithoutCloud(ctx, out, o, err)
 	}
+	ctx, reads := snapshot.WithRecorder(ctx)
 	r, unread := Read(ctx, cluster, o)
 	switch {
 	case r == nil:
 		return unread
 	case o.JSON:
 		return errors.Join(report.WriteJSON(out, r), unread)
+	}
+	apis := reads.Unread(ctx, func(u snapshot.Unread) bool {
+		return errors.Is(unread, u.Err) || u.API == snapshot.Nova // no table needs Nova, but the check of every node does
+	})
+	if len(apis) > 0 {
+		explaincmd.ShowUnread(out, report.NarrowPage(out), apis)
+		report.Line(out, "")
 	}
 	r.show(out, report.NewPage(out), o.Target)
 	return unread
