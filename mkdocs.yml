@@ -116,7 +116,6 @@ nav:
           - Volumes: developing/design-of-volumes.md
           - States of volumes: developing/volume-decisions.md
           - Routes and nodes: developing/design-of-routes.md
-          - CLI output: developing/design-of-the-tool.md
           - Performance: developing/performance.md
           - explanation/volumes-cost.md
       - Decisions:

@@ -18,7 +18,7 @@ CHART_PAGES = {
     "charts/openstack-cloud-controller-manager/README.md": "docs/reference/ccm-chart.md",
     "charts/openstack-cinder-csi/README.md": "docs/reference/csi-chart.md",
 }
-NOT_SEARCHED = ("adr/", "developing/", "explanation/volumes-cost.", "how-to/simulate-a-cloud.")
+NOT_SEARCHED = ("adr/", "developing/", "explanation/volumes-cost.")
 
 
 def on_config(config):

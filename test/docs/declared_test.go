@@ -35,8 +35,13 @@ var runbooks = []struct {
 	{"docs/how-to/volumes-do-not-work.md", slices.Concat(controller.Events(), confwatch.Events), nil},
 }
 
-// TestRunbook_EveryWarning: a warning without a row leaves its reader alone.
+// TestRunbook_EveryWarning: a runbook names each warning, or links to the event reference, which has an action for it.
 func TestRunbook_EveryWarning(t *testing.T) {
+	hasAction := map[string]bool{}
+	for section := range strings.SplitSeq(read(t, "docs/reference/events.md"), "\n## ") {
+		reason, text, _ := strings.Cut(section, "\n")
+		hasAction[reason] = strings.Contains(text, "**Action:** ")
+	}
 	for _, book := range runbooks {
 		content, err := os.ReadFile(filepath.Join(root, book.page))
 		if err != nil {
@@ -50,8 +55,9 @@ func TestRunbook_EveryWarning(t *testing.T) {
 			t.Fatalf("%s: found only %d events", book.page, len(warnings))
 		}
 		for reason, warning := range warnings {
-			if warning && !strings.Contains(string(content), "`"+reason+"`") {
-				t.Errorf("%s does not name the warning %s", book.page, reason)
+			linked := hasAction[reason] && strings.Contains(string(content), "(../reference/events.md)")
+			if warning && !linked && !strings.Contains(string(content), "`"+reason+"`") {
+				t.Errorf("%s leads to no action for the warning %s", book.page, reason)
 			}
 		}
 		for _, reason := range book.others {
@@ -99,7 +105,7 @@ func TestMetricsExist(t *testing.T) {
 		for _, command := range p.commands() {
 			for _, name := range ourMetric.FindAllString(command, -1) {
 				named[name] = true
-				if !declared[name] && name != owner.UnwatchedTag {
+				if !declared[strings.TrimSuffix(name, "_bucket")] && name != owner.UnwatchedTag {
 					t.Errorf("%s: there is no metric %s", p.path, name)
 				}
 			}

@@ -27,6 +27,11 @@ type page struct {
 	blocks []block
 }
 
+// retired reports whether the page remains only for released links, and so is in no index.
+func (p page) retired() bool {
+	return slices.Contains(p.prose, "<!-- Kept for released links. -->")
+}
+
 type block struct {
 	language string
 	lines    []string
@@ -262,7 +267,7 @@ func TestIndexes_Complete(t *testing.T) {
 			if folder == "docs" && strings.HasPrefix(within, "adr/") && filepath.Base(within) != "README.md" {
 				continue // that folder has its own index
 			}
-			if inside && !strings.Contains(string(content), "("+within+")") {
+			if inside && !p.retired() && !strings.Contains(string(content), "("+within+")") {
 				t.Errorf("%s does not link %s", index, within)
 			}
 		}

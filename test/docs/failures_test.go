@@ -6,6 +6,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"underlay/internal/lists"
+	"underlay/internal/testing/releases"
 )
 
 // TestFailures_EachHasATest: every regression test in testdata/failures.tsv exists.
@@ -29,10 +32,23 @@ func TestFailures_EachHasATest(t *testing.T) {
 // TestUsersPages_NameNoTestsOrCommits: a user has releases. A command that measures a figure may select tests.
 func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
 	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|explanation|reference|tutorial)/)`)
-	named := regexp.MustCompile("`Test[A-Z]\\w+`|27f3a70|0ab5aaf|006ab96|ebc20bb|6c221a4|28dc150")
+	commits := lists.Map(releases.All(), releases.Release.ShortCommit)
+	named := regexp.MustCompile("`Test[A-Z]\\w+`|" + strings.Join(commits, "|"))
 	for _, p := range pages(t) {
 		if found := named.FindString(strings.Join(p.prose, "\n")); found != "" && forUsers.MatchString(p.path) {
 			t.Errorf("%s names %s", p.path, found)
+		}
+	}
+}
+
+// TestGuides_NoReleaseHistory: earlier releases appear only in the upgrade notes, and in warnings about data.
+func TestGuides_NoReleaseHistory(t *testing.T) {
+	guides := regexp.MustCompile(`^docs/(how-to|explanation|reference|tutorial)/`)
+	exempt := regexp.MustCompile(`/(upgrade-notes|back-up-volumes|use-volumes|volumes)\.md$`)
+	release := regexp.MustCompile(`(Underlay|[Rr]elease)\s0\.\d+|\s0\.[1-9]\d*\.\d+`)
+	for _, p := range pages(t) {
+		if found := release.FindString(strings.Join(p.prose, "\n")); found != "" && guides.MatchString(p.path) && !exempt.MatchString(p.path) {
+			t.Errorf("%s names a release: %q", p.path, found)
 		}
 	}
 }

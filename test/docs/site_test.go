@@ -15,7 +15,7 @@ func TestSidebar_Complete(t *testing.T) {
 		name, inManual := strings.CutPrefix(p.path, "docs/")
 		if at := slices.Index(listed, name); inManual && at >= 0 {
 			listed = slices.Delete(listed, at, at+1)
-		} else if inManual {
+		} else if inManual && !p.retired() {
 			t.Errorf("mkdocs.yml lacks %s", name)
 		}
 	}

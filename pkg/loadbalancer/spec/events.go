@@ -53,7 +53,7 @@ var (
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",
 		Advice:  "[Set source ranges](../how-to/use-ipv6.md#internal-ipv6-services) for both IP families."})
 	IPv6ClientsRestricted = warning(telemetry.Event{Reason: "IPv6ClientsRestricted",
-		Meaning: "Release 0.3.0 restricted this internal Service, or some of its ports, to IPv6 clients inside the project, even if the source ranges contain `::/0`. The restriction stays after an upgrade.",
+		Meaning: "This internal Service, or some of its ports, allows only IPv6 clients inside the project, even if the source ranges contain `::/0`. An upgrade has preserved this restriction.",
 		Advice:  "Replace `::/0` in `spec.loadBalancerSourceRanges` with the ranges of the clients. To allow all IPv6 clients, use `2000::/3` and `fc00::/7`."})
 	SourceRangesNotEnforced = warning(telemetry.Event{Reason: "SourceRangesNotEnforced",
 		Meaning: "With `ovn`, a security group rule or port allows clients outside the source ranges, or cannot be checked.",
