@@ -23,6 +23,8 @@ stays in it. Sets .Installed.secret:
       {{- $_ := set $write $file $text -}}
     {{- else if include "openstack-cinder-csi.lacks" (list (get $live $file) $text) -}}
       {{- fail (printf "\n\n%s in the Secret %s was not written by Helm, and the values have other settings. To keep it, run \"%s\" and set secret.create=false. To replace it, delete the Secret and upgrade again.\n" $file $name $protect) -}}
+    {{- else if include "openstack-cinder-csi.lacks" (list $text (get $live $file)) -}}
+      {{- include "openstack-cinder-csi.note" (list $root (printf "WARNING: %s in the Secret %s was changed outside Helm, and has settings that the values lack. They stay in effect. To remove them, update the Secret with kubectl: see docs/how-to/change-cloud-conf.md." $file $name)) -}}
     {{- end -}}
   {{- end -}}
   {{- $workload := $root.Installed.workload -}}

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 
@@ -27,7 +26,6 @@ import (
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	simulator "underlay/sandbox/openstack"
-	"underlay/test/internal/barepod"
 	"underlay/test/internal/guide"
 	"underlay/test/internal/helm"
 	"underlay/test/internal/testcluster"
@@ -35,48 +33,49 @@ import (
 
 var readme = filepath.Join(guide.Root, "README.md")
 
-// TestReadme_Install runs the README's commands on a workstation without apt-get, kubectl or a container engine, and
-// then the program of the pushed image with the installed pod's arguments, Secret and permissions.
+// TestReadme_Install runs the README's commands on a workstation without apt-get or a container engine, and then the
+// program of the pushed image with the installed pod's arguments, Secret and permissions. It follows the guides from
+// there to the uninstallation, also for a release that was installed with --set-file.
 func TestReadme_Install(t *testing.T) {
 	skip.Lab(t)
-	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Etcd, kube.APIServer, kube.ControllerManager)
+	binaries, err := kube.Build(t.Context(), kube.LogProgress(os.Stderr), kube.Etcd, kube.APIServer, kube.ControllerManager, kube.Kubectl)
 	must(t, err)
 	commands := guide.BlocksOf(t, readme, "Install")[1]
-	if len(commands) != 3 {
-		t.Fatalf("got %q, want three commands", commands)
+	if len(commands) != 4 {
+		t.Fatalf("got %q, want four commands", commands)
 	}
+	push, createSecret, writeValues, install := commands[0], commands[1], commands[2], commands[3]
 	for _, major := range []helm.Version{helm.V3, helm.V4} {
 		t.Run(string(major), func(t *testing.T) {
 			w := testcluster.Start(t, sandbox.Options{Binaries: binaries})
-			user := newWorkstation(t, major, w.Kubeconfig())
-			user.write("cloud.conf", cloudConf(t, w))
-			user.run(loginCommand(t) + " --plain-http --username me --password right")
-			user.run(commands...)
+			user := &operator{workstation: newWorkstation(t, major, binaries[kube.Kubectl], w.Kubeconfig()), world: w, upgrade: install}
+			user.run(loginCommand(t)+" --plain-http --username me --password right", push)
 
-			pod := installedPod(t, w)
-			host := barepod.Host{Plane: w.ControlPlane(), Client: w.Client, Programs: map[string]string{sandbox.ControllerName: pullProgram(t, pod.Containers[0])}}
-			host.Start(t, metav1.NamespaceSystem, pod)
-			_, err := w.Join(t.Context(), "node-1")
-			must(t, err)
-			w.Untainted("node-1")
-			w.Serve("web", nil, testcluster.TCP(80))
-			w.Address("web")
-
-			// An upgrade keeps the values and applies cloud.conf. The command of the guide leaves the Secret as it is.
-			changed := cloudConf(t, w) + "create-monitor=true\n"
-			user.write("cloud.conf", changed)
-			user.run("echo 'logVerbosityLevel: 4' >> values.yaml", commands[2], guide.Block(t, "deploy.md", "Install with Helm", "helm "))
-			upgraded := installedPod(t, w).Containers[0]
-			if upgraded.Image != pod.Containers[0].Image || !slices.Contains(upgraded.Args, "--v=4") {
-				t.Errorf("after the upgrade: got %s %q", upgraded.Image, upgraded.Args)
-			}
-			secret := kubetest.Get[*v1.Secret](t, w.Client.CoreV1().Secrets(metav1.NamespaceSystem), "cloud-config")
-			if got := string(secret.Data["cloud.conf"]); got != changed {
-				t.Errorf("after the upgrade, the Secret has\n%s", got)
-			}
-			if out, err := user.try(strings.Replace(commands[2], "-f values.yaml", "", 1)); err == nil || !strings.Contains(out, "image.repository") {
-				t.Errorf("an upgrade without the values: got %v and %s", err, out)
-			}
+			user.scenario("kubectl", func(o *operator) {
+				o.install(createSecret, writeValues, install)
+				o.rotateWhileServing()
+				o.initializeExistingNode()
+				o.useExistingLoadBalancer()
+				o.maintainWithKubectl()
+				o.usePullSecret()
+				if out, err := o.try(strings.Replace(install, "-f values.yaml", "--set logVerbosityLevel=4", 1)); err == nil || !strings.Contains(out, "image.repository") {
+					o.t.Errorf("an upgrade without the values: got %v and %s", err, out)
+				}
+				o.uninstall()
+			})
+			user.scenario("set-file", func(o *operator) {
+				o.install(writeValues, install+setFile)
+				o.maintainWithHelm()
+				o.switchToKubectl()
+				o.uninstall()
+			})
+			user.scenario("set-file, then kubectl", func(o *operator) {
+				o.install(writeValues, install+setFile)
+				o.mixHelmAndKubectl()
+				o.switchToKubectl()
+				o.maintainWithKubectl()
+				o.uninstall()
+			})
 		})
 	}
 }
@@ -101,9 +100,8 @@ func loginCommand(t *testing.T) string {
 }
 
 // cloudConf returns that of the README, with the values of the simulated cloud.
-func cloudConf(t *testing.T, w *testcluster.World) string {
+func cloudConf(t *testing.T, w *testcluster.World, credential simulator.ApplicationCredential) string {
 	t.Helper()
-	credential := w.Cloud.AddApplicationCredential(simulator.ApplicationCredentialSpec{})
 	values := map[string]string{
 		"auth-url": simulator.IdentityURL(w.URL), "application-credential-id": credential.ID, "application-credential-secret": credential.Secret,
 	}
@@ -155,14 +153,14 @@ type workstation struct {
 	registry string
 }
 
-func newWorkstation(t *testing.T, major helm.Version, kubeconfig string) workstation {
+func newWorkstation(t *testing.T, major helm.Version, kubectl, kubeconfig string) workstation {
 	t.Helper()
 	w, path := workstation{t: t, dir: t.TempDir(), registry: startRegistry(t, "")}, t.TempDir()
 	// The commands write files, so they run in a copy. Only make runs in the source tree, for its compiled packages.
 	must(t, os.CopyFS(filepath.Join(w.dir, "charts"), os.DirFS(filepath.Join(guide.Root, "charts"))))
 	root, err := filepath.Abs(guide.Root)
 	must(t, err)
-	for _, program := range []string{"go", "make", "sed", "uname", "find"} {
+	for _, program := range []string{"go", "make", "sed", "uname", "find", "grep"} {
 		found, err := exec.LookPath(program)
 		must(t, err)
 		must(t, os.Symlink(found, filepath.Join(path, program)))
@@ -170,6 +168,7 @@ func newWorkstation(t *testing.T, major helm.Version, kubeconfig string) worksta
 	program, err := helm.Program(major)
 	must(t, err)
 	must(t, os.Symlink(program, filepath.Join(path, "helm")))
+	must(t, os.Symlink(kubectl, filepath.Join(path, "kubectl")))
 	config, err := os.UserConfigDir()
 	must(t, err)
 	w.env = []string{"PATH=" + path, "HOME=" + w.dir, "KUBECONFIG=" + kubeconfig, "ROOT=" + root, "XDG_CONFIG_HOME=" + config, "HELM_CONFIG_HOME=" + w.dir}
@@ -192,10 +191,13 @@ func (w workstation) try(commands ...string) (string, error) {
 	return string(out), err
 }
 
-func (w workstation) run(commands ...string) {
+// run returns the output of commands that must succeed without a warning, apart from the one that the guide mentions.
+func (w workstation) run(commands ...string) string {
 	w.t.Helper()
+	const firstApply = "Warning: resource secrets/cloud-config is missing the kubectl.kubernetes.io/last-applied-configuration"
 	out, err := w.try(commands...)
-	if err != nil || strings.Contains(out, "Warning") {
+	if err != nil || strings.Contains(strings.ReplaceAll(out, firstApply, ""), "Warning") {
 		w.t.Fatalf("%q: %v\n%s", commands, err, out)
 	}
+	return out
 }
