@@ -25,6 +25,7 @@ import (
 
 	"underlay/internal/endpoints"
 	"underlay/internal/lease"
+	"underlay/internal/nodemetrics"
 	"underlay/internal/poll"
 	"underlay/internal/secrets"
 	"underlay/pkg/config"
@@ -290,6 +291,9 @@ func (p *Provider) SetInformers(factory informers.SharedInformerFactory) {
 	lister := factory.Core().V1().Nodes().Lister()
 	p.nodes.Store(&lister)
 	nodes := factory.Core().V1().Nodes().Informer()
+	if _, err := nodes.AddEventHandler(nodemetrics.Handler()); err != nil {
+		klog.Background().Error(err, "Cannot watch nodes; the metrics will not show uninitialized nodes")
+	}
 	if p.routes != nil {
 		if _, err := nodes.AddEventHandler(p.routes.NodeHandler()); err != nil {
 			klog.Background().Error(err, "Cannot watch nodes; new nodes get their routes at the next periodic reconcile")

@@ -6,12 +6,13 @@ import (
 	"k8s.io/component-base/metrics"
 	"k8s.io/component-base/metrics/legacyregistry"
 
+	"underlay/internal/nodemetrics"
 	"underlay/internal/telemetry"
 )
 
 // Metrics lists all metrics of this package.
 func Metrics() []telemetry.Metric {
-	return []telemetry.Metric{metricMissing, metricLimit, metricGone, metricFailovers, metricUnmanaged}
+	return []telemetry.Metric{metricMissing, metricLimit, metricGone, metricFailovers, metricUnmanaged, nodemetrics.Uninitialized}
 }
 
 var (

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/csimetrics"
 )
 
 // frequentCalls are the calls that sidecars and the kubelet repeat all the time.
@@ -18,6 +20,7 @@ var frequentCalls = map[string]bool{
 	"Probe": true, "GetPluginInfo": true, "GetPluginCapabilities": true,
 	"ControllerGetCapabilities": true, "GroupControllerGetCapabilities": true,
 	"NodeGetCapabilities": true, "NodeGetVolumeStats": true, "ListVolumes": true, "ListSnapshots": true,
+	"GetCapacity": true, "ControllerGetVolume": true, "ControllerGetVolumeHealth": true, "ControllerListVolumeHealth": true,
 }
 
 // logCalls logs and counts each call, and gives every error a gRPC code.
@@ -29,7 +32,7 @@ func logCalls(ctx context.Context, request any, info *grpc.UnaryServerInfo, next
 	answer, err := recoverPanic(klog.NewContext(ctx, log), method, request, next)
 	err = forEvent(withCode(err))
 	took := time.Since(started)
-	calls.WithLabelValues(method, status.Code(err).String()).Observe(took.Seconds())
+	csimetrics.ObserveCall(method, err, took)
 	values := []any{"rpc", method, "code", status.Code(err).String(), "took", took.Round(time.Millisecond)}
 	switch {
 	case err != nil:
@@ -47,7 +50,7 @@ func logCalls(ctx context.Context, request any, info *grpc.UnaryServerInfo, next
 func recoverPanic(ctx context.Context, method string, request any, next grpc.UnaryHandler) (answer any, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			panics.Inc()
+			csimetrics.CountPanic()
 			klog.FromContext(ctx).Error(nil, "Call panicked", "rpc", method, "panic", p, "stack", string(debug.Stack()))
 			answer, err = nil, status.Errorf(codes.Aborted, "%s panicked, see the driver's log; the call can be retried", method)
 		}

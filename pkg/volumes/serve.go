@@ -11,6 +11,8 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc"
 	"k8s.io/klog/v2"
+
+	"underlay/internal/csimetrics"
 )
 
 // Options configure Serve.
@@ -39,7 +41,7 @@ const stopTimeout = 20 * time.Second
 // cannot be served or the kubelet refuses the driver. Once the driver answers on its socket, /healthz
 // takes connections too.
 func Serve(ctx context.Context, o Options) error {
-	registerMetrics()
+	csimetrics.Register()
 	path, err := SocketPath(o.Endpoint)
 	if err != nil {
 		return err

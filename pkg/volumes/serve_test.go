@@ -24,6 +24,7 @@ import (
 	"k8s.io/klog/v2"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
+	"underlay/internal/csimetrics"
 	"underlay/internal/testing/porttest"
 	"underlay/internal/testing/skip"
 	"underlay/pkg/volumes"
@@ -261,6 +262,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	if code, body := get("/healthz"); code != http.StatusOK {
 		t.Errorf("got %d: %s", code, body)
 	}
+	new(csimetrics.Failures).Set("delete 1", "DeleteVolume", "volume 1", true)
 	_, body := get("/metrics")
 	for _, m := range volumes.Metrics() {
 		if !strings.Contains(body, "# HELP "+m.Name) {

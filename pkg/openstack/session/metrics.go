@@ -13,7 +13,7 @@ import (
 // The table of all metrics of this package. The first three have the names that
 // openstack-cloud-controller-manager gives them, so that dashboards keep working;
 // the label code is ours.
-var table = struct{ duration, requests, failures, reachable, lastAnswer telemetry.Metric }{
+var table = struct{ duration, requests, failures, reachable, lastAnswer, rejected telemetry.Metric }{
 	duration: telemetry.Metric{
 		Name: "openstack_api_request_duration_seconds", Type: "histogram", Labels: []string{"request"},
 		Meaning: "Duration of one attempt of an OpenStack API request, in seconds, from sending it to the last byte of the response.",
@@ -34,11 +34,16 @@ var table = struct{ duration, requests, failures, reachable, lastAnswer telemetr
 		Name: "underlay_cloud_last_answer_timestamp_seconds", Type: "gauge",
 		Meaning: "When OpenStack last responded, in seconds since 1970.",
 	},
+	rejected: telemetry.Metric{
+		Name: "underlay_cloud_credentials_rejected", Type: "gauge",
+		Meaning: "Number of clouds that rejected the credentials in use at the last login.",
+		Advice:  "Above 0: rotate the credentials.",
+	},
 }
 
 // Metrics lists what this package measures, sorted by name.
 func Metrics() []telemetry.Metric {
-	all := []telemetry.Metric{table.duration, table.requests, table.failures, table.reachable, table.lastAnswer}
+	all := []telemetry.Metric{table.duration, table.requests, table.failures, table.reachable, table.lastAnswer, table.rejected}
 	slices.SortFunc(all, func(a, b telemetry.Metric) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -49,9 +54,10 @@ var (
 	requestErrorsTotal = table.failures.CounterVec()
 	cloudReachable     = table.reachable.Gauge()
 	cloudLastAnswer    = table.lastAnswer.Gauge()
+	cloudsRejecting    = table.rejected.Gauge()
 )
 
 // registerMetrics makes the metrics visible to the process's /metrics.
 var registerMetrics = sync.OnceFunc(func() {
-	legacyregistry.MustRegister(requestDuration, requestsTotal, requestErrorsTotal, cloudReachable, cloudLastAnswer)
+	legacyregistry.MustRegister(requestDuration, requestsTotal, requestErrorsTotal, cloudReachable, cloudLastAnswer, cloudsRejecting)
 })

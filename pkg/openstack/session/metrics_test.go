@@ -92,8 +92,8 @@ func TestReachable(t *testing.T) {
 // The table has everything that a reference page needs.
 func TestMetricsTable(t *testing.T) {
 	all := Metrics()
-	if len(all) != 5 || !slices.IsSortedFunc(all, func(a, b telemetry.Metric) int { return strings.Compare(a.Name, b.Name) }) {
-		t.Errorf("got %d metrics, want 5, sorted by name", len(all))
+	if len(all) != 6 || !slices.IsSortedFunc(all, func(a, b telemetry.Metric) int { return strings.Compare(a.Name, b.Name) }) {
+		t.Errorf("got %d metrics, want 6, sorted by name", len(all))
 	}
 	for _, m := range all {
 		if m.Name == "" || m.Type == "" || !strings.HasSuffix(m.Meaning, ".") {

@@ -59,6 +59,8 @@ type reachability struct {
 	mu    sync.Mutex
 	last  time.Time
 	tells bool
+	// rejected is true while this session is counted in cloudsRejecting.
+	rejected bool
 }
 
 // note records the result of an attempt. A proxy's response for a dead service does not count as reachable, and a
@@ -87,6 +89,21 @@ func (r *reachability) setGauge(reachable float64) {
 	cloudReachable.Set(reachable)
 	if reachable > 0 {
 		cloudLastAnswer.Set(float64(r.last.UnixMilli()) / 1000)
+	}
+}
+
+// setRejected records whether the cloud rejected the last login.
+func (r *reachability) setRejected(rejected bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.tells || r.rejected == rejected {
+		return
+	}
+	r.rejected = rejected
+	if rejected {
+		cloudsRejecting.Inc()
+	} else {
+		cloudsRejecting.Dec()
 	}
 }
 

@@ -129,6 +129,7 @@ func (c *tokenCache) held(now time.Time) (*grant, bool) {
 func (c *tokenCache) adopt(ctx context.Context, created *grant) {
 	c.mu.Lock()
 	old := c.connector
+	old.session.reachability.setRejected(false)
 	created.granted, created.replacesRejected = time.Now(), c.now != nil && c.now.rejected.Load()
 	c.connector, c.now, c.refusal, c.notBefore = created.connector, created, backoff.Entry{}, time.Time{}
 	c.mu.Unlock()
@@ -158,6 +159,7 @@ func (c *tokenCache) refuse(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if denied {
+		c.connector.session.reachability.setRejected(true)
 		c.refusal.Fail(err, backoff.Delay(initialLoginBackoff, maxLoginBackoff, c.refusal.Count))
 	} else {
 		c.refusal.Err, c.refusal.Until = err, time.Now().Add(initialLoginBackoff)

@@ -65,7 +65,7 @@ func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 func (c *copyOperation) watchProgress(ctx context.Context, backup volumeCopy) {
 	r := backup.remedy
 	r.Since = cmp.Or(r.Since, backup.created)
-	_ = c.s.report(ctx, operation{"finish " + backup.id, eventSnapshotNotCreated, c.subject()}, withRemedy(aborted("backup %s is still being created", backup.id), r))
+	_ = c.s.report(ctx, operation{"CreateSnapshot", "finish " + backup.id, eventSnapshotNotCreated, c.subject()}, withRemedy(aborted("backup %s is still being created", backup.id), r))
 }
 
 // backupWriteError is writeError for a write that needs cinder-backup, which many clouds do not run.

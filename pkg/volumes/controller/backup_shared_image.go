@@ -60,7 +60,7 @@ func (p *project) checkErasesNoOther(ctx context.Context, c volumeCopy) error {
 	if owner.Status == block.SnapshotAvailable && p.postponed.has(owner.ID) {
 		return nil
 	}
-	return p.postponed.add(c, withRemedy(
+	return p.postponed.add(c, retained(
 		status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because Cinder's Ceph backup driver would erase the data of backup %s with it", c.id, backupLabel(*owner)),
 		verdict.Remedy{Text: "take a new backup of the PVC, and then delete the VolumeSnapshot of backup " + owner.ID +
 			" or wait until it expires (`kubectl get volumesnapshotcontents -o yaml` shows the IDs); do not delete backup " + c.id + " in OpenStack before that"}))

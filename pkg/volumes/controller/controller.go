@@ -14,6 +14,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
 	"underlay/internal/cloud"
+	"underlay/internal/csimetrics"
 	"underlay/internal/keylock"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
@@ -64,6 +65,7 @@ type Service struct {
 	projects     map[string]*project
 	locks        keylock.Locks // by object, so that one RPC at a time works on it
 	blocked      blockedOperations
+	failures     csimetrics.Failures
 }
 
 var (

@@ -52,7 +52,10 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	s.addClusterID(ctx, o.metadata)
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
-	if err := s.report(ctx, operation{"create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
+	if r.GetVolumeContentSource() != nil {
+		err = whileCopying(err)
+	}
+	if err := s.report(ctx, operation{"CreateVolume", "create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
 		return nil, err
 	}
 	c.warnOfZone(ctx, v)

@@ -37,7 +37,7 @@ func (s *Service) DeleteVolume(ctx context.Context, r *csi.DeleteVolumeRequest) 
 		s.recordEvent(ctx, volumeSubject(v), eventHandedOver, v.ID, "Volume "+v.ID+" was handed over to another cluster, and is not deleted")
 		return &csi.DeleteVolumeResponse{}, nil
 	}
-	op := operation{"delete " + v.ID, eventVolumeNotDeleted, volumeSubject(v)}
+	op := operation{"DeleteVolume", "delete " + v.ID, eventVolumeNotDeleted, volumeSubject(v)}
 	if err := s.report(ctx, op, (&deletion{s: s, p: p}).run(ctx, v)); err != nil {
 		return nil, err
 	}

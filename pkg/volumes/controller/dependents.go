@@ -51,7 +51,7 @@ func (p *project) keptForVolumes(ctx context.Context, kind, id string) error {
 		}
 		return fmt.Sprintf("%s (%.60q)", v.ID, v.Name)
 	})
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "the storage backend cannot delete %s %s, because these volumes were created from it: %s", kind, id, labels),
+	return retained(status.Errorf(codes.FailedPrecondition, "the storage backend cannot delete %s %s, because these volumes were created from it: %s", kind, id, labels),
 		verdict.DeleteVolumesFirst(clones[0].ID))
 }
 
@@ -62,7 +62,7 @@ func (p *project) keptForSnapshots(ctx context.Context, volumeID string) error {
 	if len(snapshots) == 0 {
 		return nil
 	}
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, and is deleted after they are gone: %s", volumeID, len(snapshots), enumerate(snapshots, snapshotLabel)),
+	return retained(status.Errorf(codes.FailedPrecondition, "volume %s has %d snapshots, and is deleted after they are gone: %s", volumeID, len(snapshots), enumerate(snapshots, snapshotLabel)),
 		deleteSnapshotFirst(snapshots[0]))
 }
 
@@ -95,5 +95,5 @@ func (p *project) keptForBackups(ctx context.Context, base volumeCopy, cause err
 	slices.Reverse(later)
 	labels := enumerate(later, backupLabel)
 	remedy := verdict.DeleteCopiesFirst("backup", later[0].ID)
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
+	return retained(status.Errorf(codes.FailedPrecondition, "backup %s cannot be deleted, because these incremental backups are based on it, newest first: %s: %v", base.id, labels, cause), remedy)
 }

@@ -40,7 +40,7 @@ func (s *Service) ControllerExpandVolume(ctx context.Context, r *csi.ControllerE
 	if err := s.checkNotHandedOver(ctx, v); err != nil {
 		return nil, err
 	}
-	op := operation{"extend " + v.ID, eventNotGrown, volumeSubject(v)}
+	op := operation{"ControllerExpandVolume", "extend " + v.ID, eventNotGrown, volumeSubject(v)}
 	v, err = (&expansion{p: p, desired: desired}).run(ctx, v)
 	if err := s.report(ctx, op, err); err != nil {
 		return nil, err

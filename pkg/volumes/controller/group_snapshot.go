@@ -57,7 +57,7 @@ func (s *Service) CreateVolumeGroupSnapshot(ctx context.Context, r *csi.CreateVo
 	defer done()
 	g.p = p
 	taken, err := g.run(ctx)
-	if err := s.report(ctx, operation{"take " + g.name, eventSnapshotNotCreated, groupSubject(g.name, g.content)}, finalError(err)); err != nil {
+	if err := s.report(ctx, operation{"CreateVolumeGroupSnapshot", "take " + g.name, eventSnapshotNotCreated, groupSubject(g.name, g.content)}, finalError(err)); err != nil {
 		return nil, err
 	}
 	answer, err := s.describeGroupSnapshot(ctx, p, taken, g.parts)
@@ -310,7 +310,7 @@ func (s *Service) DeleteVolumeGroupSnapshot(ctx context.Context, r *csi.DeleteVo
 	if kept {
 		return &csi.DeleteVolumeGroupSnapshotResponse{}, nil
 	}
-	op := operation{"delete " + taken.ID, eventSnapshotNotDeleted, groupSubject(taken.Name, "")}
+	op := operation{"DeleteVolumeGroupSnapshot", "delete " + taken.ID, eventSnapshotNotDeleted, groupSubject(taken.Name, "")}
 	if err := s.report(ctx, op, s.deleteGroupSnapshotAndWait(ctx, p, taken)); err != nil {
 		return nil, err
 	}

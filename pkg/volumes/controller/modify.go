@@ -49,7 +49,7 @@ func (s *Service) ControllerModifyVolume(ctx context.Context, r *csi.ControllerM
 	if err := s.refuseUnknown(ctx, volumeSubject(v), unknown); err != nil {
 		return nil, err
 	}
-	if err := s.report(ctx, operation{"modify " + v.ID, eventNotModified, volumeSubject(v)}, p.modify(ctx, v, desired)); err != nil {
+	if err := s.report(ctx, operation{"ControllerModifyVolume", "modify " + v.ID, eventNotModified, volumeSubject(v)}, p.modify(ctx, v, desired)); err != nil {
 		return nil, err
 	}
 	return &csi.ControllerModifyVolumeResponse{}, nil

@@ -18,6 +18,10 @@ import (
 type obstacle struct {
 	status *status.Status
 	remedy verdict.Remedy
+	// retained is true if a deletion only waits for that of dependent objects.
+	retained bool
+	// copying is true if the RPC may be waiting for data to be copied, whatever the remedy says.
+	copying bool
 }
 
 func (o *obstacle) Error() string { return o.status.Err().Error() }
@@ -31,7 +35,7 @@ func withRemedy(err error, r verdict.Remedy) error {
 	if err == nil || r.Text == "" {
 		return err
 	}
-	return &obstacle{status.Convert(err), r}
+	return &obstacle{status: status.Convert(err), remedy: r}
 }
 
 // remedyOf returns the way out that an error has, or the zero Remedy.
@@ -49,6 +53,8 @@ func abortedBy(cause error, format string, args ...any) error {
 
 // operation is what the sidecars repeat until it succeeds.
 type operation struct {
+	// rpc is the name of its CSI call.
+	rpc string
 	// key tells it from others: the RPC and its objects.
 	key string
 	// event is recorded on subject if it is blocked.
@@ -61,13 +67,18 @@ type operation struct {
 func (s *Service) report(ctx context.Context, op operation, err error) error {
 	if err == nil {
 		s.blocked.forget(op.key)
+		s.setFailed(op, false)
 		return nil
 	}
 	r := remedyOf(err)
 	if r.Text == "" {
+		if !isRetriable(status.Code(err)) {
+			s.setFailed(op, true)
+		}
 		return err
 	}
 	lasted, blocked := s.blocked.observe(op.key, r), status.Convert(err)
+	s.setFailed(op, isFailure(err, lasted))
 	if lasted < r.Patience {
 		return blocked.Err()
 	}

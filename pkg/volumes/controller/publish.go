@@ -41,7 +41,7 @@ func (s *Service) ControllerPublishVolume(ctx context.Context, r *csi.Controller
 			return nil, err
 		}
 	}
-	op := operation{"attach " + a.volumeID + " to " + a.node, eventNotAttached, volumeSubject(v)}
+	op := operation{"ControllerPublishVolume", "attach " + a.volumeID + " to " + a.node, eventNotAttached, volumeSubject(v)}
 	v, err = a.run(ctx, v)
 	if err := s.report(ctx, op, err); err != nil {
 		return nil, err

@@ -76,7 +76,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 		take = c.snapshot
 	}
 	taken, err := take(ctx)
-	if err := s.report(ctx, operation{"take " + c.name, eventSnapshotNotCreated, c.subject()}, finalError(err)); err != nil {
+	if err := s.report(ctx, operation{"CreateSnapshot", "take " + c.name, eventSnapshotNotCreated, c.subject()}, finalError(err)); err != nil {
 		return nil, err
 	}
 	answer, err := s.describeCopy(ctx, p, taken)
@@ -279,7 +279,7 @@ func (s *Service) DeleteSnapshot(ctx context.Context, r *csi.DeleteSnapshotReque
 }
 
 func deleteOperation(c volumeCopy) operation {
-	return operation{"delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
+	return operation{"DeleteSnapshot", "delete " + c.id, eventSnapshotNotDeleted, copySubject(c.name, c.metadata)}
 }
 
 // deleteRequested deletes the snapshot or backup of a DeleteSnapshot call.

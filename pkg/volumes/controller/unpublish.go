@@ -66,7 +66,7 @@ func (s *Service) detachFrom(ctx context.Context, p *project, v block.Volume, no
 	}
 	defer unlock()
 	defer p.detachQueues.join(node)()
-	op := operation{"detach " + v.ID + " from " + node, eventHeld, volumeSubject(v)}
+	op := operation{"ControllerUnpublishVolume", "detach " + v.ID + " from " + node, eventHeld, volumeSubject(v)}
 	return s.report(ctx, op, (&detachOperation{s: s, p: p, node: node}).run(ctx, v))
 }
 

@@ -1,0 +1,47 @@
+package controller
+
+import (
+	"errors"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"underlay/pkg/volumes/verdict"
+)
+
+const (
+	// alertDelay is how long the alert UnderlayVolumesNeedSomebody waits. It covers the patience for all states that
+	// copy no data.
+	alertDelay = 20 * time.Minute
+	// copyMargin is added to the patience for a copy, whose speed differs widely between clouds.
+	copyMargin = time.Hour
+)
+
+// retained is withRemedy for a deletion that waits until dependent objects are deleted, as under a retention policy.
+func retained(err error, r verdict.Remedy) error {
+	return &obstacle{status: status.Convert(err), remedy: r, retained: true}
+}
+
+// whileCopying marks the timeout of a restore or a clone. Cinder does not always show the source of a volume that it is
+// creating, so the remedy may be that for an empty volume.
+func whileCopying(err error) error {
+	if o, ok := errors.AsType[*obstacle](err); ok && o.status.Code() == codes.DeadlineExceeded {
+		return &obstacle{status: o.status, remedy: o.remedy, copying: true}
+	}
+	return err
+}
+
+// setFailed exports whether the last attempt of an operation failed.
+func (s *Service) setFailed(op operation, failed bool) {
+	s.failures.Set(op.key, op.rpc, op.subject.String(), failed)
+}
+
+// isFailure reports whether an obstacle that has lasted this long is a failure, rather than a normal wait.
+func isFailure(err error, lasted time.Duration) bool {
+	o, ok := errors.AsType[*obstacle](err)
+	if !ok || o.retained {
+		return false
+	}
+	return o.remedy.Patience <= alertDelay && !o.copying || lasted >= o.remedy.Patience+copyMargin
+}
