@@ -1,36 +1,40 @@
-# Alerts for Prometheus: what somebody has to see to. docs/how-to/monitor.md says how to load
-# them. runbook is the page of this tree that goes on from there.
+# Alerting rules for Prometheus. docs/how-to/monitor.md explains how to load them, and what each alert means.
 #
-# Only the leader has figures. The others say 0, which no rule here takes for trouble. Where
-# one Prometheus watches several clusters, write "max by (cluster)", with your label, for "max",
-# and add it to "by (job)".
+# The labels cluster, namespace and job identify one program of one cluster. The first two may be missing.
+#
+# A window over failures is longer than the longest pause between two retries: five minutes of backoff, plus the timeout
+# of an attempt. "for" is twice the window, so that a short burst of failures raises no alert.
 groups:
+  # The cloud controller manager.
   - name: underlay
     rules:
       - alert: UnderlayWithoutLeader
-        expr: (max(leader_election_master_status{name="cloud-controller-manager"}) or vector(0)) == 0
+        expr: |-
+          max by (cluster, namespace) (leader_election_master_status{name="cloud-controller-manager"}) == 0
+            or group(absent(leader_election_master_status{name="cloud-controller-manager"}))
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No cloud controller manager is the leader, or none is scraped. New nodes and Services are not served.
-          runbook: docs/how-to/routes-do-not-work.md#first-where-is-it-broken
-      - alert: UnderlayCloudUnreachable
-        expr: max by (job) (underlay_cloud_reachable) == 0
-        for: 10m
-        labels: {severity: critical}
-        annotations:
-          summary: "OpenStack does not answer {{ $labels.job }}. Existing resources keep working, but no new ones are created."
-          runbook: docs/how-to/routes-do-not-work.md#does-the-cloud-answer
-      # Keystone says 404 of an application credential that was deleted, 403 of a user who is locked out.
-      - alert: UnderlayCredentialsRefused
+          summary: No cloud controller manager is the leader, or none is scraped. Nodes, routes and load balancers are not updated.
+          runbook: docs/how-to/monitor.md#a-controller-is-down
+      # The rule above does not notice that one of several clusters has no metrics.
+      - alert: UnderlayControllerManagerDown
         expr: |-
-          sum by (job) (increase(openstack_api_request_errors_total{code="401"}[15m])
-            or increase(openstack_api_request_errors_total{request=~"token_.*", code=~"400|403|404"}[15m])) > 0
-        for: 30m
-        labels: {severity: critical}
+          group by (cluster, namespace) (last_over_time(leader_election_master_status{name="cloud-controller-manager"}[1d]))
+            unless on (cluster, namespace) leader_election_master_status{name="cloud-controller-manager"}
+            and on () leader_election_master_status{name="cloud-controller-manager"}
+        for: 10m
+        labels: {severity: warning}
         annotations:
-          summary: "OpenStack keeps rejecting the credentials of {{ $labels.job }}. They are wrong, expired or deleted."
-          runbook: docs/how-to/rotate-credentials.md#if-the-old-credential-is-gone-already
+          summary: The cloud controller manager of one cluster is down or is no longer scraped.
+          runbook: docs/how-to/monitor.md#a-controller-is-down
+      - alert: UnderlayNodeUninitialized
+        expr: max by (cluster, namespace, node) (label_replace(underlay_node_uninitialized, "node", "$1", "exported_node", "(.+)")) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} is not initialized, so pods cannot be scheduled on it."
+          runbook: docs/how-to/routes-do-not-work.md#the-node-stays-uninitialized
       - alert: UnderlayRoutesMissing
         expr: underlay_routes_desired - underlay_routes_healthy > 0
         for: 10m
@@ -44,7 +48,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} gets no pods, because it has no route."
+          summary: "The network of node {{ $labels.node }} is unavailable, so pods cannot be scheduled on it."
           runbook: docs/how-to/routes-do-not-work.md#the-node-has-no-route
       - alert: UnderlayRouteLimitReached
         expr: underlay_router_routes_limit > 0
@@ -64,8 +68,8 @@ groups:
       # both windows for long enough, so one run of a provisioner fires none.
       - alert: UnderlayAddressPairsRemoved
         expr: |-
-          max by (job) (increase(underlay_address_pairs_repaired_total[30m])) > 0
-            and max by (job) (increase(underlay_address_pairs_repaired_total[1d] offset 30m)) > 0
+          max by (cluster, namespace, job) (increase(underlay_address_pairs_repaired_total[30m])) > 0
+            and max by (cluster, namespace, job) (increase(underlay_address_pairs_repaired_total[1d] offset 30m)) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -73,8 +77,8 @@ groups:
           runbook: docs/how-to/live-with-a-provisioner.md#something-keeps-being-removed
       - alert: UnderlayRoutesRemoved
         expr: |-
-          max by (job) (increase(underlay_routes_repaired_total[30m])) > 0
-            and max by (job) (increase(underlay_routes_repaired_total[1d] offset 30m)) > 0
+          max by (cluster, namespace, job) (increase(underlay_routes_repaired_total[30m])) > 0
+            and max by (cluster, namespace, job) (increase(underlay_routes_repaired_total[1d] offset 30m)) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -82,8 +86,8 @@ groups:
           runbook: docs/how-to/live-with-a-provisioner.md#something-keeps-being-removed
       - alert: UnderlaySecurityGroupsRemoved
         expr: |-
-          max by (job) (increase(underlay_security_groups_repaired_total[30m])) > 0
-            and max by (job) (increase(underlay_security_groups_repaired_total[1d] offset 30m)) > 0
+          max by (cluster, namespace, job) (increase(underlay_security_groups_repaired_total[30m])) > 0
+            and max by (cluster, namespace, job) (increase(underlay_security_groups_repaired_total[1d] offset 30m)) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -100,12 +104,12 @@ groups:
       # exported_ where the target has labels of the same names, as with a ServiceMonitor.
       - alert: UnderlayServiceNotReady
         expr: |-
-          max by (namespace, service) (label_replace(label_replace(underlay_service_not_ready,
+          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_ready,
             "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "Service {{ $labels.namespace }}/{{ $labels.service }} is not served as it asks. Its condition LoadBalancerReady has the cause."
+          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is not ready. The LoadBalancerReady condition has the cause."
           runbook: docs/how-to/load-balancers-do-not-work.md#first-where-is-it-broken
       - alert: UnderlayLoadBalancersFailed
         expr: underlay_load_balancers_failed > 0
@@ -124,7 +128,7 @@ groups:
           runbook: docs/how-to/load-balancers-do-not-work.md#no-member-is-healthy
       # An hour: a Service that is restored from a backup gets its objects back.
       - alert: UnderlayOrphans
-        expr: max by (kind) (underlay_load_balancer_orphans) > 0
+        expr: max by (cluster, namespace, kind) (underlay_load_balancer_orphans) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -132,17 +136,86 @@ groups:
           runbook: docs/how-to/clean-up-after-a-cluster.md#orphans-of-a-running-cluster
       # A day: cert-manager renews even certificates of six days earlier than that.
       - alert: UnderlayCertificateExpires
-        expr: min by (namespace, service, secret) (underlay_certificate_expiration_timestamp_seconds) - time() < 86400
-        for: 30m
+        expr: |-
+          min by (cluster, namespace, service, secret) (label_replace(label_replace(underlay_certificate_expiration_timestamp_seconds,
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) - time() < 86400
+        for: 20m
         labels: {severity: critical}
         annotations:
           summary: "The certificate that the load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} serves from Secret {{ $labels.secret }} has less than a day left."
           runbook: docs/how-to/load-balancers-do-not-work.md#a-certificate-is-not-used
-      # The CSI driver answers so when it waits for a person.
-      - alert: UnderlayVolumesNeedSomebody
-        expr: sum by (rpc) (increase(underlay_csi_call_duration_seconds_count{code="FailedPrecondition"}[15m])) > 0
-        for: 30m
+
+  # Both programs. Each chart restricts these rules to its own program.
+  - name: underlay-openstack
+    rules:
+      # A standby does not call OpenStack, and exports 0. A recent response means that only some services are down.
+      - alert: UnderlayCloudUnreachable
+        expr: |-
+          max by (cluster, namespace, job) (underlay_cloud_reachable unless ignoring (name) leader_election_master_status == 0) == 0
+            unless on (cluster, namespace, job) time() - underlay_cloud_last_answer_timestamp_seconds < 120
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} cannot reach OpenStack. Existing resources keep working, but no new ones are created."
+          runbook: docs/how-to/routes-do-not-work.md#does-the-cloud-answer
+      # Keystone returns 404 for a deleted application credential, and 403 for a user who is locked out. The other
+      # services return 401 if an access rule is missing, but also if a token cannot be replaced because Keystone is down.
+      - alert: UnderlayCredentialsRefused
+        expr: |-
+          sum by (cluster, namespace, job) (
+            underlay_cloud_credentials_rejected > 0
+              or (increase(openstack_api_request_errors_total{code="401"}[9m]) > 0
+                or increase(openstack_api_request_errors_total{request=~"token_.*", code=~"400|403|404"}[9m]) > 0)
+              unless ignoring (code) increase(openstack_api_requests_total{code=~"2.."}[9m]) > 0
+              unless ignoring (code, request) increase(openstack_api_requests_total{request=~"token_.*", code=~"none|5.."}[9m]) > 0)
+        for: 18m
+        labels: {severity: critical}
+        annotations:
+          summary: "OpenStack keeps rejecting the credentials of {{ $labels.job }}. They are wrong, expired or deleted, or lack an access rule."
+          runbook: docs/how-to/rotate-credentials.md#if-the-old-credential-is-gone-already
+      # One kind of request fails and never succeeds. 403 and 404 are normal, except for the lists that every project
+      # can read. The request's name gives the service: the last match applies.
+      - alert: UnderlayOpenStackRequestsFailing
+        expr: |-
+          sum by (cluster, namespace, job, openstack_service) (
+            label_replace(label_replace(label_replace(label_replace(label_replace(label_replace(
+              (increase(openstack_api_requests_total{code=~"none|429|5.."}[9m]) > 0
+                or increase(openstack_api_requests_total{code=~"403|404", request=~"(loadbalancer|network|port)_list|volume_probe"}[9m]) > 0)
+              unless ignoring (code) increase(openstack_api_requests_total{code=~"2.."}[9m]) > 0,
+            "openstack_service", "Cinder", "request", "(attachment|availability|backup|block|group|limits|message|snapshot|volume).*"),
+            "openstack_service", "Nova", "request", "(compute|region|server|volume_attach|volume_detach).*"),
+            "openstack_service", "Neutron", "request", "(extension|extraroute|floating|network|port|router|security|subnet).*"),
+            "openstack_service", "Octavia", "request", "loadbalancer.*"),
+            "openstack_service", "Barbican", "request", "secret.*"),
+            "openstack_service", "Keystone", "request", "(oidc|token).*"))
+        for: 18m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.rpc }} keeps failing and needs an operator. The events of the claim and the Pod name the cause."
+          summary: "Requests from {{ $labels.job }} to {{ $labels.openstack_service }} keep failing or timing out."
+          runbook: docs/how-to/monitor.md#requests-to-an-openstack-service-fail
+
+  # The CSI driver, which exports underlay_csi_panics_total as soon as it starts.
+  - name: underlay-volumes
+    rules:
+      - alert: UnderlayCSIControllerDown
+        expr: |-
+          group by (cluster, namespace, job) (last_over_time(underlay_csi_panics_total[1d]))
+            unless on (cluster, namespace, job) underlay_csi_panics_total
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The Cinder CSI controller is down or is not scraped. Without it, volumes are not created, attached or detached.
+          runbook: docs/how-to/monitor.md#a-controller-is-down
+      # The first metric names the object, and its five minutes bridge a restart. The counters add the calls that fail
+      # before the object is known. They leave out the codes of a copy in progress and of a deletion that has to wait.
+      - alert: UnderlayVolumesNeedSomebody
+        expr: |-
+          count by (cluster, namespace, job, rpc, object) (time() - max_over_time(underlay_csi_last_failure_timestamp_seconds[5m]) < 600)
+            or on (cluster, namespace, job, rpc) sum by (cluster, namespace, job, rpc) (
+              increase(underlay_csi_call_duration_seconds_count{code!~"OK|Aborted|Canceled|DeadlineExceeded|Unimplemented", rpc!~"Delete.*|NodeGet.*"}[10m])
+                or increase(underlay_csi_call_duration_seconds_count{code="DeadlineExceeded", rpc=~"Controller(Publish|Unpublish|Expand)Volume"}[10m])) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.rpc }} keeps failing{{ with $labels.object }} for {{ . }}{{ end }}. The events and the CSI driver's log have the cause."
           runbook: docs/how-to/volumes-do-not-work.md#first-where-is-it-broken

@@ -147,6 +147,8 @@ csi:
       enabled: false
       # Labels that Prometheus uses to select the rules.
       additionalLabels: {}
+      # URL of the manual's website. If set, each alert has a runbook_url annotation.
+      manualURL: ""
     # A dashboard for Grafana, in a ConfigMap that its sidecar finds by the label grafana_dashboard.
     dashboard:
       # Whether to create this resource.

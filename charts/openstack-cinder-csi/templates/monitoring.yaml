@@ -40,10 +40,23 @@ spec:
   groups:
     - name: underlay-volumes
       rules:
-        {{- /* Those of metrics that the driver has. */}}
-        {{- range ($.Files.Get "files/rules.yaml" | fromYaml).groups }}
-        {{- range .rules }}
-        {{- if regexMatch "underlay_csi_|underlay_cloud_|openstack_api_" .expr }}
+        {{- $manual := .manualURL }}
+        {{- range $group := ($.Files.Get "files/rules.yaml" | fromYaml).groups }}
+        {{- if ne $group.name "underlay" }}
+        {{- range $group.rules }}
+        {{- /* The chart of the cloud controller manager has the same rules for its own job. */}}
+        {{- if eq $group.name "underlay-openstack" }}
+          {{- $_ := set . "expr" (printf "(%s)\nand on (cluster, namespace, job) last_over_time(underlay_csi_panics_total[10m])" .expr) }}
+          {{- $_ = set .labels "component" "controllerplugin" }}
+        {{- end }}
+        {{- /* Here the driver is known to be installed, even if it has never been scraped. */}}
+        {{- if eq .alert "UnderlayCSIControllerDown" }}
+          {{- $_ := set . "expr" (printf "%s\n  or absent_over_time(underlay_csi_panics_total[1d])" .expr) }}
+        {{- end }}
+        {{- if $manual }}
+          {{- $page := .annotations.runbook | trimPrefix "docs/" | replace ".md" ".html" }}
+          {{- $_ := set .annotations "runbook_url" (printf "%s/%s" (trimSuffix "/" $manual) $page) }}
+        {{- end }}
         - {{- toYaml . | nindent 10 }}
         {{- end }}
         {{- end }}

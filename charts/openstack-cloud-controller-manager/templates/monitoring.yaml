@@ -47,10 +47,19 @@ spec:
   groups:
     - name: underlay
       rules:
-        {{- /* Those about volumes come with the chart of the CSI driver. */}}
-        {{- range (.Files.Get "files/rules.yaml" | fromYaml).groups }}
-        {{- range .rules }}
-        {{- if not (contains "underlay_csi_" .expr) }}
+        {{- $manual := .Values.prometheusRule.manualURL }}
+        {{- range $group := ($.Files.Get "files/rules.yaml" | fromYaml).groups }}
+        {{- if ne $group.name "underlay-volumes" }}
+        {{- range $group.rules }}
+        {{- /* The chart of the CSI driver has the same rules for its own job. */}}
+        {{- if eq $group.name "underlay-openstack" }}
+          {{- $_ := set . "expr" (printf "(%s)\nunless on (cluster, namespace, job) last_over_time(underlay_csi_panics_total[10m])" .expr) }}
+          {{- $_ = set .labels "component" "controllermanager" }}
+        {{- end }}
+        {{- if $manual }}
+          {{- $page := .annotations.runbook | trimPrefix "docs/" | replace ".md" ".html" }}
+          {{- $_ := set .annotations "runbook_url" (printf "%s/%s" (trimSuffix "/" $manual) $page) }}
+        {{- end }}
         - {{- toYaml . | nindent 10 }}
         {{- end }}
         {{- end }}
