@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"underlay/internal/testing/releases"
 )
 
 // release is a commit whose exported names in pkg and sandbox other programs may rely on.
@@ -24,18 +26,25 @@ type release struct {
 	moved map[string]string
 }
 
-var releases = []release{
-	{commit: "006ab963ee0e1df361a7c97863a76db7396da8a7", unstable: "underlay/pkg/loadbalancer/"},
-	{commit: "ebc20bb06dfbc5df7bd1066336a21d976f86325b", moved: map[string]string{"internal/tool/snapshot": "internal/snapshot"}},
-	{commit: "6c221a4fdd49146d2b59710a936c1b97a850a594"},
-	{commit: "28dc150499e10cee48029fc85a8bedb5ca91af73"},
+// checked returns the releases that promise their Go names, oldest first.
+func checked() (all []release) {
+	exceptions := map[releases.Release]release{
+		releases.V020: {unstable: "underlay/pkg/loadbalancer/"},
+		releases.V030: {moved: map[string]string{"internal/tool/snapshot": "internal/snapshot"}},
+	}
+	for _, version := range releases.Since(releases.V020) {
+		r := exceptions[version]
+		r.commit = version.Commit
+		all = append(all, r)
+	}
+	return all
 }
 
 var errNoHistory = errors.New("the exported Go names were NOT checked")
 
 func main() {
 	code := 0
-	for _, r := range releases {
+	for _, r := range checked() {
 		err := check(context.Background(), ".", r)
 		code = max(code, report(os.Stderr, err, os.Getenv("CI") == "true"))
 	}

@@ -33,7 +33,7 @@ const alias = `import "underlay/internal/neutron"; type Port = neutron.Port`
 
 func TestCheck_NamesEachBreak(t *testing.T) {
 	repository := releasedRepository(t)
-	latest := releases[len(releases)-1]
+	latest := checked()[len(checked())-1]
 	latest.commit, latest.moved = "HEAD", nil
 	if err := check(t.Context(), repository, latest); err != nil {
 		t.Fatalf("unchanged tree: %v", err)
@@ -58,7 +58,7 @@ func TestCheck_NamesEachBreak(t *testing.T) {
 
 func TestCheck_WithoutHistory(t *testing.T) {
 	for name, dir := range map[string]string{"shallow clone": releasedRepository(t), "unpacked archive": t.TempDir()} {
-		err := check(t.Context(), dir, releases[0])
+		err := check(t.Context(), dir, checked()[0])
 		for inCI, want := range map[bool]int{false: 0, true: 1} {
 			var out strings.Builder
 			if got := report(&out, err, inCI); got != want || !strings.Contains(out.String(), "git fetch") {

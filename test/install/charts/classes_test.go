@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/releases"
 	"underlay/test/internal/helm"
 )
 
@@ -117,7 +118,7 @@ func TestCinderClass_ExistsBeforeUpgrade(t *testing.T) {
 		t.Run(string(version), func(t *testing.T) {
 			cluster, release := helm.Start(t, version), driverRelease("")
 			defer deleteCinderClasses(t, cluster)
-			apply(t, cluster, asReleased(t, release, sixthRelease), driverImage)
+			apply(t, cluster, asReleased(t, release, releases.V050), driverImage)
 			own := createOwnClass(t, cluster)
 
 			apply(t, cluster, release, "--reuse-values")

@@ -8,28 +8,20 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/releases"
 	"underlay/internal/testing/skip"
 	"underlay/test/internal/helm"
 )
 
-// The released commits that have charts.
-const (
-	secondRelease = "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"
-	thirdRelease  = "006ab963ee0e1df361a7c97863a76db7396da8a7"
-	fourthRelease = "ebc20bb06dfbc5df7bd1066336a21d976f86325b"
-	fifthRelease  = "6c221a4fdd49146d2b59710a936c1b97a850a594"
-	sixthRelease  = "28dc150499e10cee48029fc85a8bedb5ca91af73"
-)
-
-// asReleased returns the release with its chart as a commit has it.
-func asReleased(t *testing.T, release helm.Release, commit string) helm.Release {
+// asReleased returns the release with its chart as a released version has it.
+func asReleased(t *testing.T, release helm.Release, version releases.Release) helm.Release {
 	t.Helper()
 	skip.Lab(t)
 	name := filepath.Base(release.Chart)
 	release.Chart = filepath.Join(t.TempDir(), name+".tgz")
-	git := exec.CommandContext(t.Context(), "git", "-C", "../../..", "archive", "--prefix="+name+"/", "--output="+release.Chart, commit+":charts/"+name)
+	git := exec.CommandContext(t.Context(), "git", "-C", "../../..", "archive", "--prefix="+name+"/", "--output="+release.Chart, version.Commit+":charts/"+name)
 	if out, err := git.CombinedOutput(); err != nil {
-		t.Fatalf("read the chart of %.7s: %v: %s\nIn a shallow clone, run: git fetch --unshallow", commit, err, out)
+		t.Fatalf("read the chart of %s: %v: %s\nIn a shallow clone, run: git fetch --unshallow", version.Version, err, out)
 	}
 	return release
 }
@@ -78,7 +70,7 @@ csi:
 			`value: "42"`, "registry.test/attacher:4.8", `- "2.5"`, "registry.test/csi:100",
 		}},
 	} {
-		hasTexts(t, "the released chart", helm.Render(t, asReleased(t, test.release, secondRelease)), test.texts...)
+		hasTexts(t, "the released chart", helm.Render(t, asReleased(t, test.release, releases.V020Pre)), test.texts...)
 		hasTexts(t, "this chart", helm.Render(t, test.release), test.texts...)
 	}
 }
@@ -87,55 +79,63 @@ csi:
 func TestReleased_UpgradeAndBack(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	for _, test := range []struct {
-		commit  string
+		from    releases.Release
 		release helm.Release
 		texts   []string
 	}{
 		{
-			secondRelease, controllerRelease("image: {repository: registry.test/ccm}\ncloudConfig: {global: {tenant-name: 4811726354091827}}"),
+			releases.V020Pre, controllerRelease("image: {repository: registry.test/ccm}\ncloudConfig: {global: {tenant-name: 4811726354091827}}"),
 			[]string{"registry.test/ccm:latest", `tenant-name = "4811726354091827"`},
 		},
 		{ // The first charts ignored a tag that was left over from kubernetes/cloud-provider-openstack.
-			secondRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1.30.0}}}\nclusterID: 20240100"),
+			releases.V020Pre, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1.30.0}}}\nclusterID: 20240100"),
 			[]string{"registry.test/csi:latest", `value: "2.02401e+07"`},
 		},
 		{
-			thirdRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
+			releases.V020, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
 			[]string{"registry.test/ccm:v1", `value: "20240131"`},
 		},
 		{
-			thirdRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
+			releases.V020, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
 			[]string{"registry.test/csi:v1", `value: "20240131"`},
 		},
 		{
-			fourthRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
+			releases.V030, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: 20240131}"),
 			[]string{"registry.test/ccm:v1", `value: "20240131"`},
 		},
 		{
-			fourthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
+			releases.V030, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
 			[]string{"registry.test/csi:v1", `value: "20240131"`},
 		},
 		{
-			fifthRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {cidr: 10.244.0.0/16}"),
+			releases.V040, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {cidr: 10.244.0.0/16}"),
 			[]string{"registry.test/ccm:v1", "--cluster-cidr=10.244.0.0/16"},
 		},
 		{
-			fifthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
+			releases.V040, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nclusterID: 20240131"),
 			[]string{"registry.test/csi:v1", `value: "20240131"`},
 		},
 		{
-			sixthRelease, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue, cidr: 10.244.0.0/16}"),
+			releases.V050, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue, cidr: 10.244.0.0/16}"),
 			[]string{"registry.test/ccm:v1", "value: blue", "--cluster-cidr=10.244.0.0/16"},
 		},
 		{
-			sixthRelease, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nstorageClass: {delete: {isDefault: true}}"),
+			releases.V050, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nstorageClass: {delete: {isDefault: true}}"),
+			[]string{"registry.test/csi:v1", "is-default-class", "csi-cinder-sc-retain"},
+		},
+		{
+			releases.V060, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue, cidr: 10.244.0.0/16}"),
+			[]string{"registry.test/ccm:v1", "value: blue", "--cluster-cidr=10.244.0.0/16"},
+		},
+		{
+			releases.V060, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nstorageClass: {delete: {isDefault: true}}"),
 			[]string{"registry.test/csi:v1", "is-default-class", "csi-cinder-sc-retain"},
 		},
 	} {
-		t.Run(test.commit[:7]+" "+test.release.Name, func(t *testing.T) {
+		t.Run(test.from.Version+" "+test.release.Name, func(t *testing.T) {
 			release := test.release
 			release.Namespace = "released"
-			hasTexts(t, "the released chart", cluster.Install(t, asReleased(t, release, test.commit)), test.texts...)
+			hasTexts(t, "the released chart", cluster.Install(t, asReleased(t, release, test.from)), test.texts...)
 			defer cluster.Uninstall(t, release)
 			hasTexts(t, "this chart", cluster.Upgrade(t, release), test.texts...)
 			cluster.Rollback(t, release, 1)

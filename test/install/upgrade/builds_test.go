@@ -8,19 +8,23 @@ import (
 	"sync"
 	"testing"
 
+	"underlay/internal/testing/releases"
 	sandbox "underlay/sandbox/cluster"
 )
 
-// build is one set of the three programs, by the folder that they are in, and the manifests beside it. commit
-// is "" for this build.
-type build struct{ programs, tree, commit string }
+// build is one set of the three programs, by the folder that they are in, and the manifests beside it. release
+// is the zero value for this build.
+type build struct {
+	programs, tree string
+	release        releases.Release
+}
 
 func (b build) program(name string) string { return filepath.Join(b.programs, name) }
 
 // builds are a release and one program of this build.
-func builds(t *testing.T, commit, name string) (old, current build) {
+func builds(t *testing.T, release releases.Release, name string) (old, current build) {
 	t.Helper()
-	old = oldBuild(t, commit)
+	old = oldBuild(t, release)
 	current = build{programs: filepath.Join(t.TempDir(), "bin"), tree: filepath.Join("..", "..", "..")}
 	if _, err := sandbox.BuildCommand(t.Context(), current.programs, name); err != nil {
 		t.Fatal(err)
@@ -32,15 +36,15 @@ func builds(t *testing.T, commit, name string) (old, current build) {
 var compiling sync.Mutex
 
 // oldBuild is a release, which is built once and kept, as Kubernetes is.
-func oldBuild(t *testing.T, commit string) build {
+func oldBuild(t *testing.T, release releases.Release) build {
 	t.Helper()
-	old := build{tree: t.TempDir(), commit: commit}
-	released(t, commit, old.tree)
+	old := build{tree: t.TempDir(), release: release}
+	released(t, release, old.tree)
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	old.programs = filepath.Join(cache, "underlay", "released-"+commit[:7])
+	old.programs = filepath.Join(cache, "underlay", "released-"+release.ShortCommit())
 	compiling.Lock()
 	defer compiling.Unlock()
 	if _, err := os.Stat(old.programs); err != nil {

@@ -16,12 +16,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/testing/releases"
+	"underlay/pkg/loadbalancer/spec"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	shared "underlay/test/internal/testcluster"
 )
 
-var captureSettings = flag.String("capture-settings", "", "the commit of a release whose load-balancer-settings TestCaptureSettings saves")
+var captureSettings = flag.String("capture-settings", "", "the version or commit of a release whose load-balancer-settings TestCaptureSettings saves")
 
 const (
 	settingsKey      = shared.Annotation + "load-balancer-settings"
@@ -31,32 +33,35 @@ const (
 // TestCaptureSettings saves each value of the annotation load-balancer-settings that a release writes for a range of
 // Services. The README in settingsTestdata says when to run it.
 func TestCaptureSettings(t *testing.T) {
-	commit := *captureSettings
-	if len(commit) < 7 {
-		t.Skip("writes test data: pass -capture-settings=COMMIT")
+	if *captureSettings == "" {
+		t.Skip("writes test data: pass -capture-settings=VERSION")
 	}
-	is := func(release string) bool { return release[:7] == commit[:7] }
-	afterThird := !is(second) && !is(third)
-	afterFourth := afterThird && !is(fourth)
-	release := oldBuild(t, commit)
-	w := openOn(t, release, "manage-security-groups=true\nallow-unenforced-ranges=true", sandbox.Options{
+	i := slices.IndexFunc(releases.All(), func(r releases.Release) bool {
+		return r.Version == *captureSettings || strings.HasPrefix(r.Commit, *captureSettings)
+	})
+	if i < 0 {
+		t.Fatalf("%s is not listed in internal/testing/releases", *captureSettings)
+	}
+	release := releases.All()[i]
+	old := oldBuild(t, release)
+	w := openOn(t, old, "manage-security-groups=true\nallow-unenforced-ranges=true", sandbox.Options{
 		Subnets:      []string{sandbox.DefaultSubnet, "2001:db8:7::/64"},
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/56")},
 	})
 	w.JoinAll(1, 1)
-	if afterThird {
-		w.lead(oldBuild(t, third))
+	if release.AtLeast(releases.V030) {
+		w.lead(oldBuild(t, releases.V020))
 		w.serveIPv6("ipv6-from-0-2-0", true)
 		w.Address("ipv6-from-0-2-0")
 	}
-	if afterFourth {
-		w.lead(oldBuild(t, fourth))
+	if release.AtLeast(releases.V040) {
+		w.lead(oldBuild(t, releases.V030))
 		w.serveIPv6("ipv6-from-0-3-0", true, "::/0")
 		w.Address("ipv6-from-0-3-0")
 		w.calm()
 		w.Edit("ipv6-from-0-2-0", func(s *corev1.Service) { s.Spec.Ports = append(s.Spec.Ports, shared.TCP(443)) })
 	}
-	if afterThird {
+	if release.AtLeast(releases.V030) {
 		w.calm()
 		if err := w.running.Stop(sandbox.StopGrace); err != nil {
 			t.Fatal(err)
@@ -65,17 +70,17 @@ func TestCaptureSettings(t *testing.T) {
 
 	captured := w.watchSettings()
 	w.leaveForAdoption()
-	w.lead(release)
+	w.lead(old)
 	w.serveEachKind()
 	w.replaceListener()
-	if !is(second) {
+	if release.AtLeast(releases.V020) {
 		w.recreateShared()
 	}
-	if afterFourth && !is(fifth) {
+	if release.AtLeast(releases.V050) {
 		w.requestReplacement()
 	}
 	w.calm()
-	if err := os.WriteFile(filepath.Join(settingsTestdata, commit[:7]+".txt"), []byte(captured()), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(settingsTestdata, release.ShortCommit()+".txt"), []byte(captured()), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -247,6 +252,6 @@ func (w *cluster) requestReplacement() {
 func (w *cluster) untilOtherBalancer(service, id string) {
 	w.t.Helper()
 	w.Until(2*time.Minute, service+" has another load balancer", func(context.Context) bool {
-		return !slices.Contains([]string{"", id}, w.Service(service).Annotations[balancerID])
+		return !slices.Contains([]string{"", id}, spec.BalancerID(w.Service(service)))
 	})
 }

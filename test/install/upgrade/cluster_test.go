@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/releases"
 	"underlay/internal/testing/skip"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
@@ -58,7 +59,7 @@ func openOn(t *testing.T, b build, setting string, networks sandbox.Options) *cl
 	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group", -1)
 	w.Cloud.SetQuota(w.Cloud.ProjectID(), "security_group_rule", -1)
 	conf := w.CloudConf()
-	if b.commit == baseline { // it finds the router, even with the flags of a distribution
+	if b.release == releases.V010 { // it finds the router, even with the flags of a distribution
 		conf = strings.Replace(conf, "router-id="+w.RouterID, "", 1)
 	}
 	if err := w.WriteCloudConf(conf + "\n[LoadBalancer]\n" + setting + "\n"); err != nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	cli "underlay/cmd/underlay/app"
+	"underlay/internal/testing/releases"
 )
 
 // TestConfigCheck_AsReleased: for each cloud.conf in the tree of a release.
@@ -24,10 +25,10 @@ func TestConfigCheck_AsReleased(t *testing.T) {
 	eachRelease(t, checkAsBefore)
 }
 
-func checkAsBefore(t *testing.T, commit string) {
-	old := oldBuild(t, commit)
+func checkAsBefore(t *testing.T, release releases.Release) {
+	old := oldBuild(t, release)
 	fixtures := "cmd/underlay/app"
-	if commit == baseline {
+	if release == releases.V010 {
 		fixtures = "internal/cli"
 	}
 	var files []string

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/releases"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	shared "underlay/test/internal/testcluster"
@@ -21,7 +22,7 @@ import (
 // keeps its address and its clients inside; those outside are shut out where the provider can.
 func TestExposedInternalService(t *testing.T) {
 	t.Parallel()
-	old, current := builds(t, second, sandbox.ControllerName)
+	old, current := builds(t, releases.V020Pre, sandbox.ControllerName)
 	w := open(t, old, "manage-security-groups=false") // ovn could limit clients by those
 	w.lead(old)
 	w.JoinAll(1, 1)

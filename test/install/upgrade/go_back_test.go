@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/testing/releases"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	shared "underlay/test/internal/testcluster"
@@ -22,7 +23,7 @@ const tunedLimit = 77
 
 func TestGoBack_NotedSettings(t *testing.T) {
 	t.Parallel()
-	old, current := builds(t, fourth, sandbox.ControllerName)
+	old, current := builds(t, releases.V030, sandbox.ControllerName)
 	w := open(t, current, "manage-security-groups=false")
 	w.JoinAll(1, 1)
 	for _, name := range []string{"adopted", "replaced", "named"} {
@@ -55,7 +56,7 @@ func TestGoBack_NotedSettings(t *testing.T) {
 
 func TestGoBack_OpenToEverybody(t *testing.T) {
 	t.Parallel()
-	old, current := builds(t, fourth, sandbox.ControllerName)
+	old, current := builds(t, releases.V030, sandbox.ControllerName)
 	w := openOn(t, current, "internal-lb=true\nallow-unenforced-ranges=true", sandbox.Options{
 		Subnets:      []string{sandbox.DefaultSubnet, "2001:db8:7::/64"},
 		ClusterCIDRs: []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/56")},

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"underlay/internal/testing/releases"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -49,9 +50,9 @@ var corrected = []string{
 // its default, type and labels, and the values that it takes.
 func TestReference_ReleasedNamesKept(t *testing.T) { eachRelease(t, namesKept) }
 
-func namesKept(t *testing.T, commit string) {
+func namesKept(t *testing.T, release releases.Release) {
 	old := t.TempDir()
-	released(t, commit, old, "docs/reference")
+	released(t, release, old, "docs/reference")
 	for _, page := range pages {
 		t.Run(page.file, func(t *testing.T) {
 			was := names(read(t, filepath.Join(old, "docs", "reference", page.file)), page.sections)

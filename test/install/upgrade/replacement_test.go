@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"underlay/internal/testing/releases"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	shared "underlay/test/internal/testcluster"
@@ -42,7 +43,7 @@ var replacementStages = []replacementStage{
 // and that this build cleans up after the next upgrade.
 func TestGoBack_Replacement(t *testing.T) {
 	t.Parallel()
-	old, current := builds(t, fifth, sandbox.ControllerName)
+	old, current := builds(t, releases.V040, sandbox.ControllerName)
 	w := open(t, current, "manage-security-groups=true")
 	w.lead(current)
 	w.JoinAll(1, 1)

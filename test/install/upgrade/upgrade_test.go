@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/testing/kubetest"
+	"underlay/internal/testing/releases"
 	sandbox "underlay/sandbox/cluster"
 	simulator "underlay/sandbox/openstack"
 	shared "underlay/test/internal/testcluster"
@@ -21,20 +22,20 @@ import (
 // release with what this build has, without a write where nothing has changed.
 func TestUpgrade_Cluster(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, commit string) {
+	eachRelease(t, func(t *testing.T, release releases.Release) {
 		t.Parallel()
-		takeOverAndGiveBack(t, commit)
+		takeOverAndGiveBack(t, release)
 	})
 }
 
-func takeOverAndGiveBack(t *testing.T, commit string) {
-	old, current := builds(t, commit, sandbox.ControllerName)
+func takeOverAndGiveBack(t *testing.T, release releases.Release) {
+	old, current := builds(t, release, sandbox.ControllerName)
 	w := open(t, old, "manage-security-groups=true")
 	w.lead(old)
 	w.JoinAll(1, 2)
 	w.Settled(time.Minute)
 	w.Untainted("node-1", "node-2")
-	if commit != baseline {
+	if release != releases.V010 {
 		w.serveSecret("secret")
 	}
 	kept := w.serveAll()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
+	"underlay/internal/testing/releases"
 	"underlay/pkg/volumes/block"
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
@@ -37,10 +38,13 @@ type storage struct {
 
 // TestUpgrade_Volumes: what the sidecars ask again after a change of the driver is
 // answered as before, and nothing is made, attached or changed again.
-func TestUpgrade_Volumes(t *testing.T) { eachRelease(t, upgradeVolumes) }
+func TestUpgrade_Volumes(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, upgradeVolumes)
+}
 
-func upgradeVolumes(t *testing.T, commit string) {
-	old, current := builds(t, commit, driverName)
+func upgradeVolumes(t *testing.T, release releases.Release) {
+	old, current := builds(t, release, driverName)
 	s := newStorage(t)
 	var first, second []proto.Message
 	s.by(old, func() { first = s.use("first", "once") })

@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"underlay/internal/testing/releases"
 )
 
 // ReleasedDriverRef is the image of the CSI driver of 0.5.0, whose backups lose data on Ceph.
 const ReleasedDriverRef = "registry.example.org/released/cinder-csi-plugin:v0.5.0"
-
-const releasedDriverCommit = "28dc150499e10cee48029fc85a8bedb5ca91af73"
 
 // ReleasedDriverImage is the archive that BuildReleasedDriver has made.
 func (o Options) ReleasedDriverImage() string { return filepath.Join(o.Dir, "released-driver.tar") }
@@ -29,7 +29,7 @@ func BuildReleasedDriver(ctx context.Context, opts Options) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(source)) }()
 	archive := filepath.Join(source, "source.tar")
 	for _, args := range [][]string{
-		{"git", "-C", opts.Root, "archive", "--output", archive, releasedDriverCommit}, {"tar", "-C", source, "-xf", archive},
+		{"git", "-C", opts.Root, "archive", "--output", archive, releases.V050.Commit}, {"tar", "-C", source, "-xf", archive},
 	} {
 		if out, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
 			return fmt.Errorf("unpack 0.5.0 (in a shallow clone, run git fetch --unshallow): %w: %s", err, bytes.TrimSpace(out))

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"underlay/internal/lists"
+	"underlay/internal/testing/releases"
 )
 
 func readPage(t *testing.T) string {
@@ -50,7 +51,7 @@ func TestPage_HasEachEntry(t *testing.T) {
 		if fields[key] == nil || names[fields[key](&s)] != name {
 			t.Errorf("%s: the page has the field %s, which does not store that entry", key, name)
 		}
-		isReleased := slices.ContainsFunc(releases, func(r release) bool { return r.version == version })
+		isReleased := slices.ContainsFunc(writers, func(r releases.Release) bool { return r.Version == version })
 		if first := firstVersions[key]; first != version && (isReleased || first != "") {
 			t.Errorf("%s: the page says since %s, but its first fixture is from %q", key, version, first)
 		}

@@ -8,18 +8,12 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"underlay/internal/testing/releases"
 )
 
-type release struct{ commit, version string }
-
-// releases are the commits that have written the annotation, oldest first, with the versions that they belong to.
-var releases = []release{
-	{"0ab5aaf", "0.2.0"}, // released before 0.2.0, without a version of its own
-	{"006ab96", "0.2.0"},
-	{"ebc20bb", "0.3.0"},
-	{"6c221a4", "0.4.0"},
-	{"28dc150", "0.5.0"},
-}
+// writers are the releases that have written the annotation.
+var writers = releases.Since(releases.V020Pre)
 
 // fixture is a value of the annotation that a release has written.
 type fixture struct{ commit, version, service, text string }
@@ -27,17 +21,17 @@ type fixture struct{ commit, version, service, text string }
 // fixtures returns those of all releases, oldest first.
 func fixtures(t testing.TB) (all []fixture) {
 	t.Helper()
-	if files, _ := filepath.Glob("testdata/*.txt"); len(files) != len(releases) {
-		t.Fatalf("got the files %q, want one for each of %v", files, releases)
+	if files, _ := filepath.Glob("testdata/*.txt"); len(files) != len(writers) {
+		t.Fatalf("got the files %q, want one for each of %v", files, writers)
 	}
-	for _, release := range releases {
-		content, err := os.ReadFile(filepath.Join("testdata", release.commit+".txt"))
+	for _, release := range writers {
+		content, err := os.ReadFile(filepath.Join("testdata", release.ShortCommit()+".txt"))
 		if err != nil || len(content) == 0 {
-			t.Fatalf("no fixtures of %s: %v", release.commit, err)
+			t.Fatalf("no fixtures of %s: %v", release.ShortCommit(), err)
 		}
 		for line := range strings.Lines(string(content)) {
 			service, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
-			all = append(all, fixture{release.commit, release.version, service, text})
+			all = append(all, fixture{release.ShortCommit(), strings.TrimSuffix(release.Version, "-pre"), service, text})
 		}
 	}
 	return all

@@ -29,7 +29,7 @@ func wantOfReleases(t *testing.T, method func(Settings) bool, prefix, versions s
 			t.Errorf("%s, Service %s: got %t for %s", f.commit, f.service, got, f.text)
 		}
 	}
-	if len(checked) != len(releases) {
+	if len(checked) != len(writers) {
 		t.Errorf("only %v have a Service %s", checked, prefix)
 	}
 }

@@ -1,0 +1,30 @@
+// Package releases lists the released versions and their commits, for the tests and tools that check compatibility.
+package releases
+
+import "slices"
+
+// Release is a commit that later versions must stay compatible with.
+type Release struct{ Version, Commit string }
+
+// The releases. The first two have no version in their source.
+var (
+	V010    = Release{"0.1.0", "27f3a706c8c8551901e902d9b2ec67e0f82477d8"}
+	V020Pre = Release{"0.2.0-pre", "0ab5aaf6fcd189ee4ea79a536b37705d757d9a8a"}
+	V020    = Release{"0.2.0", "006ab963ee0e1df361a7c97863a76db7396da8a7"}
+	V030    = Release{"0.3.0", "ebc20bb06dfbc5df7bd1066336a21d976f86325b"}
+	V040    = Release{"0.4.0", "6c221a4fdd49146d2b59710a936c1b97a850a594"}
+	V050    = Release{"0.5.0", "28dc150499e10cee48029fc85a8bedb5ca91af73"}
+	V060    = Release{"0.6.0", "f48c01d374cb44958e5563fc50cf56786462588e"}
+)
+
+// All returns the releases, oldest first.
+func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060} }
+
+// Since returns first and all later releases.
+func Since(first Release) []Release { return All()[slices.Index(All(), first):] }
+
+// AtLeast reports whether r is other or a later release.
+func (r Release) AtLeast(other Release) bool { return slices.Contains(Since(other), r) }
+
+// ShortCommit returns the abbreviated commit.
+func (r Release) ShortCommit() string { return r.Commit[:7] }
