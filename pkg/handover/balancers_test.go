@@ -350,6 +350,27 @@ func TestBalancer_ChangedAfterThePlan(t *testing.T) {
 	})
 }
 
+func TestBalancer_GuestKeepsFormerID(t *testing.T) {
+	skip.Slow(t)
+	withWeb(t, "green", func(w *fixture, address string) {
+		first := w.old.balancerID("web")
+		w.old.serve("guest", 81, "load-balancer-id", first)
+		w.cloud.DeleteLoadBalancer(first)
+		pass(5 * time.Minute)
+		w.old.wantServed("guest", address)
+		w.next.serve("web", 80)
+		w.next.serve("guest", 81, "load-balancer-id", first) // the same manifest
+		defer w.request(address, 81)()
+		w.move(command{from: w.old})
+		w.next.wantServed("web", address)
+		w.next.wantServed("guest", address)
+		w.wantLeft(1, 1)
+		if got := w.next.service("guest").Annotations[spec.LoadBalancerID]; got != first {
+			w.Errorf("got the annotation %s, want %s as in the manifest", got, first)
+		}
+	})
+}
+
 // An earlier release gives its Service another load balancer.
 func TestBalancer_ReplacedInTheOldCluster(t *testing.T) {
 	skip.Slow(t)
