@@ -20,7 +20,7 @@ var edits = []struct{ dir, released, current, want string }{
 	{"pkg/comparable", "type T struct{}", "type T struct{ s []int }", "T: old is comparable, new is not"},
 	{"pkg/constant", "const C = 1", "const C = 2", "C: value changed from 1 to 2"},
 	{"pkg/gone", "func F() {}", "", "package removed"},
-	{"pkg/loadbalancer/internal/fate", "func F() {}", "", ""},
+	{"pkg/loadbalancer/internal/address", "func F() {}", "", ""},
 	{"pkg/loadbalancer/plan", "func F() {}", "", "package removed"},
 	{"pkg/loadbalancer", "func F() {}", "func G() {}", "F: removed"},
 	{"pkg/method", "type I interface{}", "type I interface{ M() }", "I.M: added"},

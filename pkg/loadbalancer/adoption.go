@@ -16,73 +16,73 @@ import (
 )
 
 // recordAdoption writes the notes of an adopted load balancer to its Service, before the load balancer is written.
-func (c *Controller) recordAdoption(ctx context.Context, rec *record, seen *observation) {
-	settings := seen.intent.SettingsAhead(seen.actual)
-	if settings == "" && rec.notesPending {
-		settings = rec.settings
+func (c *Controller) recordAdoption(ctx context.Context, state *serviceState, observed *observation) {
+	settings := observed.intent.SettingsAhead(observed.actual)
+	if settings == "" && state.notesPending {
+		settings = state.settings
 	}
 	if settings == "" {
 		return
 	}
-	if noted := seen.intent.ManualSettings(); noted != "" {
-		c.events.Event(rec.service, signals.ManualSettingsNoted, noted, fmt.Sprintf(
-			"Load balancer %s has settings that the Service does not specify, and keeps them: %s", seen.balancerID(), noted))
+	if noted := observed.intent.ManualSettings(); noted != "" {
+		c.events.Event(state.service, signals.ManualSettingsNoted, noted, fmt.Sprintf(
+			"Load balancer %s has settings that the Service does not specify, and keeps them: %s", observed.balancerID(), noted))
 	}
-	rec.settings = settings
+	state.settings = settings
 	var patch servicePatch
-	patch.annotate(rec.service, spec.LoadBalancerSettings, &settings)
-	c.publish(ctx, rec, &patch)
-	rec.notesPending = rec.service.Annotations[spec.LoadBalancerSettings] != settings
+	patch.annotate(state.service, spec.LoadBalancerSettings, &settings)
+	c.publish(ctx, state, &patch)
+	state.notesPending = state.service.Annotations[spec.LoadBalancerSettings] != settings
 }
 
 // paceAdoption returns the steps that may be applied now. A load balancer gets the cluster's tag when it has its turn:
 // see retry.Adoptions. Until then it is written only for the sake of its Service and of the nodes.
-func (c *Controller) paceAdoption(r *reconcile, seen *observation, steps []step.Step) []step.Step {
-	b := seen.actual.Balancer
+func (c *Controller) paceAdoption(r *reconcile, observed *observation, steps []step.Step) []step.Step {
+	b := observed.actual.Balancer
 	onlyMarks := func(s step.Step) bool {
 		update, ok := s.(plan.UpdateLoadBalancer)
 		return ok && update.ID == b.ID && update.VIPSecurityGroupIDs == nil
 	}
-	if !seen.awaitsTag() || !slices.ContainsFunc(steps, onlyMarks) || c.beginAdoption(r, seen) {
+	if !observed.awaitsTag() || !slices.ContainsFunc(steps, onlyMarks) || c.beginAdoption(r, observed) {
 		return steps
 	}
-	begun := len(plan.Beside(r.attempts.done, &seen.actual)) < len(r.attempts.done) // a change of the load balancer is to be finished
-	needed := hasStep[plan.SetMembers](steps) || plan.Lacks(seen.desired, seen.actual) != ""
-	if r.record.edited || begun || needed {
+	begun := len(plan.Beside(r.attempts.done, &observed.actual)) < len(r.attempts.done) // a change of the load balancer is to be finished
+	needed := hasStep[plan.SetMembers](steps) || plan.Lacks(observed.desired, observed.actual) != ""
+	if r.state.edited || begun || needed {
 		return slices.DeleteFunc(steps, onlyMarks)
 	}
-	return plan.Beside(steps, &seen.actual)
+	return plan.Beside(steps, &observed.actual)
 }
 
 // awaitsTag reports whether the Service's own load balancer has yet to get the cluster's tag, and may fail by that. The
 // provider ovn has no amphora, and underlay handover waits for the tag of a load balancer that it has just written.
-func (seen *observation) awaitsTag() bool {
-	b, tag := seen.actual.Balancer, seen.query.Cluster.Tag()
-	if b == nil || !seen.actual.Owned || seen.desired.Gone {
+func (observed *observation) awaitsTag() bool {
+	b, tag := observed.actual.Balancer, observed.kube.Cluster.Tag()
+	if b == nil || !observed.actual.Owned || observed.desired.Gone {
 		return false
 	}
 	tagged := slices.Contains(b.Tags, tag) || strings.Contains(b.Description, tag)
-	return !tagged && b.Provider != tree.OVN && !seen.query.Cluster.Awaits(b.Tags)
+	return !tagged && b.Provider != tree.OVN && !observed.kube.Cluster.Awaits(b.Tags)
 }
 
 // beginAdoption reports whether this reconcile may write the cluster's tag.
-func (c *Controller) beginAdoption(r *reconcile, seen *observation) bool {
-	b := seen.actual.Balancer
+func (c *Controller) beginAdoption(r *reconcile, observed *observation) bool {
+	b := observed.actual.Balancer
 	if b.Provisioning != tree.Active {
 		return false
 	}
 	c.firstAdoption.Do(func() {
-		if busy := findMarked(seen.query.Cluster, seen.project, tree.PendingUpdate); busy != nil {
+		if busy := findMarked(observed.kube.Cluster, observed.project, tree.PendingUpdate); busy != nil {
 			c.adoptions.Pause(busy.ID)
 		}
 	})
-	if failed := findMarked(seen.query.Cluster, seen.project, tree.Failed); failed != nil {
+	if failed := findMarked(observed.kube.Cluster, observed.project, tree.Failed); failed != nil {
 		c.adoptions.Pause(failed.ID)
-		c.events.Event(seen.query.Service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
+		c.events.Event(observed.kube.Service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
 			"Load balancer %s serves the Service, but does not get the cluster's tag while load balancer %s is in ERROR: adding a tag reconfigures the amphora, which could fail too", b.ID, failed.ID))
 		return false
 	}
-	if !c.adoptions.Begin(keyOf(seen.query.Service), b.ID) {
+	if !c.adoptions.Begin(keyOf(observed.kube.Service), b.ID) {
 		return false
 	}
 	r.adopting = b.ID
@@ -100,15 +100,15 @@ func findMarked(cluster owner.Cluster, project []*tree.Balancer, status tree.Pro
 
 // endAdoption lets the next Service adopt its load balancer, if this reconcile had the turn. seen is nil if the state of
 // the cloud is unknown.
-func (c *Controller) endAdoption(r *reconcile, seen *observation) {
-	active := seen != nil && seen.actual.Balancer != nil && seen.actual.Balancer.Provisioning == tree.Active
+func (c *Controller) endAdoption(r *reconcile, observed *observation) {
+	active := observed != nil && observed.actual.Balancer != nil && observed.actual.Balancer.Provisioning == tree.Active
 	if active {
-		c.adoptions.Resume(seen.balancerID())
+		c.adoptions.Resume(observed.balancerID())
 	}
 	if r.adopting == "" {
 		return
 	}
-	if !active || seen.balancerID() != r.adopting {
+	if !active || observed.balancerID() != r.adopting {
 		c.adoptions.Pause(r.adopting)
 	}
 	if next := c.adoptions.End(); next != "" {

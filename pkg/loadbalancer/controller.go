@@ -69,10 +69,10 @@ type Controller struct {
 	adoptions retry.Adoptions
 	// firstAdoption looks for a tag of the previous leader that is still under way.
 	firstAdoption sync.Once
-	turns         turns
+	locks         balancerLocks
 	callers       *callers
 	services      serviceLister
-	records       records
+	states        stateStore
 	claims        claims
 	census        certificates.Census
 	gates         *readiness.Gates
@@ -102,7 +102,7 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 		inventory:    inventory.New(api),
 		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
 		census:       certificates.Census{Barbican: o.Certificates},
-		records:      records{byKey: map[string]*record{}, public: map[string]summary{}, exits: map[string]exit{}},
+		states:       stateStore{byKey: map[string]*serviceState{}, public: map[string]summary{}, exits: map[string]exit{}},
 		nodesChanged: make(chan struct{}, 1),
 	}
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
@@ -139,7 +139,7 @@ func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
 			return slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool { return !assign.Wants(s) || !spec.UsesPodMembers(s) })
 		},
 		Members: func(ctx context.Context, service *v1.Service) (map[string][]tree.Member, error) {
-			known := c.records.summary(keyOf(service))
+			known := c.states.summary(keyOf(service))
 			if known.balancerID == "" {
 				return nil, nil
 			}

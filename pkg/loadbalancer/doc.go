@@ -38,7 +38,7 @@
 //
 //	inventory       what the cloud has
 //	assign          what belongs to whom (pure)
-//	internal/fate   what becomes of each address (pure)
+//	internal/address   what becomes of each address (pure)
 //	internal/repair whether a load balancer is kept, failed over or replaced (pure)
 //	internal/health what Octavia does not report about a load balancer
 //	internal/stored the format of the annotation load-balancer-settings (pure)

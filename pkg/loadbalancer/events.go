@@ -23,51 +23,51 @@ import (
 )
 
 // recordFindings records the events about what an observation shows, before anything is done about it.
-func (c *Controller) recordFindings(ctx context.Context, r *reconcile, seen *observation) {
-	service := seen.query.Service
-	c.recordRestoredGroup(r.record, seen)
-	for _, n := range seen.notices {
+func (c *Controller) recordFindings(ctx context.Context, r *reconcile, observed *observation) {
+	service := observed.kube.Service
+	c.recordRestoredGroup(r.state, observed)
+	for _, n := range observed.notices {
 		c.recordNotice(service, n.Reason, n.Message)
 	}
-	if id := seen.actual.MissingID; id != "" && !seen.actual.Owned && assign.Served(service) {
+	if id := observed.actual.MissingID; id != "" && !observed.actual.Owned && assign.Served(service) {
 		c.events.Event(service, signals.Gone, id, fmt.Sprintf("Load balancer %s no longer exists; Underlay is recreating it", id))
 	}
-	for _, other := range seen.grant.Unproven {
+	for _, other := range observed.assigned.Unproven {
 		c.events.Event(service, signals.NameTaken, other.ID, fmt.Sprintf(
 			"Load balancer %s (%s) has this Service's name, but Underlay cannot confirm that it belongs to this cluster, and does not modify it", other.Name, other.ID))
 	}
-	b := seen.actual.Balancer
+	b := observed.actual.Balancer
 	if b == nil {
 		return
 	}
-	if seen.replacesNamed() && b.Provisioning == tree.Active {
-		c.recordLostAddress(ctx, seen, nil) // while the Service still shows it
+	if observed.replacesNamed() && b.Provisioning == tree.Active {
+		c.recordLostAddress(ctx, observed, nil) // while the Service still shows it
 	}
 	// At once: with a dead amphora each further attempt takes ten minutes.
-	if seen.parts.Failed && len(r.attempts.done) > 0 && r.record.tls.undo == nil {
+	if observed.parts.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
 			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left listeners, pools or members in ERROR", b.Name, b.ID))
 	}
-	if len(seen.actual.NeverCreated) > 0 {
-		if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
+	if len(observed.actual.NeverCreated) > 0 {
+		if parts := strings.Join(plan.NeverCreated(observed.desired, observed.actual), ", "); parts != "" {
 			c.events.Event(service, signals.Incomplete, parts, fmt.Sprintf(
 				"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay is recreating them", b.Name, b.ID, parts))
 		}
 	}
-	if !r.request.changed && seen.actual.Owned {
-		logOtherClusterName(ctx, &r.record.reported, seen)
+	if !r.request.changed && observed.actual.Owned {
+		logOtherClusterName(ctx, &r.state.reported, observed)
 	}
 }
 
-func logOtherClusterName(ctx context.Context, reported *reported, seen *observation) {
-	name := seen.actual.Balancer.Name
-	if name == seen.desired.BalancerName || name == reported.renamed {
+func logOtherClusterName(ctx context.Context, reported *reported, observed *observation) {
+	name := observed.actual.Balancer.Name
+	if name == observed.desired.BalancerName || name == reported.renamed {
 		return
 	}
 	reported.renamed = name
 	if cluster := owner.ClusterOfBalancerName(name); cluster != "" {
 		klog.FromContext(ctx).Info("The load balancer was created under another --cluster-name; it keeps its name, and stays the Service's",
-			"then", cluster, "now", seen.query.Cluster.Name)
+			"then", cluster, "now", observed.kube.Cluster.Name)
 	}
 }
 
@@ -84,56 +84,56 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
 // recordState records the events about what a reconcile has done and verified, and updates the summary.
-func (c *Controller) recordState(ctx context.Context, r *reconcile, seen *observation, failure error) {
-	rec := r.record
+func (c *Controller) recordState(ctx context.Context, r *reconcile, observed *observation, failure error) {
+	state := r.state
 	done := r.attempts.done
-	b := seen.actual.Balancer
+	b := observed.actual.Balancer
 	if b == nil {
-		c.records.put(rec, summary{service: rec.service})
+		c.states.put(state, summary{service: state.service})
 		return
 	}
-	served := certificates.Served(seen.actual.Certificates, b)
-	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
+	served := certificates.Served(observed.actual.Certificates, b)
+	c.states.put(state, summary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
-	c.recordLostAddress(ctx, seen, done)
-	c.warnOfExternalIPs(rec.service, done)
-	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
-		c.recordKeptAddresses(seen)
+	c.recordLostAddress(ctx, observed, done)
+	c.warnOfExternalIPs(state.service, done)
+	if observed.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
+		c.recordKeptAddresses(observed)
 	}
-	if len(done) > 0 && !seen.parts.Failed {
+	if len(done) > 0 && !observed.parts.Failed {
 		c.recordUnaskedSteps(r, served, failure)
 	}
 	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.repairs
-	if addedMonitor && usesLocalNodes(rec.service) && b.Provider != tree.OVN {
-		c.recordNotice(rec.service, spec.UnwatchedTraffic,
+	if addedMonitor && usesLocalNodes(state.service) && b.Provider != tree.OVN {
+		c.recordNotice(state.service, spec.UnwatchedTraffic,
 			"a pool has a new health monitor; for about a minute, nodes without a pod still receive requests, so some requests are slow")
 	}
 	if !r.request.changed {
-		c.recordHealth(rec, b)
+		c.recordHealth(state, b)
 	}
-	c.recordExpiries(rec, served)
+	c.recordExpiries(state, served)
 }
 
 // forgetEndedCauses lets a cause that has ended get a new event if it returns.
-func (c *Controller) forgetEndedCauses(rec *record, seen *observation, failure error) {
-	warnings := lists.Map(seen.notices, func(n spec.Notice) string { return n.Reason })
-	ended := lists.Filter(rec.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
-	if failure == nil && rec.reported.failed {
+func (c *Controller) forgetEndedCauses(state *serviceState, observed *observation, failure error) {
+	warnings := lists.Map(observed.notices, func(n spec.Notice) string { return n.Reason })
+	ended := lists.Filter(state.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
+	if failure == nil && state.reported.failed {
 		ended = append(ended, signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason)
 	}
-	c.events.ResetAll(rec.service, ended...)
-	rec.reported.warnings = warnings
+	c.events.ResetAll(state.service, ended...)
+	state.reported.warnings = warnings
 }
 
 // recordUnaskedSteps records an event for steps that no change of the Service has asked for: the renewal of a
 // certificate, or the repair of drift.
 func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate, failure error) {
-	service := r.record.service
+	service := r.state.service
 	done := r.attempts.done
 	steps := plan.Describe(done)
 	renewed := slices.ContainsFunc(served, func(certificate tree.Certificate) bool { return renews(done, certificate) })
 	byFramework, _ := c.queue.awaited(keyOf(service))
-	drifted := !r.request.changed && !r.record.reported.failed && !hasStep[plan.StoreCertificate](done)
+	drifted := !r.request.changed && !r.state.reported.failed && !hasStep[plan.StoreCertificate](done)
 	switch {
 	case renewed && !byFramework:
 		c.events.Event(service, signals.CertificateReplaced, steps+served[0].Digest, steps)
@@ -157,20 +157,20 @@ func usesLocalNodes(service *v1.Service) bool {
 }
 
 // recordHealth records an event if the operating status has become bad.
-func (c *Controller) recordHealth(rec *record, b *tree.Balancer) {
-	before := rec.reported.operating
-	rec.reported.operating = b.Operating
+func (c *Controller) recordHealth(state *serviceState, b *tree.Balancer) {
+	before := state.reported.operating
+	state.reported.operating = b.Operating
 	var bad bool
 	switch b.Operating {
 	case tree.Degraded:
-		bad = !usesLocalNodes(rec.service) // there nodes without a pod fail their check
+		bad = !usesLocalNodes(state.service) // there nodes without a pod fail their check
 	case tree.Offline:
 		bad = before != "" // a new load balancer is OFFLINE until its first heartbeat
 	default:
 		bad = b.Operating == tree.Unhealthy
 	}
 	if bad && b.Operating != before {
-		c.events.Event(rec.service, signals.Unhealthy, string(b.Operating), fmt.Sprintf(
+		c.events.Event(state.service, signals.Unhealthy, string(b.Operating), fmt.Sprintf(
 			"The operating status of load balancer %s (%s) is %s", b.Name, b.ID, b.Operating))
 	}
 }
@@ -179,7 +179,7 @@ func (c *Controller) recordHealth(rec *record, b *tree.Balancer) {
 const expiryWarning = 14 * 24 * time.Hour
 
 // recordExpiries records one event for each served certificate that expires soon, and one when it has.
-func (c *Controller) recordExpiries(rec *record, served []tree.Certificate) {
+func (c *Controller) recordExpiries(state *serviceState, served []tree.Certificate) {
 	reported := map[string]bool{}
 	for _, certificate := range served {
 		left := time.Until(certificate.Expires)
@@ -192,11 +192,11 @@ func (c *Controller) recordExpiries(rec *record, served []tree.Certificate) {
 		}
 		topic := verb + certificate.Ref
 		reported[topic] = true
-		if !rec.reported.expiries[topic] {
-			c.events.Event(rec.service, signals.CertificateExpires, topic, fmt.Sprintf(
+		if !state.reported.expiries[topic] {
+			c.events.Event(state.service, signals.CertificateExpires, topic, fmt.Sprintf(
 				"The certificate that the load balancer serves from Secret %s %s %s, and the Secret has no newer one that can be used",
 				certificate.Secret, verb, certificate.Expires.Format(time.DateTime+" MST")))
 		}
 	}
-	rec.reported.expiries = reported
+	state.reported.expiries = reported
 }

@@ -104,7 +104,7 @@ func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Se
 // mayHaveBalancer reports whether this controller may have served the Service. Controllers of other classes use the
 // finalizer, too, but not our record of settings.
 func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
-	if c.records.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
+	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
 		return true
 	}
 	return service.Spec.LoadBalancerClass == nil && (helpers.HasLBFinalizer(service) || assign.Served(service))
@@ -117,7 +117,7 @@ func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, 
 
 // priorityOf tells a Service that is new or edited from one that the framework only repeats, as after a start.
 func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
-	known := c.records.summary(keyOf(service)).service
+	known := c.states.summary(keyOf(service)).service
 	edited := known != nil && spec.Differs(known, service)
 	if edited || len(service.Status.LoadBalancer.Ingress) == 0 {
 		return forService

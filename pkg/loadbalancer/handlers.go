@@ -21,7 +21,7 @@ const debounce = 500 * time.Millisecond
 
 // EndpointsChanged schedules an update of a Service's members, if they depend on its pods. It does not block.
 func (c *Controller) EndpointsChanged(namespace, name string) {
-	if service := c.records.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
+	if service := c.states.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
 		c.queue.add(keyOf(service), forPods, debounce)
 	}
 }
@@ -40,7 +40,7 @@ func (c *Controller) anyNodeBeingRemoved() bool {
 
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
 func (c *Controller) SecretChanged(namespace, name string) {
-	for _, s := range c.records.summaries() {
+	for _, s := range c.states.summaries() {
 		if s.service.Namespace == namespace && spec.NamesSecret(s.service, name) {
 			c.queue.add(keyOf(s.service), forService, debounce)
 		}
@@ -51,14 +51,14 @@ func (c *Controller) SecretChanged(namespace, name string) {
 // status somebody has changed. Without it, the next resync does. It also tells a deleted Service from a lost one.
 func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
 	changed := func(service *v1.Service) {
-		if c.records.summary(keyOf(service)).service != nil {
+		if c.states.summary(keyOf(service)).service != nil {
 			c.queue.add(keyOf(service), forService, debounce)
 		}
 	}
 	// watched is false for a Service that is only missing from a new list.
 	left := func(object any, watched bool) {
 		if last, ok := object.(*v1.Service); ok {
-			c.records.noteExit(last, !assign.Wants(last) || watched && canLeave(last))
+			c.states.noteExit(last, !assign.Wants(last) || watched && canLeave(last))
 			changed(last)
 		}
 	}
@@ -103,7 +103,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 
 // selectionChanged reports whether a change of labels makes the node a member of some Service, or no member any more.
 func (c *Controller) selectionChanged(was, is *v1.Node) bool {
-	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.records.summaries(), func(s summary) bool {
+	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.states.summaries(), func(s summary) bool {
 		return spec.Selects(s.service, c.options.Config, was) != spec.Selects(s.service, c.options.Config, is)
 	})
 }

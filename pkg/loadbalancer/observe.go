@@ -20,8 +20,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// query is the Service to observe, with what the cluster has for it.
-type query struct {
+// kubeState is the Service to observe, with what the cluster has for it.
+type kubeState struct {
 	spec.Input
 	// services are all of the cluster. The slice is the same one while no Service changes.
 	services []*v1.Service
@@ -37,13 +37,13 @@ type query struct {
 
 // observation is the actual and the desired state of one Service.
 type observation struct {
-	query   query
-	grant   assign.Grant
-	intent  spec.Intent
-	actual  tree.Actual
-	desired tree.Desired
-	parts   retry.Parts
-	notices []spec.Notice
+	kube     kubeState
+	assigned assign.Grant
+	intent   spec.Intent
+	actual   tree.Actual
+	desired  tree.Desired
+	parts    retry.Parts
+	notices  []spec.Notice
 	// invalid is why the Service cannot have what it asks for; certain is what is known of that all the same.
 	invalid    error
 	certain    plan.Certain
@@ -62,75 +62,75 @@ type observation struct {
 	progress string
 }
 
-func (seen *observation) balancerID() string {
-	if seen.actual.Balancer == nil {
+func (observed *observation) balancerID() string {
+	if observed.actual.Balancer == nil {
 		return ""
 	}
-	return seen.actual.Balancer.ID
+	return observed.actual.Balancer.ID
 }
 
 // problem is everything that no step can bring about.
-func (seen *observation) problem() error {
+func (observed *observation) problem() error {
 	switch {
-	case seen.desired.Gone:
-		return cloud.Join(seen.invalid, seen.grant.Refused, plan.CheckDeletion(seen.desired, seen.actual))
-	case seen.invalid != nil:
-		return cloud.Join(seen.invalid, seen.grant.Refused)
+	case observed.desired.Gone:
+		return cloud.Join(observed.invalid, observed.assigned.Refused, plan.CheckDeletion(observed.desired, observed.actual))
+	case observed.invalid != nil:
+		return cloud.Join(observed.invalid, observed.assigned.Refused)
 	default:
-		return cloud.Join(seen.grant.Refused, seen.denied, seen.broken, plan.Check(seen.desired, seen.actual))
+		return cloud.Join(observed.assigned.Refused, observed.denied, observed.broken, plan.Check(observed.desired, observed.actual))
 	}
 }
 
 // steps are those towards all that the Service wants, as far as its load balancer takes them.
-func (seen *observation) steps() []step.Step {
-	steps := plan.Plan(seen.desired, seen.actual)
+func (observed *observation) steps() []step.Step {
+	steps := plan.Plan(observed.desired, observed.actual)
 	switch {
-	case seen.writable(), seen.desired.Gone:
+	case observed.writable(), observed.desired.Gone:
 		return steps
-	case seen.isOutdatedFor(seen):
+	case observed.isOutdatedFor(observed):
 		return nil // the steps beside the load balancer could open what the Service has closed
 	default:
-		return plan.Beside(steps, &seen.actual)
+		return plan.Beside(steps, &observed.actual)
 	}
 }
 
 // essentials are plan.Essentials, as far as the load balancer takes them.
-func (seen *observation) essentials() (closing, members []step.Step) {
-	actual := seen.actual
-	if !seen.writable() {
+func (observed *observation) essentials() (closing, members []step.Step) {
+	actual := observed.actual
+	if !observed.writable() {
 		actual.Balancer = new(*actual.Balancer)
 		actual.Balancer.Provisioning = tree.Failed
 	}
-	return plan.Essentials(seen.desired, actual, seen.certain)
+	return plan.Essentials(observed.desired, actual, observed.certain)
 }
 
 // closesFirst reports whether steps begin with the removal of a floating IP from a Service that has become internal.
-func (seen *observation) closesFirst(steps []step.Step) bool {
-	return len(steps) > 0 && plan.Closes(&seen.desired, steps[0])
+func (observed *observation) closesFirst(steps []step.Step) bool {
+	return len(steps) > 0 && plan.Closes(&observed.desired, steps[0])
 }
 
 // targetOf returns the id of the load balancer that the first of the steps belongs to; "" for none.
-func (seen *observation) targetOf(steps []step.Step) (id string) {
+func (observed *observation) targetOf(steps []step.Step) (id string) {
 	if len(steps) > 0 {
-		id, _ = plan.NewTargets(&seen.actual).Of(steps[0])
+		id, _ = plan.NewTargets(&observed.actual).Of(steps[0])
 	}
 	return id
 }
 
-// observe reads what the cloud has for the Service. desireServed or desireRemoved completes the observation. None of
+// observe reads what the cloud has for the Service. buildDesiredState or buildCleanupState completes the observation. None of
 // them writes.
-func (c *Controller) observe(ctx context.Context, rec *record, q query) (*observation, error) {
-	seen, err := c.readGrant(ctx, q)
+func (c *Controller) observe(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
+	observed, err := c.readGrant(ctx, kube)
 	if err != nil {
 		return nil, err
 	}
-	seen.parts = rec.memory.Watch(seen.actual.Balancer)
-	if b := seen.actual.Balancer; b != nil && slices.ContainsFunc(seen.grant.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
+	observed.parts = state.memory.Watch(observed.actual.Balancer)
+	if b := observed.actual.Balancer; b != nil && slices.ContainsFunc(observed.assigned.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
 		c.health.Resume(b)
 	}
-	seen.health = c.health.Observe(seen.actual.Balancer)
-	seen.actual.NeverCreated = seen.parts.NeverCreated
-	return seen, nil
+	observed.health = c.health.Observe(observed.actual.Balancer)
+	observed.actual.NeverCreated = observed.parts.NeverCreated
+	return observed, nil
 }
 
 // members are the nodes and, where the members depend on them, the pods of a Service.
@@ -153,12 +153,12 @@ func (c *Controller) readMembers(ctx context.Context, service *v1.Service) membe
 	return m
 }
 
-func (c *Controller) newQuery(rec *record, cluster owner.Cluster, services serviceList, m members, since time.Time) query {
+func (c *Controller) newKubeState(state *serviceState, cluster owner.Cluster, services serviceList, m members, since time.Time) kubeState {
 	in := spec.Input{
-		Service: rec.service, Settings: rec.settings,
+		Service: state.service, Settings: state.settings,
 		Nodes: m.nodes, Endpoints: m.endpoints, PodRoutes: c.options.Endpoints != nil,
 		Config: c.options.Config, Classes: c.options.Classes,
 		Cluster: cluster, ClusterCIDRs: c.options.ClusterCIDRs,
 	}
-	return query{Input: in, services: services.all, endpointsErr: m.endpointsErr, since: since}
+	return kubeState{Input: in, services: services.all, endpointsErr: m.endpointsErr, since: since}
 }

@@ -62,45 +62,45 @@ func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Prev
 	listed := c.services.now()
 	previews := make([]Preview, len(services))
 	workqueue.ParallelizeUntil(ctx, workers, len(services), func(i int) {
-		rec := c.newRecord(services[i])
-		q := c.newQuery(rec, cluster, listed, c.readMembers(ctx, rec.service), began)
-		q.leaving = !assign.Wants(rec.service)
-		previews[i] = c.preview(ctx, rec, q)
+		state := c.newServiceState(services[i])
+		q := c.newKubeState(state, cluster, listed, c.readMembers(ctx, state.service), began)
+		q.leaving = !assign.Wants(state.service)
+		previews[i] = c.preview(ctx, state, q)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview {
+func (c *Controller) preview(ctx context.Context, state *serviceState, q kubeState) Preview {
 	p := Preview{Service: spec.ServiceOf(q.Service)}
-	seen, err := c.observeOnce(ctx, rec, q)
-	if seen != nil {
-		p.BalancerID = seen.balancerID()
+	observed, err := c.observeOnce(ctx, state, q)
+	if observed != nil {
+		p.BalancerID = observed.balancerID()
 	}
 	if err != nil {
 		p.Err = err
 		return p
 	}
 	if !q.leaving {
-		p.HeldBack = seen.intent.HeldBack()
-		c.assess(ctx, rec, seen)
-		if p.Repair = seen.progress; seen.broken != nil {
-			p.Repair = seen.broken.Error()
+		p.HeldBack = observed.intent.HeldBack()
+		c.assess(ctx, state, observed)
+		if p.Repair = observed.progress; observed.broken != nil {
+			p.Repair = observed.broken.Error()
 		}
 	}
-	p.Warnings = seen.notices
-	for _, n := range seen.notices {
+	p.Warnings = observed.notices
+	for _, n := range observed.notices {
 		p.Notices = append(p.Notices, n.Message)
 	}
-	if seen.plannable() {
-		p.Steps = seen.steps()
+	if observed.plannable() {
+		p.Steps = observed.steps()
 	} else {
-		p.Steps = slices.Concat(seen.essentials())
+		p.Steps = slices.Concat(observed.essentials())
 	}
-	p.Steps = slices.Concat(p.Steps, lists.Map(seen.unusedStandby(), deleteStandby), seen.repair.steps())
-	if seen.repair.Action != repair.Keep {
-		seen.broken = nil // the steps repair it
+	p.Steps = slices.Concat(p.Steps, lists.Map(observed.unusedStandby(), deleteStandby), observed.repair.steps())
+	if observed.repair.Action != repair.Keep {
+		observed.broken = nil // the steps repair it
 	}
-	p.Err = seen.problem()
+	p.Err = observed.problem()
 	return p
 }
 
@@ -111,39 +111,39 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	if err != nil {
 		return err
 	}
-	rec := c.newRecord(service)
-	seen, err := c.observeOnce(ctx, rec, c.newQuery(rec, cluster, c.services.now(), c.readMembers(ctx, service), time.Now().Add(-maxListAge)))
+	state := c.newServiceState(service)
+	observed, err := c.observeOnce(ctx, state, c.newKubeState(state, cluster, c.services.now(), c.readMembers(ctx, service), time.Now().Add(-maxListAge)))
 	switch {
 	case err != nil:
 		return err
-	case seen.actual.Balancer == nil || !seen.hasJoined():
+	case observed.actual.Balancer == nil || !observed.hasJoined():
 		return errNotOurs
 	}
-	all, err := c.observeSharers(ctx, seen)
+	all, err := c.observeSharers(ctx, observed)
 	if err != nil {
 		return err
 	}
 	if exposed := lists.Find(all, (*observation).exposed); exposed != nil {
 		return notServed(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
 	}
-	asked, err := c.decide(ctx, rec, seen, all, true)
+	asked, err := c.decide(ctx, state, observed, all, true)
 	if err == nil && asked.Action == repair.Keep {
-		return asked.blueprint.harm
+		return asked.replacement.harm
 	}
 	return err
 }
 
 // observeOnce returns the observation of the first round of serve or remove.
-func (c *Controller) observeOnce(ctx context.Context, rec *record, q query) (*observation, error) {
-	desire := c.desireServed
+func (c *Controller) observeOnce(ctx context.Context, state *serviceState, q kubeState) (*observation, error) {
+	desire := c.buildDesiredState
 	if q.leaving {
-		desire = c.desireRemoved
+		desire = c.buildCleanupState
 	} else if err := c.invalidAndNew(q); err != nil {
 		return nil, err
 	}
-	seen, err := c.observe(ctx, rec, q)
+	observed, err := c.observe(ctx, state, q)
 	if err != nil {
 		return nil, err
 	}
-	return seen, desire(ctx, rec, seen)
+	return observed, desire(ctx, state, observed)
 }

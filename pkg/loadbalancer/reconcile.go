@@ -16,7 +16,7 @@ const maxListAge = time.Minute
 
 // reconcile is what the rounds of serve, or of remove, keep between them.
 type reconcile struct {
-	record  *record
+	state   *serviceState
 	request request
 	// since is how new the lists of the project have to be.
 	since time.Time
@@ -27,8 +27,8 @@ type reconcile struct {
 	attempts     attempts
 	// job is the plan that is being applied, or nil.
 	job *job
-	// turn is the Service's place among those that change one load balancer, or nil.
-	turn *turn
+	// lock is the Service's place among those that change one load balancer, or nil.
+	lock *lockRequest
 	// pending is the wait for a change of the load balancer that no job is waiting for.
 	pending pending
 	// adopting is the id of the load balancer for which this reconcile has the turn of retry.Adoptions.
@@ -42,43 +42,43 @@ type reconcile struct {
 // job is a plan while it is applied.
 type job struct {
 	apply.Progress
-	seen  *observation
-	steps []step.Step
+	observed *observation
+	steps    []step.Step
 	// repairs: it was a repairJob. noWait is that of apply.Job.
 	repairs, noWait bool
 	began           time.Time
 }
 
-func newReconcile(rec *record, req request) *reconcile {
+func newReconcile(state *serviceState, req request) *reconcile {
 	listAge := inventory.Recent
 	if req.admitted && req.priority == forAll {
 		listAge *= 2 // after a start, the framework's calls for unchanged Services go on for minutes
 	}
-	return &reconcile{record: rec, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&rec.memory)}
+	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.memory)}
 }
 
-// roundResult is how a round ends. With the zero value the next round follows at once.
-type roundResult struct {
+// iterationResult is how a round ends. With the zero value the next round follows at once.
+type iterationResult struct {
 	// wait has to be over before the next round.
 	wait wait
-	// seen is the last observation, which has verified every write. err is what is not as asked; without an
+	// observed is the last observation, which has verified every write. err is what is not as asked; without an
 	// observation, it says why that is unknown.
-	seen *observation
-	err  error
+	observed *observation
+	err      error
 }
 
-func nextRound() roundResult        { return roundResult{} }
-func waitingFor(w wait) roundResult { return roundResult{wait: w} }
-func failed(err error) roundResult  { return roundResult{err: err} }
-func finished(seen *observation, failure error) roundResult {
-	return roundResult{seen: seen, err: failure}
+func nextIteration() iterationResult    { return iterationResult{} }
+func waitingFor(w wait) iterationResult { return iterationResult{wait: w} }
+func failed(err error) iterationResult  { return iterationResult{err: err} }
+func finished(observed *observation, failure error) iterationResult {
+	return iterationResult{observed: observed, err: failure}
 }
 
-func (r roundResult) isFinal() bool { return r.seen != nil || r.err != nil }
+func (r iterationResult) isFinal() bool { return r.observed != nil || r.err != nil }
 
 // converge repeats a round, and applies the job that it begins, until the reconcile is over or has to wait.
-func (c *Controller) converge(ctx context.Context, r *reconcile, round func(context.Context, *reconcile) roundResult) roundResult {
-	var end roundResult
+func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(context.Context, *reconcile) iterationResult) iterationResult {
+	var end iterationResult
 	for !end.isFinal() && end.wait == nil {
 		switch {
 		case ctx.Err() != nil:
@@ -86,11 +86,11 @@ func (c *Controller) converge(ctx context.Context, r *reconcile, round func(cont
 		case r.job != nil:
 			end = c.advanceJob(ctx, r)
 		default:
-			end = round(ctx, r)
+			end = iterate(ctx, r)
 		}
 	}
 	if end.isFinal() {
-		c.leaveTurn(r)
+		c.unlockBalancer(r)
 	}
 	return end
 }
@@ -117,89 +117,91 @@ func (r *reconcile) repeatAfter(delay time.Duration) {
 
 // forgetFailedSteps is for a Service that has got other amphorae, on which those steps may work.
 func (r *reconcile) forgetFailedSteps() {
-	r.record.memory.Release(func(err error) bool { return errors.Is(err, errFailed) || errors.Is(err, errNoEffect) })
+	r.state.memory.Release(func(err error) bool { return errors.Is(err, errFailed) || errors.Is(err, errNoEffect) })
 	r.attempts.forgetApplied()
 }
 
 // readFailed ends a round whose observation has failed.
-func (r *reconcile) readFailed(err error) roundResult {
+func (r *reconcile) readFailed(err error) iterationResult {
 	if !r.attempts.replan("read", err) {
 		return failed(err)
 	}
 	r.since = time.Now()
-	return nextRound()
+	return nextIteration()
 }
 
 // beginJob makes steps the job of the reconcile. If they write another load balancer than the one whose turn it has, it
 // takes that turn instead: other Services may have written there since the observation.
-func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step) roundResult {
-	return c.startJob(r, &job{seen: seen, steps: steps})
+func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
+	return c.startJob(r, &job{observed: observed, steps: steps})
 }
 
-func (c *Controller) startJob(r *reconcile, job *job) roundResult {
-	seen, steps := job.seen, job.steps
+func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
+	observed, steps := job.observed, job.steps
 	r.attempts.plans++
-	if r.attempts.plans > 32+8*len(seen.query.Service.Spec.Ports)+len(seen.query.Nodes) {
+	if r.attempts.plans > 32+8*len(observed.kube.Service.Spec.Ports)+len(observed.kube.Nodes) {
 		return failed(errors.New("the load balancer keeps changing"))
 	}
-	if target := seen.targetOf(steps); target != r.turn.balancerID() {
-		c.leaveTurn(r)
+	if target := observed.targetOf(steps); target != r.lock.balancerID() {
+		c.unlockBalancer(r)
 		if target != "" {
-			return waitingFor(c.takeTurn(r, target))
+			return waitingFor(c.lockBalancer(r, target))
 		}
 	}
 	r.pending.since = time.Time{}
-	isEdited := r.record.editCheck()
+	isEdited := r.state.editCheck()
 	planned := apply.Job{
-		Actual: &seen.actual, Steps: steps, Certificates: &r.record.certificates, NoWait: job.noWait,
-		Obsolete:  func() bool { return !seen.query.leaving && isEdited(c.services.now()) },
-		Preempted: func() bool { return r.attempts.plans <= maxPreemptions && anyNodeLeft(seen.query.Nodes, c.listNodes()) },
+		Actual: &observed.actual, Steps: steps, Certificates: &r.state.certificates, NoWait: job.noWait,
+		Obsolete: func() bool { return !observed.kube.leaving && isEdited(c.services.now()) },
+		Preempted: func() bool {
+			return r.attempts.plans <= maxPreemptions && anyNodeLeft(observed.kube.Nodes, c.listNodes())
+		},
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
-			return c.guardAddresses(ctx, seen, s, c.whileEnded(seen, call))
+			return c.guardAddresses(ctx, observed, s, c.whileEnded(observed, call))
 		},
 	}
 	r.attempts.prepareCreate(&planned)
 	job.Progress = c.applier.Begin(planned)
 	job.began, r.job = time.Now(), job
-	return nextRound()
+	return nextIteration()
 }
 
 // advanceJob applies steps until Octavia has work to do, or the cloud has to be read again.
-func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
+func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResult {
 	job := r.job
 	result, done := job.Advance(ctx)
 	if !done {
-		return waitingFor(c.unlessEdited(r.record, job.Await))
+		return waitingFor(c.unlessEdited(r.state, job.Await))
 	}
 	r.job = nil
 	r.attempts.noteDone(job.steps, result.Done)
-	r.record.tls.noteJob(job.seen, result)
-	r.record.group.noteJob(job.seen, result)
+	r.state.tls.noteJob(job.observed, result)
+	r.state.group.noteJob(job.observed, result)
 	r.staleMembers = result.Preempted || job.repairs && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
 	c.noteHealth(job, result)
 	switch {
 	case ctx.Err() != nil:
 		return failed(errStopping)
 	case job.repairs && c.replacer.noteResult(r, job, result):
-		return nextRound()
+		return nextIteration()
 	case result.Failed != nil:
-		return c.stepFailed(ctx, r, job.seen, result.Failed, result.Err)
+		return c.stepFailed(ctx, r, job.observed, result.Failed, result.Err)
 	case result.Err != nil:
 		return failed(result.Err)
 	}
-	return nextRound()
+	return nextIteration()
 }
 
 // noteHealth records what a job has shown about the load balancer that it wrote.
 func (c *Controller) noteHealth(job *job, result apply.Result) {
-	target := job.seen.targetOf(job.steps)
-	if target == "" || target != job.seen.balancerID() {
+	target := job.observed.targetOf(job.steps)
+	if target == "" || target != job.observed.balancerID() {
 		return
 	}
 	if result.Waited > 0 {
 		c.health.Waited(target, result.Waited)
 	}
 	if hasStep[plan.FailoverLoadBalancer](result.Done) || step.Is[plan.FailoverLoadBalancer](result.Failed) {
-		c.health.FailedOver(job.seen.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
+		c.health.FailedOver(job.observed.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
 	}
 }

@@ -22,7 +22,7 @@ func (a *assessment) steps() (steps []step.Step) {
 	if !a.leads || a.Action == repair.Keep {
 		return nil
 	}
-	old := a.blueprint.old
+	old := a.replacement.old
 	if a.Action == repair.FailOver {
 		return []step.Step{plan.FailoverLoadBalancer{ID: old.ID, Label: old.Label(), Why: "it is in ERROR"}}
 	}
@@ -33,17 +33,17 @@ func (a *assessment) steps() (steps []step.Step) {
 		return append(steps, a.recreate()...)
 	}
 	steps = slices.Concat(steps, a.move(), []step.Step{deleteStandby(old)})
-	if !a.evidence.Displaced && a.blueprint.balancer.HasVIP(old.VIP.Address) {
-		steps = append(steps, plan.CreateReplacement(a.blueprint.final(), "restores the private address; the floating IP moves once more"))
+	if !a.evidence.Displaced && a.replacement.balancer.HasVIP(old.VIP.Address) {
+		steps = append(steps, plan.CreateReplacement(a.replacement.final(), "restores the private address; the floating IP moves once more"))
 	}
 	return steps
 }
 
 // build returns the step that creates a candidate.
 func (a *assessment) build(history *buildHistory) step.Step {
-	desired := a.blueprint.temporary()
+	desired := a.replacement.temporary()
 	if a.restoresAddress(history) {
-		desired = a.blueprint.restored()
+		desired = a.replacement.restored()
 	}
 	if history.err != nil || len(desired.Balancer.Listeners) <= maxSingleListeners {
 		desired.Balancer.Listeners = nil
@@ -54,31 +54,31 @@ func (a *assessment) build(history *buildHistory) step.Step {
 // restoresAddress reports whether the next candidate gets the private address of an earlier load balancer. One that is built
 // for another reason gets it too, unless that would hold it up.
 func (a *assessment) restoresAddress(history *buildHistory) bool {
-	bp := a.blueprint
-	possible := a.evidence.Displaced && a.evidence.Movable && bp.balancer.HasVIP(bp.old.VIP.Address)
+	rs := a.replacement
+	possible := a.evidence.Displaced && a.evidence.Movable && rs.balancer.HasVIP(rs.old.VIP.Address)
 	freeSoon := a.holderOfAddress() == nil || time.Since(history.changed) < claimPeriod
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
 // holderOfAddress returns the load balancer on standby that has the private address to restore, or nil.
 func (a *assessment) holderOfAddress() *tree.Balancer {
-	return lists.Find(a.blueprint.sharers[0].grant.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.blueprint.old.Origin().Restores) })
+	return lists.Find(a.replacement.sharers[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
 
 // move returns the steps that let the candidate take over.
 func (a *assessment) move() []step.Step {
-	first := a.blueprint.sharers[0]
-	return append(plan.MarkFloatingIPs(first.desired, first.actual), first.moveFloatingIPs(a.blueprint.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
+	first := a.replacement.sharers[0]
+	return append(plan.MarkFloatingIPs(first.desired, first.actual), first.moveFloatingIPs(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
 
 // moveFloatingIPs returns the steps for all floating IPs of a load balancer, the published one first; none if to is nil.
-func (seen *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
-	for _, f := range slices.Concat(seen.grant.Input.FloatingIPs, seen.grant.Input.Unlisted) {
+func (observed *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
+	for _, f := range slices.Concat(observed.assigned.Input.FloatingIPs, observed.assigned.Input.Unlisted) {
 		if to == nil || !from.Behind(*f) {
 			continue
 		}
 		at := len(steps)
-		if f.Address == seen.grant.Known {
+		if f.Address == observed.assigned.Known {
 			at = 0
 		}
 		steps = slices.Insert(steps, at, step.Step(plan.MoveFloatingIP{ID: f.ID, Address: f.Address, FromPortID: f.PortID, To: to.Public()}))
@@ -88,20 +88,20 @@ func (seen *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.
 
 // recreate returns the steps that delete the load balancer, and create another at its addresses.
 func (a *assessment) recreate() []step.Step {
-	first, old := a.blueprint.sharers[0], a.blueprint.old
+	first, old := a.replacement.sharers[0], a.replacement.old
 	return append(plan.MarkFloatingIPs(first.desired, first.actual),
 		plan.DeleteLoadBalancer{ID: old.ID, Label: old.Label(), Cascade: true, Why: "it is recreated at the same addresses, and its Services are down until then"},
-		plan.CreateReplacement(a.blueprint.final(), a.whyCreate()))
+		plan.CreateReplacement(a.replacement.final(), a.whyCreate()))
 }
 
 // unusedStandby returns the load balancers on standby that this Service has to delete.
-func (seen *observation) unusedStandby() []*tree.Balancer {
-	createsNone := seen.actual.Balancer == nil && seen.grant.Role != assign.Follower && seen.problem() != nil
-	lastToLeave := seen.query.leaving && (seen.actual.Balancer == nil || len(seen.servicesOn(seen.actual.Balancer)) == 1)
-	if !seen.repair.leads && !createsNone && !lastToLeave {
+func (observed *observation) unusedStandby() []*tree.Balancer {
+	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.problem() != nil
+	lastToLeave := observed.kube.leaving && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
+	if !observed.repair.leads && !createsNone && !lastToLeave {
 		return nil
 	}
-	return lists.Filter(seen.grant.Standby, func(b *tree.Balancer) bool { return b != seen.repair.candidate })
+	return lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool { return b != observed.repair.candidate })
 }
 
 func deleteStandby(b *tree.Balancer) step.Step {
@@ -111,17 +111,17 @@ func deleteStandby(b *tree.Balancer) step.Step {
 // givesUpAddress reports whether the private address of the previous load balancer is not going to be restored: it is
 // taken, or a Service has published the present one.
 func (a *assessment) givesUpAddress(history *buildHistory) bool {
-	bp := a.blueprint
+	rs := a.replacement
 	restores := a.evidence.State == repair.Healthy && a.evidence.Displaced && !a.evidence.Requested
-	published := slices.ContainsFunc(bp.old.VIPs(), func(vip tree.VIP) bool { return bp.sharers.publish(vip.Address) })
+	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.sharers.publish(vip.Address) })
 	return restores && (published || history.refusals >= maxRefusals)
 }
 
 // giveUpAddress returns the step that removes the record of that address.
 func (a *assessment) giveUpAddress() step.Step {
-	b := a.blueprint.old
+	b := a.replacement.old
 	origin := b.Origin()
 	origin.Restores = ""
-	tags, description := origin.Write(a.blueprint.sharers[0].query.Cluster, b.Tags, b.Description)
+	tags, description := origin.Write(a.replacement.sharers[0].kube.Cluster, b.Tags, b.Description)
 	return plan.UpdateLoadBalancer{ID: b.ID, Label: b.Label(), Tags: tags, Description: &description, Why: "it keeps its private address"}
 }

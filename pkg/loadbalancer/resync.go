@@ -84,7 +84,7 @@ func (c *Controller) addAll(r request) {
 			keys[keyOf(service)] = true
 		}
 	}
-	for _, s := range c.records.summaries() {
+	for _, s := range c.states.summaries() {
 		keys[keyOf(s.service)] = true
 	}
 	for key := range keys {
@@ -118,7 +118,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	stored := c.census.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
 	services := slices.Clone(c.listServices())
 	var served []signals.Served
-	for _, s := range c.records.summaries() {
+	for _, s := range c.states.summaries() {
 		services = append(services, s.service) // one that has just gone is being cleaned up
 		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}

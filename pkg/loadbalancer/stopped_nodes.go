@@ -38,9 +38,9 @@ type amphoraWait struct {
 }
 
 // awaitsAmphora reports whether the steps have to wait, and schedules the next check if so.
-func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, seen *observation, steps []step.Step) bool {
-	w, b := &r.record.amphora, seen.actual.Balancer
-	if b == nil || !tree.IsAmphora(b.Provider) || !onlyForStoppedNodes(steps, &seen.query) {
+func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
+	w, b := &r.state.amphora, observed.actual.Balancer
+	if b == nil || !tree.IsAmphora(b.Provider) || !onlyForStoppedNodes(steps, &observed.kube) {
 		*w = amphoraWait{}
 		return false
 	}
@@ -65,7 +65,7 @@ func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, seen *obse
 
 // onlyForStoppedNodes reports whether the steps take out members on stopped nodes, and write nothing else to the load
 // balancer.
-func onlyForStoppedNodes(steps []step.Step, q *query) bool {
+func onlyForStoppedNodes(steps []step.Step, q *kubeState) bool {
 	if !hasStep[plan.SetMembers](steps) {
 		return false
 	}
@@ -80,7 +80,7 @@ func onlyForStoppedNodes(steps []step.Step, q *query) bool {
 }
 
 // stoppedAddresses returns those of the nodes that are down or do not report, and of the Service's pods on them.
-func stoppedAddresses(q *query) map[string]bool {
+func stoppedAddresses(q *kubeState) map[string]bool {
 	nodes := lists.Filter(q.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
 	names := sets.New(lists.Map(nodes, (*v1.Node).GetName)...)
 	addresses := spec.NodeAddresses(nodes)

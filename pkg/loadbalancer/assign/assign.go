@@ -96,8 +96,8 @@ const (
 
 // assigner decides for one Service.
 type assigner struct {
-	*world
-	party
+	*lookup
+	claimant
 	// name is the generated name of the Service's load balancer, legacy the older one.
 	name, legacy string
 	leaving      bool
@@ -108,9 +108,9 @@ type assigner struct {
 	grant       Grant
 }
 
-func newAssigner(w *world, service *v1.Service) *assigner {
+func newAssigner(w *lookup, service *v1.Service) *assigner {
 	p := w.parse(service)
-	a := &assigner{world: w, party: *p, name: w.Cluster.BalancerName(p.who), legacy: owner.LegacyBalancerName(p.who)}
+	a := &assigner{lookup: w, claimant: *p, name: w.Cluster.BalancerName(p.who), legacy: owner.LegacyBalancerName(p.who)}
 	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(w.Nodes, w.Ports) })
 	a.followReplacement()
 	a.followHandover()
@@ -164,12 +164,12 @@ func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 		if b.Public().PortID == "" || w.hasFloatingIP(b) {
 			continue
 		}
-		hadOne := func(p *party) bool {
+		hadOne := func(p *claimant) bool {
 			had := cmp.Or(p.claim.Shown, p.service.Annotations[spec.LoadBalancerAddress])
 			wasThere := p.named == b.ID || p.named == ""
 			return wasThere && had != "" && !b.HasVIP(had)
 		}
-		if hadOne(self) || slices.ContainsFunc(w.parties(key{byBalancer, b.ID}), hadOne) {
+		if hadOne(self) || slices.ContainsFunc(w.claimantsByKey(key{byBalancer, b.ID}), hadOne) {
 			ports = append(ports, b.Public().PortID)
 		}
 	}
@@ -216,11 +216,13 @@ func (a *assigner) namesakes() []*tree.Balancer {
 }
 
 // others is parties without the Service.
-func (a *assigner) others(keys ...key) []*party { return slices.DeleteFunc(a.parties(keys...), a.is) }
+func (a *assigner) others(keys ...key) []*claimant {
+	return slices.DeleteFunc(a.claimantsByKey(keys...), a.is)
+}
 
 // otherNamed returns the other Service that wants a load balancer and has this generated name, or nil.
-func (a *assigner) otherNamed(name string) *party {
-	return lists.Find(a.others(keyOfName(name)), func(p *party) bool { return p.who.MatchesBalancerName(name) })
+func (a *assigner) otherNamed(name string) *claimant {
+	return lists.Find(a.others(keyOfName(name)), func(p *claimant) bool { return p.who.MatchesBalancerName(name) })
 }
 
 // addSharers adds the Services that name one of the Service's load balancers, or a predecessor, to its neighbours.
@@ -234,7 +236,7 @@ func (a *assigner) addSharers() {
 	a.addNeighbours(a.others(keys...))
 }
 
-func (a *assigner) addNeighbours(all []*party) {
+func (a *assigner) addNeighbours(all []*claimant) {
 	for _, p := range all {
 		if p.who != a.who && !slices.Contains(a.grant.Neighbours, p.service) {
 			a.grant.Neighbours = append(a.grant.Neighbours, p.service)

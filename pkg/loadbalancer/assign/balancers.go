@@ -216,7 +216,7 @@ func (a *assigner) sameOwner(b *tree.Balancer) bool {
 
 // otherLeader returns the Service that is to recreate the missing load balancer of the Service's group: the owner, or
 // else the guest that holds the address. It is nil if the Service itself is the leader.
-func (a *assigner) otherLeader() *party {
+func (a *assigner) otherLeader() *claimant {
 	if formerOwner := a.otherNamed(a.claim.SharedWith); formerOwner != nil && a.recreates(formerOwner) {
 		return formerOwner
 	}
@@ -224,7 +224,7 @@ func (a *assigner) otherLeader() *party {
 }
 
 // recreates reports whether the owner of the missing load balancer is going to create another.
-func (a *assigner) recreates(p *party) bool {
+func (a *assigner) recreates(p *claimant) bool {
 	if p.named == "" {
 		return p.claim.Valid
 	}
@@ -234,7 +234,7 @@ func (a *assigner) recreates(p *party) bool {
 }
 
 // holdingGuest returns the other Service of the group that holds the address which the Service shows, or nil.
-func (a *assigner) holdingGuest() *party {
+func (a *assigner) holdingGuest() *claimant {
 	if rival := a.rival(a.addressAt(a.claim.Shown)); rival != nil && rival.named == a.named {
 		return rival
 	}

@@ -14,8 +14,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// address is what Services can claim: a floating IP, a VIP of either family, or a user's port.
-type address struct {
+// claimTarget is what Services can claim: a floating IP, a VIP of either family, or a user's port.
+type claimTarget struct {
 	// name is the IP address, or the id of the port.
 	name string
 	// floating is nil for a VIP or a port.
@@ -24,7 +24,9 @@ type address struct {
 }
 
 // addressAt returns the floating IP with this address, or else the VIP.
-func (w *world) addressAt(ip string) address { return address{name: ip, floating: w.floatingIP(ip)} }
+func (w *lookup) addressAt(ip string) claimTarget {
+	return claimTarget{name: ip, floating: w.floatingIP(ip)}
+}
 
 // rank is the strength of a claim to an address that leads nowhere, the best first.
 type rank int
@@ -44,16 +46,16 @@ const (
 
 // holder returns the Service that gets an address which leads nowhere, or nil: the claimant with the best rank, and of
 // equals the oldest. The answer is the same whichever Service is being reconciled.
-func (w *world) holder(at address, claimants []*party) *party {
-	claimants = lists.Filter(claimants, func(p *party) bool { return w.rank(p, at) != noClaim })
+func (w *lookup) holder(at claimTarget, claimants []*claimant) *claimant {
+	claimants = lists.Filter(claimants, func(p *claimant) bool { return w.rank(p, at) != noClaim })
 	if len(claimants) == 0 {
 		return nil
 	}
-	return slices.MinFunc(claimants, func(a, b *party) int { return cmp.Or(cmp.Compare(w.rank(a, at), w.rank(b, at)), byAge(a, b)) })
+	return slices.MinFunc(claimants, func(a, b *claimant) int { return cmp.Or(cmp.Compare(w.rank(a, at), w.rank(b, at)), byAge(a, b)) })
 }
 
 // claimants returns the Services that may have a claim to an address.
-func (w *world) claimants(at address) []*party {
+func (w *lookup) claimants(at claimTarget) []*claimant {
 	keys := []key{{byAddress, at.name}}
 	if at.floating != nil && strings.HasPrefix(at.floating.Description, owner.FloatingIPPrefix) {
 		keys = append(keys, keyOfDescription(at.floating.Description))
@@ -63,10 +65,10 @@ func (w *world) claimants(at address) []*party {
 			keys = append(keys, key{byAddress, f.Address})
 		}
 	}
-	return w.parties(keys...)
+	return w.claimantsByKey(keys...)
 }
 
-func (w *world) rank(p *party, at address) rank {
+func (w *lookup) rank(p *claimant, at claimTarget) rank {
 	shows, asked := w.shows(p, at), p.asked(at)
 	asksForNoOther := asked == "" || asked == at.name
 	otherwise := noClaim
@@ -99,7 +101,7 @@ func (w *world) rank(p *party, at address) rank {
 }
 
 // shows reports whether a Service is known by an address. A port counts while it has the address of a lost load balancer.
-func (w *world) shows(p *party, at address) bool {
+func (w *lookup) shows(p *claimant, at claimTarget) bool {
 	if !at.port {
 		return slices.Contains(spec.ShownAddresses(p.service), at.name) && w.mayTake(p, at.floating)
 	}
@@ -113,7 +115,7 @@ func (w *world) shows(p *party, at address) bool {
 }
 
 // asked returns the address of the same kind that the Service asks for, or "".
-func (p *party) asked(at address) string {
+func (p *claimant) asked(at claimTarget) string {
 	switch {
 	case at.port:
 		return p.claim.PortID
@@ -131,19 +133,19 @@ func (p *party) asked(at address) string {
 func isIPv6(ip string) bool { return strings.Contains(ip, ":") }
 
 // wouldBecomePublic reports whether a load balancer of the Service's own would have a floating IP in place of the address.
-func (p *party) wouldBecomePublic(at address) bool {
+func (p *claimant) wouldBecomePublic(at claimTarget) bool {
 	privateVIP := at.floating == nil && !at.port && !isIPv6(at.name)
 	return privateVIP && !p.claim.Internal
 }
 
 // joins reports whether a Service names the load balancer of others, and has none of its own.
-func (w *world) joins(p *party) bool {
+func (w *lookup) joins(p *claimant) bool {
 	named := w.balancer(p.named)
 	return named != nil && !w.createdFor(p, named) && !w.hasOwnBalancer(p)
 }
 
 // createdFor reports whether a load balancer has a generated name of a Service, or had one before somebody renamed it.
-func (w *world) createdFor(p *party, b *tree.Balancer) bool {
+func (w *lookup) createdFor(p *claimant, b *tree.Balancer) bool {
 	if strings.HasPrefix(b.Name, owner.ServicePrefix) {
 		return p.who.MatchesBalancerName(b.Name) || b.Name == w.Cluster.BalancerName(p.who)
 	}
@@ -152,7 +154,7 @@ func (w *world) createdFor(p *party, b *tree.Balancer) bool {
 }
 
 // hasOwnBalancer reports whether this cluster created a load balancer for a Service, which has not left it to guests.
-func (w *world) hasOwnBalancer(p *party) bool {
+func (w *lookup) hasOwnBalancer(p *claimant) bool {
 	return slices.ContainsFunc(w.balancers.find(key{byName, p.who.String()}), func(b *tree.Balancer) bool {
 		onIt := b.Tags == nil || slices.ContainsFunc(b.Tags, p.who.MatchesBalancerName)
 		return w.marked(b) && w.createdFor(p, b) && onIt
@@ -160,7 +162,7 @@ func (w *world) hasOwnBalancer(p *party) bool {
 }
 
 // canAsk reports whether a Service could be given the address that it asks for. Otherwise it holds up no other Service.
-func (w *world) canAsk(p *party, at address) bool {
+func (w *lookup) canAsk(p *claimant, at claimTarget) bool {
 	switch {
 	case !p.claim.Valid, !w.mayTake(p, at.floating):
 		return false
@@ -176,26 +178,26 @@ func (w *world) canAsk(p *party, at address) bool {
 }
 
 // staysWithoutIPv4 reports whether a Service is on a load balancer to which no floating IP can lead.
-func (w *world) staysWithoutIPv4(p *party) bool {
+func (w *lookup) staysWithoutIPv4(p *claimant) bool {
 	b := w.balancer(p.named)
 	return b != nil && p.hasStatus() && strings.Contains(b.Public().Address, ":")
 }
 
 // reportedInvalid reports whether the Service's condition says that it is invalid. Unlike Claim.Valid, the condition
 // covers settings that this cloud cannot serve.
-func (p *party) reportedInvalid() bool {
+func (p *claimant) reportedInvalid() bool {
 	ready := meta.FindStatusCondition(p.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
 }
 
 // mayTake reports whether restrict=addresses lets a Service have a floating IP, whether it asks for it or shows it; true
 // for nil.
-func (w *world) mayTake(p *party, f *tree.FloatingIP) bool {
+func (w *lookup) mayTake(p *claimant, f *tree.FloatingIP) bool {
 	return w.openTo(p, f) || spec.HadAddress(p.service, f.Address)
 }
 
 // openTo is mayTake for a Service that has never had the floating IP.
-func (w *world) openTo(p *party, f *tree.FloatingIP) bool {
+func (w *lookup) openTo(p *claimant, f *tree.FloatingIP) bool {
 	if f == nil || !w.Config.Restricts(config.RestrictAddresses) || !describesService(f) {
 		return true
 	}
@@ -215,7 +217,7 @@ func describesService(f *tree.FloatingIP) bool {
 
 // contests reports whether a Service asks for a floating IP, or shows it as a guest while it is off their load balancer.
 // That keeps the floating IP from being released, even if the Service cannot attach it now.
-func (w *world) contests(p *party, f *tree.FloatingIP) bool {
+func (w *lookup) contests(p *claimant, f *tree.FloatingIP) bool {
 	offBalancer := f.PortID == "" || w.balancer(p.named) == nil
 	waits := p.wasGuest() && p.claim.Shown == f.Address && offBalancer
 	return (waits || p.claim.FloatingIP == f.Address) && w.mayTake(p, f)

@@ -118,7 +118,7 @@ func (a *assigner) othersOn(b *tree.Balancer) (others []string) {
 }
 
 // otherOwner returns the other Service that a load balancer was created for, if that Service still uses it; else nil.
-func (a *assigner) otherOwner(b *tree.Balancer) *party {
+func (a *assigner) otherOwner(b *tree.Balancer) *claimant {
 	if a.foreign(b) || !slices.Contains(b.Tags, b.Name) {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (a *assigner) reserved(b *tree.Balancer) map[tree.Key]string {
 		if p == nil {
 			continue
 		}
-		yields := onIt && !p.is(a.otherOwner(b)) && byAge(&a.party, p) < 0
+		yields := onIt && !p.is(a.otherOwner(b)) && byAge(&a.claimant, p) < 0
 		movesAway := p.named != b.ID && a.balancer(p.named) != nil
 		if yields || movesAway {
 			continue

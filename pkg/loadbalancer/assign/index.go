@@ -14,31 +14,31 @@ import (
 // objects by their identity, so neither may be modified, and the configuration must stay the same. The zero value is
 // ready to use, also concurrently.
 type Index struct {
-	mu          sync.Mutex
-	services    list[v1.Service]
-	balancers   list[tree.Balancer]
-	floatingIPs list[tree.FloatingIP]
-	groups      list[tree.SecurityGroup]
-	parties     map[*v1.Service]*party
+	mu             sync.Mutex
+	services       list[v1.Service]
+	balancers      list[tree.Balancer]
+	floatingIPs    list[tree.FloatingIP]
+	groups         list[tree.SecurityGroup]
+	claimantsByKey map[*v1.Service]*claimant
 }
 
 // party returns the parsed form of a Service.
-func (x *Index) party(in *Input, service *v1.Service) *party {
+func (x *Index) party(in *Input, service *v1.Service) *claimant {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if known := x.parties[service]; known != nil {
+	if known := x.claimantsByKey[service]; known != nil {
 		return known
 	}
-	if x.parties == nil || len(x.parties) > 2*len(x.services.items)+spare { // most are old versions
-		x.parties = map[*v1.Service]*party{}
+	if x.claimantsByKey == nil || len(x.claimantsByKey) > 2*len(x.services.items)+spare { // most are old versions
+		x.claimantsByKey = map[*v1.Service]*claimant{}
 	}
-	x.parties[service] = &party{
+	x.claimantsByKey[service] = &claimant{
 		service: service,
 		who:     spec.ServiceOf(service),
 		named:   spec.BalancerID(service),
 		claim:   spec.ClaimOf(spec.Input{Service: service, Config: in.Config, Classes: in.Classes, Cluster: in.Cluster}),
 	}
-	return x.parties[service]
+	return x.claimantsByKey[service]
 }
 
 // An index is built again when it has more than maxVersions times the objects of its list, and spare more.

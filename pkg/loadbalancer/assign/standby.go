@@ -14,12 +14,12 @@ import (
 // to no Service: the new one until it has the floating IP, and the old one from then on. A trial is always on standby.
 
 // replacementsOf returns the load balancers that this cluster has built to replace the one with this id.
-func (w *world) replacementsOf(id string) []*tree.Balancer {
+func (w *lookup) replacementsOf(id string) []*tree.Balancer {
 	return sortedByID(lists.Filter(w.balancers.find(key{byReplaced, id}), w.marked))
 }
 
 // hasTakenOver reports whether a replacement serves in place of the load balancer that it was built for.
-func (w *world) hasTakenOver(b *tree.Balancer) bool {
+func (w *lookup) hasTakenOver(b *tree.Balancer) bool {
 	switch old := w.balancer(b.Origin().Replaces); {
 	case owner.IsTrialName(b.Name):
 		return false
@@ -36,14 +36,14 @@ func (w *world) hasTakenOver(b *tree.Balancer) bool {
 }
 
 // isNamed reports whether a Service has the id in its annotation.
-func (w *world) isNamed(id string) bool { return len(w.parties(key{byBalancer, id})) > 0 }
+func (w *lookup) isNamed(id string) bool { return len(w.claimantsByKey(key{byBalancer, id})) > 0 }
 
 // sameName returns the load balancers of this cluster that have the name of b.
-func (w *world) sameName(b *tree.Balancer) []*tree.Balancer {
+func (w *lookup) sameName(b *tree.Balancer) []*tree.Balancer {
 	return lists.Filter(w.balancers.find(keyOfName(b.Name)), func(other *tree.Balancer) bool { return other.Name == b.Name && w.marked(other) })
 }
 
-func (w *world) onStandby(b *tree.Balancer) bool {
+func (w *lookup) onStandby(b *tree.Balancer) bool {
 	unused := b.Origin().Replaces != "" && w.marked(b) && !w.hasTakenOver(b)
 	return unused || slices.ContainsFunc(w.replacementsOf(b.ID), w.hasTakenOver)
 }
@@ -63,7 +63,7 @@ func (a *assigner) followReplacement() {
 }
 
 // standbyOf returns the load balancers that are on standby for one.
-func (w *world) standbyOf(b *tree.Balancer) []*tree.Balancer {
+func (w *lookup) standbyOf(b *tree.Balancer) []*tree.Balancer {
 	found := w.replacementsOf(b.ID)
 	if replaced := b.Origin().Replaces; replaced != "" && w.marked(b) {
 		late := lists.Filter(w.sameName(b), func(other *tree.Balancer) bool { return w.balancer(other.Origin().Replaces) == nil })

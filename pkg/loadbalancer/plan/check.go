@@ -37,11 +37,11 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 	case desired.Gone:
 		return nil
 	case v.needsCreate():
-		return cloud.Join(v.checkVIPs(), v.fates().Problem)
+		return cloud.Join(v.checkVIPs(), v.addressActions().Problem)
 	case v.broken():
 		return fmt.Errorf("load balancer %s %w", v.balancer.Label(), ErrBroken)
 	default:
-		return cloud.Join(append(v.checkKeys(), v.fates().Problem)...)
+		return cloud.Join(append(v.checkKeys(), v.addressActions().Problem)...)
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/internal/fate"
+	"underlay/pkg/loadbalancer/internal/address"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -58,19 +58,19 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 	actual := planned
 	actual.FloatingIPs = now.FloatingIPs
 	actual.Claims = now.Claims
-	fates := newView(desired, actual).fates()
-	address, _ := floatingIPOf(s)
-	a := fates.Find(address)
+	fates := newView(desired, actual).addressActions()
+	ip, _ := floatingIPOf(s)
+	a := fates.Find(ip)
 	if a == nil {
 		return step.Is[CreateFloatingIP](s) && fates.Create
 	}
 	switch s.(type) {
 	case AttachFloatingIP:
-		return a.Fate == fate.Attach
+		return a.Action == address.Attach
 	case DetachFloatingIP:
-		return a.Fate.GivesUp()
+		return a.Action.GivesUp()
 	case DeleteFloatingIP:
-		return a.Fate == fate.Release
+		return a.Action == address.Release
 	case DescribeFloatingIP: // a mark stays right when the floating IP has moved on, but replaces no newer mark
 		return slices.ContainsFunc(planned.FloatingIPs, func(f tree.FloatingIP) bool { return f.ID == a.ID && f.Description == a.Description })
 	default:

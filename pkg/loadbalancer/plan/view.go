@@ -8,7 +8,7 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
-	"underlay/pkg/loadbalancer/internal/fate"
+	"underlay/pkg/loadbalancer/internal/address"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -20,7 +20,7 @@ type view struct {
 	// exist.
 	balancer, deleting *tree.Balancer
 	// decision is the result of fates, nil before its first call.
-	decision *fate.Decision
+	decision *address.Decision
 	// names are those under which parts of the load balancer are this Service's.
 	names []string
 	// others are the other Services on the load balancer, by name, sorted.

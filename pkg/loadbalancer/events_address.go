@@ -1,0 +1,112 @@
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	netutils "k8s.io/utils/net"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// recordLostAddress records an event for each VIP that clients used, and that a recreated load balancer lacks.
+func (c *Controller) recordLostAddress(ctx context.Context, observed *observation, done []step.Step) {
+	b := observed.actual.Balancer
+	for _, old := range observed.previousVIPs(done) {
+		now := lists.First(b.VIPs(), func(vip tree.VIP) bool {
+			return netutils.IPFamilyOfString(vip.Address) == netutils.IPFamilyOfString(old)
+		})
+		if now == nil || b.HasVIP(old) {
+			continue
+		}
+		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is in use", b.ID, now.Address, old)
+		if automatic, err := c.automaticAddress(ctx, b); err == nil && automatic == now.Address {
+			message = fmt.Sprintf("The recreated load balancer %s has the address %s instead of %s, because %s", b.ID, now.Address, old, assignsAutomatically)
+		}
+		c.events.Event(observed.kube.Service, signals.AddressChanged, b.ID+" "+old, message)
+	}
+}
+
+// previousVIPs returns the VIPs at which clients reached the Service before its load balancer was recreated.
+func (observed *observation) previousVIPs(done []step.Step) (all []string) {
+	shown := spec.ShownAddresses(observed.kube.Service)
+	for _, s := range done {
+		create, _ := s.(plan.CreateLoadBalancer)
+		for _, vip := range create.Desired.VIPs() {
+			usedByClients := observed.desired.FloatingIP == nil || slices.Contains(shown, vip.Address) || netutils.IsIPv6String(vip.Address)
+			if vip.Kept && usedByClients {
+				all = append(all, vip.Address)
+			}
+		}
+	}
+	replaced := observed.actual.MissingID != "" || observed.replacesNamed()
+	if replaced { // another Service or an earlier process may have recreated it
+		all = append(all, lists.Filter(shown, netutils.IsIPv6String)...)
+	}
+	return lists.Unique(all)
+}
+
+// replacesNamed reports whether the Service still has the ID of the load balancer that its present one has replaced.
+func (observed *observation) replacesNamed() bool {
+	named := spec.BalancerID(observed.kube.Service)
+	return named != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == named
+}
+
+// warnOfExternalIPs records an event if a Service that lists addresses in spec.externalIPs has got an arbitrary floating IP.
+func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
+	if len(service.Spec.ExternalIPs) > 0 && spec.AskedAddress(service) == "" && hasStep[plan.CreateFloatingIP](done) {
+		c.events.Event(service, signals.ExternalIPsIgnored, "", fmt.Sprintf(
+			"A new floating IP was allocated, because spec.externalIPs is not used for the load balancer. To use the floating IP %s, set the annotation %sload-balancer-ip",
+			service.Spec.ExternalIPs[0], spec.Prefix))
+	}
+}
+
+// recordKeptAddresses records an event for a floating IP that the Service has given up, and that stays in the project
+// although keep-floatingip does not ask for that. seen may be nil.
+func (c *Controller) recordKeptAddresses(observed *observation) {
+	if observed == nil || observed.desired.KeepFloatingIP {
+		return
+	}
+	for _, f := range observed.actual.FloatingIPs {
+		claim := observed.actual.Claims.To[f.Address]
+		attached := f.PortID != "" && f.PortID != observed.desired.Balancer.VIP.PortID
+		neededByOthers := attached || claim.Contested || claim.Denied != ""
+		if why := observed.whyKept(f); why != "" && !neededByOthers {
+			c.events.Event(observed.kube.Service, signals.FloatingIPKept, f.Address, fmt.Sprintf(
+				"Floating IP %s stays in the project, because %s. %s", f.Address, why, observed.adviseOnKept(f)))
+		}
+	}
+}
+
+// adviseOnKept returns the command that releases a floating IP only if it has this cluster's mark.
+func (observed *observation) adviseOnKept(f tree.FloatingIP) string {
+	if observed.kube.Cluster.Marked(nil, f.Description) {
+		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))
+	}
+	return "To look up its owner, run: " + string(text.Commandf("openstack floating ip show %s", f.Address))
+}
+
+// whyKept says why a floating IP was not released; "" if the user has no reason to expect a release.
+func (observed *observation) whyKept(f tree.FloatingIP) string {
+	markedAsKept := strings.HasPrefix(f.Description, owner.KeptPrefix)
+	switch {
+	case markedAsKept && f.Address == observed.desired.PinnedAddress:
+		return "the Service requests this address"
+	case markedAsKept:
+		return `it was retained earlier, and keep-floatingip: "false" does not release it`
+	case spec.DeclinesToKeep(observed.kube.Service):
+		return "this cluster did not allocate it for the Service"
+	default:
+		return ""
+	}
+}

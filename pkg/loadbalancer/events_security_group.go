@@ -1,0 +1,143 @@
+package loadbalancer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// groupWatch is what this process has seen of a Service's managed group, and has wanted ever since. Plans remove only
+// what is not wanted, so if a step writes one of these parts again, somebody else has removed the part.
+type groupWatch struct {
+	id string
+	// ports carry the group; sorted.
+	ports []string
+	rules []tree.RuleMatch
+	// rewritten waits for an observation, which shows whether a write without an answer has taken effect.
+	rewritten groupParts
+}
+
+// groupParts are the group itself, its place on ports, and its rules.
+type groupParts struct {
+	group bool
+	ports []string
+	rules []tree.RuleMatch
+}
+
+// noteJob remembers the known parts that a job has written, or may have.
+func (w *groupWatch) noteJob(observed *observation, result apply.Result) {
+	if w.id == "" {
+		return
+	}
+	written := slices.Clone(result.Done)
+	if errors.Is(result.Err, cloud.ErrAmbiguous) {
+		written = append(written, result.Failed)
+	}
+	for _, s := range written {
+		switch s := s.(type) {
+		case plan.CreateSecurityGroup:
+			w.rewritten.group = len(observed.actual.SecurityGroups) == 0
+		case plan.CreateRules:
+			w.rewritten.rules = append(w.rewritten.rules, lists.Filter(s.Rules, sets.New(w.rules...).Has)...)
+		case plan.SetPortGroups:
+			if s.Add != nil && w.wasOn(s.PortID) {
+				w.rewritten.ports = append(w.rewritten.ports, s.PortID)
+			}
+		}
+	}
+}
+
+func (w *groupWatch) wasOn(portID string) bool {
+	_, found := slices.BinarySearch(w.ports, portID)
+	return found
+}
+
+// observe follows an observation, and returns the parts that are back.
+func (w *groupWatch) observe(observed *observation) (restored groupParts) {
+	desired := observed.desired.SecurityGroup
+	groups := observed.actual.SecurityGroups
+	if desired == nil || observed.invalid != nil || replacesGroup(desired, groups) {
+		*w = groupWatch{} // a plan may remove any part
+		return restored
+	}
+	if len(groups) == 0 {
+		return restored
+	}
+	group := &groups[0]
+	if group.ID != w.id {
+		restored.group = w.rewritten.group
+		*w = groupWatch{id: group.ID}
+	}
+	restored.ports = w.observePorts(desired, observed.actual.Ports)
+	restored.rules = w.observeRules(desired, group)
+	w.rewritten = groupParts{}
+	return restored
+}
+
+// replacesGroup reports whether a plan deletes a group: a duplicate, or one of the wrong kind.
+func replacesGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
+	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
+	return wrongKind || len(groups) > 1
+}
+
+func (w *groupWatch) observePorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
+	known := make([]string, 0, len(desired.PortIDs))
+	for i := range ports {
+		port := &ports[i]
+		_, wanted := slices.BinarySearch(desired.PortIDs, port.ID)
+		if !wanted || !port.PortSecurity {
+			continue
+		}
+		present := slices.Contains(port.SecurityGroupIDs, w.id)
+		if present || w.wasOn(port.ID) {
+			known = append(known, port.ID)
+		}
+		if present && slices.Contains(w.rewritten.ports, port.ID) {
+			restored = append(restored, port.ID)
+		}
+	}
+	slices.Sort(known)
+	w.ports = known
+	return restored
+}
+
+func (w *groupWatch) observeRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
+	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
+	w.rules = lists.Filter(desired.Rules, present.Clone().Insert(w.rules...).Has)
+	return lists.Filter(w.rewritten.rules, present.Has)
+}
+
+// recordRestoredGroup warns of what somebody had removed from the Service's managed group, once it is back.
+func (c *Controller) recordRestoredGroup(state *serviceState, observed *observation) {
+	restored := state.group.observe(observed)
+	warn := func(message string) {
+		signals.CountGroupRepair()
+		c.events.Reset(state.service, signals.GroupRestored.Reason) // the event's count shows how often it happened
+		c.events.Event(state.service, signals.GroupRestored, "", message)
+	}
+	if restored.group {
+		warn(fmt.Sprintf("The Service's security group was deleted outside Kubernetes, and Underlay recreated it as %s. "+
+			"Likely cause: a cleanup script deletes unknown groups", state.group.id))
+	}
+	if len(restored.ports) > 0 {
+		warn(fmt.Sprintf("Security group %s was removed from %s (%s), and Underlay restored it. "+
+			"Likely cause: Terraform declares security_groups on the server, or has changed security_group_ids of the port",
+			state.group.id, step.Count(len(restored.ports), "port"), strings.Join(lists.Abridged(restored.ports, 3), ", ")))
+	}
+	if len(restored.rules) > 0 {
+		warn(fmt.Sprintf("Underlay restored %s that had been deleted from security group %s. "+
+			"Likely cause: a user or an audit script closes ports; to restrict clients, set spec.loadBalancerSourceRanges instead",
+			step.Count(len(restored.rules), "rule"), state.group.id))
+	}
+}

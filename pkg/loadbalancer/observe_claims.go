@@ -1,0 +1,164 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/keylock"
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// claims is what the Controller keeps to decide between Services. The zero value is ready to use.
+type claims struct {
+	index assign.Index
+	// locks are those of guardAddresses, by address or by the id of a port.
+	locks keylock.Locks
+}
+
+// readGrant begins an observation with what belongs to the Service.
+func (c *Controller) readGrant(ctx context.Context, kube kubeState) (*observation, error) {
+	in, err := c.readClaims(ctx, kube)
+	if err != nil {
+		return nil, err
+	}
+	grant := assign.Of(in, kube.Service, kube.leaving)
+	kube.Input = kube.Using(grant.Actual)
+	return &observation{kube: kube, assigned: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}, nil
+}
+
+// narrowIntent takes the addresses out of the intent that the Service is not to get. It comes before Intent.Resolve.
+func (observed *observation) narrowIntent() {
+	observed.intent = observed.intent.WithoutKnownAddresses(observed.assigned.Lost).KeepingAddress(observed.actual)
+}
+
+// exposed reports whether the Service is internal, and its load balancer has a floating IP that has to stay.
+func (observed *observation) exposed() bool { return observed.assigned.Exposed }
+
+// neighbours are the Services that may be waiting for what this Service has or gives up.
+func (observed *observation) neighbours() []*v1.Service { return observed.assigned.Neighbours }
+
+// finishDesired adds what the grant decides to the desired state of any Service, served or not.
+func (observed *observation) finishDesired() {
+	observed.desired.DepartingServices = observed.assigned.Departing
+}
+
+// readClaims reads what package assign needs to decide about the Service.
+func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
+	in = &assign.Input{
+		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
+		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.claims.index,
+	}
+	in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), spec.BalancerID(kube.Service))
+	if errors.Is(err, inventory.ErrUnreadable) {
+		return nil, fmt.Errorf("%w; use the credentials of its project in cloud.conf, or remove the annotation %s to get a new load balancer", err, spec.LoadBalancerID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, kube.since); err != nil {
+		return nil, fmt.Errorf("list floating IPs: %w", err)
+	}
+	for _, b := range assign.Candidates(in, kube.Service) {
+		if in.Trees[b.ID] = kube.trees[b.ID]; in.Trees[b.ID] != nil {
+			continue
+		}
+		if in.Trees[b.ID], err = c.inventory.WithParts(ctx, b); err != nil {
+			return nil, err
+		}
+	}
+	for _, port := range assign.DoubtfulPorts(in, kube.Service) {
+		found, err := c.applier.Cloud.FloatingIPs(ctx, port)
+		if err != nil && !cloud.Forbidden(err) {
+			return nil, fmt.Errorf("list the floating IPs of port %s: %w", port, err)
+		}
+		in.Unlisted = append(in.Unlisted, lists.Pointers(found)...)
+	}
+	if kube.leaving || c.options.Config.ManageSecurityGroups {
+		if in.Groups, err = c.inventory.Groups.Since(ctx, kube.since); err != nil {
+			return nil, fmt.Errorf("list security groups: %w", err)
+		}
+	}
+	if assign.NeedsProof(in) {
+		facts, err := c.inventory.Facts(ctx, nil, spec.Needs{Subnets: true, Ports: true}, kube.Nodes, nil)
+		if err != nil {
+			return nil, err
+		}
+		in.Ports = facts.Ports
+		in.Subnets = facts.Subnets
+	}
+	return in, nil
+}
+
+// plannable reports whether more than the essentials may be changed: the Service is valid, and does not wait for the
+// load balancer that it shares to be recreated.
+func (observed *observation) plannable() bool {
+	valid := observed.invalid == nil || observed.desired.Gone
+	waits := observed.assigned.Role != assign.Member && observed.actual.Balancer == nil
+	return valid && !waits
+}
+
+// restrict takes out of the desired state what the grant denies. confined: the listeners of an exposed Service shut
+// outside clients out.
+func (observed *observation) restrict(confined bool) {
+	g, b, want := &observed.assigned, observed.actual.Balancer, &observed.desired.Balancer
+	observed.desired.KnownAddress = cmp.Or(observed.desired.KnownAddress, g.Known)
+	if notice := observed.intent.StaysPrivate(observed.actual); notice != nil && observed.desired.FloatingIP != nil {
+		observed.desired.FloatingIP = &tree.DesiredFloatingIP{Unusable: true}
+		observed.notices = append(observed.notices, *notice)
+	}
+	if g.Claims.To[want.VIP.PortID].Denied != "" {
+		want.VIP.PortID = ""
+	}
+	for i := range want.Listeners {
+		if port := want.Listeners[i].Key(); g.Reserved[port] != "" {
+			observed.deny(&plan.ConflictError{Key: port, Balancer: b.Name, Holders: []string{g.Reserved[port]}})
+		}
+	}
+	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool { return g.Reserved[l.Key()] != "" })
+	if g.Role == assign.Follower {
+		observed.deny(fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
+	}
+	if g.Exposed {
+		observed.restrictExposed(confined)
+	}
+	if g.Outside {
+		observed.notices = append(observed.notices, spec.Notice{Reason: spec.SettingNotSupported, Advice: true, Message: fmt.Sprintf(
+			"restrict=sharing in cloud.conf does not allow load balancer %s for this namespace; the Service keeps using it, but cannot join it again after leaving", b.ID)})
+	}
+}
+
+// restrictExposed warns an internal Service behind a floating IP. If nothing can shut outside clients out, and none
+// inside knows the Service by the VIP, it is not served.
+func (observed *observation) restrictExposed(confined bool) {
+	b := observed.actual.Balancer
+	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)
+	inError := b.Provisioning == tree.Failed || observed.parts.Failed
+	var effect string
+	switch {
+	case confined && inError:
+		effect = "It may be reachable from outside while the load balancer or one of its listeners, pools or members is in ERROR"
+	case confined:
+		effect = "Only clients in the project's own subnets, or in private source ranges, can connect"
+	case b.HasVIP(observed.assigned.Known):
+		effect = "It is reachable from outside, because this load balancer cannot restrict its clients"
+	default:
+		observed.desired.Balancer.Listeners = []tree.Listener{}
+		observed.deny(errors.New(cause + " and cannot restrict its clients; the Service is not served until the other Services stop using it"))
+		return
+	}
+	observed.notices = append(observed.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect, Advice: confined && !inError})
+}
+
+func (observed *observation) deny(why error) { observed.denied = cloud.Join(observed.denied, why) }

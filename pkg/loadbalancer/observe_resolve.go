@@ -1,0 +1,118 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// portListAge is how old the list of ports may be that shows who carries a security group.
+const portListAge = 30 * time.Second
+
+// resolve computes the desired state of a Service that is to be served, within its grant.
+func (c *Controller) resolve(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
+	in := observed.kube.Input
+	b := observed.actual.Balancer
+	observed.narrowIntent()
+	if trial := observed.trial(); trial != nil {
+		observed.intent = observed.intent.Like(trial)
+	}
+	needs := observed.intent.Needs()
+	if observed.exposed() {
+		needs.Subnets, needs.ExternalNetworks, needs.UsableNetworks = true, true, true
+	}
+	facts, err := c.inventory.Facts(ctx, &observed.intent, needs, in.Nodes, b)
+	if err != nil {
+		return cloud.Join(observed.invalid, err)
+	}
+	facts.Shared = b != nil && !observed.actual.Owned
+	facts.Exposed = observed.exposed()
+	facts.Groups = observed.actual.SecurityGroups
+	facts.Services = observed.kube.services
+	facts.StoredCertificates = observed.actual.Certificates
+	facts.Certificates = set.Choose(ctx, in.Cluster, observed.intent.Secrets(), b, listErr)
+
+	observed.references = references{in.Service.Annotations, facts}
+	observed.intent = observed.intent.Recording(facts)
+	confined := false
+	if observed.exposed() {
+		observed.intent, confined = observed.intent.Confined(facts)
+	}
+	var problems error
+	observed.desired, observed.notices, problems = observed.intent.Resolve(facts)
+	observed.certain = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalid) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalid, problems))}
+	if observed.invalid == nil {
+		observed.invalid = cloud.Join(problems, observed.checkCertificates(ctx, set))
+	} else if assign.Served(in.Service) && spec.RangesUndetermined(problems) { // no other mistake may hide that the Service stays open
+		observed.invalid = cloud.Join(observed.invalid, problems)
+	}
+	if facts.Shared {
+		observed.desired.Shared = b.ID
+	}
+	if b == nil {
+		observed.setOriginOfNew()
+	}
+	observed.restrict(confined)
+	observed.notices = append(observed.notices, observed.intent.AddressNotices(observed.desired, observed.actual, facts.Subnets)...)
+	return nil
+}
+
+// checkCertificates returns an error if the Service asks for the certificate of another namespace. While Barbican cannot
+// tell, a new port is left out and the others are served. It is an error too if that would remove a listener, or leave none.
+func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
+	var unchecked error
+	without := observed.desired
+	without.Balancer.Listeners = nil
+	for _, l := range observed.desired.Balancer.Listeners {
+		err := set.CheckForeign(ctx, []tree.Listener{l}, observed.actual.Balancer)
+		if _, ofCloud := errors.AsType[*cloud.Error](err); ofCloud {
+			unchecked = cmp.Or(unchecked, err)
+		} else if err != nil {
+			return err
+		} else {
+			without.Balancer.Listeners = append(without.Balancer.Listeners, l)
+		}
+	}
+	if unchecked == nil || len(without.Balancer.Listeners) == 0 || hasStep[plan.DeleteListener](plan.Plan(without, observed.actual)) {
+		return unchecked
+	}
+	observed.desired = without
+	observed.deny(unchecked)
+	return nil
+}
+
+// readPorts reads the ports that carry the Service's groups or are to, and the VIP port where that is to be written.
+func (c *Controller) readPorts(ctx context.Context, observed *observation) (err error) {
+	var ids []string
+	group, vip := observed.desired.SecurityGroup, ""
+	if group != nil {
+		ids = slices.Clone(group.PortIDs)
+	}
+	if b := observed.actual.Balancer; b != nil && observed.desired.PortDescription != nil && b.Provisioning != tree.PendingDelete {
+		vip = b.Public().PortID
+		ids = append(ids, vip)
+	}
+	observed.actual.Ports, err = c.inventory.Ports(ctx, portListAge, ids, observed.actual.SecurityGroups)
+	if err == nil && vip != "" && !slices.ContainsFunc(observed.actual.Ports, func(p tree.Port) bool { return p.ID == vip }) {
+		observed.actual.Ports, err = c.inventory.Ports(ctx, 0, ids, observed.actual.SecurityGroups) // it is newer than the list
+	}
+	if err != nil || group == nil {
+		return err
+	}
+	if leftOut := plan.MatchGroups(group, &observed.actual, observed.groups); len(leftOut) > 0 {
+		observed.notices = append(observed.notices, spec.Notice{Reason: spec.NodesShutOut, Advice: true, Message: fmt.Sprintf(
+			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",
+			len(leftOut), len(leftOut)+len(group.PortIDs), leftOut[0])})
+	}
+	return nil
+}

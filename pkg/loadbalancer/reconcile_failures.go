@@ -1,0 +1,111 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/signals"
+)
+
+// stepFailed decides when a step is tried again: with the next plan, the next reconcile, or as a schedule says.
+func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *observation, s step.Step, err error) iterationResult {
+	log := klog.FromContext(ctx)
+	log.V(2).Info("A step failed", "err", err)
+	state := r.state
+	if refs := plan.Refs(s); len(refs) > 0 && errors.Is(err, cloud.ErrInvalid) {
+		state.certificates.Forget()
+		if state.certificates.Blame(refs, err, retry.ScheduleOf(err)) {
+			return nextIteration()
+		}
+	}
+	switch s := s.(type) {
+	case plan.CreateLoadBalancer:
+		return c.createFailed(log, r, s, err)
+	case plan.StoreCertificate:
+		if !errors.Is(err, cloud.ErrAmbiguous) {
+			return nextIteration() // the next plan does without it
+		}
+	case plan.DeleteCertificate:
+		if errors.Is(err, certificates.ErrNotDeletable) {
+			c.events.Event(state.service, signals.CertificateLeft, s.Ref, fmt.Sprintf(
+				"Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
+				s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
+			return nextIteration()
+		}
+		if !observed.kube.leaving {
+			log.Error(err, "Cannot delete an old certificate from Barbican; will retry")
+			return r.holdBack(log, s, plan.ErrPostponed, retry.Lacking)
+		}
+	case plan.SetMembers:
+		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
+			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())
+		}
+	}
+	return r.holdBack(log, s, err, retry.ScheduleOf(err))
+}
+
+// createFailed slows down the requests to create a load balancer where each could leave more behind. It awaits one that
+// got no response.
+func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
+	key := retry.Key(s)
+	failures, _ := r.state.memory.Failures(key)
+	unanswered := errors.Is(err, cloud.ErrAmbiguous)
+	lostAgain := unanswered && failures+r.attempts.replans[key] > 0
+	leavesPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
+	isDown := assign.Served(r.state.service)
+	schedule := retry.ScheduleOf(err)
+	switch lacking := schedule == retry.Lacking; {
+	case leavesPort:
+		schedule = lostCreates
+	case isDown && lacking:
+		schedule = urgentBuilds
+	case isDown && (lostAgain || schedule == retry.Invalid):
+		schedule = urgentCreates
+	case lostAgain, lacking:
+		schedule = lostCreates
+	}
+	if !unanswered {
+		return r.holdBack(log, s, err, schedule)
+	}
+	return waitingFor(func(ctx context.Context) {
+		if err := c.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
+			log.Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
+		}
+		r.holdBack(log, s, err, schedule) // the pause begins now
+	})
+}
+
+// holdBack keeps a failed step from the next plans, unless another look at the cloud may help.
+func (r *reconcile) holdBack(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
+	key := retry.Key(s)
+	refused := schedule != retry.Schedule{}
+	if !refused && r.attempts.replan(key, err) {
+		r.since = time.Now()
+		return nextIteration()
+	}
+	if cloud.Text(err) != text.Message(err.Error()) { // the request id, which the cloud's operators need, is in no event
+		log.Error(err, "The cloud refused a request")
+	}
+	r.state.memory.Hold(key, err, schedule)
+	if !refused {
+		r.attempts.outages++
+	}
+	if r.attempts.outages >= maxOutages {
+		return failed(err)
+	}
+	return nextIteration()
+}

@@ -1,0 +1,259 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// assessment is the verdict on a load balancer, with what it was decided from. The zero value keeps the load balancer.
+type assessment struct {
+	repair.Verdict
+	evidence repair.Evidence
+	// replacement is nil if nothing had to be decided, or could be. unchecked is the cause of the latter.
+	replacement *replacementSpec
+	unchecked   error
+	// leads: this Service creates and deletes the load balancers of a replacement. The others add their own parts.
+	leads bool
+	// candidate is the replacement that is being built, or nil. lacks is what it does not have yet. guestIsLate: that is
+	// only a guest's part, and has not come for guestWait.
+	candidate   *tree.Balancer
+	lacks       string
+	guestIsLate bool
+	// failingPort is a port that the candidate cannot take over, because its members fail the health check; or nil.
+	failingPort *tree.Key
+	// openRequest is the assessment of a request that waits for this repair, or nil.
+	openRequest *assessment
+}
+
+// assess decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes no
+// call for a healthy load balancer.
+func (c *Controller) assess(ctx context.Context, state *serviceState, observed *observation) {
+	b := observed.actual.Balancer
+	if b == nil || b.Provisioning == tree.PendingDelete {
+		return
+	}
+	if observed.parts.Failed && observed.ours() {
+		c.readTraffic(ctx, b, false) // the grace period begins with the first failure
+	}
+	inProgress := len(observed.assigned.Standby) > 0 || isDisplaced(b)
+	wanted := observed.health.Broken || observed.requestsReplacement() || inProgress
+	if wanted && observed.ours() {
+		var err error
+		if observed.repair, err = c.assessSharers(ctx, state, observed); err != nil {
+			observed.repair = assessment{unchecked: err}
+		}
+		observed.keepRulesOfCandidate()
+	}
+	observed.explainRepair(&state.builds)
+}
+
+func (c *Controller) assessSharers(ctx context.Context, state *serviceState, observed *observation) (assessment, error) {
+	all, err := c.observeSharers(ctx, observed)
+	if err != nil || len(all) == 0 {
+		return assessment{}, err
+	}
+	same, err := c.decide(ctx, state, observed, all, false)
+	if err != nil || !all[0].requestsReplacement() {
+		return same, err
+	}
+	asked, err := c.decide(ctx, state, observed, all, true)
+	if repairGoesFirst(&same, &asked, &state.builds) {
+		asked.unchecked = err
+		same.openRequest = &asked
+		return same, nil
+	}
+	return asked, err
+}
+
+// repairGoesFirst chooses between a repair with the old settings and a request. Either may be the one that cannot succeed,
+// so neither holds up the other.
+func repairGoesFirst(same, asked *assessment, history *buildHistory) bool {
+	switch {
+	case !same.canProceed():
+		return false
+	case !asked.canProceed():
+		return true
+	case asked.hasStarted(), same.hasStarted():
+		return !asked.hasStarted()
+	default:
+		return !history.isTurnOfRequest()
+	}
+}
+
+func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.atStandbyLimit() }
+
+// decide collects the evidence, and returns the verdict on a repair or on a request.
+func (c *Controller) decide(ctx context.Context, state *serviceState, observed *observation, all sharers, requested bool) (assessment, error) {
+	rs, err := c.newReplacementSpec(ctx, all, observed.health.InEffect, requested)
+	if err != nil {
+		return assessment{}, err
+	}
+	a := assessment{replacement: rs, leads: all[0] == observed}
+	b, e, history := observed.actual.Balancer, &a.evidence, &state.builds
+	*e = repair.Evidence{Requested: requested, Displaced: isDisplaced(b), Disabled: c.options.Config.DisableAutoReplace, Movable: rs.movable()}
+	a.findCandidate(observed, history)
+	switch {
+	case all.neverStarted():
+		e.State = repair.NeverStarted
+	case observed.health.Broken:
+		e.State = repair.Broken
+		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.lacks == "" || a.guestIsLate)
+		e.Outdated = len(all.leaving()) > 0 || slices.ContainsFunc(all, observed.isOutdatedFor)
+		e.Offline = !b.Serves()
+		e.NoMembers = all.haveLostMembers(observed.health.InEffect)
+		e.CanFailOver = observed.health.CanFailOver && b.Provider != tree.OVN
+		e.Untested = hasMonitor(b) && history.needsTest()
+	}
+	if a.guestIsLate && e.ServesNobody() {
+		a.lacks = ""
+	}
+	if b.VIPQoSPolicyID == history.refusedPolicy {
+		rs.balancer.VIPQoSPolicyID = ""
+	}
+	rs.harm = cmp.Or(rs.harm, a.harmToClients())
+	e.Unsafe = rs.harm != nil
+	if err := c.checkCandidate(ctx, &a, history); err != nil {
+		return assessment{}, err
+	}
+	e.Replacement = a.progress(history)
+	a.Verdict = repair.Decide(*e)
+	if a.Action == repair.Keep {
+		rs.harm = cmp.Or(rs.harm, rs.invalidGuests.err) // a request would be rejected
+	}
+	if a.Action == repair.Keep || e.State == repair.NeverStarted {
+		a.candidate = nil
+	}
+	return a, nil
+}
+
+// harmToClients returns what the clients of the old load balancer would lose by a replacement, if it has any; else nil.
+func (a *assessment) harmToClients() error {
+	rs, e := a.replacement, &a.evidence
+	harm := rs.invalidGuests.veto(e.Requested, e.ServesNobody())
+	if !e.ServesNobody() {
+		harm = cmp.Or(harm, rs.sharers.checkLeaving())
+	}
+	if e.Requested && e.ServesAsAsked() && rs.automaticAddress != "" {
+		harm = cmp.Or(harm, fmt.Errorf("the address %s would change, because %s", rs.automaticAddress, assignsAutomatically))
+	}
+	return harm
+}
+
+func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bool) repair.Traffic {
+	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) { return c.readStatistics(ctx, b) })
+}
+
+func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree.Statistics, error) {
+	if api, ok := c.applier.Cloud.(cloudapi.StatisticsCloud); ok {
+		return api.Statistics(ctx, b.ID)
+	}
+	return tree.Statistics{}, cloud.ErrUnsupported
+}
+
+// ours reports whether the cluster may repair the load balancer. For any other, plan.Check refers to its owner.
+func (observed *observation) ours() bool {
+	b := observed.actual.Balancer
+	return observed.actual.Owned || observed.kube.Cluster.Marked(b.Tags, b.Description)
+}
+
+// requestsReplacement reports whether the owner of the load balancer has a request that is not fulfilled yet.
+func (observed *observation) requestsReplacement() bool {
+	b := observed.actual.Balancer
+	arriving := b.Provisioning == tree.PendingCreate || observed.kube.Cluster.Awaits(b.Tags)
+	return observed.actual.Owned && !arriving && observed.intent.HasOpenRequest(b)
+}
+
+// isDisplaced reports whether a load balancer lacks the private address of the one that it has replaced.
+func isDisplaced(b *tree.Balancer) bool {
+	address := b.Origin().Restores
+	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
+}
+
+// isOutdatedFor reports whether the configuration in effect lacks something that a Service needs.
+func (observed *observation) isOutdatedFor(one *observation) bool {
+	served := one.actual
+	if observed.health.Unresponsive || observed.parts.Failed {
+		served.Balancer = observed.health.InEffect
+	}
+	return one.invalid == nil && plan.Lacks(one.desired, served) != ""
+}
+
+// neverStarted reports whether the load balancer is in ERROR, and cannot have had a client: Octavia has created none of
+// its listeners, or no Service has had an address.
+func (all sharers) neverStarted() bool {
+	b := all[0].actual.Balancer
+	listens := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.PendingCreate })
+	known := b.Serves() || slices.ContainsFunc(all, func(one *observation) bool { return assign.Served(one.kube.Service) })
+	return b.Provisioning == tree.Failed && (!listens || !known)
+}
+
+// haveLostMembers reports whether the Services have members, and the load balancer forwards to none of them, and to no
+// other node. inEffect is health.Status.InEffect.
+func (all sharers) haveLostMembers(inEffect *tree.Balancer) bool {
+	wanted := sets.New[string]()
+	for _, one := range all {
+		wanted.Insert(lists.Map(membersOf(&one.desired.Balancer), func(m tree.Member) string { return m.Address })...)
+	}
+	nodes := spec.NodeAddresses(all[0].kube.Nodes)
+	applied := lists.Filter(membersOf(all[0].actual.Balancer), func(m tree.Member) bool { return m.Provisioning == tree.Active })
+	return len(wanted) > 0 && !slices.ContainsFunc(append(applied, membersOf(inEffect)...), func(m tree.Member) bool { return nodes[m.Address] || wanted.Has(m.Address) })
+}
+
+func membersOf(b *tree.Balancer) (members []tree.Member) {
+	for _, pool := range b.AllPools() {
+		members = append(members, pool.Members...)
+	}
+	return members
+}
+
+// writable reports whether the load balancer may be written now. A write to an unresponsive one locks it for minutes,
+// during which nobody can fail it over or delete it.
+func (observed *observation) writable() bool {
+	retry := observed.health.Unresponsive && !observed.health.Paused && observed.repair.candidate == nil
+	return !observed.health.Broken || retry
+}
+
+// probe returns a write that changes nothing, for parts that stay in ERROR although they were written again; else nil. If
+// that fails too, the amphora is unresponsive. Octavia does not replace it: the failed change has taken it out of the
+// health checks.
+func (r *reconcile) probe(observed *observation) step.Step {
+	suspect := observed.parts.Suspect && observed.parts.Pending == 0
+	if !suspect || observed.invalid != nil || !observed.writable() {
+		return nil
+	}
+	if probe := plan.Probe(observed.desired, observed.actual); probe != nil && r.state.memory.StepHeld(probe) == nil {
+		r.attempts.probeKey = retry.Key(probe)
+		return probe
+	}
+	return nil
+}
+
+// recordProbeResult updates the health of the load balancer when Octavia has finished a probe.
+func (c *Controller) recordProbeResult(r *reconcile, observed *observation) {
+	b, probed := observed.actual.Balancer, r.attempts.lastProbe()
+	if probed == nil || b == nil || b.Provisioning != tree.Active {
+		return
+	}
+	failed := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.ID == probed.ID && l.Provisioning == tree.Failed })
+	goodTLS := observed.parts.TLSProven || certificates.AllStored(observed.actual.Certificates, b)
+	if !failed || goodTLS {
+		c.health.Probed(b.ID, failed)
+		observed.health = c.health.Observe(b)
+	}
+}

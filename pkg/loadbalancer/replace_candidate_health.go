@@ -1,0 +1,153 @@
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// heartbeatPeriod is how long an amphora may take to report its health checks.
+	heartbeatPeriod = 10 * time.Second
+	// maxWarmUp limits the wait for the first health checks.
+	maxWarmUp = 2 * time.Minute
+)
+
+// warmUpLeft returns how long the health monitors of the candidate still need. A new load balancer counts all members as
+// healthy until the first checks have run.
+func (a *assessment) warmUpLeft(history *buildHistory) (left time.Duration) {
+	for _, pool := range a.candidate.AllPools() {
+		if m := pool.Monitor; m != nil {
+			seconds := ptr.Deref(m.Delay, 0)*ptr.Deref(m.MaxRetriesDown, 0) + ptr.Deref(m.Timeout, 0)
+			left = max(left, min(time.Duration(seconds)*time.Second+heartbeatPeriod, maxWarmUp))
+		}
+	}
+	if history.candidate == a.candidate.ID && !history.completeSince.IsZero() {
+		left -= time.Since(history.completeSince)
+	}
+	return left
+}
+
+// checkResult is what a health monitor has found for the members behind one port.
+type checkResult int
+
+const (
+	// notChecked: the pool has no monitor, or no result yet.
+	notChecked checkResult = iota
+	somePass
+	allFail
+)
+
+// checkResults has an entry for each port that has members.
+type checkResults map[tree.Key]checkResult
+
+// checkCandidate sets assessment.failingPort once the health monitors of a complete candidate have run.
+func (c *Controller) checkCandidate(ctx context.Context, a *assessment, history *buildHistory) error {
+	complete := a.candidate != nil && a.lacks == ""
+	if !a.leads || !complete || a.warmUpLeft(history) > 0 {
+		return nil
+	}
+	next, err := c.readChecks(ctx, a.candidate)
+	if err != nil || len(next.failing(nil)) == 0 {
+		return err
+	}
+	var old checkResults
+	if !a.evidence.NoMembers { // else its results are about other members
+		old, err = c.readChecks(ctx, a.replacement.old)
+	}
+	if err == nil {
+		a.failingPort = a.portToLose(old, next)
+	}
+	return err
+}
+
+// readChecks reads the operating status of the members, which the inventory does not keep current.
+func (c *Controller) readChecks(ctx context.Context, b *tree.Balancer) (_ checkResults, err error) {
+	var members map[string][]tree.Member
+	if hasMonitor(b) {
+		members, err = c.applier.Cloud.StatusMembers(ctx, b.ID)
+	}
+	if cloud.Forbidden(err) {
+		members, err = c.listMembers(ctx, b)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the health of load balancer %s: %w", b.ID, err)
+	}
+	results := checkResults{}
+	for _, l := range lists.Pointers(b.Listeners) {
+		if l.Pool != nil && len(l.Pool.Members) > 0 {
+			results[l.Key()] = resultOf(members[l.Pool.ID])
+		}
+	}
+	return results, nil
+}
+
+func hasMonitor(b *tree.Balancer) bool {
+	return slices.ContainsFunc(b.AllPools(), func(p *tree.Pool) bool { return p.MonitorID != "" })
+}
+
+// listMembers returns the members of all pools, by the ID of the pool, with a call for each.
+func (c *Controller) listMembers(ctx context.Context, b *tree.Balancer) (all map[string][]tree.Member, err error) {
+	all = map[string][]tree.Member{}
+	for _, pool := range b.AllPools() {
+		if all[pool.ID], err = c.applier.Cloud.Members(ctx, pool.ID); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func resultOf(members []tree.Member) checkResult {
+	some := func(status tree.Operating) bool {
+		return slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == status })
+	}
+	switch {
+	case some(tree.Online):
+		return somePass
+	case some(tree.Unhealthy):
+		return allFail
+	default:
+		return notChecked
+	}
+}
+
+// failing returns the sorted ports whose members all fail. With old, these are only the ports that it may still serve.
+func (results checkResults) failing(old checkResults) (ports []tree.Key) {
+	for port, result := range results {
+		before, served := old[port]
+		mayServe := served && before != allFail
+		if result == allFail && (old == nil || mayServe) {
+			ports = append(ports, port)
+		}
+	}
+	slices.SortFunc(ports, tree.Key.Compare)
+	return ports
+}
+
+// portToLose returns a port that the old load balancer may still serve, and whose members all fail on the candidate; nil if
+// there is none. If the old one serves nobody, the results that it last reported are outdated. Then one Service whose pods
+// are down does not hold up another, and without any member left, one port does not hold up another.
+func (a *assessment) portToLose(old, next checkResults) *tree.Key {
+	lost := next.failing(old)
+	if len(lost) == 0 {
+		return nil
+	}
+	for _, desired := range a.replacement.desired {
+		ports := lists.Map(desired.Balancer.Listeners, func(l tree.Listener) tree.Key { return l.Key() })
+		gains := slices.ContainsFunc(ports, func(port tree.Key) bool { return next[port] == somePass })
+		loses := slices.ContainsFunc(lost, func(port tree.Key) bool { return slices.Contains(ports, port) })
+		onlyOthersLose := a.evidence.Traffic == repair.Silent && !loses
+		if gains && (a.evidence.NoMembers || onlyOthersLose) {
+			return nil
+		}
+	}
+	return &lost[0]
+}

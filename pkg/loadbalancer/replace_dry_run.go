@@ -1,0 +1,240 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	netutils "k8s.io/utils/net"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// useCurrentSettings changes a blueprint to what its Services would get if their load balancer were created today. It
+// returns what they would lose by that, and writes nothing.
+func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec) error {
+	creator, err := c.observeCreator(ctx, rs)
+	if err != nil {
+		return err
+	}
+	created := plan.AtAddressesOf(creator.desired.Balancer, rs.old)
+	if err := rs.checkAddresses(&created, creator.desired.FloatingIP); err != nil {
+		return err
+	}
+	b := &rs.balancer
+	b.Provider, b.FlavorID, b.AvailabilityZone = created.Provider, created.FlavorID, created.AvailabilityZone
+	b.VIP, b.AdditionalVIPs = created.VIP, created.AdditionalVIPs
+	samePath := sameProvider(b.Provider, rs.old.Provider) && b.HasVIP(rs.old.VIP.Address) && len(b.VIPs()) == len(rs.old.VIPs())
+	for i, now := range rs.sharers {
+		if rs.isInvalidGuest(i) {
+			if !samePath {
+				rs.desired[i].Balancer.Listeners = nil
+			}
+			continue
+		}
+		next := creator
+		if now.kube.Service != creator.kube.Service {
+			next = now.joining(created)
+			err = c.buildDesiredState(ctx, c.newServiceState(now.kube.Service), next)
+		}
+		if err = cmp.Or(err, next.invalid, now.intent.HeldBack(), regression(now, next)); err != nil {
+			return notServed(now, err)
+		}
+		if err := opened(now, b, next.desired); err != nil {
+			return err
+		}
+		if samePath {
+			continue // the members keep their weights and subnets
+		}
+		if err := c.checkNodeGroups(ctx, now, next); err != nil {
+			return notServed(now, err)
+		}
+		rs.desired[i] = onNewBalancer(next)
+	}
+	return nil
+}
+
+// observeCreator returns the observation of the Service that would create the next load balancer, if this one were gone.
+func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*observation, error) {
+	for _, now := range rs.sharers {
+		in := withoutBalancer(&now.assigned, rs.usersPort != "")
+		grant := assign.Of(in, now.kube.Service, false)
+		if grant.Role == assign.Follower {
+			continue
+		}
+		next := &observation{kube: now.kube, assigned: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}
+		if err := c.buildDesiredState(ctx, c.newServiceState(now.kube.Service), next); err != nil {
+			return nil, notServed(now, err)
+		}
+		if err := next.problem(); err != nil {
+			return nil, notServed(now, err)
+		}
+		return next, nil
+	}
+	return nil, errors.New("no Service would create a new load balancer")
+}
+
+// withoutBalancer returns the cloud without the granted load balancer. portStays: a user has created its VIP port.
+func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
+	in, b := *grant.Input, grant.Balancer
+	in.Index = nil
+	in.Trees = maps.Clone(in.Trees)
+	for _, gone := range append([]*tree.Balancer{b}, grant.Standby...) {
+		in.Balancers = lists.Filter(in.Balancers, func(other *tree.Balancer) bool { return other.ID != gone.ID })
+		delete(in.Trees, gone.ID)
+	}
+	if portStays {
+		return &in
+	}
+	in.Unlisted = nil
+	in.FloatingIPs = lists.Map(in.FloatingIPs, func(f *tree.FloatingIP) *tree.FloatingIP {
+		if b.Behind(*f) {
+			f = new(*f)
+			f.PortID, f.FixedIP = "", ""
+		}
+		return f
+	})
+	return &in
+}
+
+// joining returns the observation of a guest that finds the load balancer which another Service has created.
+func (observed *observation) joining(b tree.Balancer) *observation {
+	old := observed.actual.Balancer
+	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
+		b.VIP = old.VIP
+	}
+	b.ID, b.Provider, b.Provisioning, b.Listeners = "next", cmp.Or(b.Provider, old.Provider), tree.Active, nil
+	next := &observation{kube: observed.kube, assigned: observed.assigned, actual: observed.assigned.Actual, project: observed.project, groups: observed.groups}
+	next.actual.Balancer = &b
+	return next
+}
+
+// checkAddresses returns an error if the Services would not keep their published addresses on the next load balancer.
+func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.DesiredFloatingIP) error {
+	if next.VIP.PortID != rs.usersPort {
+		return errors.New("its VIP port would change")
+	}
+	for _, vip := range next.VIPs() {
+		if vip.Address != "" && !rs.old.HasVIP(vip.Address) {
+			return fmt.Errorf("its address would change to %s", vip.Address)
+		}
+	}
+	for _, had := range rs.old.VIPs() {
+		stays := rs.usersPort != "" || slices.ContainsFunc(next.VIPs(), func(vip tree.VIP) bool {
+			sameNetwork := cmp.Or(vip.NetworkID, rs.old.VIP.NetworkID) == rs.old.VIP.NetworkID
+			return vip.Address == had.Address && cmp.Or(vip.SubnetID, had.SubnetID) == had.SubnetID && sameNetwork
+		})
+		if !stays && rs.sharers.publish(had.Address) {
+			return fmt.Errorf("the address %s would change", had.Address)
+		}
+	}
+	for _, f := range lists.Filter(rs.sharers[0].actual.FloatingIPs, rs.old.Behind) {
+		if floating == nil || floating.Unusable || slices.Contains(floating.Unreachable, f.NetworkID) {
+			return fmt.Errorf("a new one would not get the floating IP %s", f.Address)
+		}
+	}
+	return nil
+}
+
+// assignsAutomatically says why a load balancer cannot get the address of another.
+const assignsAutomatically = "its subnet assigns addresses automatically (SLAAC)"
+
+// automaticAddress returns a VIP whose subnet derives addresses from the MAC address of the port, or "". Neutron refuses to
+// give such an address to another port.
+func (c *Controller) automaticAddress(ctx context.Context, b *tree.Balancer) (string, error) {
+	vips := lists.Filter(b.VIPs(), func(vip tree.VIP) bool { return netutils.IsIPv6String(vip.Address) })
+	if len(vips) == 0 {
+		return "", nil
+	}
+	subnets, err := c.applier.Cloud.Subnets(ctx)
+	if err != nil {
+		return "", fmt.Errorf("list subnets: %w", err)
+	}
+	for _, vip := range vips {
+		if slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return s.ID == vip.SubnetID && s.Automatic }) {
+			return vip.Address, nil
+		}
+	}
+	return "", nil
+}
+
+// regression returns an error for something that the Service has now, and would not have on the next load balancer.
+func regression(now, next *observation) error {
+	for _, n := range next.notices {
+		matters := n.NotAsAsked() || n.Reason == spec.SourceRangesNotEnforced || n.Reason == spec.OpenAtGlobalAddress
+		if matters && !slices.ContainsFunc(now.notices, func(had spec.Notice) bool { return had.Reason == n.Reason && had.Advice == n.Advice }) {
+			return errors.New(n.Message)
+		}
+	}
+	for _, had := range lists.Pointers(now.desired.Balancer.Listeners) {
+		l := next.desired.Balancer.Listener(had.Key())
+		if l == nil {
+			return fmt.Errorf("port %s would be missing", had.Key())
+		}
+		hadPool, pool := ptr.Deref(had.Pool, tree.Pool{}), ptr.Deref(l.Pool, tree.Pool{})
+		switch {
+		case l.Protocol != had.Protocol, pool.Protocol != hadPool.Protocol:
+			return fmt.Errorf("port %s would get a different protocol", had.Key())
+		case len(pool.Members) == 0 && len(hadPool.Members) > 0:
+			return fmt.Errorf("port %s would have no members", had.Key())
+		case pool.Monitor == nil && hadPool.Monitor != nil && usesLocalNodes(now.kube.Service):
+			return fmt.Errorf("port %s would lose the health monitor that externalTrafficPolicy Local needs; set the annotation %senable-health-monitor to \"true\"", had.Key(), spec.Prefix)
+		}
+	}
+	return nil
+}
+
+// checkNodeGroups returns an error if the nodes' own security groups would treat clients in another way behind the next
+// load balancer. Nodes see the address of an amphora, and with the provider ovn that of the client.
+func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation) error {
+	if c.options.Config.ManageSecurityGroups {
+		return nil
+	}
+	before, _ := c.nodesAllow(ctx, *now)
+	after, flow := c.nodesAllow(ctx, *next)
+	seesPublic := func(observed *observation) bool {
+		return observed.desired.Capabilities.Provider == tree.OVN && observed.desired.FloatingIP != nil
+	}
+	blocked := after == neutron.Refused || after == neutron.Partly && seesPublic(next) && !seesPublic(now)
+	unfiltered := before == neutron.Partly && seesPublic(now) && !seesPublic(next)
+	switch {
+	case blocked && before != neutron.Refused:
+		return fmt.Errorf("the security groups of the nodes do not allow %s from %s; add a rule, or set manage-security-groups=true", flow, flow.Remote)
+	case unfiltered && len(now.kube.Service.Spec.LoadBalancerSourceRanges) == 0:
+		return errors.New("the security groups of the nodes would no longer restrict its clients; set spec.loadBalancerSourceRanges")
+	}
+	return nil
+}
+
+// nodesAllow checks the rules that a managed security group would have against the groups that the nodes have. It returns
+// the worst verdict with its flow, or Unseen if the groups cannot be read.
+func (c *Controller) nodesAllow(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
+	observed.kube.Config.ManageSecurityGroups = true
+	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)
+	if err != nil || c.buildDesiredState(ctx, c.newServiceState(observed.kube.Service), &observed) != nil || observed.desired.SecurityGroup == nil {
+		return neutron.Unseen, flow
+	}
+	worst = neutron.Admitted
+	filters, needed := tree.NewFilters(groups), observed.desired.SecurityGroup
+	for _, port := range lists.Pointers(observed.actual.Ports) {
+		if _, ofMember := slices.BinarySearch(needed.PortIDs, port.ID); !ofMember {
+			continue
+		}
+		for _, rule := range needed.Rules {
+			verdict, checked := filters.OfPort(port).Check(neutron.FlowTo(rule.Protocol, rule.PortMin, tree.ParseRange(rule.RemotePrefix)))
+			if verdict < worst && rule.PortMin != int(observed.kube.Service.Spec.HealthCheckNodePort) {
+				worst, flow = verdict, checked
+			}
+		}
+	}
+	return worst, flow
+}

@@ -1,0 +1,218 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// reasons follow "because".
+var reasons = map[repair.Reason]string{
+	repair.NothingToDo:       "this Service is not allowed to replace it",
+	repair.HasTraffic:        "it accepts connections",
+	repair.MayHaveTraffic:    "it may still accept connections",
+	repair.AddressCannotMove: "it may still have clients, and its address cannot move to another load balancer",
+	repair.ReplacementUnsafe: "it cannot be replaced safely",
+	repair.TurnedOff:         "cloud.conf has disable-auto-replace=true",
+	repair.CreateFailed:      "it has never started",
+	repair.UserRequest:       "the Service requests a replacement",
+	repair.RestoreAddress:    "it has a temporary private address",
+	repair.NoMembersLeft:     "none of its members exists any longer",
+	repair.NoTraffic:         "its statistics show no traffic",
+	repair.NeedsChange:       "a Service needs an update that it cannot accept",
+	repair.MayBeDown:         "it may be down",
+}
+
+func (a *assessment) because() string {
+	if a.unchecked != nil {
+		return cloud.Text(a.unchecked)
+	}
+	return reasons[a.Reason]
+}
+
+// action says what Underlay does with the load balancer.
+func (a *assessment) action() string {
+	switch {
+	case a.Action == repair.Keep:
+		return "Underlay keeps it, because " + a.because()
+	case a.Action == repair.FailOver:
+		return "Underlay requests a failover"
+	case a.evidence.State == repair.NeverStarted:
+		return "Underlay deletes and recreates it, because " + a.because()
+	default:
+		return "Underlay builds a replacement, because " + a.because()
+	}
+}
+
+// whyCreate is the reason in a step that creates the replacement. It names the settings that change.
+func (a *assessment) whyCreate() string {
+	old, next := a.replacement.old, &a.replacement.balancer
+	parts := []string{"replaces " + old.ID + ", because " + a.because()}
+	add := func(name, from, to string) {
+		if from != to {
+			parts = append(parts, fmt.Sprintf("%s changes from %s to %s", name, text.Short(cmp.Or(from, "the default")), text.Short(cmp.Or(to, "the default"))))
+		}
+	}
+	if !sameProvider(next.Provider, old.Provider) {
+		add("the provider", old.Provider, next.Provider)
+	}
+	add("the flavor", old.FlavorID, next.FlavorID)
+	add("the zone", old.AvailabilityZone, next.AvailabilityZone)
+	return strings.Join(parts, "; ")
+}
+
+// brokenState says how a load balancer is broken.
+func (observed *observation) brokenState() string {
+	if observed.health.Unresponsive {
+		return "does not accept updates"
+	}
+	return "is in ERROR"
+}
+
+// explainRepair turns the verdict into the error, the notices and the progress of an observation.
+func (observed *observation) explainRepair(history *buildHistory) {
+	a, b := &observed.repair, observed.actual.Balancer
+	notReplaced := func(advice bool, format string, args ...any) {
+		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
+	}
+	if asked := a.openRequest; asked != nil {
+		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, asked.whyWaiting())
+	}
+	switch {
+	case observed.health.Broken && (observed.ours() || observed.health.Unresponsive):
+		observed.broken = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.brokenState(), a.action(), a.nextStep(observed.references.explain(history.err)))
+	case !observed.actual.Owned && observed.kube.Request() != "":
+		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
+	case a.unchecked != nil:
+		notReplaced(!observed.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.because())
+	case a.leads && a.Reason == repair.ReplacementUnsafe:
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.harm, a.howToCancel())
+	case a.leads && a.atStandbyLimit():
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManyUnused())
+	case a.leads && a.Action != repair.Keep && history.err != nil:
+		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.action(), lastAttempt(observed.references.explain(history.err)), a.howToCancel())
+	case a.leads && a.awaitsDeletion(history):
+		old := a.holderOfAddress()
+		notReplaced(true, "load balancer %s works, but cannot get the private address %s back while the unused load balancer %s is %s. If this persists, ask your OpenStack administrator to delete it",
+			b.ID, old.VIP.Address, old.ID, old.Provisioning)
+	case a.leads && a.Action != repair.Keep:
+		observed.progress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.because())
+	}
+}
+
+// whyWaiting says why a request is not being carried out.
+func (a *assessment) whyWaiting() string {
+	switch {
+	case a.unchecked != nil:
+		return cloud.Text(a.unchecked)
+	case a.replacement.harm != nil:
+		return a.replacement.harm.Error()
+	default:
+		return "no load balancer with the new settings has started yet"
+	}
+}
+
+func (a *assessment) tooManyUnused() string {
+	ids := lists.Map(a.replacement.sharers[0].assigned.Standby, func(b *tree.Balancer) string { return b.ID })
+	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
+}
+
+// awaitsDeletion reports whether the private address has been held up for minutes by the load balancer that was replaced.
+func (a *assessment) awaitsDeletion(history *buildHistory) bool {
+	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.holderOfAddress() != nil
+	return held && time.Since(history.changed) > 3*time.Minute
+}
+
+func (a *assessment) howToCancel() string {
+	if a.evidence.Requested {
+		return ", or remove the annotation " + spec.Replace
+	}
+	return ", so that it gets the address " + a.replacement.old.Origin().Restores + " back"
+}
+
+func lastAttempt(err error) string {
+	advice := "Check the settings, and ask your OpenStack administrator for the cause"
+	if errors.Is(err, cloud.ErrQuota) {
+		advice = "Raise the quota to make room for a second load balancer"
+	}
+	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), advice)
+}
+
+// nextStep returns further sentences about a broken load balancer: what happens next, and what the user can do.
+func (a *assessment) nextStep(lastFailure error) string {
+	const askOperators = ". Ask your OpenStack administrator to repair it"
+	rs := a.replacement
+	switch {
+	case rs == nil:
+		return askOperators
+	case a.atStandbyLimit():
+		return ". " + a.tooManyUnused()
+	case a.Action != repair.Keep && lastFailure != nil:
+		return ". " + lastAttempt(lastFailure)
+	case a.Action != repair.Keep:
+		return ""
+	case rs.harm != nil:
+		return askOperators + ". Do not delete it: " + rs.harm.Error()
+	}
+	next := askOperators
+	if a.Reason != repair.TurnedOff && a.evidence.Traffic != repair.NotReported {
+		next = fmt.Sprintf(". It is replaced if its statistics show no traffic for %.0f minutes", health.GracePeriod.Minutes()) + next
+	}
+	if a.evidence.Traffic == repair.Unreadable {
+		next = ". Its statistics cannot be read; add the access rule GET /v2.0/lbaas/loadbalancers/*/stats to the credential" + askOperators
+	}
+	switch command := string(a.requestCommand()); {
+	case command == "":
+		return next
+	case a.evidence.Movable:
+		return next + ", or replace it now: " + command
+	case rs.automaticAddress != "":
+		return next + ", or accept the downtime and a new IPv6 address, and recreate it now: " + command
+	default:
+		return next + ", or accept the downtime and recreate it now: " + command
+	}
+}
+
+// requestCommand returns the command that requests a replacement; "" if none would follow.
+func (a *assessment) requestCommand() text.Command {
+	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.sharers[0].actual.Owned {
+		return ""
+	}
+	if a.replacement.automaticAddress != "" && a.evidence.ServesAsAsked() {
+		return ""
+	}
+	s := a.replacement.sharers[0].kube.Service
+	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID)
+}
+
+// warnOfReplacement adds a notice for a step of a replacement that has failed.
+func (observed *observation) warnOfReplacement(err error) {
+	if !errors.Is(err, plan.ErrPostponed) {
+		observed.notices = append(observed.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "the replacement of the load balancer is incomplete: " + cloud.Text(err)})
+	}
+}
+
+// servesDespiteError reports whether a broken load balancer has all that the Service needs, and shows no sign of being down.
+func (observed *observation) servesDespiteError() bool {
+	a, b := &observed.repair, observed.actual.Balancer
+	if a.evidence.State != repair.Broken || a.evidence.Requested || observed.isOutdatedFor(observed) {
+		return false
+	}
+	// A failed update of the load balancer marks all its listeners, and the amphora runs on with its previous configuration.
+	updateFailed := observed.health.Unresponsive || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.Failed })
+	presumed := a.evidence.Traffic == repair.NotReported || a.evidence.Traffic == repair.Unknown && updateFailed
+	return a.evidence.Traffic == repair.Flowing || presumed && !a.evidence.Offline
+}

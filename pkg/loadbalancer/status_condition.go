@@ -1,0 +1,180 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// ConditionReady is the type of the condition that says how a Service is. It is True when the cloud has applied all that
+// the Service demands. Changes of nodes and pods leave it True while they are applied.
+const ConditionReady = "LoadBalancerReady"
+
+// The reasons of ConditionReady. A Service that is served, but not as it asks, has the reason of its Warning.
+const (
+	reasonServed          = "Served"
+	reasonProvisioning    = "Provisioning"
+	reasonWaitingForNodes = "WaitingForNodes"
+	reasonInvalid         = "Invalid"
+	reasonRefused         = "Refused"
+	reasonFailed          = "Failed"
+	reasonDeleting        = "DeletionFailed"
+	reasonNotChecked      = "NotChecked"
+)
+
+func conditionOf(service *v1.Service) *metav1.Condition {
+	return meta.FindStatusCondition(service.Status.Conditions, ConditionReady)
+}
+
+func newCondition(status metav1.ConditionStatus, reason, message string) metav1.Condition {
+	return metav1.Condition{Type: ConditionReady, Status: status, Reason: reason, Message: text.Message(message)}
+}
+
+func notReady(reason, message string) metav1.Condition {
+	return newCondition(metav1.ConditionFalse, reason, message)
+}
+
+// conditionAfter returns the condition for the end of a reconcile.
+func conditionAfter(service *v1.Service, end iterationResult) metav1.Condition {
+	if end.err == nil || end.onlyKept() {
+		return conditionOfServed(end.observed)
+	}
+	reason := reasonOfFailure(service, end)
+	if reason == reasonNotChecked {
+		return newCondition(metav1.ConditionUnknown, reason, cloud.Text(end.err))
+	}
+	return notReady(reason, cloud.Text(end.err))
+}
+
+// onlyKept reports whether the one failure is the ERROR of a load balancer that serves, and lacks nothing. That has a
+// warning and an alert of its own.
+func (o iterationResult) onlyKept() bool {
+	observed := o.observed
+	if observed == nil || observed.broken == nil {
+		return false
+	}
+	_, several := o.err.(interface{ Unwrap() []error }) // cloud.Join returns a single error as it is
+	return observed.servesDespiteError() && !several && errors.Is(o.err, observed.broken)
+}
+
+func conditionOfServed(observed *observation) metav1.Condition {
+	if observed.progress != "" {
+		return notReady(reasonProvisioning, observed.progress)
+	}
+	deviations := lists.Filter(observed.notices, spec.Notice.NotAsAsked)
+	if len(deviations) == 0 {
+		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+observed.balancerID()+" matches the Service's configuration")
+	}
+	messages := lists.Map(deviations, func(n spec.Notice) string { return n.Message })
+	return notReady(deviations[0].Reason, strings.Join(messages, "; and "))
+}
+
+func reasonOfFailure(service *v1.Service, end iterationResult) string {
+	_, invalid := errors.AsType[invalidError](end.err)
+	_, stuck := errors.AsType[stuckError](end.err)
+	hasAddress := len(service.Status.LoadBalancer.Ingress) > 0
+	switch {
+	case errors.Is(end.err, spec.ErrNoNodes):
+		return reasonWaitingForNodes
+	case invalid:
+		return reasonInvalid
+	case end.observed == nil && hasAddress && !stuck:
+		return reasonNotChecked
+	case end.observed == nil:
+		return reasonFailed
+	case end.observed.invalid != nil:
+		return reasonInvalid
+	case end.observed.assigned.Refused != nil, end.observed.denied != nil:
+		return reasonRefused
+	}
+	return reasonFailed
+}
+
+// waitsForNodes reports whether a failure only says that a new Service came before the first nodes.
+func waitsForNodes(service *v1.Service, failure error) bool {
+	return errors.Is(failure, spec.ErrNoNodes) && len(service.Status.LoadBalancer.Ingress) == 0
+}
+
+// setCondition adds the condition to the patch unless the Service has it, and sets the gauge.
+func (p *servicePatch) setCondition(state *serviceState, condition metav1.Condition) {
+	state.reported.outdated = false
+	if condition.Status == metav1.ConditionTrue {
+		state.setNotReady("")
+	} else {
+		state.setNotReady(condition.Reason)
+	}
+	condition.ObservedGeneration = state.service.Generation
+	conditions := slices.Clone(state.service.Status.Conditions)
+	if meta.SetStatusCondition(&conditions, condition) {
+		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: ConditionReady, Condition: meta.FindStatusCondition(conditions, ConditionReady)})
+	}
+}
+
+// setNotReady sets the Service's reason in the gauge; "" takes the Service out.
+func (state *serviceState) setNotReady(reason string) {
+	if reason != state.reported.notReady {
+		signals.SetNotReady(spec.ServiceOf(state.service), state.reported.notReady, reason)
+		state.reported.notReady = reason
+	}
+}
+
+// reportProgress sets the condition before work that the Service's clients wait for: its edit, or a new load balancer.
+// The condition of a failure stays while the same is tried again. seen may be nil.
+func (c *Controller) reportProgress(ctx context.Context, state *serviceState, observed *observation) {
+	message := "the load balancer is being updated"
+	retrying := hasFailed(state.service) && !state.reported.outdated
+	switch {
+	case observed != nil && observed.awaitsBalancer() && !retrying:
+		message = "the load balancer is being created"
+	case !state.reported.outdated:
+		return
+	}
+	var patch servicePatch
+	patch.setCondition(state, notReady(reasonProvisioning, message))
+	c.publish(ctx, state, &patch)
+}
+
+// reportRepair reports a broken load balancer or a failed write before any further work, which can take minutes.
+func (c *Controller) reportRepair(ctx context.Context, state *serviceState, observed *observation) {
+	var failure error
+	switch b := observed.actual.Balancer; {
+	case observed.health.Broken:
+		action := observed.repair.action()
+		c.events.Event(state.service, signals.Failed, b.ID+" "+action, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, observed.brokenState(), action))
+		if !observed.servesDespiteError() {
+			failure = observed.broken
+		}
+	case observed.parts.Failed && observed.isOutdatedFor(observed):
+		failure = fmt.Errorf("load balancer %s has listeners, pools or members in ERROR after an update for this Service", b.Label())
+	}
+	if failure != nil && !meta.IsStatusConditionFalse(state.service.Status.Conditions, ConditionReady) {
+		var patch servicePatch
+		patch.setCondition(state, notReady(reasonFailed, failure.Error()))
+		c.publish(ctx, state, &patch)
+	}
+}
+
+// awaitsBalancer reports whether the Service is to get a load balancer that does not work yet.
+func (observed *observation) awaitsBalancer() bool {
+	b := observed.actual.Balancer
+	missing := b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete
+	return missing && !observed.desired.Gone && observed.plannable()
+}
+
+func hasFailed(service *v1.Service) bool {
+	condition := conditionOf(service)
+	return condition != nil && condition.Reason == reasonFailed
+}

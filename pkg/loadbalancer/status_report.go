@@ -1,0 +1,133 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/pkg/loadbalancer/signals"
+)
+
+// reportServing turns the end of serve into the Service's status, annotations, condition and events, whatever asked
+// for the reconcile.
+func (c *Controller) reportServing(ctx context.Context, r *reconcile, end iterationResult) result {
+	state := r.state
+	c.endAdoption(r, end.observed)
+	res := result{service: state.service, serving: true}
+	if r.repeatAfter(state.memory.End(end.observed != nil)); !r.due.IsZero() {
+		res.again = max(time.Until(r.due), time.Millisecond)
+	}
+	switch {
+	case ctx.Err() != nil:
+		res.err = errStopping
+		return res
+	case errors.Is(end.err, errUnwanted):
+		c.queue.add(keyOf(state.service), forService, 0)
+		return res
+	}
+
+	var patch servicePatch
+	if end.observed != nil {
+		end.err = end.observed.references.explain(end.observed.explainUsedVIPs(end.err))
+		res.status = patch.show(state, end.observed, end.err)
+	}
+	if r.showsLack(end) {
+		patch.setCondition(state, conditionAfter(state.service, end))
+	}
+	c.publish(ctx, state, &patch)
+	if end.observed != nil {
+		c.recordState(ctx, r, end.observed, end.err)
+		c.forgetEndedCauses(state, end.observed, end.err)
+	}
+	c.gates.Synced(state.service.Namespace, state.service.Name, end.err)
+	c.wakeNeighbours(r, end.observed)
+	if waitsForNodes(state.service, end.err) {
+		return result{service: state.service, serving: true} // the first node adds the key again
+	}
+	res.err = end.err
+	res.reported = c.recordFailure(ctx, r, end)
+	return res
+}
+
+// explainUsedVIPs adds to a failure which Services have the VIPs that a missing load balancer is to get. The cloud's
+// error does not say that.
+func (observed *observation) explainUsedVIPs(failure error) error {
+	if failure == nil || observed.actual.Balancer != nil {
+		return failure
+	}
+	for _, vip := range observed.desired.Balancer.VIPs() {
+		if use := observed.actual.Claims.To[vip.Address].InUse; use != "" {
+			failure = cloud.Join(fmt.Errorf("address %s: %s", vip.Address, use), failure)
+		}
+	}
+	return failure
+}
+
+// reportRemoval takes what we wrote from a Service that has nothing left in the cloud, or says what keeps it.
+func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end iterationResult) result {
+	state := r.state
+	res := result{service: state.service, err: end.err, again: state.memory.End(end.observed != nil)}
+	switch {
+	case ctx.Err() != nil:
+		res.err = errStopping
+	case end.err == nil, errors.Is(end.err, errNoOctavia):
+		c.recordKeptAddresses(end.observed)
+		res.err = c.removeTraces(ctx, state, end.observed)
+	default:
+		var patch servicePatch
+		patch.setCondition(state, notReady(reasonDeleting, cloud.Text(end.err)))
+		c.publish(ctx, state, &patch)
+		c.recordFailure(ctx, r, end)
+	}
+	c.wakeNeighbours(r, end.observed)
+	return res
+}
+
+// showsLack reports whether the end of a reconcile can show that the Service lacks something. A check for drift that
+// could not read the cloud does not.
+func (r *reconcile) showsLack(end iterationResult) bool {
+	_, stuck := errors.AsType[stuckError](end.err)
+	observed := end.observed != nil || stuck
+	return observed || r.request.changed || len(r.attempts.done) > 0
+}
+
+// recordFailure records the event for a failure, unless the framework does. It reports whether the framework already has.
+func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end iterationResult) (reported bool) {
+	state := r.state
+	state.reported.failed = end.err != nil
+	if end.err == nil {
+		state.reported.byFramework = ""
+		return false
+	}
+	message := "Error syncing load balancer: " + cloud.Text(end.err)
+	var isNew bool
+	switch now, next := c.queue.awaited(keyOf(state.service)); {
+	case message == state.reported.byFramework: // which repeats its call, and counts the event
+		return true
+	case now:
+		state.reported.byFramework = message
+	case next:
+	case r.showsLack(end):
+		isNew = c.events.Event(state.service, signals.NotSynced, message, message)
+	default:
+		isNew = c.events.Due(state.service, "", message)
+	}
+	if isNew {
+		klog.FromContext(ctx).Error(end.err, "The load balancer does not match the Service, or cannot be checked; will retry")
+	}
+	return false
+}
+
+// wakeNeighbours adds the Services that may have waited for what a reconcile has written. seen may be nil.
+func (c *Controller) wakeNeighbours(r *reconcile, observed *observation) {
+	if observed == nil || len(r.attempts.done) == 0 {
+		return
+	}
+	for _, other := range observed.neighbours() {
+		c.queue.add(keyOf(other), max(r.request.priority, forService), debounce)
+	}
+}
