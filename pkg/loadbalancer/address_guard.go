@@ -14,9 +14,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// guardAddresses makes the call of a step that was planned from an observation. It is the one way in which an address is
-// taken, moved or released: it locks the address, decides its fate again with what is known now, and calls. If the fate
-// has changed it returns apply.ErrOutdated. The call of such a step never waits for Octavia.
+// guardAddresses runs call, the API call of step s. Every call that acquires, moves or releases an address goes through
+// it. It locks the step's addresses and checks the step against the current state, because another Service may have
+// claimed an address since the step was planned. If the step is no longer correct, it returns apply.ErrOutdated. The
+// locks are held only briefly, because such calls never wait for Octavia.
 func (c *Controller) guardAddresses(ctx context.Context, observed *observation, s step.Step, call func() error) error {
 	addresses, guarded := plan.AddressesOf(&observed.desired, s)
 	if !guarded {
@@ -43,7 +44,8 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observation, 
 	return call()
 }
 
-// whileEnded returns the call of a step, which in a removal is made only if the Service still wants nothing.
+// guardCleanup wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
+// may still be deleted, and returns apply.ErrOutdated if they may not.
 func (c *Controller) whileEnded(observed *observation, call func() error) func() error {
 	return func() error {
 		if observed.kube.leaving && !c.hasEnded(observed.kube.Service) {
@@ -53,14 +55,16 @@ func (c *Controller) whileEnded(observed *observation, call func() error) func()
 	}
 }
 
-// grantAgain decides with the current Services and the cached lists, which have every write of this process.
+// recomputeAssignment decides again which resources are assigned to the Service. It uses the current Services and the
+// cached lists of cloud resources, which include every write of this process.
 func (c *Controller) grantAgain(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
 	q, in := &observed.kube, *observed.assigned.Input
 	in.Services = c.services.now().all
 	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, q.since); err != nil {
 		return assign.Grant{}, fmt.Errorf("list floating IPs: %w", err)
 	}
-	// Only VIPs and ports need the current load balancers. A floating IP is judged by those that the plan was made for.
+	// Only a create claims a VIP or a port, so only a create needs the current load balancers. A floating IP step is
+	// checked against the load balancers that it was planned for.
 	if step.Is[plan.CreateLoadBalancer](s) {
 		if in.Balancers, err = c.inventory.Balancers(ctx, q.since, q.Cluster.Tag(), ""); err != nil {
 			return assign.Grant{}, err

@@ -15,7 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordAdoption writes the notes of an adopted load balancer to its Service, before the load balancer is written.
+// saveAdoptedSettings saves the manual settings of an adopted load balancer in the Service's settings annotation. It
+// must run before the load balancer is first modified.
 func (c *Controller) recordAdoption(ctx context.Context, state *serviceState, observed *observation) {
 	settings := observed.intent.SettingsAhead(observed.actual)
 	if settings == "" && state.notesPending {
@@ -35,8 +36,8 @@ func (c *Controller) recordAdoption(ctx context.Context, state *serviceState, ob
 	state.notesPending = state.service.Annotations[spec.LoadBalancerSettings] != settings
 }
 
-// paceAdoption returns the steps that may be applied now. A load balancer gets the cluster's tag when it has its turn:
-// see retry.Adoptions. Until then it is written only for the sake of its Service and of the nodes.
+// throttleAdoption returns the steps that may run now. Adopted load balancers get the cluster tag one at a time (see
+// retry.Adoptions). A load balancer that is waiting for the tag is modified only if its Service or the nodes require it.
 func (c *Controller) paceAdoption(r *reconcile, observed *observation, steps []step.Step) []step.Step {
 	b := observed.actual.Balancer
 	onlyMarks := func(s step.Step) bool {
@@ -46,7 +47,7 @@ func (c *Controller) paceAdoption(r *reconcile, observed *observation, steps []s
 	if !observed.awaitsTag() || !slices.ContainsFunc(steps, onlyMarks) || c.beginAdoption(r, observed) {
 		return steps
 	}
-	begun := len(plan.Beside(r.attempts.done, &observed.actual)) < len(r.attempts.done) // a change of the load balancer is to be finished
+	begun := len(plan.Beside(r.attempts.done, &observed.actual)) < len(r.attempts.done) // finish a change that has started
 	needed := hasStep[plan.SetMembers](steps) || plan.Lacks(observed.desired, observed.actual) != ""
 	if r.state.edited || begun || needed {
 		return slices.DeleteFunc(steps, onlyMarks)
@@ -54,8 +55,9 @@ func (c *Controller) paceAdoption(r *reconcile, observed *observation, steps []s
 	return plan.Beside(steps, &observed.actual)
 }
 
-// awaitsTag reports whether the Service's own load balancer has yet to get the cluster's tag, and may fail by that. The
-// provider ovn has no amphora, and underlay handover waits for the tag of a load balancer that it has just written.
+// needsThrottledTagging reports whether the Service owns a load balancer that has no cluster tag yet, and that tagging
+// could put into ERROR. Two cases are exempt: the ovn provider, which has no amphora, and a load balancer that
+// "underlay handover" has just updated, because that command is waiting for the tag.
 func (observed *observation) awaitsTag() bool {
 	b, tag := observed.actual.Balancer, observed.kube.Cluster.Tag()
 	if b == nil || !observed.actual.Owned || observed.desired.Gone {
@@ -86,20 +88,20 @@ func (c *Controller) beginAdoption(r *reconcile, observed *observation) bool {
 		return false
 	}
 	r.adopting = b.ID
-	r.request.changed = true // the tag is no repair of drift
+	r.request.changed = true // so that tagging is not reported as a repair of drift
 	return true
 }
 
-// findMarked returns a load balancer of the cluster with this status, or nil. Octavia stores a tag before it calls the
-// amphora, so the next process finds a failed adoption too.
+// findClusterBalancer returns a non-OVN load balancer that has the cluster tag and the given status, or nil. Octavia
+// stores a tag before it calls the amphora, so this also finds an adoption that failed before a restart.
 func findMarked(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
 	return lists.Find(project, func(b *tree.Balancer) bool {
 		return b.Provisioning == status && b.Provider != tree.OVN && cluster.Marked(b.Tags, b.Description)
 	})
 }
 
-// endAdoption lets the next Service adopt its load balancer, if this reconcile had the turn. seen is nil if the state of
-// the cloud is unknown.
+// endAdoption records the outcome of this reconcile's adoption, if any, and enqueues the next Service that is waiting
+// to adopt its load balancer. observed is nil if the cloud could not be read.
 func (c *Controller) endAdoption(r *reconcile, observed *observation) {
 	active := observed != nil && observed.actual.Balancer != nil && observed.actual.Balancer.Provisioning == tree.Active
 	if active {

@@ -38,23 +38,24 @@ type Options struct {
 	ClusterCIDRs []netip.Prefix
 	// ClusterName is --cluster-name.
 	ClusterName string
-	// Endpoints gives the EndpointSlices of a Service whose ports no node serves. nil:
-	// pods cannot be reached by their own addresses.
+	// Endpoints returns the EndpointSlices of a Service whose members depend on its pods. It is nil if load balancers
+	// cannot reach pod IPs.
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
-	// Pods reads the pods with a readiness gate for load balancers, and opens the gate. nil disables this.
+	// Pods is the client that reads pods and sets their load balancer readiness gates. If it is nil, readiness gates are
+	// disabled.
 	Pods kubernetes.Interface
-	// Certificates and Secrets let Services name the Secrets with their certificates. Secrets gives one
-	// Secret, nil if there is none.
+	// Certificates (the Barbican API) and Secrets let Services use certificates from TLS Secrets. Secrets returns nil if
+	// the Secret does not exist.
 	Certificates cloudapi.Certificates
 	Secrets      func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	Events       telemetry.Recorder
-	// FrameworkWorkers is --concurrent-service-syncs; 0 is its default, 128.
+	// FrameworkWorkers is the service controller's number of workers (--concurrent-service-syncs). 0 means 128.
 	FrameworkWorkers int
 }
 
-// Controller keeps one load balancer for each Service of type LoadBalancer, or the Service's part of a shared one. It
-// is the cloudprovider.LoadBalancer of the framework's service controller. Whatever asks for work only adds a Service to
-// the queue; the framework's calls then wait for the result.
+// Controller manages a load balancer for each Service of type LoadBalancer, or the Service's listeners on a shared load
+// balancer. It implements cloudprovider.LoadBalancer. All work goes through a queue: event handlers only enqueue a
+// Service, and calls from the service controller enqueue it and wait for the result.
 type Controller struct {
 	options      Options
 	kubernetes   kubernetes.Interface
@@ -67,7 +68,7 @@ type Controller struct {
 	health    health.Tracker
 	replacer  *replacer
 	adoptions retry.Adoptions
-	// firstAdoption looks for a tag of the previous leader that is still under way.
+	// firstAdoption guards a one-time check for a tag update of the previous leader that is still pending.
 	firstAdoption sync.Once
 	locks         balancerLocks
 	callers       *callers
@@ -78,21 +79,21 @@ type Controller struct {
 	gates         *readiness.Gates
 	events        *telemetry.DedupRecorder
 	identity      *identity.Source
-	// started is the time of the framework's first call: from then on its service controller runs, and the Services
-	// are ours to serve.
+	// startedAt is the time of the service controller's first call. While it is nil, the service controller may not be
+	// running, so no Service is reconciled.
 	started atomic.Pointer[time.Time]
 	// lastUpdate is when UpdateLoadBalancer last returned, or nil.
 	lastUpdate   atomic.Pointer[time.Time]
-	nodesChanged chan struct{} // holds one while a change of nodes waits
+	nodesChanged chan struct{} // holds a value while a node change is waiting to be handled
 }
 
 var _ cloudprovider.LoadBalancer = (*Controller)(nil)
 
-// New returns a Controller. It makes no call: the cloud may be down at start.
+// New returns a Controller. It makes no API call, because the cloud may be down at startup.
 //
 // kube writes the annotations and the status of Services. readUID returns the UID of the kube-system namespace; it is
-// called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an informer's cache,
-// and are not modified.
+// called until it succeeds once, and a Forbidden error is not fatal. nodes and services return the contents of an
+// informer's cache, which the Controller does not modify.
 func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Context) (string, error),
 	nodes func() []*v1.Node, services func() []*v1.Service, o Options,
 ) *Controller {
@@ -131,7 +132,7 @@ func (c *Controller) Run(ctx context.Context) {
 	c.replacer.waits.Wait()
 }
 
-// newGates connects the readiness gates of pods.
+// newGates returns the controller for the readiness gates of pods that are load balancer members.
 func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
 	return readiness.New(readiness.Options{
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,

@@ -22,7 +22,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordFindings records the events about what an observation shows, before anything is done about it.
+// recordObservationEvents records events for the problems found in an observation, before any step acts on them.
 func (c *Controller) recordFindings(ctx context.Context, r *reconcile, observed *observation) {
 	service := observed.kube.Service
 	c.recordRestoredGroup(r.state, observed)
@@ -41,9 +41,9 @@ func (c *Controller) recordFindings(ctx context.Context, r *reconcile, observed 
 		return
 	}
 	if observed.replacesNamed() && b.Provisioning == tree.Active {
-		c.recordLostAddress(ctx, observed, nil) // while the Service still shows it
+		c.recordLostAddress(ctx, observed, nil) // the old address is still in the Service's status at this point
 	}
-	// At once: with a dead amphora each further attempt takes ten minutes.
+	// Report the failure immediately, because with a dead amphora each retry takes ten minutes.
 	if observed.parts.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
 			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left listeners, pools or members in ERROR", b.Name, b.ID))
@@ -74,7 +74,7 @@ func logOtherClusterName(ctx context.Context, reported *reported, observed *obse
 func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 	topic := message
 	if reason == spec.PodsOutsidePodCIDR {
-		topic = "" // the message names pods, and changes with each that comes or goes
+		topic = "" // do not deduplicate by message: it lists pods, so it changes often
 	}
 	if i := slices.IndexFunc(signals.Events, func(e telemetry.Event) bool { return e.Reason == reason }); i >= 0 {
 		c.events.Event(service, signals.Events[i], topic, message)
@@ -83,7 +83,7 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
-// recordState records the events about what a reconcile has done and verified, and updates the summary.
+// recordOutcome records events for the changes that a reconcile has made, and updates the Service's summary.
 func (c *Controller) recordState(ctx context.Context, r *reconcile, observed *observation, failure error) {
 	state := r.state
 	done := r.attempts.done
@@ -114,7 +114,7 @@ func (c *Controller) recordState(ctx context.Context, r *reconcile, observed *ob
 	c.recordExpiries(state, served)
 }
 
-// forgetEndedCauses lets a cause that has ended get a new event if it returns.
+// resetResolvedEvents resets event deduplication for resolved problems, so that a recurring problem gets a new event.
 func (c *Controller) forgetEndedCauses(state *serviceState, observed *observation, failure error) {
 	warnings := lists.Map(observed.notices, func(n spec.Notice) string { return n.Reason })
 	ended := lists.Filter(state.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
@@ -125,8 +125,8 @@ func (c *Controller) forgetEndedCauses(state *serviceState, observed *observatio
 	state.reported.warnings = warnings
 }
 
-// recordUnaskedSteps records an event for steps that no change of the Service has asked for: the renewal of a
-// certificate, or the repair of drift.
+// recordRenewalOrDriftRepair records an event if the reconcile renewed a certificate or repaired drift. These changes
+// happen without an edit of the Service.
 func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate, failure error) {
 	service := r.state.service
 	done := r.attempts.done
@@ -143,7 +143,7 @@ func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate,
 	}
 }
 
-// renews reports whether steps store a certificate, and give it to an existing load balancer.
+// renewsCertificate reports whether the steps store the certificate and install it on an existing load balancer.
 func renews(steps []step.Step, certificate tree.Certificate) bool {
 	var store step.Step = plan.StoreCertificate{PendingRef: certificate.PendingRef()}
 	return slices.Contains(steps, store) && slices.ContainsFunc(steps, func(s step.Step) bool {
@@ -151,7 +151,7 @@ func renews(steps []step.Step, certificate tree.Certificate) bool {
 	})
 }
 
-// usesLocalNodes reports whether the members are nodes, of which only those with a pod answer.
+// usesLocalNodes reports whether the Service has nodes as members and externalTrafficPolicy Local.
 func usesLocalNodes(service *v1.Service) bool {
 	return service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(service)
 }
@@ -163,7 +163,7 @@ func (c *Controller) recordHealth(state *serviceState, b *tree.Balancer) {
 	var bad bool
 	switch b.Operating {
 	case tree.Degraded:
-		bad = !usesLocalNodes(state.service) // there nodes without a pod fail their check
+		bad = !usesLocalNodes(state.service) // with policy Local, nodes without a pod always fail the health check
 	case tree.Offline:
 		bad = before != "" // a new load balancer is OFFLINE until its first heartbeat
 	default:
@@ -175,15 +175,17 @@ func (c *Controller) recordHealth(state *serviceState, b *tree.Balancer) {
 	}
 }
 
-// expiryWarning is the earliest that a certificate's expiry is reported in advance.
+// expiryWarningPeriod is the longest time before a certificate's expiry at which a warning is recorded.
 const expiryWarning = 14 * 24 * time.Hour
 
-// recordExpiries records one event for each served certificate that expires soon, and one when it has.
+// warnOfExpiringCertificates records one event when a certificate in use is about to expire, and another when it has
+// expired.
 func (c *Controller) recordExpiries(state *serviceState, served []tree.Certificate) {
 	reported := map[string]bool{}
 	for _, certificate := range served {
 		left := time.Until(certificate.Expires)
-		if left > min(expiryWarning, certificate.Expires.Sub(certificate.Issued)/5) { // cert-manager renews when a third is left
+		// cert-manager renews when a third of the lifetime remains.
+		if left > min(expiryWarning, certificate.Expires.Sub(certificate.Issued)/5) {
 			continue
 		}
 		verb := "expires on"

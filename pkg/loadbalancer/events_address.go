@@ -19,7 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordLostAddress records an event for each VIP that clients used, and that a recreated load balancer lacks.
+// recordLostAddress records an event for each VIP that clients used and that changed when the load balancer was recreated.
 func (c *Controller) recordLostAddress(ctx context.Context, observed *observation, done []step.Step) {
 	b := observed.actual.Balancer
 	for _, old := range observed.previousVIPs(done) {
@@ -50,19 +50,20 @@ func (observed *observation) previousVIPs(done []step.Step) (all []string) {
 		}
 	}
 	replaced := observed.actual.MissingID != "" || observed.replacesNamed()
-	if replaced { // another Service or an earlier process may have recreated it
+	if replaced { // another Service or a previous leader may have recreated the load balancer
 		all = append(all, lists.Filter(shown, netutils.IsIPv6String)...)
 	}
 	return lists.Unique(all)
 }
 
-// replacesNamed reports whether the Service still has the ID of the load balancer that its present one has replaced.
+// refersToReplacedBalancer reports whether the load balancer was replaced and the Service still refers to the old ID.
 func (observed *observation) replacesNamed() bool {
 	named := spec.BalancerID(observed.kube.Service)
 	return named != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == named
 }
 
-// warnOfExternalIPs records an event if a Service that lists addresses in spec.externalIPs has got an arbitrary floating IP.
+// warnOfExternalIPs records an event if a new floating IP was allocated for a Service that sets spec.externalIPs. The
+// user probably expected that field to select the address.
 func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
 	if len(service.Spec.ExternalIPs) > 0 && spec.AskedAddress(service) == "" && hasStep[plan.CreateFloatingIP](done) {
 		c.events.Event(service, signals.ExternalIPsIgnored, "", fmt.Sprintf(
@@ -71,8 +72,8 @@ func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
 	}
 }
 
-// recordKeptAddresses records an event for a floating IP that the Service has given up, and that stays in the project
-// although keep-floatingip does not ask for that. seen may be nil.
+// recordRetainedFloatingIPs records an event for each floating IP that the Service no longer uses, and that stays in
+// the project even though keep-floatingip is not enabled. observed may be nil.
 func (c *Controller) recordKeptAddresses(observed *observation) {
 	if observed == nil || observed.desired.KeepFloatingIP {
 		return
@@ -88,7 +89,8 @@ func (c *Controller) recordKeptAddresses(observed *observation) {
 	}
 }
 
-// adviseOnKept returns the command that releases a floating IP only if it has this cluster's mark.
+// retainedFloatingIPAdvice suggests a command to the user. It suggests deleting the floating IP only if the description
+// has this cluster's marker.
 func (observed *observation) adviseOnKept(f tree.FloatingIP) string {
 	if observed.kube.Cluster.Marked(nil, f.Description) {
 		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))
@@ -96,7 +98,7 @@ func (observed *observation) adviseOnKept(f tree.FloatingIP) string {
 	return "To look up its owner, run: " + string(text.Commandf("openstack floating ip show %s", f.Address))
 }
 
-// whyKept says why a floating IP was not released; "" if the user has no reason to expect a release.
+// retentionReason explains why a floating IP was not released. It returns "" if the user has no reason to expect a release.
 func (observed *observation) whyKept(f tree.FloatingIP) string {
 	markedAsKept := strings.HasPrefix(f.Description, owner.KeptPrefix)
 	switch {

@@ -17,25 +17,29 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// groupWatch is what this process has seen of a Service's managed group, and has wanted ever since. Plans remove only
-// what is not wanted, so if a step writes one of these parts again, somebody else has removed the part.
+// securityGroupTracker detects outside changes to a Service's managed security group. It remembers the rules and port
+// attachments that this process has observed and that have been desired ever since. The controller never removes these,
+// so if a step has to write one again, someone else removed it.
 type groupWatch struct {
 	id string
-	// ports carry the group; sorted.
+	// ports are the sorted IDs of the ports on which the group was observed.
 	ports []string
 	rules []tree.RuleMatch
-	// rewritten waits for an observation, which shows whether a write without an answer has taken effect.
+	// rewritten holds the writes that the next observation has to confirm. A write that got no response may not have
+	// taken effect.
 	rewritten groupParts
 }
 
-// groupParts are the group itself, its place on ports, and its rules.
+// securityGroupChanges describes the writes that restore a security group: recreating it, attaching it to ports, and
+// adding rules.
 type groupParts struct {
 	group bool
 	ports []string
 	rules []tree.RuleMatch
 }
 
-// noteJob remembers the known parts that a job has written, or may have.
+// recordJob records whether a job rewrote the tracked group, its rules or its port attachments. A write that got no
+// response is included.
 func (w *groupWatch) noteJob(observed *observation, result apply.Result) {
 	if w.id == "" {
 		return
@@ -63,12 +67,12 @@ func (w *groupWatch) wasOn(portID string) bool {
 	return found
 }
 
-// observe follows an observation, and returns the parts that are back.
+// observe updates the tracker from an observation, and returns the restoring writes that have taken effect.
 func (w *groupWatch) observe(observed *observation) (restored groupParts) {
 	desired := observed.desired.SecurityGroup
 	groups := observed.actual.SecurityGroups
 	if desired == nil || observed.invalid != nil || replacesGroup(desired, groups) {
-		*w = groupWatch{} // a plan may remove any part
+		*w = groupWatch{} // stop tracking, because the controller itself may now remove rules or the group
 		return restored
 	}
 	if len(groups) == 0 {
@@ -85,7 +89,8 @@ func (w *groupWatch) observe(observed *observation) (restored groupParts) {
 	return restored
 }
 
-// replacesGroup reports whether a plan deletes a group: a duplicate, or one of the wrong kind.
+// replacesGroup reports whether the plan will delete a security group, because the group is a duplicate or has the
+// wrong stateless setting.
 func replacesGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
 	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
 	return wrongKind || len(groups) > 1
@@ -118,12 +123,13 @@ func (w *groupWatch) observeRules(desired *tree.DesiredSecurityGroup, group *tre
 	return lists.Filter(w.rewritten.rules, present.Has)
 }
 
-// recordRestoredGroup warns of what somebody had removed from the Service's managed group, once it is back.
+// recordRestoredGroup records a warning after the controller has restored the Service's managed security group, its
+// rules or its port attachments.
 func (c *Controller) recordRestoredGroup(state *serviceState, observed *observation) {
 	restored := state.group.observe(observed)
 	warn := func(message string) {
 		signals.CountGroupRepair()
-		c.events.Reset(state.service, signals.GroupRestored.Reason) // the event's count shows how often it happened
+		c.events.Reset(state.service, signals.GroupRestored.Reason) // bypass deduplication, so that the event counts every repair
 		c.events.Event(state.service, signals.GroupRestored, "", message)
 	}
 	if restored.group {

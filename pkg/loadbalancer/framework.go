@@ -22,14 +22,15 @@ import (
 var (
 	// errStopping ends all waits when the process stops.
 	errStopping = errors.New("the controller manager is stopping; the next leader will continue")
-	// errUnfinished ends a call whose worker other Services need.
+	// errStillInProgress means that a call stopped waiting for its result, to free a service controller worker.
 	errUnfinished = errors.New("OpenStack is still processing the change")
-	// errWantedAgain ends a deletion that the Service has taken back.
+	// errNeededAgain means that the Service changed back to type LoadBalancer during its cleanup.
 	errWantedAgain = errors.New("the Service needs its load balancer again")
 )
 
-// EnsureLoadBalancer returns when the cloud has applied everything that the Service asks for, or with what it has not.
-// With ImplementedElsewhere the framework reports nothing, and the Controller writes the status when there is one.
+// EnsureLoadBalancer reconciles the Service and waits for the result. The error describes the settings that could not
+// be applied. If there is no result yet, it returns ImplementedElsewhere, so that the service controller reports
+// nothing. The Controller then writes the Service's status later.
 func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (_ *v1.LoadBalancerStatus, err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return nil, cloudprovider.ImplementedElsewhere
@@ -49,14 +50,14 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 	return result.status, nil
 }
 
-// UpdateLoadBalancer returns when the members follow the nodes. This blocks the framework's only node worker, so
-// NodeHandler queues later node changes itself.
+// UpdateLoadBalancer waits until the members match the nodes. This blocks the service controller's only node worker, so
+// NodeHandler enqueues later node changes itself.
 func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_update")(&err)
-	// The framework's first calls wait for further node changes, as NodeHandler does.
+	// Delay the first calls of a burst to batch node changes, as NodeHandler does.
 	if last := c.lastUpdate.Load(); last == nil || time.Since(*last) > debounce {
 		if err := poll.Sleep(ctx, debounce); err != nil {
 			return err
@@ -73,8 +74,9 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 	return nil
 }
 
-// EnsureLoadBalancerDeleted returns nil when all cloud objects of the Service are deleted, except those that it is
-// configured to keep. Nothing is deleted for a Service that was not seen to end.
+// EnsureLoadBalancerDeleted deletes the Service's cloud resources, except those that it is configured to retain, and
+// waits for the result. It deletes nothing unless the controller has observed that the Service was deleted or no longer
+// needs a load balancer.
 func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, service *v1.Service) (err error) {
 	if service.Spec.LoadBalancerClass != nil && !c.mayHaveBalancer(service) {
 		return cloudprovider.ImplementedElsewhere
@@ -87,13 +89,13 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 	case result.err != nil && !result.serving:
 		return cloud.ForEvent(fmt.Errorf("delete load balancer of Service %s: %w", keyOf(service), result.err))
 	case !assign.Wants(service) && c.services.now().wants(service):
-		return errWantedAgain // after nil, the framework would take the finalizer and the status
+		return errWantedAgain // on nil, the service controller would remove the finalizer and clear the status
 	}
 	return nil
 }
 
-// GetLoadBalancer reports whether the cloud may have anything of the Service, without a call. The framework asks before
-// it deletes, and EnsureLoadBalancerDeleted finds out.
+// GetLoadBalancer reports whether the Service may have cloud resources. It makes no API call: the service controller
+// only uses it to decide whether to call EnsureLoadBalancerDeleted, which does read the cloud.
 func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
 	if !c.mayHaveBalancer(service) {
 		return nil, false, nil
@@ -101,8 +103,8 @@ func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Se
 	return service.Status.LoadBalancer.DeepCopy(), true, nil
 }
 
-// mayHaveBalancer reports whether this controller may have served the Service. Controllers of other classes use the
-// finalizer, too, but not our record of settings.
+// mayHaveBalancer reports whether this controller may have created resources for the Service. Controllers of other load
+// balancer classes use the same finalizer, but they do not write the settings annotation.
 func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
 		return true
@@ -110,12 +112,13 @@ func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 	return service.Spec.LoadBalancerClass == nil && (helpers.HasLBFinalizer(service) || assign.Served(service))
 }
 
-// GetLoadBalancerName is the generated name.
+// GetLoadBalancerName returns the name that is generated for the Service's load balancer.
 func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
 	return owner.Cluster{Name: clusterName}.BalancerName(spec.ServiceOf(service))
 }
 
-// priorityOf tells a Service that is new or edited from one that the framework only repeats, as after a start.
+// priorityOf returns normal priority for a new or edited Service, and background priority for an unchanged Service,
+// such as one that is synced after a restart.
 func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 	known := c.states.summary(keyOf(service)).service
 	edited := known != nil && spec.Differs(known, service)
@@ -125,11 +128,12 @@ func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 	return forAll
 }
 
-// patience is how long a call of the framework waits for its result even if no other worker is free.
+// minResultWait is how long a call from the service controller waits for its result even if all workers are busy.
 const patience = 30 * time.Second
 
-// await is a call of the framework: it adds the Service, and waits for a reconcile that begins after that. A signal on
-// crowded (nil: none) ends a long wait with errUnfinished. The reconcile then goes on, and reports by itself.
+// enqueueAndWait enqueues the Service and returns the result of the next reconcile that starts. After minResultWait, a
+// signal on allBusy (which may be nil) ends the wait with errStillInProgress. The reconcile then continues in the
+// background and reports its own result.
 func (c *Controller) await(ctx context.Context, service *v1.Service, r request, crowded <-chan struct{}) result {
 	c.started.CompareAndSwap(nil, new(time.Now()))
 	done := c.queue.ask(ctx, keyOf(service), r)
@@ -152,9 +156,10 @@ func (c *Controller) await(ctx context.Context, service *v1.Service, r request, 
 	}
 }
 
-// callers counts the framework's workers that wait for a result. A new Service needs a free one for its finalizer.
+// workerCounter counts the service controller's workers that are not blocked waiting for a result. A new Service needs
+// a free worker to get its finalizer.
 type callers struct {
-	// crowded has a signal while none is free.
+	// allBusy holds a value while no worker is free.
 	crowded chan struct{}
 
 	mu   sync.Mutex

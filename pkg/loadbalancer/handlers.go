@@ -26,7 +26,8 @@ func (c *Controller) EndpointsChanged(namespace, name string) {
 	}
 }
 
-// needsEndpoints reports whether pods are the Service's members, or keep a node that is being removed one.
+// needsEndpoints reports whether the Service's members depend on its pods. They do if the pods are the members. With
+// externalTrafficPolicy Local they also do while a node is being removed, because its pods keep it in the pool.
 func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
@@ -47,15 +48,16 @@ func (c *Controller) SecretChanged(namespace, name string) {
 	}
 }
 
-// ServiceHandler schedules what the framework does not see: a Service that is deleted without the finalizer, or whose
-// status somebody has changed. Without it, the next resync does. It also tells a deleted Service from a lost one.
+// ServiceHandler returns a handler for changes that the service controller ignores: the deletion of a Service without
+// the finalizer, and an overwritten status. Without the handler, these wait for the next resync. It also records
+// whether a Service was really deleted or only vanished from the cache, as after an etcd restore.
 func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
 	changed := func(service *v1.Service) {
 		if c.states.summary(keyOf(service)).service != nil {
 			c.queue.add(keyOf(service), forService, debounce)
 		}
 	}
-	// watched is false for a Service that is only missing from a new list.
+	// sawDeleteEvent is false if the informer only found the Service missing when it relisted.
 	left := func(object any, watched bool) {
 		if last, ok := object.(*v1.Service); ok {
 			c.states.noteExit(last, !assign.Wants(last) || watched && canLeave(last))
@@ -84,7 +86,8 @@ func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
 	}
 }
 
-// NodeHandler schedules an update of all members when a node comes or goes, or changes in something that they depend on.
+// NodeHandler returns a handler that enqueues all Services when a node is added, is deleted, or changes in a way that
+// affects pool members.
 func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	changed := func(any) {
 		select {
@@ -101,20 +104,20 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	}}
 }
 
-// selectionChanged reports whether a change of labels makes the node a member of some Service, or no member any more.
+// selectionChanged reports whether a change of the node's labels changes the result of any Service's node selector.
 func (c *Controller) selectionChanged(was, is *v1.Node) bool {
 	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.states.summaries(), func(s summary) bool {
 		return spec.Selects(s.service, c.options.Config, was) != spec.Selects(s.service, c.options.Config, is)
 	})
 }
 
-// statusOverwritten reports whether the address that a Service showed has changed.
+// statusOverwritten reports whether the load balancer status has changed on a Service that already had an address.
 func statusOverwritten(was, is *v1.Service) bool {
 	showed := len(was.Status.LoadBalancer.Ingress) > 0
 	return assign.Wants(is) && showed && !helpers.LoadBalancerStatusEqual(&was.Status.LoadBalancer, &is.Status.LoadBalancer)
 }
 
-// memberChanged reports whether a node has changed in something that its members depend on.
+// nodeChangeAffectsMembers reports whether a node update may require an update of pool members.
 func (c *Controller) memberChanged(was, is *v1.Node) bool {
 	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
 		if state(was) != state(is) {

@@ -20,18 +20,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// kubeState is the Service to observe, with what the cluster has for it.
+// kubeState is the Kubernetes input of an observation: the Service, its nodes and endpoints, and the other Services.
 type kubeState struct {
 	spec.Input
-	// services are all of the cluster. The slice is the same one while no Service changes.
+	// services lists all Services of the cluster. The same slice is reused until a Service changes.
 	services []*v1.Service
-	// endpointsErr is why the pods, which are the members, are unknown.
+	// endpointsErr is the error from reading the EndpointSlices of a Service whose members are pods.
 	endpointsErr error
-	// leaving: the Service no longer wants a load balancer.
+	// cleaningUp is true if the Service no longer needs a load balancer.
 	leaving bool
-	// since is how new the lists of the project have to be.
+	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// trees are load balancers with their parts that need no read, by id.
+	// preloadedBalancers holds load balancers, by ID, whose child resources are known and need not be read.
 	trees map[string]*tree.Balancer
 }
 
@@ -44,21 +44,22 @@ type observation struct {
 	desired  tree.Desired
 	parts    retry.Parts
 	notices  []spec.Notice
-	// invalid is why the Service cannot have what it asks for; certain is what is known of that all the same.
+	// invalidErr describes the Service's invalid settings. certain says whether the desired members and source ranges are
+	// known despite that error.
 	invalid    error
 	certain    plan.Certain
 	references references
-	// denied is what it asks for and others have a claim to.
+	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.
 	denied error
-	// project are all load balancers, without their parts.
+	// projectBalancers lists all load balancers of the project, without their child resources.
 	project []*tree.Balancer
-	// groups are all security groups of the project, where those were read.
+	// projectGroups lists all security groups of the project. It is nil if they were not read.
 	groups []*tree.SecurityGroup
 	health health.Status
 	repair assessment
-	// broken says what becomes of a load balancer that accepts no change; nil for any other.
+	// brokenErr is set if the load balancer accepts no changes. It tells the user how the controller handles that.
 	broken error
-	// progress says why a working load balancer is being replaced, or is "".
+	// replacementProgress explains why a working load balancer is being replaced. Otherwise it is empty.
 	progress string
 }
 
@@ -69,7 +70,7 @@ func (observed *observation) balancerID() string {
 	return observed.actual.Balancer.ID
 }
 
-// problem is everything that no step can bring about.
+// blockingError returns the problems that no step can fix, such as invalid settings and conflicts with other Services.
 func (observed *observation) problem() error {
 	switch {
 	case observed.desired.Gone:
@@ -81,20 +82,22 @@ func (observed *observation) problem() error {
 	}
 }
 
-// steps are those towards all that the Service wants, as far as its load balancer takes them.
+// steps plans the steps from the actual to the desired state. Except during deletion, it omits the changes to a load
+// balancer that is not writable.
 func (observed *observation) steps() []step.Step {
 	steps := plan.Plan(observed.desired, observed.actual)
 	switch {
 	case observed.writable(), observed.desired.Gone:
 		return steps
 	case observed.isOutdatedFor(observed):
-		return nil // the steps beside the load balancer could open what the Service has closed
+		return nil // floating IP and security group steps could expose ports that the Service has since restricted
 	default:
 		return plan.Beside(steps, &observed.actual)
 	}
 }
 
-// essentials are plan.Essentials, as far as the load balancer takes them.
+// restrictionAndMemberSteps returns the access restrictions and member updates, which run even if the full plan cannot.
+// A load balancer that is not writable is treated as being in ERROR.
 func (observed *observation) essentials() (closing, members []step.Step) {
 	actual := observed.actual
 	if !observed.writable() {
@@ -109,7 +112,7 @@ func (observed *observation) closesFirst(steps []step.Step) bool {
 	return len(steps) > 0 && plan.Closes(&observed.desired, steps[0])
 }
 
-// targetOf returns the id of the load balancer that the first of the steps belongs to; "" for none.
+// targetBalancerID returns the ID of the load balancer that the first step applies to, or "" if there is none.
 func (observed *observation) targetOf(steps []step.Step) (id string) {
 	if len(steps) > 0 {
 		id, _ = plan.NewTargets(&observed.actual).Of(steps[0])
@@ -117,8 +120,8 @@ func (observed *observation) targetOf(steps []step.Step) (id string) {
 	return id
 }
 
-// observe reads what the cloud has for the Service. buildDesiredState or buildCleanupState completes the observation. None of
-// them writes.
+// observe reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
+// buildCleanupState. All three functions are read-only.
 func (c *Controller) observe(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
 	observed, err := c.readGrant(ctx, kube)
 	if err != nil {
@@ -133,7 +136,7 @@ func (c *Controller) observe(ctx context.Context, state *serviceState, kube kube
 	return observed, nil
 }
 
-// members are the nodes and, where the members depend on them, the pods of a Service.
+// backends holds the nodes and EndpointSlices from which a Service's pool members are computed.
 type members struct {
 	nodes        []*v1.Node
 	endpoints    []*discovery.EndpointSlice

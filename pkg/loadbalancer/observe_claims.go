@@ -20,14 +20,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// claims is what the Controller keeps to decide between Services. The zero value is ready to use.
+// claimState is the state used to resolve competing claims of Services. The zero value is ready to use.
 type claims struct {
 	index assign.Index
-	// locks are those of guardAddresses, by address or by the id of a port.
+	// locks serializes the calls in guardAddresses. The key is an address or a port ID.
 	locks keylock.Locks
 }
 
-// readGrant begins an observation with what belongs to the Service.
+// observeAssignedResources returns a new observation with the cloud resources that are assigned to the Service.
 func (c *Controller) readGrant(ctx context.Context, kube kubeState) (*observation, error) {
 	in, err := c.readClaims(ctx, kube)
 	if err != nil {
@@ -38,23 +38,24 @@ func (c *Controller) readGrant(ctx context.Context, kube kubeState) (*observatio
 	return &observation{kube: kube, assigned: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}, nil
 }
 
-// narrowIntent takes the addresses out of the intent that the Service is not to get. It comes before Intent.Resolve.
+// dropUnavailableAddresses removes the addresses that the Service cannot get from its intent. It must be called before
+// Intent.Resolve.
 func (observed *observation) narrowIntent() {
 	observed.intent = observed.intent.WithoutKnownAddresses(observed.assigned.Lost).KeepingAddress(observed.actual)
 }
 
-// exposed reports whether the Service is internal, and its load balancer has a floating IP that has to stay.
+// exposed reports whether the Service is internal but its load balancer has a floating IP that it may not remove.
 func (observed *observation) exposed() bool { return observed.assigned.Exposed }
 
-// neighbours are the Services that may be waiting for what this Service has or gives up.
+// relatedServices returns the Services that share a load balancer with this Service or claim the same address.
 func (observed *observation) neighbours() []*v1.Service { return observed.assigned.Neighbours }
 
-// finishDesired adds what the grant decides to the desired state of any Service, served or not.
+// setDepartingServices records in the desired state which other Services no longer need the shared load balancer.
 func (observed *observation) finishDesired() {
 	observed.desired.DepartingServices = observed.assigned.Departing
 }
 
-// readClaims reads what package assign needs to decide about the Service.
+// readAssignmentInput reads the cloud resources from which package assign selects the Service's resources.
 func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
 	in = &assign.Input{
 		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
@@ -101,16 +102,16 @@ func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign
 	return in, nil
 }
 
-// plannable reports whether more than the essentials may be changed: the Service is valid, and does not wait for the
-// load balancer that it shares to be recreated.
+// canPlanFully reports whether the Service is valid and is not waiting for a shared load balancer to be recreated.
+// Otherwise only access restrictions and member updates are applied.
 func (observed *observation) plannable() bool {
 	valid := observed.invalid == nil || observed.desired.Gone
 	waits := observed.assigned.Role != assign.Member && observed.actual.Balancer == nil
 	return valid && !waits
 }
 
-// restrict takes out of the desired state what the grant denies. confined: the listeners of an exposed Service shut
-// outside clients out.
+// limitToAssignedResources removes the addresses and ports that the Service may not use from the desired state.
+// internalOnly is true if the Service's listeners are restricted to internal clients.
 func (observed *observation) restrict(confined bool) {
 	g, b, want := &observed.assigned, observed.actual.Balancer, &observed.desired.Balancer
 	observed.desired.KnownAddress = cmp.Or(observed.desired.KnownAddress, g.Known)
@@ -139,8 +140,8 @@ func (observed *observation) restrict(confined bool) {
 	}
 }
 
-// restrictExposed warns an internal Service behind a floating IP. If nothing can shut outside clients out, and none
-// inside knows the Service by the VIP, it is not served.
+// handleExposedService adds a warning for an internal Service whose shared load balancer has a floating IP. If external
+// clients cannot be blocked and the Service has not published the VIP yet, it removes the desired listeners instead.
 func (observed *observation) restrictExposed(confined bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)

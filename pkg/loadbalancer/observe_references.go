@@ -20,7 +20,7 @@ type objectKind struct {
 	noun string
 	// list is the command that shows the valid values.
 	list text.Command
-	// refusal is Octavia's message for an unknown object, if that does not quote the value.
+	// notFoundMessage is Octavia's error text for an unknown object. It is set only if that text omits the ID.
 	refusal string
 }
 
@@ -32,7 +32,8 @@ var (
 	certificateKind     = objectKind{noun: "a certificate", list: "openstack secret list"}
 )
 
-// referenceKinds has the annotations that refer to cloud objects, by name. load-balancer-id is checked before any request.
+// referenceKinds maps the name of an annotation to the kind of cloud object that it refers to. load-balancer-id is
+// omitted, because it is validated before any request.
 var referenceKinds = map[string]objectKind{
 	"floating-network-id":       externalNetworkKind,
 	"network-id":                networkKind,
@@ -48,15 +49,15 @@ var referenceKinds = map[string]objectKind{
 	"availability-zone":         {noun: "a load balancer availability zone", list: "openstack loadbalancer availabilityzone list", refusal: "Invalid availability zone"},
 }
 
-// references finds the annotation that made the cloud refuse a request. The cloud's own message names only the object.
-// Nothing is rejected in advance, because some clouds let a project use objects that it cannot list.
+// referenceChecker finds the annotation that caused the cloud to reject a request; the cloud's error mentions only the
+// object. References are not validated in advance, because some clouds let a project use objects that it cannot list.
 type references struct {
 	annotations map[string]string
-	// facts are the lists that were read to resolve the Service. Any of them may be missing.
+	// facts holds the networks, subnets and ports that were listed for the Service. Any list may be missing.
 	facts spec.Facts
 }
 
-// explain puts the annotations that caused a failure, and their fixes, in front of it.
+// explain prepends to failure an error for each annotation that caused it, with advice on how to fix the annotation.
 func (r references) explain(failure error) error {
 	var causes []error
 	for _, refusal := range cloud.Refusals(failure) {
@@ -69,10 +70,10 @@ func (r references) explain(failure error) error {
 	return cloud.Join(append(causes, failure)...)
 }
 
-// check returns the problem with an annotation that a refusal is about, or nil.
+// check returns an error that describes the mistake in the annotation key, or nil if it did not cause the rejection.
 func (r references) check(key string, refusal *cloud.Error) error {
 	name, ours := strings.CutPrefix(key, spec.Prefix)
-	kind, refers := referenceKinds[name[strings.LastIndex(name, ".")+1:]] // also port.PORT.NAME
+	kind, refers := referenceKinds[name[strings.LastIndex(name, ".")+1:]] // strip the prefix of per-port annotations (port.PORT.NAME)
 	if !ours || !refers {
 		return nil
 	}
@@ -94,8 +95,8 @@ func (k objectKind) isNamedIn(refusal *cloud.Error, value string) bool {
 	return strings.Contains(strings.ToLower(refusal.Message), strings.ToLower(value))
 }
 
-// mistake says what is wrong with an ID, and what to do. Both are "" if the object exists and is of the right kind: the
-// request was then refused for another reason.
+// diagnose describes what is wrong with an ID and how to fix it. Both results are empty if the object exists and is of
+// the right kind, which means that the request was rejected for another reason.
 func (r references) mistake(kind objectKind, id string, refusal *cloud.Error) (message, advice string) {
 	advice = fmt.Sprintf("choose one from `%s`", kind.list)
 	parent, external := r.networkOfSubnet(id), r.isExternal(id)
@@ -121,7 +122,7 @@ func (r references) mistake(kind objectKind, id string, refusal *cloud.Error) (m
 	}
 }
 
-// exists reports whether the lists have an object of that kind with the ID. They cover only Neutron's networks, subnets and ports.
+// exists reports whether r.facts has an object with this kind and ID. It finds only networks, subnets and ports.
 func (r references) exists(kind objectKind, id string) bool {
 	switch kind {
 	case externalNetworkKind:
@@ -141,7 +142,8 @@ func (r references) isNetwork(id string) bool {
 	return r.isExternal(id) || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
 }
 
-// networkOfSubnet returns "" for an ID that is not a known subnet. A cloud may hide the subnets of external networks.
+// networkOfSubnet returns the ID of a subnet's network, or "" if the subnet is unknown. It also searches the external
+// networks, because a cloud may hide their subnets from the subnet list.
 func (r references) networkOfSubnet(id string) string {
 	if s := lists.First(r.facts.Subnets, func(s tree.Subnet) bool { return s.ID == id }); s != nil {
 		return s.NetworkID

@@ -16,10 +16,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// portListAge is how old the list of ports may be that shows who carries a security group.
+// maxPortListAge is the maximum age of the cached port list that is used to find the ports of a security group.
 const portListAge = 30 * time.Second
 
-// resolve computes the desired state of a Service that is to be served, within its grant.
+// resolveDesiredState computes the desired state from the Service's intent and the cloud's networks, using only the
+// resources assigned to the Service. listErr is the error from listing the Service's certificates.
 func (c *Controller) resolve(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
 	in := observed.kube.Input
 	b := observed.actual.Balancer
@@ -53,7 +54,7 @@ func (c *Controller) resolve(ctx context.Context, observed *observation, set *ce
 	observed.certain = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalid) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalid, problems))}
 	if observed.invalid == nil {
 		observed.invalid = cloud.Join(problems, observed.checkCertificates(ctx, set))
-	} else if assign.Served(in.Service) && spec.RangesUndetermined(problems) { // no other mistake may hide that the Service stays open
+	} else if assign.Served(in.Service) && spec.RangesUndetermined(problems) { // always report that the source ranges cannot be enforced
 		observed.invalid = cloud.Join(observed.invalid, problems)
 	}
 	if facts.Shared {
@@ -67,8 +68,9 @@ func (c *Controller) resolve(ctx context.Context, observed *observation, set *ce
 	return nil
 }
 
-// checkCertificates returns an error if the Service asks for the certificate of another namespace. While Barbican cannot
-// tell, a new port is left out and the others are served. It is an error too if that would remove a listener, or leave none.
+// checkCertificates returns an error if the Service refers to a certificate of another namespace. If a Barbican failure
+// prevents the check, the affected listeners are omitted from the desired state so that the others can proceed. If that
+// would delete an existing listener or leave no listener, it returns the Barbican error instead.
 func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
 	var unchecked error
 	without := observed.desired
@@ -91,7 +93,8 @@ func (observed *observation) checkCertificates(ctx context.Context, set *certifi
 	return nil
 }
 
-// readPorts reads the ports that carry the Service's groups or are to, and the VIP port where that is to be written.
+// readPorts reads the Neutron ports that have or need the Service's security groups. It also reads the VIP port if the
+// controller manages that port's description.
 func (c *Controller) readPorts(ctx context.Context, observed *observation) (err error) {
 	var ids []string
 	group, vip := observed.desired.SecurityGroup, ""
@@ -104,7 +107,8 @@ func (c *Controller) readPorts(ctx context.Context, observed *observation) (err 
 	}
 	observed.actual.Ports, err = c.inventory.Ports(ctx, portListAge, ids, observed.actual.SecurityGroups)
 	if err == nil && vip != "" && !slices.ContainsFunc(observed.actual.Ports, func(p tree.Port) bool { return p.ID == vip }) {
-		observed.actual.Ports, err = c.inventory.Ports(ctx, 0, ids, observed.actual.SecurityGroups) // it is newer than the list
+		// The VIP port is newer than the cached list.
+		observed.actual.Ports, err = c.inventory.Ports(ctx, 0, ids, observed.actual.SecurityGroups)
 	}
 	if err != nil || group == nil {
 		return err

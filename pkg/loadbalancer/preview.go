@@ -19,30 +19,31 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// Preview is what would be done for one Service.
+// Preview describes the changes that a reconcile would make for one Service.
 type Preview struct {
 	Service owner.Service
 	// BalancerID is the load balancer that the Service has, or "".
 	BalancerID string
 	Steps      []step.Step
-	// Notices are about settings without effect, Err is why the Service is not served.
+	// Notices are messages about settings that have no effect. Err explains why the Service cannot be reconciled.
 	Notices []string
 	Err     error
-	// Warnings are the notices with the reasons of their events.
+	// Warnings has the same messages as Notices, each with its event reason.
 	Warnings []spec.Notice
-	// HeldBack has the values that cannot be read, and hold back only their own settings. Each has a notice too.
+	// HeldBack describes invalid values that block only their own setting, not the whole Service. Each is also in Notices.
 	HeldBack error
-	// Repair says what becomes of a load balancer that is broken or is being replaced; "" for any other.
+	// Repair describes how a broken load balancer is handled, or why a working one is being replaced. Otherwise it is empty.
 	Repair string
 }
 
-// Plan is the dry run: for each Service that this controller serves or is to clean up after, by name, what would be
-// done now. It changes nothing, and costs a few lists and a call for each pool.
+// Plan is a dry run. It returns a Preview for each Service that this controller would reconcile or clean up, sorted by
+// namespace and name. It changes nothing, and costs a few list calls plus one call for each pool.
 func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
 	return c.planOf(ctx, c.listServices())
 }
 
-// PlanOnce is Plan for some Services, by a Controller that is used for nothing else. It is a second quicker.
+// PlanOnce is like Plan, but covers only the given Services and is about a second faster. The Controller must not be
+// used for anything else.
 func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	c.inventory.Once = true
 	return c.planOf(ctx, services)
@@ -98,14 +99,14 @@ func (c *Controller) preview(ctx context.Context, state *serviceState, q kubeSta
 	}
 	p.Steps = slices.Concat(p.Steps, lists.Map(observed.unusedStandby(), deleteStandby), observed.repair.steps())
 	if observed.repair.Action != repair.Keep {
-		observed.broken = nil // the steps repair it
+		observed.broken = nil // the planned steps repair the load balancer
 	}
 	p.Err = observed.problem()
 	return p
 }
 
-// CheckDeletion is a dry run for deleting a Service's load balancer by hand. It returns nil if every Service on it would
-// be served again, at its address and to no more clients.
+// CheckDeletion checks whether it is safe to delete a Service's load balancer manually. It returns nil if the
+// controller would restore every Service on it with the same address, and without allowing additional clients.
 func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) error {
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
@@ -133,7 +134,7 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	return err
 }
 
-// observeOnce returns the observation of the first round of serve or remove.
+// observeOnce returns the actual and desired state that the first iteration of ensure or cleanUp would compute.
 func (c *Controller) observeOnce(ctx context.Context, state *serviceState, q kubeState) (*observation, error) {
 	desire := c.buildDesiredState
 	if q.leaving {

@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// workers bounds how many Services of each priority read, plan or make a call at the same time.
+	// workersPerPriority limits how many Services of each priority are processed at the same time.
 	workers = 128
-	// A reconcile that failed is repeated after firstRetry, which doubles. After maxRetries the resync repeats it.
+	// A failed reconcile is retried with exponential backoff, starting at firstRetryDelay. After maxRetries, further
+	// retries are left to the periodic resync.
 	firstRetry = 5 * time.Second
 	maxRetries = 3
-	// outagePeriod is the time between further attempts while the cloud is down, so that a change is applied within a
-	// minute after its return.
+	// outageRetryPeriod is the time between retries while the cloud is down. It is short enough that a change is applied
+	// within a minute after the cloud recovers.
 	outagePeriod = 30 * time.Second
 )
 
@@ -33,30 +34,31 @@ var queueNames = [cloud.Priorities]string{
 	forAll:     "load_balancer_background",
 }
 
-// queue runs the tasks of each Service, one after the other. Each priority has its own workers, and a task that waits
-// has none.
+// queue runs at most one task at a time for each Service. Each priority has its own workers. A task releases its worker
+// while it waits.
 type queue struct {
 	begin func(key string, r request) *task
-	// inline has the keys whose callers run the task themselves.
+	// inlineLocks serializes, by key, the callers of submit that run a task themselves before the queue has started.
 	inline  keylock.Locks
 	stopped chan struct{}
-	// created is when the first outagePeriod began.
+	// created is the queue's creation time. Retries during an outage are aligned to it.
 	created time.Time
 
 	mu sync.Mutex
-	// keys has a workqueue for each priority; nil until run. A key there only means that its entry may be due.
+	// workqueues has one workqueue for each priority, and is nil until run is called. A queued key is only a hint: its
+	// entry decides whether a task is due.
 	keys    []workqueue.TypedDelayingInterface[string]
 	entries map[string]*entry
 }
 
-// entry is the state of one key.
+// queueEntry holds the requests and the running task of one Service.
 type entry struct {
-	// current is the request that the task is for. next is all that was asked since that began. Each may be nil.
+	// current is the request that task is handling. next merges the requests that arrived since. Either may be nil.
 	current, next *request
 	task          *task
-	// busy: the task advances or waits.
+	// busy is true while the task is running on a worker or is blocked in a wait.
 	busy bool
-	// hurry makes the calls of the running advance urgent.
+	// expedite raises the API calls of the running task to urgent priority.
 	hurry   func()
 	retries int
 }
@@ -65,13 +67,13 @@ func newQueue(begin func(string, request) *task) *queue {
 	return &queue{begin: begin, entries: map[string]*entry{}, stopped: make(chan struct{}), created: time.Now()}
 }
 
-// add asks for a reconcile after a delay, because something has changed.
+// add requests a reconcile after a delay, in response to a change.
 func (q *queue) add(key string, priority cloud.Priority, after time.Duration) {
 	now := time.Now()
 	q.put(key, request{priority: priority, since: now, due: now.Add(after), changed: true})
 }
 
-// put merges a request into the one that waits for the key.
+// put merges r into the key's pending request, and schedules the key.
 func (q *queue) put(key string, r request) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -85,7 +87,7 @@ func (q *queue) put(key string, r request) {
 	q.schedule(key, e)
 }
 
-// raise gives the task under way for a key at least this priority, because another Service waits for it.
+// raisePriority gives the key's current task at least this priority. It is used when another Service waits for that task.
 func (q *queue) raise(key string, priority cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -102,7 +104,7 @@ func (e *entry) raise(priority cloud.Priority) {
 	}
 }
 
-// schedule hands a key to the workers, or forgets it if nothing is asked. The caller holds the lock.
+// schedule adds the key to a workqueue, or drops its entry if no request is left. The caller must hold q.mu.
 func (q *queue) schedule(key string, e *entry) {
 	r := cmp.Or(e.current, e.next)
 	switch {
@@ -116,7 +118,8 @@ func (q *queue) schedule(key string, e *entry) {
 	}
 }
 
-// ask returns where the result of the next reconcile of the key arrives. Until the queue runs, the caller runs the task.
+// submit enqueues a request and returns a channel that receives the result of the key's next reconcile. If the queue
+// has not started yet, submit runs the task on the caller's goroutine.
 func (q *queue) ask(ctx context.Context, key string, r request) chan result {
 	done := make(chan result, 1)
 	r.since = time.Now()
@@ -141,7 +144,7 @@ func (q *queue) runs() bool {
 	return q.keys != nil
 }
 
-// withdraw notes that a caller of ask no longer waits. The task goes on.
+// removeWaiter unregisters a channel returned by submit. The task keeps running.
 func (q *queue) withdraw(key string, done chan result) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -156,7 +159,7 @@ func (q *queue) withdraw(key string, done chan result) {
 	}
 }
 
-// awaited reports whether a caller of ask waits for the task under way for a key, and for the next.
+// hasWaiters reports whether callers of submit are waiting for the key's current task and for its next task.
 func (q *queue) awaited(key string) (now, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -164,7 +167,7 @@ func (q *queue) awaited(key string) (now, next bool) {
 	return len(e.current.waiters) > 0, e.next != nil && len(e.next.waiters) > 0
 }
 
-// run works until ctx ends, and returns when all calls and waits have.
+// run processes tasks until ctx is canceled, and returns when all its goroutines have exited.
 func (q *queue) run(ctx context.Context) {
 	var running sync.WaitGroup
 	q.mu.Lock()
@@ -202,7 +205,7 @@ func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[stri
 	}
 }
 
-// advance runs the task that is due for a key, and returns what the task waits for; nil if for nothing.
+// advance runs the key's task, if one is due. It returns a wait function if the task is blocked, and nil otherwise.
 func (q *queue) advance(ctx context.Context, key string) wait {
 	hurry := make(chan struct{})
 	task, priority := q.take(key, sync.OnceFunc(func() { close(hurry) }))
@@ -216,7 +219,7 @@ func (q *queue) advance(ctx context.Context, key string) wait {
 	return waiting
 }
 
-// take marks a key as busy and returns its task; nil if none is due.
+// takeTask marks a key as busy and returns its task. It returns nil if no task is due.
 func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -238,7 +241,7 @@ func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
 	return e.task, e.current.priority
 }
 
-// await hands a key back to the workers when its wait (nil: none) is over.
+// waitAndReschedule calls waiting and then schedules the key again. It does nothing if waiting is nil.
 func (q *queue) await(ctx context.Context, key string, waiting wait) {
 	if waiting == nil {
 		return
@@ -251,7 +254,7 @@ func (q *queue) await(ctx context.Context, key string, waiting wait) {
 	q.schedule(key, e)
 }
 
-// finish answers those who wait for a result, and schedules what comes next.
+// finish sends a task's result to the waiting callers, and schedules any retry or pending request.
 func (q *queue) finish(key string, result result) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -266,7 +269,7 @@ func (q *queue) finish(key string, result result) {
 		e.repeat(backoff.Delay(firstRetry, resyncPeriod, e.retries))
 		e.retries++
 	case isOutage(result.err):
-		e.repeat(outagePeriod - time.Since(q.created)%outagePeriod) // all Services together, so that they share their reads
+		e.repeat(outagePeriod - time.Since(q.created)%outagePeriod) // retry all Services at once, so that they share list calls
 	}
 	if result.again > 0 && result.again < resyncPeriod {
 		e.repeat(result.again)
@@ -282,7 +285,6 @@ func isOutage(err error) bool {
 	return errors.Is(err, cloud.ErrUnavailable) || errors.Is(err, cloud.ErrAmbiguous)
 }
 
-// repeat asks for another reconcile after a delay.
 func (e *entry) repeat(after time.Duration) {
 	due := time.Now().Add(after)
 	e.next = request{priority: e.current.priority, since: due, due: due, changed: true}.with(e.next)

@@ -10,36 +10,37 @@ import (
 	"underlay/internal/cloud"
 )
 
-// The priorities, by the cause of a request. They order the workers and the calls to the cloud.
+// The priority of a request depends on its cause. It selects the worker pool and orders the API calls.
 const (
-	// forPods: pods that are members have changed, and an old one has only seconds left.
+	// priorityPods is for changes of pods that are members. It is urgent because a terminating pod exits within seconds.
 	forPods = cloud.Urgent
-	// forService: one Service is new, changed or deleted.
+	// priorityService is for a Service that was created, edited or deleted.
 	forService = cloud.Normal
-	// forAll: all Services follow a node, or are checked after a start or for drift.
+	// priorityBackground is for work on all Services: node changes, the initial sync and drift checks.
 	forAll = cloud.Background
 )
 
-// request is all that was asked for one Service since its last reconcile began.
+// request is a request to reconcile one Service. Requests that arrive before the reconcile starts are merged.
 type request struct {
 	priority cloud.Priority
 	// due is the earliest time for the reconcile.
 	due time.Time
-	// since is the time of the latest cause: what is read of the cloud from then on is new enough.
+	// since is the time of the latest trigger. Cloud state that was read after this time is fresh enough.
 	since time.Time
-	// changed: something in the cluster has changed, or a step is due. Otherwise this is only a check for drift.
+	// changed is true if a Kubernetes object has changed or a retry is due. It is false for a periodic drift check.
 	changed bool
-	// admitted: the framework has given the Service its finalizer.
+	// hasFinalizer is true if the service controller has added the finalizer, even if the informer does not show it yet.
 	admitted bool
-	// leaving is a Service that the framework wants cleaned up, or nil.
+	// serviceToCleanUp is the Service that was passed to EnsureLoadBalancerDeleted, or nil.
 	leaving *v1.Service
-	// waiters are calls of the framework, which reports their errors and repeats them. Only the queue reads them.
+	// waiters deliver the result to blocked calls of the service controller, which reports errors and retries by itself.
+	// Only the queue reads this field.
 	waiters []chan result
 }
 
 func (r request) isDue() bool { return !r.due.After(time.Now()) }
 
-// with returns a request that also asks for what an earlier one (nil: none) does.
+// merge combines r with an earlier request, which may be nil.
 func (r request) with(earlier *request) *request {
 	if earlier == nil {
 		return &r
@@ -58,16 +59,16 @@ func (r request) with(earlier *request) *request {
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 
-// result is how a task ends.
+// taskResult is the outcome of a task.
 type result struct {
 	service *v1.Service
-	// serving: the Service wants a load balancer. status is what it shows; nil if there is nothing to show yet, or
-	// any more.
+	// needsBalancer is true if the task ended by ensuring a load balancer rather than with a cleanup. status is the
+	// Service's load balancer status, or nil if there is none to report.
 	serving bool
 	status  *v1.LoadBalancerStatus
 	err     error
-	// reported: the framework has an event for err already.
+	// alreadyReported is true if the service controller has already recorded an event for err.
 	reported bool
-	// again is when something that was put off is due; 0 if nothing is.
+	// requeueAfter is the delay until deferred work is due, or 0 if there is no such work.
 	again time.Duration
 }

@@ -14,23 +14,23 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// task answers one request, and is the one way to a write. It cleans up after the Service that its key had, if
-// that has ended, and then serves the Service that the key has.
+// task handles one request for a Service key. It first cleans up if the Service last known under that key no longer
+// needs its load balancer, and then reconciles the Service that has the key now. All writes happen within a task.
 type task struct {
 	controller *Controller
 	key        string
 	request    request
 	begun      bool
-	// removing and serving are the reconcile under way; at most one is not nil.
+	// cleanup and ensuring are the reconciles of the task's two phases. At most one of them is non-nil.
 	removing, serving *reconcile
 }
 
 func (c *Controller) newTask(key string, req request) *task {
-	req.since = earliest(req.since, time.Now()) // a retry may begin before its time
+	req.since = earliest(req.since, time.Now()) // a retry starts early if it was merged with another request
 	return &task{controller: c, key: key, request: req}
 }
 
-// advance goes on until it has the result, or something to wait for.
+// advance runs the task until it finishes or is blocked. It returns either the result or a wait function.
 func (t *task) advance(ctx context.Context) (result, wait) {
 	c := t.controller
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("service", t.key))
@@ -69,7 +69,7 @@ func (t *task) services() serviceList {
 	return t.controller.services.recent()
 }
 
-// wanted returns the Service of the key if it wants a load balancer; else nil.
+// serviceNeedingBalancer returns the task's Service if it exists and needs a load balancer, and nil otherwise.
 func (t *task) wanted() *v1.Service {
 	listed := t.services().byKey[t.key]
 	if listed == nil || !assign.Wants(listed) {
@@ -78,14 +78,15 @@ func (t *task) wanted() *v1.Service {
 	return listed
 }
 
-// beginRemoving returns the reconcile that cleans up; nil if there is no Service to clean up after.
+// beginCleanup returns the reconcile for the cleanup phase, or nil if there is nothing to clean up.
 func (t *task) beginRemoving() *reconcile {
 	c := t.controller
 	services := t.services()
 	state := c.states.get(t.key)
 	switch listed := services.byKey[t.key]; {
 	case state != nil:
-	case t.request.leaving != nil && !assign.Wants(t.request.leaving): // the framework also names one that it misses
+	case t.request.leaving != nil && !assign.Wants(t.request.leaving):
+		// The service controller also passes Services that only vanished from its cache.
 		state = c.newServiceState(t.request.leaving)
 	case listed != nil && leftBehind(listed):
 		state = c.newServiceState(listed)
@@ -93,12 +94,13 @@ func (t *task) beginRemoving() *reconcile {
 	if state == nil || services.wants(state.service) {
 		return nil
 	}
-	state.memory.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) }) // nobody would return to them
+	// Run deferred steps now, because no reconcile follows the cleanup.
+	state.memory.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) })
 	c.states.add(state)
 	return newReconcile(state, t.request)
 }
 
-// endRemoving reports the end of a removal. The result has an error if the removal is to be tried again.
+// finishCleanup reports the outcome of the cleanup phase. The result has an error if the cleanup must be retried.
 func (t *task) endRemoving(ctx context.Context, end iterationResult) result {
 	c := t.controller
 	if errors.Is(end.err, errNotEnded) {
@@ -106,7 +108,7 @@ func (t *task) endRemoving(ctx context.Context, end iterationResult) result {
 		return result{}
 	}
 	removal := c.reportRemoval(ctx, t.removing, end)
-	// What cannot be removed goes to a new Service of the same name, as it would after a restart.
+	// If a new Service has the same name, it inherits the resources that could not be deleted, as it would after a restart.
 	if removal.err != nil && t.wanted() == nil {
 		return removal
 	}
@@ -114,7 +116,8 @@ func (t *task) endRemoving(ctx context.Context, end iterationResult) result {
 	return result{}
 }
 
-// beginServing returns the reconcile that serves; nil if there is no Service to serve.
+// beginEnsure returns the reconcile that ensures the load balancer, or nil if the Service needs none or has no
+// finalizer yet.
 func (t *task) beginServing() *reconcile {
 	c := t.controller
 	state := c.states.get(t.key)
@@ -129,13 +132,13 @@ func (t *task) beginServing() *reconcile {
 	return newReconcile(state, t.request)
 }
 
-// isAdmitted reports whether a Service has, or has had, its finalizer. Nothing is created before.
+// hasOrHadFinalizer reports whether the finalizer was ever added to the Service. No resource is created before that.
 func isAdmitted(service *v1.Service, req request) bool {
 	return req.admitted || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
 }
 
-// leftBehind reports whether a Service that we served has gone to another controller without being cleaned up. The
-// framework does not see that.
+// movedToOtherClass reports whether a Service that this controller managed now has a loadBalancerClass, and was not
+// cleaned up. The service controller does not detect this case.
 func leftBehind(service *v1.Service) bool {
 	wasServed := helpers.HasLBFinalizer(service) && service.Annotations[spec.LoadBalancerSettings] != ""
 	return wasServed && service.Spec.LoadBalancerClass != nil && service.DeletionTimestamp == nil

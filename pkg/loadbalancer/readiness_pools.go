@@ -20,8 +20,8 @@ func portsByPool(b *tree.Balancer) map[string]int {
 	return ports
 }
 
-// withoutUnrelatedPools removes the empty pools of ports that the Service does not have. A readiness gate would take one
-// for the pool of a port that waits for its certificate, and would never open.
+// withoutUnrelatedPools removes the empty pools of ports that the Service does not have. The readiness gate would
+// mistake such a pool for a port that is waiting for its certificate, and the pod would never become ready.
 func withoutUnrelatedPools(pools map[string][]tree.Member, poolPorts map[string]int, service *v1.Service) map[string][]tree.Member {
 	related := maps.Clone(pools)
 	maps.DeleteFunc(related, func(id string, members []tree.Member) bool {
@@ -29,7 +29,7 @@ func withoutUnrelatedPools(pools map[string][]tree.Member, poolPorts map[string]
 		return known && len(members) == 0 && !slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return int(p.Port) == port })
 	})
 	if len(related) == 0 {
-		return pools // without any pool, the gate would open before the Service has joined
+		return pools // with no pools, pods would become ready before the Service has joined the load balancer
 	}
 	return related
 }

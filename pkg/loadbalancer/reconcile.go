@@ -11,40 +11,40 @@ import (
 	"underlay/pkg/loadbalancer/plan"
 )
 
-// maxListAge is the age at which the lists of the project are read again in any case.
+// maxListAge is the maximum age of the cached lists of cloud resources that a reconcile uses.
 const maxListAge = time.Minute
 
-// reconcile is what the rounds of serve, or of remove, keep between them.
+// reconcile holds the state that is shared by the iterations of ensure or cleanUp for one request.
 type reconcile struct {
 	state   *serviceState
 	request request
-	// since is how new the lists of the project have to be.
+	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// members are those of the first write: later changes have added the key again.
-	// After a job of a replacement, which can take long, or one that was preempted, staleMembers has them read again.
+	// backends is not refreshed after the first write, because later node and pod changes enqueue the Service again.
+	// backendsStale forces a refresh after a preempted job, or after a repair job, which can take long.
 	members      members
 	staleMembers bool
 	attempts     attempts
 	// job is the plan that is being applied, or nil.
 	job *job
-	// lock is the Service's place among those that change one load balancer, or nil.
+	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
 	lock *lockRequest
-	// pending is the wait for a change of the load balancer that no job is waiting for.
+	// pending tracks waits outside a job, such as for a load balancer that was already in a PENDING state.
 	pending pending
-	// adopting is the id of the load balancer for which this reconcile has the turn of retry.Adoptions.
+	// adoptingID is the ID of the load balancer that retry.Adoptions has allowed this reconcile to tag, or "".
 	adopting string
-	// repairs: it has begun a job of a failover or a replacement.
+	// startedRepair is true once this reconcile has started a job for a failover or a replacement.
 	repairs bool
-	// due is when a replacement can go on; zero if none waits.
+	// requeueAt is when the Service must be reconciled again to continue deferred work. It is zero if there is none.
 	due time.Time
 }
 
-// job is a plan while it is applied.
+// job is a list of steps that is being applied.
 type job struct {
 	apply.Progress
 	observed *observation
 	steps    []step.Step
-	// repairs: it was a repairJob. noWait is that of apply.Job.
+	// isRepair is true if the job is part of a failover or a replacement. noWait sets apply.Job.NoWait.
 	repairs, noWait bool
 	began           time.Time
 }
@@ -52,17 +52,17 @@ type job struct {
 func newReconcile(state *serviceState, req request) *reconcile {
 	listAge := inventory.Recent
 	if req.admitted && req.priority == forAll {
-		listAge *= 2 // after a start, the framework's calls for unchanged Services go on for minutes
+		listAge *= 2 // reuse lists for longer during the initial sync of unchanged Services, which takes minutes
 	}
 	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.memory)}
 }
 
-// iterationResult is how a round ends. With the zero value the next round follows at once.
+// iterationResult is the outcome of one iteration of a reconcile. The zero value starts the next iteration immediately.
 type iterationResult struct {
-	// wait has to be over before the next round.
+	// wait, if set, must return before the next iteration starts.
 	wait wait
-	// observed is the last observation, which has verified every write. err is what is not as asked; without an
-	// observation, it says why that is unknown.
+	// observed is the final observation, made after all writes. err explains why the desired state was not reached. If
+	// observed is nil, err is the error that aborted the reconcile.
 	observed *observation
 	err      error
 }
@@ -76,7 +76,7 @@ func finished(observed *observation, failure error) iterationResult {
 
 func (r iterationResult) isFinal() bool { return r.observed != nil || r.err != nil }
 
-// converge repeats a round, and applies the job that it begins, until the reconcile is over or has to wait.
+// converge calls iterate repeatedly and applies each job that it starts, until the reconcile finishes or has to wait.
 func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(context.Context, *reconcile) iterationResult) iterationResult {
 	var end iterationResult
 	for !end.isFinal() && end.wait == nil {
@@ -95,33 +95,35 @@ func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(co
 	return end
 }
 
-// listsSince returns how new the lists of the next observation have to be.
+// listsSince returns the time before which cached lists are too old for the next observation.
 func (r *reconcile) listsSince() time.Time {
 	r.since = latest(r.since, time.Now().Add(-maxListAge))
 	return r.since
 }
 
-// renewLists makes the next observation as new as the request, and reports whether the last one may have been older.
+// requireFreshLists makes the next observation use lists that were read after the request was triggered. It reports
+// whether the previous observation may have used older lists.
 func (r *reconcile) renewLists() bool {
 	older := r.since.Before(r.request.since)
 	r.since = latest(r.since, r.request.since)
 	return older
 }
 
-// repeatAfter asks for another reconcile, unless the delay is over.
+// requeueAfter requests another reconcile within delay. It ignores a delay that is not positive.
 func (r *reconcile) repeatAfter(delay time.Duration) {
 	if at := time.Now().Add(delay); delay > 0 && (r.due.IsZero() || at.Before(r.due)) {
 		r.due = at
 	}
 }
 
-// forgetFailedSteps is for a Service that has got other amphorae, on which those steps may work.
+// forgetFailedSteps clears the backoff of steps that ended in ERROR or had no effect. It is called when the Service has
+// new amphorae, on which these steps may succeed.
 func (r *reconcile) forgetFailedSteps() {
 	r.state.memory.Release(func(err error) bool { return errors.Is(err, errFailed) || errors.Is(err, errNoEffect) })
 	r.attempts.forgetApplied()
 }
 
-// readFailed ends a round whose observation has failed.
+// handleReadError retries a failed observation with fresh lists if that may help. Otherwise it fails the reconcile.
 func (r *reconcile) readFailed(err error) iterationResult {
 	if !r.attempts.replan("read", err) {
 		return failed(err)
@@ -130,8 +132,8 @@ func (r *reconcile) readFailed(err error) iterationResult {
 	return nextIteration()
 }
 
-// beginJob makes steps the job of the reconcile. If they write another load balancer than the one whose turn it has, it
-// takes that turn instead: other Services may have written there since the observation.
+// beginJob starts applying the steps. If the reconcile does not hold the lock of the load balancer that they modify, it
+// acquires the lock and plans again instead, because other Services may have changed that load balancer meanwhile.
 func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
 	return c.startJob(r, &job{observed: observed, steps: steps})
 }
@@ -192,7 +194,7 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 	return nextIteration()
 }
 
-// noteHealth records what a job has shown about the load balancer that it wrote.
+// updateHealthFromJob tells the health tracker how long the job waited for Octavia, and whether it attempted a failover.
 func (c *Controller) noteHealth(job *job, result apply.Result) {
 	target := job.observed.targetOf(job.steps)
 	if target == "" || target != job.observed.balancerID() {

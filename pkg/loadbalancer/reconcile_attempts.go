@@ -15,33 +15,36 @@ import (
 )
 
 const (
-	// maxReplans is how often one reconcile plans again for a call that met an outdated cloud, or got no answer.
+	// maxReplans limits how often one reconcile plans again after a call failed because of stale state or got no response.
 	maxReplans = 5
-	// maxOutages is how many steps may fail without a refusal until the cloud counts as down, and the reconcile ends.
+	// maxTransientFailures is the number of steps that may fail with a transient error before the reconcile assumes that
+	// the cloud is down and stops.
 	maxOutages = 4
-	// maxProviderFailures is how many creates may fail within the provider until the Service's previous address counts
-	// as their cause.
+	// maxProviderFailures is the number of creates that may fail in the Octavia provider before the controller suspects
+	// the Service's previous address, and stops requesting it.
 	maxProviderFailures = 3
 	// maxPreemptions is how many jobs of one reconcile may end early because a node has left.
 	maxPreemptions = 10
-	// groupGrace is how long a node keeps the security group after it has stopped being a member, for open connections.
+	// securityGroupGracePeriod is how long a node keeps the security group after its member is removed, so that open
+	// connections can finish.
 	groupGrace = 45 * time.Second
 )
 
 var (
-	errNoEffect = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // names
-	errFailed   = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // a name
-	// The schedules for plan.Probe, and for requests to create a load balancer that fail for a cause that may end.
-	// urgentCreates is for a Service that is down meanwhile.
+	errNoEffect = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // starts with a proper noun
+	errFailed   = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
+	// probeBackoff spaces out the no-op writes of plan.Probe. createBackoff applies when creating a load balancer fails
+	// for a reason that may be temporary, and urgentCreateBackoff applies instead if the Service is down meanwhile.
 	probes        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
 	lostCreates   = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 	urgentCreates = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
 )
 
-// attempts is what one reconcile has tried.
+// attempts tracks the steps that one reconcile has tried, in order to limit retries.
 type attempts struct {
 	memory *retry.Memory
-	// done are the steps that succeeded. applied counts them, and replans those that failed as stale, by retry.Key.
+	// done lists the steps that succeeded. applied counts the successes of each step and replans counts its failures,
+	// both by retry.Key.
 	done             []step.Step
 	applied, replans map[string]int
 	plans, outages   int
@@ -53,19 +56,20 @@ func newAttempts(memory *retry.Memory) attempts {
 	return attempts{memory: memory, applied: map[string]int{}, replans: map[string]int{}}
 }
 
-// forgetApplied lets steps be applied again, for another version of the Service or on another amphora.
+// forgetApplied resets the success counts, so that steps can run again after the Service or its amphorae have changed.
 func (a *attempts) forgetApplied() { clear(a.applied) }
 
-// runnable returns the steps that may be applied now, and the errors of those that may not.
+// runnable returns the steps that can run now, and an error that explains why the other steps are blocked.
 func (a *attempts) runnable(observed *observation, steps []step.Step) ([]step.Step, error) {
 	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.held(observed, s) })
 	return run, cloud.Join(failures...)
 }
 
-// held returns the error of a step that is not to be tried now: it has failed, or is still planned after it succeeded.
+// checkBackoff returns an error if the step must not run now, for example because it failed recently. It also starts a
+// backoff for a step that keeps being planned although its call succeeds.
 func (a *attempts) held(observed *observation, s step.Step) error {
 	if observed.parts.Failed && observed.updatesOwnBalancer(s) {
-		return plan.ErrPostponed // if it failed, too, the whole load balancer would be in ERROR, and take no change at all
+		return plan.ErrPostponed // a failed update would put the whole load balancer into ERROR, making it immutable
 	}
 	if err := a.memory.StepHeld(s); err != nil || len(a.applied) == 0 {
 		return err
@@ -87,14 +91,16 @@ func (a *attempts) held(observed *observation, s step.Step) error {
 	return err
 }
 
-// updatesOwnBalancer reports whether a step writes the fields of the load balancer that the Service owns and stays on.
+// updatesOwnBalancer reports whether s is an UpdateLoadBalancer step for a load balancer that the Service owns and
+// still needs.
 func (observed *observation) updatesOwnBalancer(s step.Step) bool {
 	update, ok := s.(plan.UpdateLoadBalancer)
 	stays := observed.actual.Owned && !observed.kube.leaving
 	return ok && stays && update.ID == observed.balancerID()
 }
 
-// prepareCreate lets a job ask for less where its request to create a load balancer has failed before.
+// setCreateFallbacks simplifies a request to create a load balancer that has failed before. It omits the listeners and,
+// after repeated provider errors, also the previous address.
 func (a *attempts) prepareCreate(job *apply.Job) {
 	if at := slices.IndexFunc(job.Steps, step.Is[plan.CreateLoadBalancer]); at >= 0 {
 		failures, err := a.memory.Failures(retry.Key(job.Steps[at]))
@@ -103,7 +109,8 @@ func (a *attempts) prepareCreate(job *apply.Job) {
 	}
 }
 
-// noteDone remembers the first steps of a plan, which have succeeded.
+// recordDone records the steps that succeeded, which are a prefix of planned. If they removed members, it defers the
+// removal of the security group from node ports.
 func (a *attempts) noteDone(planned, done []step.Step) {
 	a.done = append(a.done, done...)
 	membersLeft := false
@@ -127,7 +134,7 @@ func (a *attempts) noteDone(planned, done []step.Step) {
 	}
 }
 
-// lastProbe returns the last step if that was plan.Probe; else nil.
+// lastProbe returns the most recently completed step if it was a probe (see plan.Probe), and nil otherwise.
 func (a *attempts) lastProbe() *plan.UpdateListener {
 	if len(a.done) == 0 || !a.isProbe(a.done[len(a.done)-1]) {
 		return nil
@@ -136,13 +143,13 @@ func (a *attempts) lastProbe() *plan.UpdateListener {
 	return &probe
 }
 
-// isProbe reports whether the step is the one that reconcile.probe has returned last.
+// isProbe reports whether s is the most recently planned probe (see plan.Probe).
 func (a *attempts) isProbe(s step.Step) bool {
 	_, ok := s.(plan.UpdateListener)
 	return ok && a.probeKey != "" && retry.Key(s) == a.probeKey
 }
 
-// replan reports whether a call that failed is worth another look at the cloud.
+// shouldReplan counts a failed call, and reports whether to read the cloud again and make a new plan.
 func (a *attempts) replan(key string, err error) bool {
 	a.replans[key]++
 	return apply.Stale(err) && a.replans[key] <= maxReplans

@@ -17,11 +17,11 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// errNoOctavia ends the removal for a Service that a cloud without load balancers has never served.
+// errNoOctavia means that there is nothing to clean up: the cloud has no Octavia, and the Service never had a load balancer.
 var errNoOctavia = errors.New("the cloud has no load balancer service")
 
-// cleanUp is one round towards the end of all that a Service has in the cloud: it observes, plans, and begins to apply.
-// The last round finds no step that can be applied.
+// cleanUp runs one iteration of deleting a Service's cloud resources: it observes, plans, and starts a job. The cleanup
+// finishes when an iteration finds no step that can run.
 func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult {
 	if news := c.awaitHandler(r); news != nil {
 		return waitingFor(news)
@@ -71,7 +71,8 @@ func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult 
 	return c.beginJob(r, observed, steps)
 }
 
-// awaitsRepair reports whether the next step of a removal would lock a broken load balancer that other Services keep.
+// cleanupMustWaitForRepair reports whether the next cleanup step would lock a broken load balancer that other Services
+// still use.
 func (observed *observation) awaitsRepair(steps []step.Step) bool {
 	if len(steps) == 0 || !observed.health.Broken {
 		return false
@@ -86,8 +87,9 @@ func (observed *observation) awaitsRepair(steps []step.Step) bool {
 	}
 }
 
-// removeStandby is a round that deletes the unused load balancer of a replacement. That comes first: it may have parts
-// of other Services, and only the serving load balancer shows that they do not need it.
+// removeStandby starts deleting an unused load balancer that is left from a replacement. It must be deleted before the
+// serving load balancer: it may have listeners of other Services, and only the serving load balancer proves that these
+// are not needed.
 func (c *Controller) removeStandby(r *reconcile, observed *observation) iterationResult {
 	b := observed.actual.Balancer
 	if b.Provisioning.Pending() {
@@ -100,7 +102,8 @@ func (c *Controller) removeStandby(r *reconcile, observed *observation) iteratio
 	return c.beginJob(r, observed, steps)
 }
 
-// readKubeStateForCleanup takes the Service with the annotations that it has now, and the address that it had.
+// readKubeStateForCleanup returns the Kubernetes state for a cleanup. The Service in it has its current annotations and
+// its last known load balancer status.
 func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) (kubeState, error) {
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
@@ -113,7 +116,7 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 		shown := state.service.Status.LoadBalancer
 		state.follow(listed)
 		state.service = listed.DeepCopy()
-		state.service.Status.LoadBalancer = shown // the API server drops it with the type
+		state.service.Status.LoadBalancer = shown // the API server clears the status when the type changes
 	}
 	r.renewLists()
 	kube := c.newKubeState(state, cluster, services, members{nodes: c.listNodes()}, r.listsSince())
@@ -121,8 +124,9 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 	return kube, nil
 }
 
-// earlierCreate returns, once, the wait for a request of the previous leader that may still be running; else nil.
-// Nobody would delete the load balancer that such a request creates.
+// waitForEarlierCreate returns a function that waits for any create request of the previous leader that is still in
+// flight. A load balancer that appeared after the cleanup would leak. It returns nil if this reconcile has already
+// waited, or the Service has had an address.
 func (c *Controller) earlierCreate(r *reconcile, kube kubeState) wait {
 	if r.pending.awaitedCreate || assign.Served(kube.Service) {
 		return nil
@@ -134,8 +138,9 @@ func (c *Controller) earlierCreate(r *reconcile, kube kubeState) wait {
 	}
 }
 
-// removalFailed ends a round that could not read the cloud. A cloud without Octavia has no load balancers. But if it has
-// served the Service, its catalog or cloud.conf is wrong for now, and the Service is the last record of what it has.
+// handleCleanupReadError handles a failure to read the cloud during a cleanup. If the catalog has no Octavia, there is
+// normally nothing to delete. But if the Service had a load balancer, the catalog or cloud.conf must be wrong. The
+// cleanup then fails, because the Service is the last reference to its resources.
 func (c *Controller) removalFailed(r *reconcile, err error) iterationResult {
 	service := r.state.service
 	mayHaveShown := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer
@@ -147,7 +152,7 @@ func (c *Controller) removalFailed(r *reconcile, err error) iterationResult {
 	return r.readFailed(err)
 }
 
-// buildCleanupState adds the Service's certificates, and the wish to have nothing, to an observation.
+// buildCleanupState adds the Service's stored certificates and an empty desired state to an observation.
 func (c *Controller) buildCleanupState(ctx context.Context, state *serviceState, observed *observation) (err error) {
 	observed.actual.Certificates, err = state.certificates.Stored(ctx, observed.kube.Cluster, spec.HasCertificates(observed.kube.Input))
 	switch {

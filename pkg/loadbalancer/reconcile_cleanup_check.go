@@ -14,16 +14,16 @@ import (
 	"underlay/pkg/loadbalancer/assign"
 )
 
-// Nothing of a Service is deleted unless the Service was seen to end, and still does not want it. A restore of etcd
-// takes Services away that nobody has deleted.
+// A Service's resources are deleted only if the controller has observed that the Service was deleted or no longer needs a
+// load balancer. A missing Service is not enough evidence, because an etcd restore removes Services that nobody deleted.
 
-// errNotEnded stops a removal: the Service wants its load balancer again, or was lost.
+// errCleanupNotAllowed stops a cleanup if the Service needs its load balancer again, or vanished without being deleted.
 var errNotEnded = errors.New("the Service still needs its load balancer")
 
 // handlerLag is how long ServiceHandler may be behind the informer's cache.
 const handlerLag = time.Second
 
-// hasEnded reports whether a Service was deleted or has given up its load balancer, and has not taken that back.
+// mayCleanUp reports whether the Service is known to be deleted or to no longer need a load balancer.
 func (c *Controller) hasEnded(service *v1.Service) bool {
 	if listed := c.services.now().versionOf(service); listed != nil {
 		return !assign.Wants(listed) && !isOlder(listed, service)
@@ -34,17 +34,19 @@ func (c *Controller) hasEnded(service *v1.Service) bool {
 	return canLeave(service)
 }
 
-// canLeave reports whether the API server can have deleted a Service whose last version is this one.
+// couldHaveBeenDeleted reports whether a normal deletion can explain the disappearance of a Service, given its last
+// known version. A Service with the finalizer would first have received a deletion timestamp.
 func canLeave(last *v1.Service) bool { return !assign.Wants(last) || !helpers.HasLBFinalizer(last) }
 
-// isOlder reports whether a version of a Service was written before another. The informer gets such a version only from
-// a restored etcd.
+// isOlder reports whether the first Service has a lower resourceVersion than the second. The informer goes back to an
+// older version only after an etcd restore.
 func isOlder(version, than *v1.Service) bool {
 	order, err := resourceversion.CompareResourceVersion(version.ResourceVersion, than.ResourceVersion)
 	return err == nil && order < 0
 }
 
-// awaitHandler returns, once, the wait for ServiceHandler to say how a Service has left the cache; else nil.
+// waitForDeleteEvent returns a function that gives ServiceHandler time to record why the Service is missing from the
+// cache. It returns nil if no wait is needed, or this reconcile has already waited.
 func (c *Controller) awaitHandler(r *reconcile) wait {
 	service := r.state.service
 	_, known := c.states.wasDeleted(service)
@@ -56,7 +58,8 @@ func (c *Controller) awaitHandler(r *reconcile) wait {
 	return func(ctx context.Context) { r.pending.err = poll.Sleep(ctx, handlerLag) }
 }
 
-// spare ends the removal for a Service that has not ended. What a lost one has in the cloud stays, as after a restart.
+// abortCleanup stops a cleanup that mayCleanUp does not allow. Unless the Service needs its load balancer again, its
+// in-memory state is dropped. The cloud resources stay, as they would after a restart.
 func (c *Controller) spare(ctx context.Context, state *serviceState) {
 	state.memory.End(false)
 	if c.services.now().wants(state.service) {

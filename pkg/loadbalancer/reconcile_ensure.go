@@ -11,11 +11,11 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// errUnwanted ends the reconcile of a Service that has stopped wanting a load balancer.
+// errNoLongerNeeded stops the reconcile of a Service that was deleted or no longer needs a load balancer.
 var errUnwanted = errors.New("the Service no longer needs a load balancer")
 
-// ensure is one round towards what a Service wants: it observes, plans, and begins to apply. The last round finds no
-// step that can be applied.
+// ensure runs one iteration of reconciling a Service: it observes, plans, and starts a job. The reconcile finishes when
+// an iteration finds no step that can run.
 func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	kube, err := c.readKubeState(ctx, r)
 	if err != nil {
@@ -56,7 +56,7 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	c.recordFindings(ctx, r, observed)
 	routine := failure == nil && repair == nil && plan.Routine(steps)
 	if !routine && r.renewLists() {
-		return nextIteration() // somebody may just have made what the Service names
+		return nextIteration() // the Service may refer to a resource that is newer than the cached lists
 	}
 	c.reportRepair(ctx, r.state, observed)
 	if repair != nil {
@@ -84,7 +84,7 @@ func (observed *observation) comeBeforeRepair(steps []step.Step) bool {
 	return runNow || observed.closesFirst(steps)
 }
 
-// beginRepair is beginJob for a part of a failover or a replacement.
+// beginRepair starts a job that is part of a failover or a replacement, unless the Service was edited meanwhile.
 func (c *Controller) beginRepair(ctx context.Context, r *reconcile, observed *observation, repair *repairJob) iterationResult {
 	if isEdited := r.state.editCheck(); isEdited(c.services.now()) {
 		return nextIteration()
@@ -96,7 +96,7 @@ func (c *Controller) beginRepair(ctx context.Context, r *reconcile, observed *ob
 	return c.startJob(r, &job{observed: repair.observed, steps: repair.steps, repairs: true, noWait: repair.noWait})
 }
 
-// readKubeState takes the Service as it is now, with its nodes and pods.
+// readKubeState returns the current version of the Service, with its nodes and endpoints.
 func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState, error) {
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
@@ -123,12 +123,13 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 	return c.newKubeState(state, cluster, services, r.members, r.listsSince()), nil
 }
 
-// invalidError has the problems of a Service that are known without a look at the cloud.
+// invalidError wraps the validation errors of a Service that were found without reading the cloud.
 type invalidError struct{ error }
 
 func (e invalidError) Unwrap() error { return e.error }
 
-// invalidAndNew returns the problems of a Service that has nothing in the cloud yet. It needs no call.
+// validateNewService validates a Service that has no cloud resources yet, without any API call. It returns nil for all
+// other Services.
 func (c *Controller) invalidAndNew(kube kubeState) error {
 	hasBalancer := c.states.summary(keyOf(kube.Service)).balancerID != ""
 	if hasBalancer || assign.Served(kube.Service) {
@@ -140,7 +141,7 @@ func (c *Controller) invalidAndNew(kube kubeState) error {
 	return kube.endpointsErr
 }
 
-// buildDesiredState adds what the Service should have to an observation.
+// buildDesiredState adds the Service's desired state to an observation.
 func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState, observed *observation) error {
 	kube := &observed.kube
 	var listErr error
@@ -148,7 +149,7 @@ func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState,
 	observed.intent, observed.invalid = spec.Read(kube.Input)
 	observed.invalid = cloud.Join(observed.invalid, kube.endpointsErr)
 	if observed.actual.Balancer == nil && observed.assigned.Refused != nil {
-		return c.setEmptyDesiredState(ctx, observed) // a refused Service holds nothing
+		return c.setEmptyDesiredState(ctx, observed) // a Service that may not use the requested load balancer keeps no resources
 	}
 	if err := c.resolve(ctx, observed, &state.certificates, listErr); err != nil {
 		return err
@@ -158,8 +159,8 @@ func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState,
 	return c.readPorts(ctx, observed)
 }
 
-// planNextSteps returns the steps to apply now, and what is not as asked. If the plan is stuck, or the Service invalid,
-// those are the essentials: what is to be closed is, and the members follow.
+// planNextSteps returns the steps that can run now, and an error for the settings that cannot be applied. If the full
+// plan is blocked or the Service is invalid, it still restricts access and updates the members.
 func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.Step, error) {
 	if undo := r.state.tls.undo; undo != nil {
 		return []step.Step{undo}, nil
@@ -182,7 +183,7 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 	return steps, failure
 }
 
-// planAll returns the steps towards all that the Service wants, without those that wait for a failed one.
+// planAll returns the steps of the full plan, except those that are backing off or depend on a failed step.
 func (c *Controller) planAll(r *reconcile, observed *observation) ([]step.Step, error) {
 	if !observed.plannable() {
 		return nil, observed.problem()

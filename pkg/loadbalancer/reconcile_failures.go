@@ -21,7 +21,7 @@ import (
 	"underlay/pkg/loadbalancer/signals"
 )
 
-// stepFailed decides when a step is tried again: with the next plan, the next reconcile, or as a schedule says.
+// handleStepFailure decides when a failed step is retried: in the next iteration, in the next reconcile, or after a backoff.
 func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *observation, s step.Step, err error) iterationResult {
 	log := klog.FromContext(ctx)
 	log.V(2).Info("A step failed", "err", err)
@@ -37,7 +37,7 @@ func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *obs
 		return c.createFailed(log, r, s, err)
 	case plan.StoreCertificate:
 		if !errors.Is(err, cloud.ErrAmbiguous) {
-			return nextIteration() // the next plan does without it
+			return nextIteration() // the next plan omits this certificate
 		}
 	case plan.DeleteCertificate:
 		if errors.Is(err, certificates.ErrNotDeletable) {
@@ -58,8 +58,8 @@ func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *obs
 	return r.holdBack(log, s, err, retry.ScheduleOf(err))
 }
 
-// createFailed slows down the requests to create a load balancer where each could leave more behind. It awaits one that
-// got no response.
+// handleCreateFailure chooses the backoff after a failed request to create a load balancer, since each retry could leak
+// resources. If the request got no response, it first waits to see whether the load balancer appears.
 func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
 	key := retry.Key(s)
 	failures, _ := r.state.memory.Failures(key)
@@ -85,11 +85,12 @@ func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLo
 		if err := c.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
 			log.Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
 		}
-		r.holdBack(log, s, err, schedule) // the pause begins now
+		r.holdBack(log, s, err, schedule) // the backoff starts after the wait
 	})
 }
 
-// holdBack keeps a failed step from the next plans, unless another look at the cloud may help.
+// backOff excludes a failed step from later plans according to schedule. If stale state may have caused the failure, it
+// plans again with fresh lists instead.
 func (r *reconcile) holdBack(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
 	key := retry.Key(s)
 	refused := schedule != retry.Schedule{}
@@ -97,7 +98,7 @@ func (r *reconcile) holdBack(log klog.Logger, s step.Step, err error, schedule r
 		r.since = time.Now()
 		return nextIteration()
 	}
-	if cloud.Text(err) != text.Message(err.Error()) { // the request id, which the cloud's operators need, is in no event
+	if cloud.Text(err) != text.Message(err.Error()) { // events omit the request ID, which the cloud's operators need
 		log.Error(err, "The cloud refused a request")
 	}
 	r.state.memory.Hold(key, err, schedule)

@@ -8,22 +8,22 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// balancerLocks orders the Services that share a load balancer. Octavia takes one change at a time, and each Service has to plan
-// from what the others have written. A Service gives up its turn when Octavia does not finish its change. The zero value
-// is ready to use.
+// balancerLocks has a FIFO lock for each load balancer, which serializes the Services that share it. Octavia accepts
+// one change at a time, and each Service's plan must account for the other Services' writes. A Service releases the
+// lock if Octavia does not finish its change. The zero value is ready to use.
 type balancerLocks struct {
 	mu         sync.Mutex
 	byBalancer map[string][]*lockRequest
 }
 
-// lockRequest is the place of one Service.
+// lockRequest represents a Service that holds or waits for a load balancer's lock.
 type lockRequest struct {
 	service, balancer string
-	// acquired is closed when no other Service is ahead.
+	// acquired is closed when the Service gets the lock.
 	acquired chan struct{}
 }
 
-// balancerID is "" for nil.
+// balancerID returns the ID of the load balancer, or "" if the receiver is nil.
 func (t *lockRequest) balancerID() string {
 	if t == nil {
 		return ""
@@ -31,7 +31,7 @@ func (t *lockRequest) balancerID() string {
 	return t.balancer
 }
 
-// enqueue adds a Service after all others, and returns those too.
+// enqueue requests the load balancer's lock for a Service. It returns the new request and the requests ahead of it.
 func (t *balancerLocks) enqueue(service, balancer string) (own *lockRequest, ahead []*lockRequest) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -61,8 +61,8 @@ func (t *balancerLocks) release(own *lockRequest) {
 	}
 }
 
-// lockBalancer gives a reconcile without a turn that of a load balancer ("": none). It returns the wait for the Services
-// that are ahead; nil if there is none.
+// lockBalancer requests the lock of a load balancer, and returns a function that waits for it. It returns nil if the
+// lock was free, if id is empty, or if the reconcile already holds a lock.
 func (c *Controller) lockBalancer(r *reconcile, id string) wait {
 	if r.lock != nil || id == "" {
 		return nil
@@ -74,7 +74,7 @@ func (c *Controller) lockBalancer(r *reconcile, id string) wait {
 	}
 	priority := r.request.priority
 	if spec.UsesPodMembers(r.state.service) {
-		priority = min(priority, forService) // its pods may change while it waits
+		priority = min(priority, forService) // the Service's pods may change during the wait
 	}
 	for _, other := range ahead {
 		c.queue.raise(other.service, priority)

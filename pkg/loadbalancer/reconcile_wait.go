@@ -14,37 +14,38 @@ import (
 )
 
 const (
-	// waitLimit is how long a load balancer may stay PENDING until the Service is told. After each waitSlice the
-	// reconcile looks whether something else can be done.
+	// pendingTimeout is how long a load balancer may stay PENDING before the reconcile fails. Meanwhile the reconcile
+	// plans again every pendingRecheckPeriod, in case other steps can run.
 	waitLimit = 20 * time.Minute
 	waitSlice = time.Minute
-	// editPeriod is how often a wait looks whether its Service was edited.
+	// editPollPeriod is how often a waiting reconcile checks whether its Service was edited.
 	editPeriod = 5 * time.Second
 )
 
-// wait returns when a reconcile can go on, or ctx ends. A reconcile returns it to the queue, which calls it without
-// holding a worker.
+// waitFunc blocks until a reconcile can continue or ctx is canceled. A reconcile returns it to the queue, which calls
+// it without holding a worker.
 type wait func(ctx context.Context)
 
-// pending is what a reconcile knows of its waits for work that none of its jobs is waiting for.
+// waitState tracks a reconcile's waits outside a job, such as for a load balancer that was already in a PENDING state.
 type pending struct {
-	// since is when the load balancer was first seen busy; zero while it is not.
+	// since is when the reconcile began to wait for the pending load balancer. It is reset when a job starts.
 	since time.Time
-	// err is why the last wait could not read the cloud.
+	// err is the error from the last wait, if that wait failed.
 	err error
-	// awaitedCreate and awaitedHandler: see earlierCreate and awaitHandler.
+	// These flags make waitForEarlierCreate and waitForDeleteEvent wait at most once per reconcile.
 	awaitedCreate, awaitedHandler bool
 }
 
-// stuckError says that Octavia does not finish a change of a load balancer.
+// stuckError means that a load balancer has stayed PENDING for longer than pendingTimeout.
 type stuckError struct{ id string }
 
 func (e stuckError) Error() string {
 	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, waitLimit)
 }
 
-// busyBalancer returns the id of the load balancer that Octavia has to finish before the steps, or before the end of a
-// reconcile without steps; "" for none. A floating IP is removed without a wait.
+// pendingBalancerID returns the ID of a load balancer that must leave its PENDING state before the steps can run or,
+// without steps, before the reconcile can finish. It returns "" if no wait is needed. Removing the floating IP of an
+// internal Service never waits.
 func (observed *observation) busyBalancer(steps []step.Step) string {
 	if observed.closesFirst(steps) {
 		return ""
@@ -67,7 +68,7 @@ func (observed *observation) busyBalancer(steps []step.Step) string {
 	return ""
 }
 
-// awaitOctavia ends a round with the wait for a load balancer that is PENDING, or has unfinished parts.
+// awaitOctavia releases the lock and returns a result that waits while the load balancer or its child resources are PENDING.
 func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string) iterationResult {
 	pending := &r.pending
 	switch {
@@ -90,12 +91,12 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 		_, err := c.inventory.AwaitSince(ctx, id, inventory.Unknown, pending.since)
 		if ctx.Err() == nil {
 			pending.err = err
-			c.inventory.Invalidate() // others may have changed more than its status
+			c.inventory.Invalidate() // other clients may have changed more than the status during the wait
 		}
 	}))
 }
 
-// unlessEdited returns a wait that also ends when the Service is edited: the next plan may not need the load balancer.
+// cancelOnEdit wraps w so that it also returns when the Service is edited, because the new plan may not have to wait.
 func (c *Controller) unlessEdited(state *serviceState, w wait) wait {
 	if !c.services.recent().wants(state.service) {
 		return w

@@ -21,9 +21,8 @@ import (
 )
 
 const (
-	// resyncPeriod is the time between two checks of all Services for drift. What somebody changes is repaired within
-	// 90 seconds: a check may just have begun, and the repair takes time, too. A jitter of up to a tenth keeps several
-	// clusters apart.
+	// resyncPeriod is the time between drift checks of all Services. It is chosen so that drift is repaired within 90
+	// seconds, including the time for the repair. Up to 10% of jitter keeps clusters from checking at the same time.
 	resyncPeriod = 50 * time.Second
 	// maxResyncPause is the longest pause while the cloud cannot be read.
 	maxResyncPause = 5 * time.Minute
@@ -73,7 +72,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	}
 }
 
-// addAll adds every Service that is ours, or was.
+// enqueueAll enqueues every Service that this controller manages or still has to clean up.
 func (c *Controller) addAll(r request) {
 	if c.started.Load() == nil {
 		return
@@ -92,8 +91,9 @@ func (c *Controller) addAll(r request) {
 	}
 }
 
-// resync lists the project once for all Services, adds them to the queue, and updates the metrics. A Service whose
-// objects have not changed then needs no call of its own. It logs the orphans that are not among reported, and returns all.
+// resync lists the project's resources once, enqueues all Services, and updates the metrics. A Service whose resources
+// have not changed then needs no further API call. resync returns all orphaned resources, and logs those that are not
+// in reported.
 func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool) (map[assign.Orphan]bool, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)
@@ -119,7 +119,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	services := slices.Clone(c.listServices())
 	var served []signals.Served
 	for _, s := range c.states.summaries() {
-		services = append(services, s.service) // one that has just gone is being cleaned up
+		services = append(services, s.service) // the resources of a deleted Service are not orphans during its cleanup
 		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
 	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: c.inventory.WithKnownParts(balancers), FloatingIPs: lists.Values(addresses), Groups: lists.Values(groups), Certificates: stored})

@@ -12,15 +12,15 @@ import (
 
 func keyOf(service *v1.Service) string { return service.Namespace + "/" + service.Name }
 
-// serviceList has the Services of the informer at one time. It is never modified.
+// serviceList is an immutable snapshot of the Services in the informer's cache.
 type serviceList struct {
 	all   []*v1.Service
 	byKey map[string]*v1.Service
 	has   map[*v1.Service]bool
 }
 
-// serviceLister gives the same serviceList while no Service changes, so that what is computed from one can be kept.
-// It never goes back to an older list.
+// serviceLister returns the same snapshot until a Service changes, so that results derived from it can be cached. It
+// never returns an older snapshot than before.
 type serviceLister struct {
 	list func() []*v1.Service
 
@@ -29,10 +29,10 @@ type serviceLister struct {
 	listed time.Time
 }
 
-// now returns the Services as the informer has them. Its cost grows with their number.
+// current returns an up-to-date snapshot. Its cost is linear in the number of Services.
 func (l *serviceLister) now() serviceList { return l.within(0) }
 
-// recent returns the Services as of a moment ago, for checks that all Services make at the same time.
+// recent returns a snapshot that is up to a second old. This is cheaper for checks that all Services make at once.
 func (l *serviceLister) recent() serviceList { return l.within(time.Second) }
 
 func (l *serviceLister) within(maxAge time.Duration) serviceList {
@@ -63,7 +63,7 @@ func newServiceList(all []*v1.Service) serviceList {
 	return list
 }
 
-// versionOf returns the listed version of a Service; nil if that is gone, or another one has its name.
+// versionOf returns the snapshot's version of a Service, or nil if the Service was deleted or recreated with another UID.
 func (l serviceList) versionOf(service *v1.Service) *v1.Service {
 	listed := l.byKey[keyOf(service)]
 	if listed == nil || listed.UID != service.UID {
@@ -72,7 +72,7 @@ func (l serviceList) versionOf(service *v1.Service) *v1.Service {
 	return listed
 }
 
-// wants reports whether a Service still exists, and wants a load balancer.
+// needsBalancer reports whether the Service still exists and needs a load balancer.
 func (l serviceList) wants(service *v1.Service) bool {
 	listed := l.versionOf(service)
 	return listed != nil && assign.Wants(listed)

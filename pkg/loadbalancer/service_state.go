@@ -14,14 +14,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// serviceState is what this process remembers of a Service. Only its reconcile uses it.
+// serviceState is the in-memory state of a Service between reconciles. Only that Service's reconcile accesses it.
 type serviceState struct {
-	// service is the last version that wanted a load balancer, with what we have written to it; listed is the
-	// informer's at that time. It lets us clean up after a Service that disappears.
+	// service is the last version of the Service that needed a load balancer, including this controller's patches. It
+	// allows a cleanup after the Service has disappeared. listed is the informer's version at that time.
 	service, listed *v1.Service
-	// settings is the last value of the settings annotation, for a Service that loses it, or gets an older one.
+	// settings is the last value of the settings annotation. It is used if the annotation is removed or reverted.
 	settings string
-	// notesPending: recordAdoption could not write settings. For an invalid Service, nothing else writes them.
+	// settingsUnsaved is true if saveAdoptedSettings failed to write the annotation and must retry. No other code writes
+	// the annotation of an invalid Service.
 	notesPending bool
 	memory       retry.Memory
 	certificates certificates.Set
@@ -29,53 +30,55 @@ type serviceState struct {
 	group        groupWatch
 	builds       buildHistory
 	amphora      amphoraWait
-	// edited: the Service has changed since this process first saw it.
+	// edited is true if the Service has changed since this process first observed it.
 	edited   bool
 	reported reported
 }
 
-// reported is what has been said about a Service.
+// reportedState remembers the events, logs and metrics that were emitted for a Service, to avoid repeating them.
 type reported struct {
-	// failed: the last reconcile did. byFramework is the failure for which the framework has an event, or "".
+	// failed is true if the last reconcile failed. serviceControllerError is the error message for which the service
+	// controller has recorded an event, or "".
 	failed      bool
 	byFramework string
-	// outdated: the Service was edited after its condition was set.
+	// conditionOutdated is true if the Service was edited after its LoadBalancerReady condition was set.
 	outdated bool
-	// notReady is the reason in the gauge, or "".
+	// notReadyReason is the Service's reason label in the not-ready gauge, or "".
 	notReady string
-	// warnings are the reasons of the events whose cause the last reconcile still saw.
+	// warnings lists the event reasons of the warnings that still applied in the last reconcile.
 	warnings  []string
 	renamed   string
 	operating tree.Operating
 	expiries  map[string]bool
 }
 
-// summary is what others may know of a record.
+// serviceSummary is the part of a Service's in-memory state that other goroutines may read.
 type summary struct {
 	service    *v1.Service
 	balancerID string
-	// certificates are those that it serves from Secrets.
+	// certificates lists the certificates from Secrets that the load balancer uses.
 	certificates []tree.Certificate
 	// poolPorts has the port of each listener on the load balancer, by the ID of its pool.
 	poolPorts map[string]int
 }
 
-// stateStore has a record for each Service that this process serves or cleans up after, by key.
+// stateStore holds the in-memory state of each Service that this process reconciles or cleans up, by namespace/name.
 type stateStore struct {
 	mu     sync.Mutex
 	byKey  map[string]*serviceState
 	public map[string]summary
-	// exits say how the Service of a record has left the informer's cache.
+	// removals has an entry for each tracked Service that has been removed from the informer's cache.
 	exits map[string]exit
 }
 
-// exit is how a Service has left the informer's cache. deleted is false for one that was lost.
+// cacheRemoval records why a Service was removed from the informer's cache. deleted is false if the Service vanished
+// without being deleted, as after an etcd restore.
 type exit struct {
 	uid     types.UID
 	deleted bool
 }
 
-// noteExit remembers how a Service has left, if it has a record.
+// recordCacheRemoval records whether a Service that left the informer's cache was deleted. It ignores untracked Services.
 func (r *stateStore) noteExit(service *v1.Service, deleted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +87,7 @@ func (r *stateStore) noteExit(service *v1.Service, deleted bool) {
 	}
 }
 
-// wasDeleted returns what noteExit has noted for a Service.
+// wasDeleted returns the value stored by recordCacheRemoval. known is false if none was stored for this Service.
 func (r *stateStore) wasDeleted(service *v1.Service) (deleted, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +95,7 @@ func (r *stateStore) wasDeleted(service *v1.Service) (deleted, known bool) {
 	return e.deleted, known && e.uid == service.UID
 }
 
-// get returns a record, or nil.
+// get returns the state of the Service with this key, or nil.
 func (r *stateStore) get(key string) *serviceState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -106,7 +109,7 @@ func (r *stateStore) put(state *serviceState, s summary) {
 	r.public[keyOf(s.service)] = s
 }
 
-// add stores a record, with what is known under its key.
+// add stores a Service's state. In an existing summary, it replaces only the Service object.
 func (r *stateStore) add(state *serviceState) {
 	known := r.summary(keyOf(state.service))
 	known.service = state.service
@@ -121,7 +124,7 @@ func (r *stateStore) forget(key string) {
 	delete(r.exits, key)
 }
 
-// summary returns the zero value for a Service without a record.
+// summary returns the summary of the Service with this key, or the zero value if the Service is not tracked.
 func (r *stateStore) summary(key string) summary {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,8 +146,8 @@ func (c *Controller) newServiceState(service *v1.Service) *serviceState {
 	return state
 }
 
-// follow takes the informer's version of the Service, and reports whether that asks for something else. What has
-// failed may then be tried again at once, unless only the ID of the load balancer differs.
+// updateService stores the informer's version of the Service, and reports whether its load balancer settings changed. A
+// change clears all backoffs, unless only the load-balancer-id annotation differs.
 func (state *serviceState) follow(listed *v1.Service) (changed bool) {
 	if listed == state.listed {
 		return false
@@ -164,7 +167,8 @@ func (state *serviceState) follow(listed *v1.Service) (changed bool) {
 	return changed
 }
 
-// editCheck returns the test whether the Service is gone from a list, or asks for something else there than it does now.
+// newEditDetector returns a function that reports whether, in a later snapshot, the Service has been deleted or its
+// load balancer settings have changed.
 func (state *serviceState) editCheck() func(serviceList) bool {
 	service, known := state.service, state.listed
 	return func(services serviceList) bool {
@@ -176,16 +180,16 @@ func (state *serviceState) editCheck() func(serviceList) bool {
 	}
 }
 
-// learn draws the conclusions of an observation about earlier writes.
+// evaluateEarlierWrites uses an observation to check whether stored certificates and recent TLS changes are still valid.
 func (state *serviceState) learn(observed *observation) {
 	b := observed.actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {
-		state.certificates.Forget() // somebody may have deleted one that Octavia needs
+		state.certificates.Forget() // the ERROR may mean that someone deleted a certificate from Barbican
 	}
 	state.tls.judge(observed, &state.certificates, &state.memory)
 }
 
-// forget drops all that is remembered of a Service.
+// forgetService drops the Service's in-memory state and its not-ready metric.
 func (c *Controller) forget(state *serviceState) {
 	state.setNotReady("")
 	c.gates.Synced(state.service.Namespace, state.service.Name, nil)

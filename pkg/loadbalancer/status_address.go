@@ -12,9 +12,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// status returns what the Service is to show, and the address behind that; "" if it keeps what it shows. A Service that
-// is served in part shows its address. One that is not served keeps the old address, of which the status is the only
-// record, unless it has lost that address.
+// statusToPublish returns the Service's new load balancer status and its IP address. If the reconcile failed and the
+// load balancer does not even partly work, the returned address is empty and the old status is preserved, because it is
+// the only record of the old address. Addresses that the Service has lost are still removed.
 func (observed *observation) status(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
 	address := observed.intent.Address(observed.desired, observed.actual)
 	if failure == nil || observed.servesInPart(service, address) {
@@ -28,19 +28,21 @@ func (observed *observation) status(service *v1.Service, failure error) (*v1.Loa
 	return shown, ""
 }
 
-// servesInPart reports whether a Service that is not served as it asks is to show an address all the same.
+// canPublishDespiteFailure reports whether the load balancer works well enough to publish its address although the
+// reconcile failed.
 func (observed *observation) servesInPart(service *v1.Service, address string) bool {
 	if address == "" || observed.assigned.Role != assign.Member || !plan.Serves(observed.desired, observed.actual) {
 		return false
 	}
 	isNew := len(service.Status.LoadBalancer.Ingress) == 0 && service.Annotations[spec.LoadBalancerAddress] != address
 	if isNew && !observed.canForward() {
-		return false // tools such as helm --wait take an address for success
+		return false // tools such as helm --wait treat a published address as success
 	}
 	if observed.invalid == nil {
 		return true
 	}
-	// An invalid Service changes no status that is right, and announces no address that may be too open.
+	// For an invalid Service, leave a correct status unchanged, and publish no new address whose source ranges may not be
+	// enforced.
 	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusMisleads(service)
 	safe := observed.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
@@ -53,12 +55,14 @@ func (observed *observation) canForward() bool {
 	return started && !plan.LacksSecurityGroup(observed.desired, observed.actual)
 }
 
-// statusMisleads reports whether the Service has lost its first address, or is internal behind a floating IP.
+// statusIsMisleading reports whether the Service has lost the first address in its status, or is internal but has a
+// floating IP on its load balancer.
 func (observed *observation) statusMisleads(service *v1.Service) bool {
 	return observed.assigned.Exposed || slices.Contains(observed.assigned.Lost, cmp.Or(spec.ShownAddresses(service)...))
 }
 
-// dropMisleadingAnnotations removes the annotations of a refused Service that is to show no address.
+// dropMisleadingAnnotations removes stale address and ID annotations from a Service that may not use the load balancer
+// it refers to, and whose new status has no address.
 func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, service *v1.Service, status *v1.LoadBalancerStatus) {
 	if observed.assigned.Refused == nil || len(status.Ingress) > 0 {
 		return
@@ -68,13 +72,15 @@ func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, serv
 	if len(service.Status.LoadBalancer.Ingress) == 0 && !evicted {
 		return
 	}
-	patch.annotate(service, spec.LoadBalancerAddress, nil) // with the address and no status, the Service would pass for a copy
+	// With this annotation and no status, the Service would look like a copy of another.
+	patch.annotate(service, spec.LoadBalancerAddress, nil)
 	if observed.actual.MissingID != "" && !wasGuest {
-		patch.annotate(service, spec.LoadBalancerID, nil) // the id alone would pass for a request to share
+		patch.annotate(service, spec.LoadBalancerID, nil) // the ID alone would look like a request to share a load balancer
 	}
 }
 
-// wroteBalancerID reports whether the annotation load-balancer-id is the controller's record, and no request to share.
+// wroteBalancerID reports whether the load-balancer-id annotation comes from the controller, rather than from a user
+// who wants to share a load balancer.
 func (observed *observation) wroteBalancerID() bool {
 	return observed.actual.Owned || observed.actual.MissingID != "" || observed.assigned.Copied
 }

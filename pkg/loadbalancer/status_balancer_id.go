@@ -21,7 +21,7 @@ import (
 // Both the controller and users write the annotation load-balancer-id. A user's value stays when the load balancer is
 // replaced, because Helm or an operator would restore it. spec.BalancerID then finds the current ID in the Service's status.
 
-// annotatedID returns the ID in the annotation, or "" if that has none.
+// annotatedID returns the ID in the load-balancer-id annotation, or "" if there is no valid ID.
 func annotatedID(service *v1.Service) string {
 	id, _ := config.ParseUUID(strings.TrimSpace(service.Annotations[spec.LoadBalancerID]))
 	return id
@@ -41,19 +41,19 @@ func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation)
 		}
 	default:
 		p.annotate(service, spec.LoadBalancerID, &b.ID)
-		p.Metadata.ResourceVersion = service.ResourceVersion // the user may be naming one to share right now
+		p.Metadata.ResourceVersion = service.ResourceVersion // do not overwrite an ID that the user sets concurrently
 	}
 	p.storeCondition(service.Status.Conditions, stored.ConditionReplaced, ids.Condition())
 }
 
-// declaresID reports whether the annotation has an ID from the user, as far as that is known.
+// hasUserSpecifiedID reports whether the load-balancer-id annotation appears to have been set by the user.
 func declaresID(service *v1.Service, ownsBalancer bool) bool {
 	annotated := annotatedID(service)
 	if annotated == "" {
 		return false
 	}
 	shares := !ownsBalancer || spec.MentionsOf(service).SharedWith != ""
-	isFormer := annotated != spec.BalancerID(service) // the controller would have written the current one
+	isFormer := annotated != spec.BalancerID(service) // the controller would have written the current ID
 	return shares || isFormer || appliedBy(service, spec.LoadBalancerID) != ""
 }
 
@@ -78,21 +78,22 @@ func (c *Controller) warnOfOverwritten(service *v1.Service, p *servicePatch) {
 	}
 }
 
-// successorOf returns the origin of the load balancer that follows the one with this origin and ID.
+// replacementOrigin returns the origin (the record of predecessors) for a load balancer that replaces the load balancer
+// with the given origin and ID.
 func (observed *observation) successorOf(origin owner.Origin, id string) owner.Origin {
 	inUse := append(lists.Map(observed.neighbours(), annotatedID), annotatedID(observed.kube.Service))
 	return origin.Successor(id, inUse...)
 }
 
-// originAfterLoss returns the origin of a new load balancer, which names the deleted one whose address it gets. A copy of
-// the Service has its annotations but not its status, and gets an empty origin.
+// originForRecreation returns the origin (the record of predecessors) for a new load balancer that gets the address of a
+// deleted load balancer. The origin is empty for a copied Service, which has the original's annotations but no status.
 func (observed *observation) originAfterLoss() (origin owner.Origin) {
 	lost, claim := observed.actual.MissingID, spec.ClaimOf(observed.kube.Input)
 	switch {
 	case claim.Shown == "", len(observed.assigned.Lost) > 0:
 		return origin
-	case lost == "", !claim.Recorded: // its annotations were removed
-		// Not Replaces, which would allow the deletion of the load balancer that a guest names.
+	case lost == "", !claim.Recorded: // the Service's annotations were removed
+		// Leave Origin.Replaces empty, because it would allow deleting the load balancer that a guest Service refers to.
 		return owner.Origin{FormerIDs: owner.NewHistory(observed.missingIDsOfGuests())}
 	}
 	if ids := stored.IDsOf(observed.kube.Service); ids.Current == lost {
@@ -101,7 +102,8 @@ func (observed *observation) originAfterLoss() (origin owner.Origin) {
 	return observed.successorOf(origin, lost)
 }
 
-// missingIDsOfGuests returns the IDs that the Service's guests name, and that lead to no load balancer.
+// missingIDsOfGuests returns the load balancer IDs that this Service's guest Services refer to, and that match neither
+// an existing load balancer nor any of its predecessors.
 func (observed *observation) missingIDsOfGuests() (ids []string) {
 	self := spec.ServiceOf(observed.kube.Service)
 	for _, s := range observed.kube.services {
@@ -116,7 +118,8 @@ func (observed *observation) missingIDsOfGuests() (ids []string) {
 	return lists.Unique(ids)
 }
 
-// differsBeyondID is spec.Differs without the annotation load-balancer-id, which some operators keep removing or restoring.
+// differsBeyondID is like spec.Differs, but ignores the load-balancer-id annotation, which some operators keep removing
+// or restoring.
 func differsBeyondID(a, b *v1.Service) bool {
 	a, b = a.DeepCopy(), b.DeepCopy()
 	delete(a.Annotations, spec.LoadBalancerID)

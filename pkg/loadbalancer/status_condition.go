@@ -19,11 +19,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ConditionReady is the type of the condition that says how a Service is. It is True when the cloud has applied all that
-// the Service demands. Changes of nodes and pods leave it True while they are applied.
+// ConditionReady is the type of the Service condition that reports the state of the load balancer. It is True when all
+// of the Service's settings are applied. It stays True while node and pod changes are being applied.
 const ConditionReady = "LoadBalancerReady"
 
-// The reasons of ConditionReady. A Service that is served, but not as it asks, has the reason of its Warning.
+// These are the reasons of ConditionReady. If the load balancer works but deviates from the Service's settings, the
+// condition has the reason of the Warning event instead.
 const (
 	reasonServed          = "Served"
 	reasonProvisioning    = "Provisioning"
@@ -47,7 +48,7 @@ func notReady(reason, message string) metav1.Condition {
 	return newCondition(metav1.ConditionFalse, reason, message)
 }
 
-// conditionAfter returns the condition for the end of a reconcile.
+// conditionForResult returns the LoadBalancerReady condition for a finished reconcile.
 func conditionAfter(service *v1.Service, end iterationResult) metav1.Condition {
 	if end.err == nil || end.onlyKept() {
 		return conditionOfServed(end.observed)
@@ -59,8 +60,8 @@ func conditionAfter(service *v1.Service, end iterationResult) metav1.Condition {
 	return notReady(reason, cloud.Text(end.err))
 }
 
-// onlyKept reports whether the one failure is the ERROR of a load balancer that serves, and lacks nothing. That has a
-// warning and an alert of its own.
+// isToleratedError reports whether the only failure is the ERROR status of a load balancer that still serves traffic
+// and is up to date. That case has its own warning and alert.
 func (o iterationResult) onlyKept() bool {
 	observed := o.observed
 	if observed == nil || observed.broken == nil {
@@ -123,7 +124,7 @@ func (p *servicePatch) setCondition(state *serviceState, condition metav1.Condit
 	}
 }
 
-// setNotReady sets the Service's reason in the gauge; "" takes the Service out.
+// setNotReadyMetric sets the Service's reason in the not-ready gauge. An empty reason removes the Service from the gauge.
 func (state *serviceState) setNotReady(reason string) {
 	if reason != state.reported.notReady {
 		signals.SetNotReady(spec.ServiceOf(state.service), state.reported.notReady, reason)
@@ -131,8 +132,8 @@ func (state *serviceState) setNotReady(reason string) {
 	}
 }
 
-// reportProgress sets the condition before work that the Service's clients wait for: its edit, or a new load balancer.
-// The condition of a failure stays while the same is tried again. seen may be nil.
+// reportProgress sets the condition to Provisioning before a load balancer is created or an edit of the Service is
+// applied. A Failed condition is preserved during retries. observed may be nil.
 func (c *Controller) reportProgress(ctx context.Context, state *serviceState, observed *observation) {
 	message := "the load balancer is being updated"
 	retrying := hasFailed(state.service) && !state.reported.outdated
@@ -167,7 +168,7 @@ func (c *Controller) reportRepair(ctx context.Context, state *serviceState, obse
 	}
 }
 
-// awaitsBalancer reports whether the Service is to get a load balancer that does not work yet.
+// awaitsBalancer reports whether the Service is waiting for its load balancer to be created.
 func (observed *observation) awaitsBalancer() bool {
 	b := observed.actual.Balancer
 	missing := b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete

@@ -6,8 +6,9 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// recordExemptions stores in the Service's status what it may use only because its load balancer has it. It comes before
-// any step that could delete the load balancer.
+// recordExemptions stores a condition that lists the Service's exemptions: resources that cloud.conf restricts, but
+// that the Service may keep because its load balancer already uses them. It must run before any step that could delete
+// the load balancer.
 func (c *Controller) recordExemptions(ctx context.Context, state *serviceState, observed *observation) {
 	var patch servicePatch
 	patch.storeCondition(state.service.Status.Conditions, spec.ConditionExempt, observed.intent.Exemptions(observed.assigned.ExemptAddresses))

@@ -41,7 +41,7 @@ type ingressPatch struct {
 	Ingress []v1.LoadBalancerIngress `json:"ingress"`
 }
 
-// conditionPatch sets the condition of a type, or deletes it. The conditions of others stay.
+// conditionPatch sets or deletes the condition of one type, and leaves other conditions unchanged.
 type conditionPatch struct {
 	*metav1.Condition
 	Type      string `json:"type"`
@@ -52,14 +52,14 @@ func (p *servicePatch) isEmpty() bool {
 	return p.Status.LoadBalancer == nil && len(p.Metadata.Annotations)+len(p.Status.Conditions) == 0
 }
 
-// showsAddress reports whether the patch changes the address or the load balancer that the Service shows.
+// changesAddressOrID reports whether the patch changes the Service's published address or load balancer ID.
 func (p *servicePatch) showsAddress() bool {
 	_, id := p.Metadata.Annotations[spec.LoadBalancerID]
 	_, address := p.Metadata.Annotations[spec.LoadBalancerAddress]
 	return id || address || p.Status.LoadBalancer != nil
 }
 
-// annotate adds an annotation to the patch, unless the Service has it.
+// annotate sets an annotation in the patch, unless the Service already has that value. A nil value removes the annotation.
 func (p *servicePatch) annotate(service *v1.Service, key string, value *string) {
 	now, there := service.Annotations[key]
 	removed := value == nil && !there
@@ -73,7 +73,8 @@ func (p *servicePatch) annotate(service *v1.Service, key string, value *string) 
 	p.Metadata.Annotations[key] = value
 }
 
-// storeCondition adds a condition to the patch if its message differs from that in conditions. nil removes it.
+// storeCondition adds want to the patch, unless conditions already has it with the same message. If want is nil, the
+// patch removes the condition.
 func (p *servicePatch) storeCondition(conditions []metav1.Condition, conditionType string, want *metav1.Condition) {
 	switch have := meta.FindStatusCondition(conditions, conditionType); {
 	case want == nil && have != nil:
@@ -84,7 +85,8 @@ func (p *servicePatch) storeCondition(conditions []metav1.Condition, conditionTy
 	}
 }
 
-// show adds the status and the annotations where they differ, and returns the status. failure is what is not as asked.
+// setStatusAndAnnotations adds changes of the load balancer status and annotations to the patch, and returns the new
+// status. failure is the reconcile's error, if any.
 func (p *servicePatch) show(state *serviceState, observed *observation, failure error) *v1.LoadBalancerStatus {
 	service := state.service
 	status, address := observed.status(service, failure)
@@ -106,29 +108,30 @@ func (p *servicePatch) show(state *serviceState, observed *observation, failure 
 	return status
 }
 
-// errMoving is what is not as asked while a Service still has parts on a former load balancer.
+// errMoving means that the Service still has child resources on its previous load balancer.
 var errMoving = errors.New("the Service is leaving another load balancer")
 
-// publishBefore writes what the Service has to show or record before the steps are applied.
+// publishBeforeSteps updates the Service's status and annotations in the cases that cannot wait until the steps have run.
 func (c *Controller) publishBefore(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
 	var patch servicePatch
 	switch b := observed.actual.Balancer; {
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetOf(steps):
-		patch.show(state, observed, errMoving) // the old address is about to end
+		patch.show(state, observed, errMoving) // the old address is about to stop working
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
-		patch.show(state, observed, observed.assigned.Refused) // while its tag still tells the refused Service from a copy
+		patch.show(state, observed, observed.assigned.Refused) // once its tag is removed, the rejected Service would look like a copy
 	}
 	c.publish(ctx, state, &patch)
 }
 
-// removeTraces removes our condition and annotations from a Service that stays without a load balancer: a stale id
-// would later be mistaken for a request to share. seen may be nil.
+// removeConditionsAndAnnotations removes this controller's conditions and annotations from a Service after its cleanup.
+// A stale ID would later be mistaken for a request to share a load balancer. observed may be nil.
 func (c *Controller) removeTraces(ctx context.Context, state *serviceState, observed *observation) error {
 	listed := c.services.now().versionOf(state.service)
 	if listed == nil {
 		return nil
 	}
-	// After failures the framework pauses for minutes before it removes the finalizer, unless the Service changes.
+	// After failures, the service controller backs off for minutes before it removes the finalizer. Patching the deleted
+	// Service makes it retry immediately.
 	awaited, _ := c.queue.awaited(keyOf(listed))
 	deleted, frameworkPauses := listed.DeletionTimestamp != nil, state.reported.failed && !awaited
 	if deleted && !frameworkPauses {
@@ -151,7 +154,8 @@ func (c *Controller) removeTraces(ctx context.Context, state *serviceState, obse
 	return c.patch(ctx, state, &patch)
 }
 
-// publish is patch for what the next reconcile writes if this write fails.
+// tryPatchService patches the Service and leaves failures to the next reconcile. It requeues the Service after a
+// conflict, and logs other errors.
 func (c *Controller) publish(ctx context.Context, state *serviceState, p *servicePatch) {
 	switch err := c.patch(ctx, state, p); {
 	case apierrors.IsConflict(err):
@@ -161,8 +165,8 @@ func (c *Controller) publish(ctx context.Context, state *serviceState, p *servic
 	}
 }
 
-// patch writes to the Service, unless that was deleted or recreated. It goes the way of the framework's finalizer: the
-// controllers' service accounts may not write elsewhere.
+// patchService patches the Service, unless it was deleted or recreated. It uses the status subresource even for
+// annotations, as the service controller does for its finalizer, because the service account may write nothing else.
 func (c *Controller) patch(ctx context.Context, state *serviceState, p *servicePatch) error {
 	if p.isEmpty() {
 		return nil
@@ -181,7 +185,7 @@ func (c *Controller) patch(ctx context.Context, state *serviceState, p *serviceP
 	case apierrors.IsNotFound(err), recreated:
 	case err != nil:
 		return fmt.Errorf("write Service %s: %w", keyOf(service), err)
-	case !p.showsAddress() && spec.Differs(service, now): // the informer brings the user's edit
+	case !p.showsAddress() && spec.Differs(service, now): // the user edited the Service; let the informer deliver that version
 	case assign.Wants(now):
 		state.service = now
 	}

@@ -12,8 +12,8 @@ import (
 	"underlay/pkg/loadbalancer/signals"
 )
 
-// reportServing turns the end of serve into the Service's status, annotations, condition and events, whatever asked
-// for the reconcile.
+// reportEnsureResult writes the outcome of a reconcile to the Service's status, annotations, condition and events,
+// regardless of what triggered the reconcile.
 func (c *Controller) reportServing(ctx context.Context, r *reconcile, end iterationResult) result {
 	state := r.state
 	c.endAdoption(r, end.observed)
@@ -46,15 +46,15 @@ func (c *Controller) reportServing(ctx context.Context, r *reconcile, end iterat
 	c.gates.Synced(state.service.Namespace, state.service.Name, end.err)
 	c.wakeNeighbours(r, end.observed)
 	if waitsForNodes(state.service, end.err) {
-		return result{service: state.service, serving: true} // the first node adds the key again
+		return result{service: state.service, serving: true} // the Service is enqueued again when the first node appears
 	}
 	res.err = end.err
 	res.reported = c.recordFailure(ctx, r, end)
 	return res
 }
 
-// explainUsedVIPs adds to a failure which Services have the VIPs that a missing load balancer is to get. The cloud's
-// error does not say that.
+// explainUsedVIPs extends the error of a failed create with the Services that already use the requested VIPs. The
+// cloud's error does not identify them.
 func (observed *observation) explainUsedVIPs(failure error) error {
 	if failure == nil || observed.actual.Balancer != nil {
 		return failure
@@ -67,7 +67,8 @@ func (observed *observation) explainUsedVIPs(failure error) error {
 	return failure
 }
 
-// reportRemoval takes what we wrote from a Service that has nothing left in the cloud, or says what keeps it.
+// reportCleanupResult removes this controller's conditions and annotations from the Service after a successful cleanup.
+// After a failed cleanup, it reports the error in the condition and an event.
 func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end iterationResult) result {
 	state := r.state
 	res := result{service: state.service, err: end.err, again: state.memory.End(end.observed != nil)}
@@ -87,15 +88,16 @@ func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end iterat
 	return res
 }
 
-// showsLack reports whether the end of a reconcile can show that the Service lacks something. A check for drift that
-// could not read the cloud does not.
+// shouldReportResult reports whether the outcome belongs in the Service's condition and events. It is false for a drift
+// check that could not read the cloud, because that says nothing about the load balancer.
 func (r *reconcile) showsLack(end iterationResult) bool {
 	_, stuck := errors.AsType[stuckError](end.err)
 	observed := end.observed != nil || stuck
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }
 
-// recordFailure records the event for a failure, unless the framework does. It reports whether the framework already has.
+// recordFailure records an event for a failed reconcile, unless the service controller is waiting for the result and
+// will record the event itself. It returns true if the service controller has already reported the same error.
 func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end iterationResult) (reported bool) {
 	state := r.state
 	state.reported.failed = end.err != nil
@@ -106,7 +108,7 @@ func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end iterat
 	message := "Error syncing load balancer: " + cloud.Text(end.err)
 	var isNew bool
 	switch now, next := c.queue.awaited(keyOf(state.service)); {
-	case message == state.reported.byFramework: // which repeats its call, and counts the event
+	case message == state.reported.byFramework: // the service controller retries, which increments its event's count
 		return true
 	case now:
 		state.reported.byFramework = message
@@ -122,7 +124,7 @@ func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end iterat
 	return false
 }
 
-// wakeNeighbours adds the Services that may have waited for what a reconcile has written. seen may be nil.
+// enqueueRelatedServices enqueues the Services that may be waiting for this reconcile's changes. observed may be nil.
 func (c *Controller) wakeNeighbours(r *reconcile, observed *observation) {
 	if observed == nil || len(r.attempts.done) == 0 {
 		return

@@ -17,10 +17,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// An amphora may have stopped together with a node, on the same compute host. Octavia fails it over a minute after its last
-// heartbeat, unless the load balancer is locked, and a write to a stopped amphora locks it for ten minutes
-// (octavia/controller/healthmanager/health_manager.py, health_check). So the members on a stopped node are taken out only
-// when the amphora is known to run, or Octavia has had its time.
+// When a compute host fails, an amphora may stop together with a node. Octavia fails the amphora over a minute after
+// its last heartbeat, unless the load balancer is locked (octavia/controller/healthmanager/health_manager.py,
+// health_check). A write to a stopped amphora locks the load balancer for ten minutes. So the members on a stopped node
+// are removed only when the amphora is known to be running, or Octavia has had time to start a failover.
 
 const (
 	// failoverWait is a little more than the default heartbeat_timeout and health_check_interval of Octavia.
@@ -29,15 +29,18 @@ const (
 	firstStatisticsPause = 5 * time.Second
 )
 
-// amphoraWait is the wait of one Service before it takes out the members on stopped nodes. The zero value has not begun.
+// amphoraWait tracks a Service's wait for proof that its amphora is running, before members on stopped nodes are
+// removed. The zero value means that the wait has not started.
 type amphoraWait struct {
 	began time.Time
-	// first are the first statistics that could be read. They come with the heartbeats, so they change only while an amphora runs.
+	// firstStatistics is the baseline for later reads. Statistics arrive with heartbeats, so a change proves that the
+	// amphora is running.
 	first   *tree.Statistics
 	running bool
 }
 
-// awaitsAmphora reports whether the steps have to wait, and schedules the next check if so.
+// mustWaitForAmphora reports whether the steps must be deferred because the amphora may have stopped together with a
+// node. If so, it schedules the next check.
 func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
 	if b == nil || !tree.IsAmphora(b.Provider) || !onlyForStoppedNodes(steps, &observed.kube) {
@@ -52,7 +55,7 @@ func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, observed *
 		return false
 	}
 	switch now, err := c.readStatistics(ctx, b); {
-	case err != nil: // the wait ends by its time
+	case err != nil: // without statistics, wait until failoverWait has passed
 	case w.first == nil:
 		w.first = &now
 	case now != *w.first:
@@ -63,8 +66,8 @@ func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, observed *
 	return true
 }
 
-// onlyForStoppedNodes reports whether the steps take out members on stopped nodes, and write nothing else to the load
-// balancer.
+// onlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing else
+// on the load balancer.
 func onlyForStoppedNodes(steps []step.Step, q *kubeState) bool {
 	if !hasStep[plan.SetMembers](steps) {
 		return false
@@ -79,7 +82,7 @@ func onlyForStoppedNodes(steps []step.Step, q *kubeState) bool {
 	})
 }
 
-// stoppedAddresses returns those of the nodes that are down or do not report, and of the Service's pods on them.
+// stoppedAddresses returns the addresses of the nodes that are down or unreachable, and of the Service's pods on them.
 func stoppedAddresses(q *kubeState) map[string]bool {
 	nodes := lists.Filter(q.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
 	names := sets.New(lists.Map(nodes, (*v1.Node).GetName)...)

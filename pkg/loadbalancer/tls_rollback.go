@@ -17,14 +17,17 @@ import (
 
 var errHarmful = errors.New("the load balancer refuses these TLS settings, so they were reverted; Octavia's log has the reason")
 
-// tlsTrial follows a write of TLS settings, which Octavia accepts and HAProxy may refuse.
+// tlsRollback tracks a change of TLS settings so that it can be reverted. Octavia may accept settings that HAProxy then
+// rejects.
 type tlsTrial struct {
-	// unverified wrote them to before, the load balancer at that time. undo takes them back. Each may be nil.
+	// unverified is the TLS change whose outcome is not known yet, and before is the load balancer before that change.
+	// undo is the step that reverts a failed change. Each may be nil.
 	unverified, undo step.Step
 	before           *tree.Balancer
 }
 
-// noteJob begins a trial if a job has written TLS settings, or may have.
+// recordJob starts tracking any TLS change that a job has made or may have made. After a rollback job it clears undo,
+// unless an outage prevented the rollback.
 func (t *tlsTrial) noteJob(observed *observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
@@ -44,8 +47,8 @@ func (t *tlsTrial) noteJob(observed *observation, result apply.Result) {
 	}
 }
 
-// judge ends a trial when Octavia has finished. If the settings have put the listeners into ERROR, the certificate or
-// else the whole step counts as refused, and is to be taken back.
+// evaluate checks the tracked TLS change once Octavia has finished it. If the change put listeners into ERROR, evaluate
+// prepares the rollback. It also backs off from the new certificate or, if no certificate is at fault, from the whole step.
 func (t *tlsTrial) judge(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer
@@ -53,7 +56,7 @@ func (t *tlsTrial) judge(observed *observation, set *certificates.Set, memory *r
 	if onStandby {
 		b = lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return b.ID == t.before.ID })
 	} else if observed.health.Unresponsive {
-		*t = tlsTrial{} // any write fails
+		*t = tlsTrial{} // every write fails, so the TLS settings are not the cause
 		return
 	}
 	busy := b != nil && b.Provisioning.Pending()
@@ -61,7 +64,7 @@ func (t *tlsTrial) judge(observed *observation, set *certificates.Set, memory *r
 		return
 	}
 	undo, harmful := plan.Undo(s, t.before, b)
-	if *t = (tlsTrial{}); !onStandby { // a replacement that has failed is deleted
+	if *t = (tlsTrial{}); !onStandby { // a failed replacement load balancer is deleted, so it needs no rollback
 		t.undo = undo
 	}
 	if harmful && !set.Blame(plan.Refs(s), errHarmful, retry.Harmful) && undo != nil {
