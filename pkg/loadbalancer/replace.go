@@ -28,38 +28,41 @@ import (
 )
 
 const (
-	// maxStandbyOfKind and maxStandby limit the load balancers beside one that serves, where Octavia neither finishes nor
-	// deletes them.
+	// maxStandbyOfKind and maxStandby limit the standby load balancers of a Service, per balancerKind and in total. They
+	// pile up if Octavia neither finishes creating them nor deletes them.
 	maxStandbyOfKind, maxStandby = 3, 6
-	// maxRefusals is how often Octavia may refuse a private address until it is given up.
+	// maxAddressRejections is how often Octavia may reject a request for the previous private address before the
+	// controller stops trying to restore that address.
 	maxRefusals = 3
-	// partsPeriod is the time between two checks of a candidate that is ACTIVE before its parts are.
+	// childResourcePollInterval is the minimum time between two checks of a replacement that is ACTIVE while some of its
+	// child resources are not.
 	partsPeriod = 3 * time.Second
 )
 
-// replacer carries out the verdicts of package repair. No reconcile waits for a load balancer on standby to be created or
-// deleted, so the one that serves follows its pods meanwhile.
+// replacer fails over and replaces load balancers as package repair decides. A reconcile never waits for a standby load
+// balancer to be created or deleted, so the members of the serving load balancer are still updated meanwhile.
 type replacer struct {
 	inventory *inventory.Inventory
 	queue     *queue
 	events    *telemetry.DedupRecorder
 	limiter   *buildLimiter
 
-	// awaited has a key for each Service and load balancer that one of waits is for.
+	// awaited has the key "<Service> <load balancer ID>" for each running goroutine of requeueWhenNotPending.
 	awaited sync.Map
 	waits   sync.WaitGroup
 }
 
-// repairJob is the next part of a failover or a replacement.
+// repairJob holds the next steps of a failover or a replacement.
 type repairJob struct {
-	// observed has the load balancer that the steps write.
+	// observed is the observation of the load balancer that the steps modify, which may be a standby.
 	observed *observation
 	steps    []step.Step
-	// noWait is that of apply.Job.
+	// noWait is passed on to apply.Job. If it is true, the job does not wait for Octavia to finish the operation.
 	noWait bool
 }
 
-// review updates what is known of the attempt under way, and reports whether it has failed.
+// trackAttempt records the progress of the current replacement attempt in the Service's history and in the limiter. It
+// reports whether the attempt has failed.
 func (p *replacer) review(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
 	a, history := &observed.repair, &r.state.builds
 	for _, b := range observed.assigned.Standby {
@@ -72,7 +75,8 @@ func (p *replacer) review(ctx context.Context, r *reconcile, observed *observati
 		history.forgetFailures()
 	}
 	if b := observed.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.rejected, b.Origin().Replaces) {
-		history.rejected = nil // it replaces one that never started
+		// b is the working replacement of a load balancer that failed to start.
+		history.rejected = nil
 		p.limiter.succeeded(kindOf(b))
 	}
 	if !a.leads {
@@ -105,7 +109,8 @@ func (p *replacer) review(ctx context.Context, r *reconcile, observed *observati
 	return false
 }
 
-// failedCreate returns a load balancer of the Service that has not started and is not in the history yet, or nil.
+// unrecordedFailedCreate returns a load balancer of the Service that went to ERROR during its creation and is not yet
+// recorded in the history, or nil.
 func (observed *observation) failedCreate(history *buildHistory) *tree.Balancer {
 	failed := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
 		return b.Provisioning == tree.Failed && b.Origin().Replaces == observed.balancerID()
@@ -116,7 +121,7 @@ func (observed *observation) failedCreate(history *buildHistory) *tree.Balancer 
 	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.rejected, b.ID) })
 }
 
-// fail ends an attempt. The next round deletes its candidate.
+// failAttempt records that the replacement attempt has failed. The next iteration deletes the new load balancer.
 func (p *replacer) fail(r *reconcile, a *assessment, err error) {
 	r.state.builds.fail(err, a.replacement.requested, !a.hasStarted())
 	p.limiter.failed(keyOf(r.state.service), kindOf(&a.replacement.balancer))
@@ -125,7 +130,7 @@ func (p *replacer) fail(r *reconcile, a *assessment, err error) {
 	}
 }
 
-// wakeWhenSettled adds the Service to the queue when a load balancer is no longer PENDING.
+// requeueWhenNotPending waits in the background until b leaves its PENDING state, and then enqueues the Service.
 func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.Balancer) {
 	if !b.Provisioning.Pending() {
 		return
@@ -143,7 +148,8 @@ func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.
 	})
 }
 
-// next returns the job that the verdict calls for now, or nil. failure is what holds up the Service's own plan.
+// nextJob returns the next job of a failover or replacement, or nil if there is nothing to do now. failure is the error
+// that blocks the Service's regular steps, if any.
 func (p *replacer) next(r *reconcile, observed *observation, failure error) *repairJob {
 	a := &observed.repair
 	if job := cmp.Or(p.deleteUnused(r, observed), p.useQuotaOfTrial(r, observed, failure)); job != nil {
@@ -168,7 +174,8 @@ func (p *replacer) next(r *reconcile, observed *observation, failure error) *rep
 	return nil
 }
 
-// runnable returns a job with the steps, unless one of them has failed recently.
+// jobUnlessBackingOff returns a job with the given steps. If one of them is backing off after a failure, it adds a
+// warning and returns nil.
 func (p *replacer) runnable(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
 	for _, s := range steps {
 		if err := r.attempts.held(observed, s); err != nil {
@@ -179,7 +186,8 @@ func (p *replacer) runnable(r *reconcile, observed *observation, steps ...step.S
 	return &repairJob{observed: observed, steps: steps}
 }
 
-// deleteUnused returns the job that deletes a load balancer on standby which is of no use any more, or nil.
+// deleteUnusedStandby returns a job that deletes a standby load balancer that is no longer needed, or nil. If the standby
+// has floating IPs, it first returns a job that moves them to the serving load balancer.
 func (p *replacer) deleteUnused(r *reconcile, observed *observation) *repairJob {
 	for _, b := range observed.unusedStandby() {
 		if moves := observed.moveFloatingIPs(b, observed.actual.Balancer); len(moves) > 0 {
@@ -197,8 +205,9 @@ func (p *replacer) deleteUnused(r *reconcile, observed *observation) *repairJob 
 	return nil
 }
 
-// useQuotaOfTrial returns the job that deletes the trial and creates the load balancer in its place, if somebody has taken
-// the quota that the deletion of the old one freed; else nil.
+// useQuotaOfTrial handles a recreation that fails because something else has used the quota freed by deleting the old
+// load balancer. It returns a job that deletes the trial load balancer and creates the real one with that quota. In any
+// other case it returns nil.
 func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure error) *repairJob {
 	trial := observed.trial()
 	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.steps()) {
@@ -213,7 +222,7 @@ func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure 
 	return &repairJob{observed: observed.with(trial), steps: []step.Step{drop, plan.CreateReplacement(bare, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
 }
 
-// prepare returns the job that adds the Service's parts to the candidate, or nil.
+// configureCandidate returns a job that adds the Service's child resources to the replacement load balancer, or nil.
 func (p *replacer) prepare(r *reconcile, observed *observation) *repairJob {
 	a := &observed.repair
 	if !observed.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
@@ -224,7 +233,8 @@ func (p *replacer) prepare(r *reconcile, observed *observation) *repairJob {
 	refused := failure != nil && !isOutage(failure)
 	switch {
 	case len(steps) > 0 && spec.UsesPodMembers(observed.kube.Service):
-		return &repairJob{observed: on, steps: steps[:1]} // a change of pods waits for one write at most
+		// Apply one step at a time, so that a member update on the serving load balancer waits for at most one write.
+		return &repairJob{observed: on, steps: steps[:1]}
 	case len(steps) > 0:
 		return &repairJob{observed: on, steps: steps}
 	case refused && a.leads && plan.ReplacementLacks(on.desired, on.actual, a.replacement.inEffect) != "":
@@ -236,7 +246,7 @@ func (p *replacer) prepare(r *reconcile, observed *observation) *repairJob {
 	return nil
 }
 
-// mayBuild reports whether a load balancer may be created now.
+// mayCreate reports whether the backoff and the limits allow the Service to create a replacement now.
 func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
 	a, history := &observed.repair, &r.state.builds
 	restores := a.restoresAddress(history)
@@ -250,11 +260,14 @@ func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
 	case a.atStandbyLimit(), restores && a.holderOfAddress() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
-		return true // before another port gets the address
+		// Create it immediately, before another port takes the address that is to be restored.
+		return true
 	}
 	service, neverStarted := observed.kube.Service, a.evidence.State == repair.NeverStarted
 	var pause time.Duration
-	if !neverStarted { // else its load balancer holds the quota, and the deletion is pause enough
+	// The pause lets other Services use the freed quota. A load balancer that never started still occupies its quota, and
+	// deleting it takes long enough.
+	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
 	if wait := history.untilNext(a.buildSchedule(history), pause); wait > 0 {
@@ -262,7 +275,8 @@ func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
 		return false
 	}
 	if neverStarted && assign.Served(service) {
-		return true // its clients have no load balancer at all
+		// Bypass the limiter, because the Service's clients have no working load balancer at all.
+		return true
 	}
 	kind := kindOf(&a.replacement.balancer)
 	building := lists.Filter(observed.project, func(b *tree.Balancer) bool {
@@ -275,7 +289,7 @@ func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
 	return p.limiter.allow(keyOf(service), kind, lists.Map(building, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.Build && !restores)
 }
 
-// buildSchedule returns the time between two builds.
+// backoffSchedule returns the backoff between attempts to create a replacement, which depends on the urgency.
 func (a *assessment) buildSchedule(history *buildHistory) retry.Schedule {
 	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
 	switch {
@@ -288,7 +302,7 @@ func (a *assessment) buildSchedule(history *buildHistory) retry.Schedule {
 	}
 }
 
-// atStandbyLimit reports whether another load balancer is needed, and there are too many unused ones.
+// atStandbyLimit reports whether a replacement is needed but the Service already has too many standby load balancers.
 func (a *assessment) atStandbyLimit() bool {
 	if a.Action != repair.Build || a.hasStarted() {
 		return false
@@ -310,7 +324,8 @@ func (p *replacer) recreate(r *reconcile, observed *observation) *repairJob {
 	return job
 }
 
-// noteResult records what became of a repairJob, and reports whether it has handled a failure.
+// recordResult records the outcome of a repairJob. It returns true if a step failed and the caller does not need to
+// handle the failure.
 func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
 		p.noteDone(r, job, s)
@@ -318,11 +333,13 @@ func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (hand
 	a := &job.observed.repair
 	switch result.Failed.(type) {
 	case plan.FailoverLoadBalancer:
-		return true // the next verdict does without it
+		// The next repair decision will choose an action other than a failover.
+		return true
 	case plan.CreateLoadBalancer:
 		p.limiter.requested(keyOf(r.state.service))
 		if a.Action != repair.Build {
-			return false // the Service has no load balancer now, and retries like a new one
+			// The old load balancer is already deleted, so the create is retried in the same way as for a new Service.
+			return false
 		}
 		p.noteRefusal(r, a, errors.Unwrap(result.Err))
 		return true
@@ -335,12 +352,13 @@ func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (hand
 	return false
 }
 
-// noteRefusal records that the call to create a candidate has failed.
+// recordCreateFailure records that the API call to create a replacement has failed.
 func (p *replacer) noteRefusal(r *reconcile, a *assessment, err error) {
 	history, policy := &r.state.builds, a.replacement.balancer.VIPQoSPolicyID
 	refused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
 	switch {
-	case policy != "" && strings.Contains(err.Error(), policy): // Octavia names a policy that the project cannot read
+	// If the project cannot read the QoS policy, Octavia's error message contains the policy's ID.
+	case policy != "" && strings.Contains(err.Error(), policy):
 		history.refusedPolicy = policy
 	case refused && a.Reason == repair.RestoreAddress:
 		history.refusals++
@@ -369,7 +387,8 @@ func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
 			p.recordReplaced(state, a, a.candidate.ID)
 		}
 	case plan.DeleteLoadBalancer:
-		state.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking) // a deletion that fails leaves it in ERROR
+		// Back off although Octavia accepted the call: the deletion can still fail and leave the load balancer in ERROR.
+		state.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking)
 		if a.replacement != nil && observed.actual.Balancer.HasVIP(a.replacement.old.Origin().Restores) {
 			p.limiter.vacate(keyOf(state.service))
 		}

@@ -21,23 +21,27 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// assessment is the verdict on a load balancer, with what it was decided from. The zero value keeps the load balancer.
+// assessment is the decision whether to keep, fail over or replace a load balancer, together with the evidence for it.
+// The zero value keeps the load balancer.
 type assessment struct {
 	repair.Verdict
 	evidence repair.Evidence
-	// replacement is nil if nothing had to be decided, or could be. unchecked is the cause of the latter.
+	// replacement describes the load balancer that would replace the current one. It is nil if no decision was needed, or
+	// if the assessment failed with assessErr.
 	replacement *replacementSpec
 	unchecked   error
-	// leads: this Service creates and deletes the load balancers of a replacement. The others add their own parts.
+	// isLeader is true if this Service creates and deletes the load balancers during a replacement. The other Services
+	// that share the load balancer only add their own child resources.
 	leads bool
-	// candidate is the replacement that is being built, or nil. lacks is what it does not have yet. guestIsLate: that is
-	// only a guest's part, and has not come for guestWait.
+	// candidate is the new load balancer that is being prepared to take over, or nil.
+	// missing describes the configuration that the candidate still needs, and is empty when it is complete.
+	// guestTimedOut is true if a guest Service has to add that configuration and has not done so within guestTimeout.
 	candidate   *tree.Balancer
 	lacks       string
 	guestIsLate bool
-	// failingPort is a port that the candidate cannot take over, because its members fail the health check; or nil.
+	// failingPort is a port that blocks the takeover because all its members fail the candidate's health check, or nil.
 	failingPort *tree.Key
-	// openRequest is the assessment of a request that waits for this repair, or nil.
+	// deferredRequest is the assessment of a user-requested replacement that waits until this repair is done, or nil.
 	openRequest *assessment
 }
 
@@ -49,7 +53,8 @@ func (c *Controller) assess(ctx context.Context, state *serviceState, observed *
 		return
 	}
 	if observed.parts.Failed && observed.ours() {
-		c.readTraffic(ctx, b, false) // the grace period begins with the first failure
+		// Start reading the statistics now, so that health.GracePeriod counts from the first failure.
+		c.readTraffic(ctx, b, false)
 	}
 	inProgress := len(observed.assigned.Standby) > 0 || isDisplaced(b)
 	wanted := observed.health.Broken || observed.requestsReplacement() || inProgress
@@ -81,8 +86,8 @@ func (c *Controller) assessSharers(ctx context.Context, state *serviceState, obs
 	return asked, err
 }
 
-// repairGoesFirst chooses between a repair with the old settings and a request. Either may be the one that cannot succeed,
-// so neither holds up the other.
+// repairGoesFirst reports whether a repair with the old settings runs now, rather than a user-requested replacement with
+// the new settings. Either of them may keep failing, so neither is allowed to block the other.
 func repairGoesFirst(same, asked *assessment, history *buildHistory) bool {
 	switch {
 	case !same.canProceed():
@@ -98,7 +103,8 @@ func repairGoesFirst(same, asked *assessment, history *buildHistory) bool {
 
 func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.atStandbyLimit() }
 
-// decide collects the evidence, and returns the verdict on a repair or on a request.
+// decide collects the evidence about the load balancer and passes it to repair.Decide. It assesses a user-requested
+// replacement if requested is true, and otherwise an automatic repair.
 func (c *Controller) decide(ctx context.Context, state *serviceState, observed *observation, all sharers, requested bool) (assessment, error) {
 	rs, err := c.newReplacementSpec(ctx, all, observed.health.InEffect, requested)
 	if err != nil {
@@ -134,7 +140,8 @@ func (c *Controller) decide(ctx context.Context, state *serviceState, observed *
 	e.Replacement = a.progress(history)
 	a.Verdict = repair.Decide(*e)
 	if a.Action == repair.Keep {
-		rs.harm = cmp.Or(rs.harm, rs.invalidGuests.err) // a request would be rejected
+		// An invalid guest Service would block a user-requested replacement, so the message must not suggest one.
+		rs.harm = cmp.Or(rs.harm, rs.invalidGuests.err)
 	}
 	if a.Action == repair.Keep || e.State == repair.NeverStarted {
 		a.candidate = nil
@@ -142,7 +149,7 @@ func (c *Controller) decide(ctx context.Context, state *serviceState, observed *
 	return a, nil
 }
 
-// harmToClients returns what the clients of the old load balancer would lose by a replacement, if it has any; else nil.
+// checkClientImpact returns an error if a replacement would disrupt the current clients of the old load balancer.
 func (a *assessment) harmToClients() error {
 	rs, e := a.replacement, &a.evidence
 	harm := rs.invalidGuests.veto(e.Requested, e.ServesNobody())
@@ -166,26 +173,29 @@ func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree
 	return tree.Statistics{}, cloud.ErrUnsupported
 }
 
-// ours reports whether the cluster may repair the load balancer. For any other, plan.Check refers to its owner.
+// managedByCluster reports whether the Service owns the load balancer or the load balancer has this cluster's tag. The
+// controller repairs only such load balancers. For any other, plan.Check refers the user to its owner.
 func (observed *observation) ours() bool {
 	b := observed.actual.Balancer
 	return observed.actual.Owned || observed.kube.Cluster.Marked(b.Tags, b.Description)
 }
 
-// requestsReplacement reports whether the owner of the load balancer has a request that is not fulfilled yet.
+// requestsReplacement reports whether the Service owns the load balancer and has a replace annotation that is not
+// fulfilled yet.
 func (observed *observation) requestsReplacement() bool {
 	b := observed.actual.Balancer
 	arriving := b.Provisioning == tree.PendingCreate || observed.kube.Cluster.Awaits(b.Tags)
 	return observed.actual.Owned && !arriving && observed.intent.HasOpenRequest(b)
 }
 
-// isDisplaced reports whether a load balancer lacks the private address of the one that it has replaced.
+// hasTemporaryVIP reports whether b has replaced another load balancer and still has to get its private address back.
 func isDisplaced(b *tree.Balancer) bool {
 	address := b.Origin().Restores
 	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
 }
 
-// isOutdatedFor reports whether the configuration in effect lacks something that a Service needs.
+// isOutdatedFor reports whether the configuration that the load balancer actually runs is missing something that the
+// given Service needs.
 func (observed *observation) isOutdatedFor(one *observation) bool {
 	served := one.actual
 	if observed.health.Unresponsive || observed.parts.Failed {
@@ -203,8 +213,8 @@ func (all sharers) neverStarted() bool {
 	return b.Provisioning == tree.Failed && (!listens || !known)
 }
 
-// haveLostMembers reports whether the Services have members, and the load balancer forwards to none of them, and to no
-// other node. inEffect is health.Status.InEffect.
+// haveOnlyStaleMembers reports whether the Services have desired members, but the load balancer forwards neither to any
+// of them nor to any other node of the cluster. inEffect is the last configuration that was applied successfully.
 func (all sharers) haveLostMembers(inEffect *tree.Balancer) bool {
 	wanted := sets.New[string]()
 	for _, one := range all {
@@ -229,9 +239,9 @@ func (observed *observation) writable() bool {
 	return !observed.health.Broken || retry
 }
 
-// probe returns a write that changes nothing, for parts that stay in ERROR although they were written again; else nil. If
-// that fails too, the amphora is unresponsive. Octavia does not replace it: the failed change has taken it out of the
-// health checks.
+// probe returns a no-op update that tests the amphora if child resources stay in ERROR after being rewritten, and
+// otherwise nil. If that update fails too, the amphora is unresponsive. Octavia does not replace such an amphora by
+// itself, because the failed change has excluded it from Octavia's health checks.
 func (r *reconcile) probe(observed *observation) step.Step {
 	suspect := observed.parts.Suspect && observed.parts.Pending == 0
 	if !suspect || observed.invalid != nil || !observed.writable() {

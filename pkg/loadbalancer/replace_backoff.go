@@ -13,52 +13,59 @@ import (
 )
 
 const (
-	// failurePause is the least time from a failed build to the next.
+	// failurePause is the minimum time between a failed attempt to create a replacement and the next attempt.
 	failurePause = 15 * time.Second
-	// buildResetAfter is the time without a build after which the backoff starts again.
+	// createBackoffResetAfter is the time without an attempt after which the backoff is reset.
 	buildResetAfter = 30 * time.Minute
-	// stalledAfter is when a build that does not end is repeated. Octavia waits ten minutes for a new amphora.
+	// stalledAfter is the time after which an unfinished replacement is given up and created again. Octavia waits ten
+	// minutes for a new amphora.
 	stalledAfter = 10 * time.Minute
-	// slowAfter is when a build no longer holds up those of other Services, or one with other settings.
+	// slowAfter is the time after which an unfinished attempt to create a replacement stops blocking other attempts,
+	// whether of other Services or with other settings.
 	slowAfter = 3 * time.Minute
 )
 
-// The time between the starts of two builds: for a Service that may be down, for one that is served meanwhile, and for one
-// that has never had an address.
+// These schedules set the time between the starts of two attempts to create a replacement. urgentCreateBackoff applies if
+// the Service may be down, repairCreateBackoff if its old load balancer still serves traffic, and firstCreateBackoff if
+// it has never had an address.
 var (
 	urgentBuilds = retry.Schedule{First: failurePause, Limit: time.Minute}
 	repairBuilds = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 	firstBuilds  = retry.Schedule{First: 5 * time.Minute, Limit: 9*time.Minute + 30*time.Second}
 )
 
-// buildHistory is what a Service remembers of its attempts to build a load balancer in place of another.
+// replacementHistory is the in-memory record of a Service's attempts to create a replacement load balancer.
 type buildHistory struct {
 	count int
-	// began is when the last attempt began, and failed when it failed; zero if it has not. requested: it was for a request.
+	// began and failed are the times at which the last attempt started and failed, or zero. requested is true if the user
+	// requested that replacement.
 	began, failed time.Time
 	requested     bool
-	// edited: the Service has changed since the last attempt began.
+	// edited is true if the Service has changed since the last attempt began.
 	edited bool
-	// err is the last failure, or nil. notCreated: Octavia refused that load balancer, or could not start it.
+	// err is the last failure, or nil. notCreated is true if the failure was that Octavia rejected the new load balancer
+	// or could not start it.
 	err        error
 	notCreated bool
-	// refusals counts the consecutive requests for the former private address that Octavia has refused.
+	// addressRejections counts how many times in a row Octavia has rejected a request for the previous private address.
 	refusals int
-	// refusedPolicy is a QoS policy that Octavia has refused during the current replacement, or "".
+	// rejectedQoSPolicy is the ID of a QoS policy that Octavia has rejected during the current replacement, or "".
 	refusedPolicy string
-	// passed is when a new load balancer was last seen ready.
+	// lastReady is when a replacement was last observed to be ready to take over.
 	passed time.Time
-	// rejected are the IDs of new load balancers that have failed.
+	// failedIDs are the IDs of new load balancers that have failed and must not be used.
 	rejected []string
 
-	// candidate is the ID of the load balancer that the other fields are about. stamp is its updated_at, which was first
-	// seen at changed. started: it was seen ACTIVE. completeSince is when it last got something that it lacked.
+	// candidate is the ID of the replacement that the following fields describe.
+	// updatedAt is its updated_at value in Octavia, and changed is when that value was first observed.
+	// started is true once it has been ACTIVE.
+	// completeSince is when its configuration became complete, or zero.
 	candidate, stamp       string
 	started                bool
 	changed, completeSince time.Time
 }
 
-// begin notes an attempt that has begun at the given time.
+// begin records that an attempt started at the given time.
 func (h *buildHistory) begin(at time.Time, requested bool) {
 	if time.Since(h.began) > buildResetAfter {
 		h.count = 0
@@ -67,7 +74,7 @@ func (h *buildHistory) begin(at time.Time, requested bool) {
 	h.began, h.failed, h.requested, h.edited = at, time.Time{}, requested, false
 }
 
-// fail notes the failure of an attempt.
+// fail records that the current attempt has failed.
 func (h *buildHistory) fail(err error, requested, notCreated bool) {
 	h.err, h.notCreated = err, notCreated
 	h.failed, h.requested, h.edited = time.Now(), requested, false
@@ -85,8 +92,8 @@ func (h *buildHistory) untilNext(schedule retry.Schedule, pause time.Duration) t
 	return time.Until(due)
 }
 
-// isTurnOfRequest reports whether a request is tried now, rather than a repair with the old settings. The two alternate:
-// each keeps its turn until its attempt has failed or is slow.
+// prefersRequested reports whether to try the user-requested replacement now, rather than a repair with the old settings.
+// The two alternate whenever an attempt fails or takes longer than slowAfter.
 func (h *buildHistory) isTurnOfRequest() bool {
 	if h.edited || h.began.IsZero() && h.failed.IsZero() {
 		return true
@@ -95,12 +102,13 @@ func (h *buildHistory) isTurnOfRequest() bool {
 	return h.requested != over
 }
 
-// needsTest reports whether no new load balancer has been ready recently, although the quota has room for one.
+// needsTest reports whether a new load balancer should be created to test that new amphorae work. That is the case if no
+// replacement was ready recently, unless the last attempt exceeded the quota.
 func (h *buildHistory) needsTest() bool {
 	return time.Since(h.passed) > workingFor && !errors.Is(h.err, cloud.ErrQuota)
 }
 
-// reject remembers a load balancer that has failed, and forgets those that no longer exist.
+// addFailedID records a load balancer that has failed, and drops the IDs that no longer exist in the project.
 func (h *buildHistory) reject(id string, project []*tree.Balancer) {
 	exists := func(id string) bool {
 		return slices.ContainsFunc(project, func(b *tree.Balancer) bool { return b.ID == id })
@@ -108,16 +116,17 @@ func (h *buildHistory) reject(id string, project []*tree.Balancer) {
 	h.rejected = append(lists.Filter(h.rejected, exists), id)
 }
 
-// forgetFailures is for a Service that was edited, or needs no further attempt.
+// forgetFailures clears the last failure. It is called when the Service is edited or needs no further attempt.
 func (h *buildHistory) forgetFailures() { h.err, h.notCreated, h.refusals = nil, false, 0 }
 
-// watch notes the state of a candidate, and reports whether it is ACTIVE for the first time.
+// observeCandidate records the state of the replacement, and reports whether it is ACTIVE for the first time.
 func (h *buildHistory) watch(a *assessment) (started bool) {
 	b := a.candidate
 	if h.candidate != b.ID {
 		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}
 	}
-	if h.began.IsZero() { // an earlier process has created it
+	// The replacement was created before the controller restarted.
+	if h.began.IsZero() {
 		h.began, h.requested = time.Now(), a.replacement.requested
 	}
 	if h.stamp != b.UpdatedAt {
@@ -126,7 +135,8 @@ func (h *buildHistory) watch(a *assessment) (started bool) {
 	switch complete := a.lacks == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
-	case !complete && time.Since(h.began) < stalledAfter: // pods that change all the time must not put the move off indefinitely
+	// Restart the wait for health checks only for a limited time, or constant pod churn would delay the takeover forever.
+	case !complete && time.Since(h.began) < stalledAfter:
 		h.completeSince = time.Time{}
 	}
 	started = !h.started && b.Provisioning == tree.Active

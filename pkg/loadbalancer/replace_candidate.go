@@ -14,13 +14,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A candidate is a new load balancer on standby. Each Service adds its own parts to it, and the first of the sharers
-// decides when it is ready.
+// A candidate is a replacement load balancer that has not taken over yet. Each Service that shares the old load balancer
+// adds its own child resources to the candidate. The leader (see sharingServices) decides when it is ready.
 
-// guestWait is how long a replacement waits for the ports of a guest, if the old load balancer serves nobody.
+// guestTimeout is how long a replacement waits for a guest Service to add its ports, if the old load balancer has no
+// clients.
 const guestWait = 90 * time.Second
 
-// findCandidate chooses among the load balancers on standby, and checks what the choice lacks.
+// findCandidate selects the standby load balancer that is to take over, and records which configuration it is missing.
 func (a *assessment) findCandidate(observed *observation, history *buildHistory) {
 	rs := a.replacement
 	restores := !observed.health.Broken && !rs.requested
@@ -40,7 +41,8 @@ func (a *assessment) findCandidate(observed *observation, history *buildHistory)
 	}
 	for i, one := range rs.sharers {
 		if i > 0 && !plan.Serves(one.desired, one.actual) {
-			continue // it can add its ports after the move
+			// The old load balancer does not serve this guest Service either, so it can add its ports after the takeover.
+			continue
 		}
 		on := a.onCandidate(one)
 		if one != observed {
@@ -54,47 +56,53 @@ func (a *assessment) findCandidate(observed *observation, history *buildHistory)
 	}
 }
 
-// hasStarted reports whether there is a candidate that Octavia has created.
+// candidateCreated reports whether a replacement exists and has left PENDING_CREATE.
 func (a *assessment) hasStarted() bool {
 	return a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate
 }
 
-// withAnyCertificate is for the listener of another Service, whose own reconcile knows which certificates were refused.
+// withAnyCertificate clears the listener's certificate references, so that a comparison ignores them. It is used for the
+// listeners of other Services, because only their own reconciles know which certificates were rejected.
 func withAnyCertificate(l tree.Listener) tree.Listener {
 	l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 	return l
 }
 
-// onCandidate returns the observation of one of the sharers as if the candidate served it.
+// observationOnCandidate returns a copy of a Service's observation whose actual and desired states refer to the
+// replacement instead of the old load balancer.
 func (a *assessment) onCandidate(one *observation) *observation {
 	on := one.with(a.candidate)
 	on.desired = a.replacement.desired[slices.Index(a.replacement.sharers, one)]
-	// TLS settings that HAProxy refuses fail the whole candidate. A port that is not served yet can wait until after the move.
+	// If HAProxy rejects TLS settings, the whole replacement fails. So TLS ports that the old load balancer does not
+	// serve yet are added only after the takeover.
 	on.desired.Balancer.Listeners = lists.Filter(on.desired.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Protocol != tree.TerminatedHTTPS || a.replacement.inEffect.Listener(l.Key()) != nil
 	})
 	return on
 }
 
-// with returns an observation for the steps on a load balancer on standby, or on one to be created (nil).
+// withBalancer returns a copy of the observation in which the standby b is the actual load balancer. b is nil if the
+// standby has yet to be created.
 func (observed *observation) with(b *tree.Balancer) *observation {
 	on := *observed
 	on.parts = retry.Parts{}
 	on.actual.Balancer, on.actual.Former, on.actual.NeverCreated = nil, nil, nil
 	if b != nil {
 		on.actual.Balancer = new(*b)
-		on.actual.Balancer.Name = "" // steps name it by its ID
+		// Without a name, step descriptions use the ID, which distinguishes the standby from the serving load balancer.
+		on.actual.Balancer.Name = ""
 		on.actual.Aliases = map[string][]string{b.ID: observed.actual.Aliases[observed.balancerID()]}
 	}
 	return &on
 }
 
-// hasCandidate reports whether the Service is to have its parts on a candidate.
+// hasCandidate reports whether there is a replacement to which this Service has to add its child resources.
 func (observed *observation) hasCandidate() bool {
 	return observed.repair.candidate != nil && slices.Contains(observed.repair.replacement.sharers, observed)
 }
 
-// keepRulesOfCandidate lets the managed security group allow both load balancers.
+// addSecurityRulesForCandidate extends the desired security group, so that it allows traffic from both the old load
+// balancer and its replacement.
 func (observed *observation) keepRulesOfCandidate() {
 	if !observed.hasCandidate() || observed.desired.SecurityGroup == nil {
 		return
@@ -106,7 +114,7 @@ func (observed *observation) keepRulesOfCandidate() {
 	}
 }
 
-// progress returns how far the candidate is.
+// progress returns whether the replacement is absent, still being prepared, or ready to take over.
 func (a *assessment) progress(history *buildHistory) repair.Progress {
 	switch {
 	case a.candidate == nil:
@@ -118,7 +126,7 @@ func (a *assessment) progress(history *buildHistory) repair.Progress {
 	}
 }
 
-// defect returns why the candidate is not going to be ready, or nil.
+// candidateFailure returns an error if the replacement has failed and will not become ready.
 func (a *assessment) defect(history *buildHistory) error {
 	switch b := a.candidate; {
 	case b.Provisioning == tree.PendingCreate:

@@ -36,20 +36,21 @@ func (a *assessment) warmUpLeft(history *buildHistory) (left time.Duration) {
 	return left
 }
 
-// checkResult is what a health monitor has found for the members behind one port.
+// portHealth summarizes the health monitor's results for the members behind one port.
 type checkResult int
 
 const (
-	// notChecked: the pool has no monitor, or no result yet.
+	// notChecked means that the pool has no health monitor, or that the monitor has no result yet.
 	notChecked checkResult = iota
 	somePass
 	allFail
 )
 
-// checkResults has an entry for each port that has members.
+// healthByPort has an entry for each port that has members.
 type checkResults map[tree.Key]checkResult
 
-// checkCandidate sets assessment.failingPort once the health monitors of a complete candidate have run.
+// checkCandidateHealth sets a.failingPort if moving to the replacement would break a port. It does nothing until the
+// replacement is fully configured and its health monitors have run.
 func (c *Controller) checkCandidate(ctx context.Context, a *assessment, history *buildHistory) error {
 	complete := a.candidate != nil && a.lacks == ""
 	if !a.leads || !complete || a.warmUpLeft(history) > 0 {
@@ -60,7 +61,8 @@ func (c *Controller) checkCandidate(ctx context.Context, a *assessment, history 
 		return err
 	}
 	var old checkResults
-	if !a.evidence.NoMembers { // else its results are about other members
+	// If the old load balancer has only stale members, its health results are not comparable.
+	if !a.evidence.NoMembers {
 		old, err = c.readChecks(ctx, a.replacement.old)
 	}
 	if err == nil {
@@ -69,7 +71,7 @@ func (c *Controller) checkCandidate(ctx context.Context, a *assessment, history 
 	return err
 }
 
-// readChecks reads the operating status of the members, which the inventory does not keep current.
+// readPortHealth reads the operating status of the members from Octavia, because the inventory does not keep it current.
 func (c *Controller) readChecks(ctx context.Context, b *tree.Balancer) (_ checkResults, err error) {
 	var members map[string][]tree.Member
 	if hasMonitor(b) {
@@ -94,7 +96,7 @@ func hasMonitor(b *tree.Balancer) bool {
 	return slices.ContainsFunc(b.AllPools(), func(p *tree.Pool) bool { return p.MonitorID != "" })
 }
 
-// listMembers returns the members of all pools, by the ID of the pool, with a call for each.
+// listMembers returns the members of all pools by pool ID. It makes one API call per pool.
 func (c *Controller) listMembers(ctx context.Context, b *tree.Balancer) (all map[string][]tree.Member, err error) {
 	all = map[string][]tree.Member{}
 	for _, pool := range b.AllPools() {
@@ -119,7 +121,8 @@ func resultOf(members []tree.Member) checkResult {
 	}
 }
 
-// failing returns the sorted ports whose members all fail. With old, these are only the ports that it may still serve.
+// failing returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
+// that may still work on the old load balancer.
 func (results checkResults) failing(old checkResults) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
@@ -132,9 +135,11 @@ func (results checkResults) failing(old checkResults) (ports []tree.Key) {
 	return ports
 }
 
-// portToLose returns a port that the old load balancer may still serve, and whose members all fail on the candidate; nil if
-// there is none. If the old one serves nobody, the results that it last reported are outdated. Then one Service whose pods
-// are down does not hold up another, and without any member left, one port does not hold up another.
+// findRegressedPort returns a port that may still work on the old load balancer but whose members all fail on the
+// replacement, or nil.
+// The health results of an old load balancer without clients are outdated, so there are two exceptions. If it has no
+// traffic, a Service whose pods are down does not block another Service that passes its checks. If it has only stale
+// members, a single passing port is enough.
 func (a *assessment) portToLose(old, next checkResults) *tree.Key {
 	lost := next.failing(old)
 	if len(lost) == 0 {

@@ -19,8 +19,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// useCurrentSettings changes a blueprint to what its Services would get if their load balancer were created today. It
-// returns what they would lose by that, and writes nothing.
+// useCurrentSettings updates rs to the load balancer that its Services would get if it were created now. It returns an
+// error if they would lose an address, a feature or an access restriction that way. It changes nothing in the cloud.
 func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec) error {
 	creator, err := c.observeCreator(ctx, rs)
 	if err != nil {
@@ -53,7 +53,8 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 			return err
 		}
 		if samePath {
-			continue // the members keep their weights and subnets
+			// The provider and the VIPs are unchanged, so the members keep their weights and subnets.
+			continue
 		}
 		if err := c.checkNodeGroups(ctx, now, next); err != nil {
 			return notServed(now, err)
@@ -63,7 +64,8 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 	return nil
 }
 
-// observeCreator returns the observation of the Service that would create the next load balancer, if this one were gone.
+// observeCreator simulates the deletion of the current load balancer, and returns the observation of the Service that
+// would then create a new one.
 func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*observation, error) {
 	for _, now := range rs.sharers {
 		in := withoutBalancer(&now.assigned, rs.usersPort != "")
@@ -83,7 +85,8 @@ func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*
 	return nil, errors.New("no Service would create a new load balancer")
 }
 
-// withoutBalancer returns the cloud without the granted load balancer. portStays: a user has created its VIP port.
+// withoutBalancer returns a copy of grant.Input as if the assigned load balancer and its standbys were deleted. portStays
+// is true if a user created the VIP port, which then survives together with its floating IPs.
 func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	in, b := *grant.Input, grant.Balancer
 	in.Index = nil
@@ -106,7 +109,7 @@ func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	return &in
 }
 
-// joining returns the observation of a guest that finds the load balancer which another Service has created.
+// simulateJoining returns the observation that this guest Service would have after another Service has created b.
 func (observed *observation) joining(b tree.Balancer) *observation {
 	old := observed.actual.Balancer
 	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
@@ -145,11 +148,11 @@ func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.De
 	return nil
 }
 
-// assignsAutomatically says why a load balancer cannot get the address of another.
+// slaacExplanation is the message text that explains why a replacement cannot keep an IPv6 address.
 const assignsAutomatically = "its subnet assigns addresses automatically (SLAAC)"
 
-// automaticAddress returns a VIP whose subnet derives addresses from the MAC address of the port, or "". Neutron refuses to
-// give such an address to another port.
+// findSLAACAddress returns a VIP of b whose subnet derives addresses from the port's MAC address, or "". Neutron does not
+// allow such an address to be assigned to another port.
 func (c *Controller) automaticAddress(ctx context.Context, b *tree.Balancer) (string, error) {
 	vips := lists.Filter(b.VIPs(), func(vip tree.VIP) bool { return netutils.IsIPv6String(vip.Address) })
 	if len(vips) == 0 {
@@ -167,7 +170,8 @@ func (c *Controller) automaticAddress(ctx context.Context, b *tree.Balancer) (st
 	return "", nil
 }
 
-// regression returns an error for something that the Service has now, and would not have on the next load balancer.
+// checkRegression returns an error if the Service would lose a port, a feature or an access restriction on the
+// replacement.
 func regression(now, next *observation) error {
 	for _, n := range next.notices {
 		matters := n.NotAsAsked() || n.Reason == spec.SourceRangesNotEnforced || n.Reason == spec.OpenAtGlobalAddress
@@ -193,8 +197,9 @@ func regression(now, next *observation) error {
 	return nil
 }
 
-// checkNodeGroups returns an error if the nodes' own security groups would treat clients in another way behind the next
-// load balancer. Nodes see the address of an amphora, and with the provider ovn that of the client.
+// checkNodeGroups returns an error if, after the replacement, the nodes' own security groups would block clients or stop
+// restricting them. That can happen when the provider changes: the source address that nodes see is the amphora's with
+// the amphora provider, but the client's with ovn.
 func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation) error {
 	if c.options.Config.ManageSecurityGroups {
 		return nil
@@ -215,8 +220,9 @@ func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation
 	return nil
 }
 
-// nodesAllow checks the rules that a managed security group would have against the groups that the nodes have. It returns
-// the worst verdict with its flow, or Unseen if the groups cannot be read.
+// evaluateNodeGroups checks whether the nodes' existing security groups allow the traffic that the load balancer needs,
+// taking the rules of a managed security group as the reference. It returns the most restrictive result and the affected
+// flow, or neutron.Unseen if the groups cannot be read.
 func (c *Controller) nodesAllow(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
 	observed.kube.Config.ManageSecurityGroups = true
 	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)

@@ -6,25 +6,27 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// invalidGuests is what a replacement does to the guests whose Service is invalid.
+// invalidGuests describes how a replacement affects guest Services whose settings are invalid.
 type invalidGuests struct {
-	// err names one that has a port on the old load balancer, or is nil.
+	// err identifies an invalid guest Service that has a port on the old load balancer. It is nil if there is none.
 	err error
-	// losePorts: the replacement lacks a port of one of them, until that Service is corrected.
+	// losePorts is true if the replacement omits the ports of such a Service until its settings are corrected.
 	losePorts bool
 }
 
-// isInvalidGuest reports whether the sharer with this index is an invalid Service that does not lead the replacement.
+// isInvalidGuest reports whether rs.services[i] has invalid settings and is not the leader of the replacement.
 func (rs *replacementSpec) isInvalidGuest(i int) bool { return i > 0 && rs.sharers[i].invalid != nil }
 
-// planInvalidGuests gives each invalid guest the ports that it has, if its mistake does not affect them, and else none.
+// planInvalidGuests decides which listeners each invalid guest Service gets on the replacement. It keeps its current
+// listeners if the invalid setting does not affect them, and otherwise gets none.
 func (rs *replacementSpec) planInvalidGuests() {
 	for i, guest := range rs.sharers {
 		if !rs.isInvalidGuest(i) {
 			continue
 		}
 		desired := &rs.desired[i]
-		desired.SecurityGroup = nil // it stays as it is
+		// Leave the guest's security group unchanged.
+		desired.SecurityGroup = nil
 		desired.Balancer.Listeners = lists.Filter(desired.Balancer.Listeners, func(l tree.Listener) bool { return rs.old.Listener(l.Key()) != nil })
 		if !plan.Serves(guest.desired, guest.actual) {
 			continue
@@ -37,8 +39,8 @@ func (rs *replacementSpec) planInvalidGuests() {
 	}
 }
 
-// describesItsPorts reports whether the desired state of an invalid guest has the listeners that it has now, and allows no
-// other clients.
+// matchesCurrentListeners reports whether the desired state of an invalid guest Service reproduces its current listeners
+// without allowing additional clients.
 func (rs *replacementSpec) describesItsPorts(guest *observation, desired tree.Desired) bool {
 	if !guest.certain.Members || opened(guest, &rs.balancer, desired) != nil {
 		return false
@@ -49,8 +51,8 @@ func (rs *replacementSpec) describesItsPorts(guest *observation, desired tree.De
 	return plan.Lacks(desired, actual) == ""
 }
 
-// onlySettings returns copies of listeners without their members, which follow the nodes, and without the statuses that a
-// failed write of the members leaves.
+// onlySettings returns copies of the listeners for a comparison of their settings. It drops the members, which change
+// with the nodes, and resets the provisioning statuses, which a failed member update leaves in ERROR.
 func onlySettings(listeners []tree.Listener) []tree.Listener {
 	return lists.Map(listeners, func(l tree.Listener) tree.Listener {
 		if l.Provisioning = tree.Active; l.Pool != nil {
@@ -61,8 +63,8 @@ func onlySettings(listeners []tree.Listener) []tree.Listener {
 	})
 }
 
-// veto returns why the guests forbid the replacement, or nil. They have nothing to lose on a load balancer that serves
-// nobody, or from a repair that keeps their ports.
+// blockingError returns an error if invalid guest Services prevent the replacement. They do not prevent it if the old
+// load balancer has no clients, or if it is an automatic repair that keeps their ports.
 func (g invalidGuests) veto(requested, servesNobody bool) error {
 	if servesNobody || !requested && !g.losePorts {
 		return nil

@@ -11,46 +11,52 @@ import (
 )
 
 const (
-	// workingFor is how long after a success Octavia counts as able to create load balancers of that kind.
+	// createSuccessTTL is how long after a successful create Octavia is assumed to be able to create more load balancers
+	// of the same kind.
 	workingFor = 5 * time.Minute
-	// claimPeriod is how long it may take until a granted build is listed, or a freed address is requested again.
+	// reservationTTL is how long the limiter waits for a permitted create to appear in Octavia's list, or for a Service
+	// to request the address that it has freed.
 	claimPeriod = time.Minute
-	// askPeriod is the longest time between two checks of a Service that waits for its turn or for quota.
+	// waiterTTL is how long a Service counts as waiting for the limiter or for quota. A Service that still waits retries
+	// within this time.
 	askPeriod = 90 * time.Second
-	// pendingMemory is how long the start of a build is remembered.
+	// pendingTTL is how long the limiter remembers when a replacement entered PENDING_CREATE.
 	pendingMemory = 24 * time.Hour
 )
 
-// buildKind has the settings that decide whether a load balancer can start. A failure says nothing about another kind.
+// balancerKind holds the settings that determine whether Octavia can start a load balancer. A failure to create one kind
+// says nothing about other kinds.
 type buildKind struct{ provider, flavor, zone, subnet string }
 
 func kindOf(b *tree.Balancer) buildKind {
 	kind := buildKind{provider: b.Provider, flavor: b.FlavorID, zone: b.AvailabilityZone, subnet: b.VIP.SubnetID}
 	if tree.IsAmphora(b.Provider) {
-		kind.provider = "" // the usual default, under any of its names
+		// Treat all aliases of the amphora provider like an unset provider, because it is the usual default.
+		kind.provider = ""
 	}
 	return kind
 }
 
-// buildLimiter lets one Service at a time build a replacement of one kind, in the order in which they have asked, and all
-// of them once one has started. Services are named by their keys. It is safe for concurrent use.
+// createLimiter limits the concurrent creation of replacement load balancers. For each balancerKind, Services proceed one
+// at a time in order of arrival. Once a replacement of that kind has become ACTIVE, they may all proceed. Services are
+// identified by namespace/name. It is safe for concurrent use.
 type buildLimiter struct {
-	// wake is called for a Service that may ask again.
+	// wake is called for a waiting Service when it should call allow again.
 	wake func(service string)
 
 	mu sync.Mutex
-	// worked has when a replacement last became ACTIVE, unless one has failed since.
+	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
 	worked map[buildKind]time.Time
-	// pending has when replacements were first seen in PENDING_CREATE, by ID.
+	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
 	pending          map[string]time.Time
 	waiting, granted map[string]buildTicket
-	// vacating has since when Services are between the deletion of a load balancer and the request for its address.
+	// addressFreedAt records, by Service, when it deleted a load balancer whose address it is about to request again.
 	vacating map[string]time.Time
-	// withoutQuota has when the repairs of Services were last refused for a quota.
+	// withoutQuota records, by Service, when its repair last failed because a quota was exceeded.
 	withoutQuota map[string]time.Time
 }
 
-// buildTicket is the wish of a Service to build, with the times at which it first and last asked.
+// createTicket is a Service's request to create a replacement, with the times of its first and last call to allow.
 type buildTicket struct {
 	kind        buildKind
 	first, last time.Time
@@ -64,8 +70,9 @@ func newBuildLimiter(wake func(service string)) *buildLimiter {
 	}
 }
 
-// allow reports whether the Service may create a load balancer now. building are the IDs of other Services' replacements of
-// that kind in PENDING_CREATE. anyAddress: the new one could get an address that another Service has just freed.
+// allow reports whether the Service may create a load balancer now. pendingIDs are other Services' replacements of the
+// same kind that are in PENDING_CREATE. anyAddress is true if the create specifies no address, so that it could take an
+// address that another Service has just freed.
 func (l *buildLimiter) allow(service string, kind buildKind, building []string, anyAddress bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,7 +103,7 @@ func (l *buildLimiter) allow(service string, kind buildKind, building []string, 
 	return true
 }
 
-// expire forgets what is too old to count.
+// expire removes the entries that are older than their TTL. The caller must hold l.mu.
 func (l *buildLimiter) expire() {
 	dropOlder(l.worked, workingFor)
 	dropOlder(l.pending, pendingMemory)
@@ -122,19 +129,19 @@ func (l *buildLimiter) pendingSince(id string) time.Time {
 	return l.pending[id]
 }
 
-// sawPending notes a replacement in PENDING_CREATE.
+// recordPending records that a replacement was observed in PENDING_CREATE.
 func (l *buildLimiter) sawPending(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pendingSince(id)
 }
 
-// succeeded notes that a replacement has become ACTIVE.
+// recordSuccess records that a replacement has become ACTIVE, and wakes the waiting Services.
 func (l *buildLimiter) succeeded(kind buildKind) {
 	l.release(func() bool { l.worked[kind] = time.Now(); return true })
 }
 
-// failed notes that the build of a Service has failed.
+// recordFailure records that the Service's replacement has failed, and wakes the waiting Services.
 func (l *buildLimiter) failed(service string, kind buildKind) {
 	l.release(func() bool {
 		delete(l.worked, kind)
@@ -143,15 +150,15 @@ func (l *buildLimiter) failed(service string, kind buildKind) {
 	})
 }
 
-// lackedQuota notes that the repair of a Service was refused for a quota.
+// recordQuotaExceeded records that the Service's repair has failed because a quota was exceeded.
 func (l *buildLimiter) lackedQuota(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.withoutQuota[service] = time.Now()
 }
 
-// pauseAfterFailure returns how long a Service leaves the quota of its failed build to others. If another one waits for
-// quota, that is long enough for its next attempt.
+// pauseAfterFailure returns how long the Service has to wait after a failed create. If only other Services are waiting
+// for quota, the pause is long enough for them to retry and use the freed quota.
 func (l *buildLimiter) pauseAfterFailure(service string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,14 +169,16 @@ func (l *buildLimiter) pauseAfterFailure(service string) time.Duration {
 	return failurePause
 }
 
-// vacate notes that the Service deletes a load balancer, and is going to request its address.
+// reserveFreedAddress records that the Service is deleting a load balancer and will request its address again. Until
+// then, allow defers the creates of other Services that could take the address.
 func (l *buildLimiter) vacate(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.vacating[service] = time.Now()
 }
 
-// requested notes that the Service has called Octavia to create a load balancer, which ends vacate and lackedQuota.
+// recordCreateCall records that the Service has called Octavia to create a load balancer. It clears the entries made by
+// reserveFreedAddress and recordQuotaExceeded.
 func (l *buildLimiter) requested(service string) {
 	l.release(func() bool {
 		_, had := l.vacating[service]
@@ -179,7 +188,7 @@ func (l *buildLimiter) requested(service string) {
 	})
 }
 
-// release makes a change, and wakes the waiting Services if that returns true.
+// updateAndWake calls change with the lock held, and wakes the waiting Services if change returns true.
 func (l *buildLimiter) release(change func() bool) {
 	var waiting []string
 	l.mu.Lock()

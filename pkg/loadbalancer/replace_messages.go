@@ -19,7 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// reasons follow "because".
+// repairReasonTexts holds the text that follows "because" in the message for each reason.
 var reasons = map[repair.Reason]string{
 	repair.NothingToDo:       "this Service is not allowed to replace it",
 	repair.HasTraffic:        "it accepts connections",
@@ -43,7 +43,7 @@ func (a *assessment) because() string {
 	return reasons[a.Reason]
 }
 
-// action says what Underlay does with the load balancer.
+// describeAction returns a sentence that tells the user what the controller does with the load balancer, and why.
 func (a *assessment) action() string {
 	switch {
 	case a.Action == repair.Keep:
@@ -57,7 +57,7 @@ func (a *assessment) action() string {
 	}
 }
 
-// whyCreate is the reason in a step that creates the replacement. It names the settings that change.
+// createReason returns the explanation for the step that creates the replacement, including the settings that change.
 func (a *assessment) whyCreate() string {
 	old, next := a.replacement.old, &a.replacement.balancer
 	parts := []string{"replaces " + old.ID + ", because " + a.because()}
@@ -74,7 +74,7 @@ func (a *assessment) whyCreate() string {
 	return strings.Join(parts, "; ")
 }
 
-// brokenState says how a load balancer is broken.
+// brokenState returns the phrase that tells the user in which way the load balancer is broken.
 func (observed *observation) brokenState() string {
 	if observed.health.Unresponsive {
 		return "does not accept updates"
@@ -82,7 +82,8 @@ func (observed *observation) brokenState() string {
 	return "is in ERROR"
 }
 
-// explainRepair turns the verdict into the error, the notices and the progress of an observation.
+// explainRepair describes the repair decision for the user, by setting the observation's error, notices or progress
+// message.
 func (observed *observation) explainRepair(history *buildHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
 	notReplaced := func(advice bool, format string, args ...any) {
@@ -113,7 +114,7 @@ func (observed *observation) explainRepair(history *buildHistory) {
 	}
 }
 
-// whyWaiting says why a request is not being carried out.
+// deferralReason explains why a user-requested replacement is not being carried out yet.
 func (a *assessment) whyWaiting() string {
 	switch {
 	case a.unchecked != nil:
@@ -130,7 +131,8 @@ func (a *assessment) tooManyUnused() string {
 	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
-// awaitsDeletion reports whether the private address has been held up for minutes by the load balancer that was replaced.
+// awaitsDeletion reports whether the previous private address cannot be restored because the replaced load balancer still
+// exists, and holds the address, after several minutes.
 func (a *assessment) awaitsDeletion(history *buildHistory) bool {
 	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.holderOfAddress() != nil
 	return held && time.Since(history.changed) > 3*time.Minute
@@ -151,7 +153,8 @@ func lastAttempt(err error) string {
 	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), advice)
 }
 
-// nextStep returns further sentences about a broken load balancer: what happens next, and what the user can do.
+// adviceForBroken returns the end of the message about a broken load balancer: what happens next, and what the user can
+// do.
 func (a *assessment) nextStep(lastFailure error) string {
 	const askOperators = ". Ask your OpenStack administrator to repair it"
 	rs := a.replacement
@@ -186,7 +189,7 @@ func (a *assessment) nextStep(lastFailure error) string {
 	}
 }
 
-// requestCommand returns the command that requests a replacement; "" if none would follow.
+// requestCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
 func (a *assessment) requestCommand() text.Command {
 	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.sharers[0].actual.Owned {
 		return ""
@@ -205,13 +208,15 @@ func (observed *observation) warnOfReplacement(err error) {
 	}
 }
 
-// servesDespiteError reports whether a broken load balancer has all that the Service needs, and shows no sign of being down.
+// servesDespiteError reports whether a broken load balancer has the configuration that the Service needs, and shows no
+// sign of being down.
 func (observed *observation) servesDespiteError() bool {
 	a, b := &observed.repair, observed.actual.Balancer
 	if a.evidence.State != repair.Broken || a.evidence.Requested || observed.isOutdatedFor(observed) {
 		return false
 	}
-	// A failed update of the load balancer marks all its listeners, and the amphora runs on with its previous configuration.
+	// A failed update of the load balancer puts all its listeners into ERROR, but the amphora keeps running with its
+	// previous configuration.
 	updateFailed := observed.health.Unresponsive || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.Failed })
 	presumed := a.evidence.Traffic == repair.NotReported || a.evidence.Traffic == repair.Unknown && updateFailed
 	return a.evidence.Traffic == repair.Flowing || presumed && !a.evidence.Offline

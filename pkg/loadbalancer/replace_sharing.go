@@ -18,11 +18,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// sharers are the observations of all Services that stay on one load balancer: the owner, the valid guests by name, and
-// the invalid ones. The first one manages a replacement for all.
+// sharingServices holds the observations of the Services that use one load balancer and will stay on it. The owner comes
+// first, then the valid guests by name, then the invalid guests. The first Service is the leader, which manages a
+// replacement for all of them.
 type sharers []*observation
 
-// observeSharers observes the other Services on the load balancer in seen. It reads no load balancer again.
+// observeSharingServices returns the observations of all Services that use the observed load balancer. It reuses the load
+// balancers that were already read.
 func (c *Controller) observeSharers(ctx context.Context, observed *observation) (all sharers, err error) {
 	for i, service := range observed.servicesOn(observed.actual.Balancer) {
 		one := observed
@@ -61,17 +63,18 @@ func (observed *observation) hasJoined() bool {
 	return observed.actual.Owned || plan.Serves(observed.desired, observed.actual) || tagged
 }
 
-// publish reports whether one of the Services has the address in its status.
+// haveInStatus reports whether one of the Services has the address in its status.
 func (all sharers) publish(address string) bool {
 	return slices.ContainsFunc(all, func(one *observation) bool { return slices.Contains(spec.ShownAddresses(one.kube.Service), address) })
 }
 
-// has reports whether a Service (nil: none) is among them.
+// has reports whether s is one of the Services. s may be nil.
 func (all sharers) has(s *v1.Service) bool {
 	return s != nil && slices.ContainsFunc(all, func(one *observation) bool { return one.kube.Service.UID == s.UID })
 }
 
-// leaving returns the Services that have ended or moved, and still have a listener on the load balancer.
+// departingServices returns the Services that still have a listener on the load balancer, although they no longer need a
+// load balancer or are moving to another one.
 func (all sharers) leaving() (found []*v1.Service) {
 	for _, l := range lists.Pointers(all[0].actual.Balancer.Listeners) {
 		for _, name := range servicesOfListener(l) {
@@ -83,7 +86,8 @@ func (all sharers) leaving() (found []*v1.Service) {
 	return found
 }
 
-// checkLeaving returns an error while a Service that moves to another load balancer still publishes this one's address.
+// checkDepartingServices returns an error if a Service that is moving to another load balancer still has this load
+// balancer's address in its status.
 func (all sharers) checkLeaving() error {
 	for _, s := range all.leaving() {
 		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.publish) {
@@ -93,7 +97,8 @@ func (all sharers) checkLeaving() error {
 	return nil
 }
 
-// servicesOn returns the Services that want a load balancer, and have their name on this one. The observed one is first.
+// servicesOn returns the observed Service, followed by the other Services that need a load balancer and appear in the
+// name, the tags or the child resources of b.
 func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	all := []*v1.Service{observed.kube.Service}
 	for _, name := range lists.Unique(slices.Concat(slices.Concat(b.ServicesOfParts()...), b.Tags, []string{b.Name})) {
@@ -105,8 +110,9 @@ func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	return all
 }
 
-// strangerOn returns the name on a listener that may be another cluster's; "" if there is none. A Service that is gone
-// was ours if it has our cluster name, and no members or one of our nodes.
+// unknownServiceOn returns a Service name from b's listeners that may belong to another cluster, or "". A name that
+// matches no existing Service still counts as this cluster's if it contains this cluster's name, and the listener either
+// has no members or has one of this cluster's nodes as a member.
 func (observed *observation) strangerOn(b *tree.Balancer) string {
 	nodes := spec.NodeAddresses(observed.kube.Nodes)
 	for _, l := range lists.Pointers(b.Listeners) {
@@ -122,7 +128,7 @@ func (observed *observation) strangerOn(b *tree.Balancer) string {
 	return ""
 }
 
-// serviceNamed returns the Service that a name on the observed load balancer stands for, or nil.
+// serviceNamed returns the Service that a resource name or tag on the observed load balancer refers to, or nil.
 func (observed *observation) serviceNamed(name string) *v1.Service {
 	if slices.Contains(observed.actual.Aliases[observed.balancerID()], name) {
 		return observed.kube.Service

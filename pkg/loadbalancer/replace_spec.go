@@ -20,27 +20,31 @@ import (
 
 // replacementSpec describes the load balancer that would replace another.
 type replacementSpec struct {
-	// inEffect is that of the health of old.
+	// old is the load balancer to replace. inEffect is its last successfully applied configuration (see health.Status).
 	old, inEffect *tree.Balancer
 	sharers       sharers
-	// usersPort is the VIP port of old if a user has created it; else "".
+	// userVIPPortID is the ID of the old load balancer's VIP port if a user created that port, and otherwise "".
 	usersPort string
-	// balancer has its final addresses, and no listeners. desired is what each of the sharers wants of it.
+	// balancer is the replacement with its final addresses and without listeners. desired[i] is the desired state of
+	// services[i] on the replacement.
 	balancer tree.Balancer
 	desired  []tree.Desired
-	// request is the digest of the last request that it fulfills. requested: old does not fulfill that one.
+	// request is the digest of the latest value of the replace annotation that the replacement fulfills. requested is
+	// true if the old load balancer does not fulfill that value, so that this replacement is user-requested.
 	request   string
 	requested bool
-	// harm is why it must not replace old, or nil.
+	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
 	harm error
-	// automaticAddress is a VIP of old that no other port can get, or "".
+	// slaacAddress is a VIP of the old load balancer that was assigned by SLAAC and so cannot move to another port, or
+	// "".
 	automaticAddress string
 	invalidGuests    invalidGuests
 }
 
 var errNotOurs = errors.New("it was not created for a Service of this cluster")
 
-// newReplacementSpec describes a load balancer like the old one or, if requested, one with the current settings of its Services.
+// newReplacementSpec describes the replacement of the Services' load balancer. It uses the Services' current settings if
+// the user requested the replacement, and otherwise copies the old load balancer's settings.
 func (c *Controller) newReplacementSpec(ctx context.Context, all sharers, inEffect *tree.Balancer, requested bool) (*replacementSpec, error) {
 	first := all[0]
 	old := first.actual.Balancer
@@ -52,7 +56,7 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharers, inEffe
 	if err != nil && !cloud.Forbidden(err) {
 		return nil, err
 	}
-	// Other providers name their own ports in other ways.
+	// A user's port is recognized by its name, and only the port naming of the amphora and ovn providers is known.
 	knownNames := tree.IsAmphora(old.Provider) || old.Provider == tree.OVN
 	if rs.balancer.VIP.PortID == old.VIP.PortID || knownNames && slices.ContainsFunc(ports, tree.OutlivesBalancer) {
 		rs.usersPort = old.VIP.PortID
@@ -73,13 +77,14 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharers, inEffe
 	return rs, nil
 }
 
-// identity returns the load balancer without its listeners, and with the tags of the Services that stay.
+// baseBalancer returns the replacement load balancer without listeners, tagged for the Services that will use it.
 func (all sharers) identity() tree.Balancer {
 	first := all[0]
 	b, old, cluster := first.desired.Balancer, first.actual.Balancer, first.kube.Cluster
 	b.Listeners, b.VIPQoSPolicyID = nil, old.VIPQoSPolicyID
 	if !plan.Alone(first.desired, first.actual) && strings.HasPrefix(old.Name, owner.ServicePrefix) {
-		b.Name = old.Name // guests know it by this name
+		// Keep the name, because guest Services find the shared load balancer by it.
+		b.Name = old.Name
 	}
 	if !first.actual.Owned {
 		b.Description, b.VIPSecurityGroupIDs = old.Description, old.VIPSecurityGroupIDs
@@ -98,13 +103,13 @@ func (all sharers) identity() tree.Balancer {
 	return b
 }
 
-// names returns the tags of the Services.
+// serviceTags returns the tag that identifies each of the Services on the load balancer.
 func (all sharers) names() []string {
 	return lists.Map(all, func(one *observation) string { return one.desired.BalancerName })
 }
 
-// onNewBalancer returns the desired state without the ports that other Services have, and without the requests to reset
-// TLS settings, which a new listener does not need.
+// desiredOnReplacement returns the Service's desired state for a new load balancer. It omits the ports that other
+// Services occupy, and the empty values that reset TLS settings, because a new listener already has the defaults.
 func onNewBalancer(observed *observation) tree.Desired {
 	desired := observed.desired
 	desired.Balancer.Listeners = plan.AvailableListeners(observed.desired, observed.actual)
@@ -122,7 +127,8 @@ func onNewBalancer(observed *observation) tree.Desired {
 	return desired
 }
 
-// check returns what any replacement would lose or open.
+// checkSafety returns an error if a replacement is unsafe regardless of its settings: the load balancer is not this
+// cluster's alone, a Service is invalid, or a listener, an L7 policy or an access restriction would be lost.
 func (rs *replacementSpec) check() error {
 	first := rs.sharers[0]
 	ofAService := first.ours() && strings.HasPrefix(rs.old.Name, owner.ServicePrefix)
@@ -158,13 +164,15 @@ func notServed(now *observation, why error) error {
 	return fmt.Errorf("the Service %s would not work on a new load balancer: %s", keyOf(now.kube.Service), cloud.Text(why))
 }
 
-// opened returns an error if the next load balancer would allow clients that the Service's present one blocks.
+// checkAccessNotWidened returns an error if the replacement would allow clients that the Service's current load balancer
+// blocks.
 func opened(now *observation, next *tree.Balancer, desired tree.Desired) error {
 	checked := *next
 	checked.Listeners = desired.Balancer.Listeners
 	allowsAll := func(rule tree.RuleMatch) bool { return tree.ParseRange(rule.RemotePrefix).Bits() == 0 }
 	if group := desired.SecurityGroup; next.Provider == tree.OVN && group != nil && !slices.ContainsFunc(group.Rules, allowsAll) {
-		checked.Listeners = now.desired.Balancer.Listeners // the group enforces the same source ranges
+		// With ovn, the security group enforces the source ranges instead of the listeners.
+		checked.Listeners = now.desired.Balancer.Listeners
 	}
 	if what := plan.Opens(now.desired, now.actual, &checked); what != "" {
 		return fmt.Errorf("a new load balancer would allow more clients: %s, and Service %s does not specify this restriction", what, keyOf(now.kube.Service))
@@ -172,7 +180,8 @@ func opened(now *observation, next *tree.Balancer, desired tree.Desired) error {
 	return nil
 }
 
-// movable reports whether the Services are known by a floating IP alone.
+// reachedOnlyByFloatingIP reports whether clients reach the Services only through a floating IP, which can be moved to a
+// replacement.
 func (rs *replacementSpec) movable() bool {
 	first := rs.sharers[0]
 	public := first.desired.FloatingIP != nil && slices.ContainsFunc(first.actual.FloatingIPs, rs.old.Behind)
@@ -180,7 +189,8 @@ func (rs *replacementSpec) movable() bool {
 	return public && !usesVIP
 }
 
-// final returns the replacement with the listeners of all Services, at the addresses of the old load balancer.
+// atOldAddresses returns the desired replacement with the listeners of all Services and the addresses of the old load
+// balancer.
 func (rs *replacementSpec) final() tree.Desired {
 	desired := rs.desired[0]
 	desired.Balancer = rs.balancer
@@ -193,7 +203,8 @@ func (rs *replacementSpec) final() tree.Desired {
 	return desired
 }
 
-// temporary returns the replacement at any address, so that it can exist beside the old load balancer.
+// atTemporaryAddress returns the desired replacement without a fixed address, so that it can coexist with the old load
+// balancer.
 func (rs *replacementSpec) temporary() tree.Desired {
 	desired := rs.final()
 	b, private := &desired.Balancer, rs.old.Public().Address
@@ -214,7 +225,8 @@ func (rs *replacementSpec) temporary() tree.Desired {
 	return desired
 }
 
-// restored returns the replacement of a temporary load balancer, at the private address of the one before that.
+// atRestoredAddress returns the desired replacement for a load balancer that has a temporary address. It requests the
+// private address of the original load balancer.
 func (rs *replacementSpec) restored() tree.Desired {
 	desired := rs.final()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
@@ -222,14 +234,15 @@ func (rs *replacementSpec) restored() tree.Desired {
 	return desired
 }
 
-// origin returns that of the replacement, which has yet to restore the given private address ("": none).
+// origin returns the history to store on the replacement: its predecessors and the replace requests that it fulfills.
+// restores is the private address that still has to be restored afterwards, or "".
 func (rs *replacementSpec) origin(restores string) owner.Origin {
 	origin := rs.sharers[0].successorOf(rs.old.Origin(), rs.old.ID)
 	origin.Restores = restores
 	return origin.Fulfilling(rs.request, rs.sharers[0].intent.FulfilledRequests(rs.old))
 }
 
-// matches reports whether a load balancer on standby was built from a blueprint like this one.
+// matches reports whether the standby load balancer b was created from an equivalent replacement spec.
 func (rs *replacementSpec) matches(b *tree.Balancer) bool {
 	want, origin := &rs.balancer, b.Origin()
 	fits := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
@@ -242,7 +255,8 @@ func (rs *replacementSpec) matches(b *tree.Balancer) bool {
 	return samePurpose && sameKind && !hasFormerSharer
 }
 
-// sameProvider reports whether a load balancer has the wanted provider; "" is any.
+// sameProvider reports whether the actual provider is the wanted one or an alias of it. An empty wanted matches any
+// provider.
 func sameProvider(wanted, actual string) bool {
 	aliases := tree.IsAmphora(wanted) && tree.IsAmphora(actual)
 	return wanted == "" || wanted == actual || aliases
@@ -253,8 +267,9 @@ func setOrigin(desired *tree.Desired, origin owner.Origin) {
 	b.Tags, b.Description = origin.Write(desired.Cluster, b.Tags, b.Description)
 }
 
-// trial returns the trial for a load balancer that the Service no longer has, or nil. It is the record of that load
-// balancer if the process stopped after the deletion.
+// trial returns the ACTIVE trial load balancer of a Service whose real load balancer is already deleted, or nil. A trial
+// is created before that deletion to test that creation works. If the controller restarts in between, the trial is the
+// record of the deleted load balancer's settings and address.
 func (observed *observation) trial() *tree.Balancer {
 	if observed.actual.Balancer != nil {
 		return nil
@@ -262,8 +277,9 @@ func (observed *observation) trial() *tree.Balancer {
 	return lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return owner.IsTrialName(b.Name) && b.Provisioning == tree.Active })
 }
 
-// setOriginOfNew completes the desired state of a Service without a load balancer. A new one has the current settings, and
-// so fulfills any request.
+// setOriginOfNew adds the replacement history (owner.Origin) to the desired state of a Service that has no load balancer.
+// A new load balancer gets the current settings, so it fulfills any replace annotation. If a trial load balancer exists,
+// the history, the private address and the QoS policy are taken from it.
 func (observed *observation) setOriginOfNew() {
 	origin := observed.originAfterLoss().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := observed.trial(); trial != nil {

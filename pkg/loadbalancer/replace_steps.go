@@ -13,11 +13,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// maxSingleListeners is how many listeners are added to a candidate one by one. More are created with it, which is
-// quicker, but Octavia leaves the VIP port behind if a quota has no room for them.
+// maxListenersAddedSeparately is the largest number of listeners that are added to a replacement one by one. A larger
+// number is included in the call that creates the load balancer. That is faster, but Octavia leaks the VIP port if the
+// call exceeds a quota.
 const maxSingleListeners = 4
 
-// steps returns the outline of all that the verdict leads to, for a dry run.
+// steps returns an outline of all steps of the failover or replacement, as shown in a dry run.
 func (a *assessment) steps() (steps []step.Step) {
 	if !a.leads || a.Action == repair.Keep {
 		return nil
@@ -39,7 +40,7 @@ func (a *assessment) steps() (steps []step.Step) {
 	return steps
 }
 
-// build returns the step that creates a candidate.
+// createStep returns the step that creates the replacement next to the old load balancer.
 func (a *assessment) build(history *buildHistory) step.Step {
 	desired := a.replacement.temporary()
 	if a.restoresAddress(history) {
@@ -51,8 +52,8 @@ func (a *assessment) build(history *buildHistory) step.Step {
 	return plan.CreateReplacement(desired, a.whyCreate())
 }
 
-// restoresAddress reports whether the next candidate gets the private address of an earlier load balancer. One that is built
-// for another reason gets it too, unless that would hold it up.
+// restoresAddress reports whether the next replacement requests the private address of the original load balancer. A
+// replacement that is needed for another reason also requests it, unless that would cause a delay.
 func (a *assessment) restoresAddress(history *buildHistory) bool {
 	rs := a.replacement
 	possible := a.evidence.Displaced && a.evidence.Movable && rs.balancer.HasVIP(rs.old.VIP.Address)
@@ -60,18 +61,19 @@ func (a *assessment) restoresAddress(history *buildHistory) bool {
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
-// holderOfAddress returns the load balancer on standby that has the private address to restore, or nil.
+// holderOfAddress returns the standby load balancer that occupies the private address to be restored, or nil.
 func (a *assessment) holderOfAddress() *tree.Balancer {
 	return lists.Find(a.replacement.sharers[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
 
-// move returns the steps that let the candidate take over.
+// takeoverSteps returns the steps that move the floating IPs from the old load balancer to its replacement.
 func (a *assessment) move() []step.Step {
 	first := a.replacement.sharers[0]
 	return append(plan.MarkFloatingIPs(first.desired, first.actual), first.moveFloatingIPs(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
 
-// moveFloatingIPs returns the steps for all floating IPs of a load balancer, the published one first; none if to is nil.
+// moveFloatingIPs returns the steps that move all floating IPs between two load balancers, starting with the published
+// address. It returns no steps if to is nil.
 func (observed *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
 	for _, f := range slices.Concat(observed.assigned.Input.FloatingIPs, observed.assigned.Input.Unlisted) {
 		if to == nil || !from.Behind(*f) {
@@ -86,7 +88,7 @@ func (observed *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []s
 	return steps
 }
 
-// recreate returns the steps that delete the load balancer, and create another at its addresses.
+// recreateSteps returns the steps that delete the load balancer and create another at its addresses.
 func (a *assessment) recreate() []step.Step {
 	first, old := a.replacement.sharers[0], a.replacement.old
 	return append(plan.MarkFloatingIPs(first.desired, first.actual),
@@ -94,7 +96,7 @@ func (a *assessment) recreate() []step.Step {
 		plan.CreateReplacement(a.replacement.final(), a.whyCreate()))
 }
 
-// unusedStandby returns the load balancers on standby that this Service has to delete.
+// unusedStandby returns the standby load balancers that are no longer needed and that this Service has to delete.
 func (observed *observation) unusedStandby() []*tree.Balancer {
 	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.problem() != nil
 	lastToLeave := observed.kube.leaving && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
@@ -108,8 +110,8 @@ func deleteStandby(b *tree.Balancer) step.Step {
 	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no Service publishes its address"}
 }
 
-// givesUpAddress reports whether the private address of the previous load balancer is not going to be restored: it is
-// taken, or a Service has published the present one.
+// shouldAbandonRestore reports whether to stop trying to restore the previous load balancer's private address. That is
+// the case if Octavia keeps rejecting the address, or if a Service has already published the temporary address.
 func (a *assessment) givesUpAddress(history *buildHistory) bool {
 	rs := a.replacement
 	restores := a.evidence.State == repair.Healthy && a.evidence.Displaced && !a.evidence.Requested
@@ -117,7 +119,8 @@ func (a *assessment) givesUpAddress(history *buildHistory) bool {
 	return restores && (published || history.refusals >= maxRefusals)
 }
 
-// giveUpAddress returns the step that removes the record of that address.
+// abandonRestoreStep returns the step that removes the address to be restored from the load balancer's tags or
+// description, which makes its temporary address permanent.
 func (a *assessment) giveUpAddress() step.Step {
 	b := a.replacement.old
 	origin := b.Origin()

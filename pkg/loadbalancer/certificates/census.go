@@ -14,19 +14,21 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Census finds the certificates that earlier processes, and earlier Services of the same name, have left. It is safe for concurrent use.
+// Census tracks which Services have certificates in Barbican, including certificates stored before a restart or for a
+// deleted Service of the same name. It is safe for concurrent use.
 type Census struct {
 	// Barbican may be nil.
 	Barbican cloudapi.Certificates
 
 	mu    sync.Mutex
 	taken bool
-	// names are those under which the cluster may have certificates.
+	// names is the set of Barbican secret names under which the cluster may have certificates.
 	names map[string]bool
 }
 
-// Take returns the certificates of the cluster the first time, and again if asked to: this process knows what it stores
-// and deletes itself. Without Barbican, or the right to use it, there are none.
+// Take lists the cluster's certificates in Barbican. Later calls return nil unless again is true or Barbican was
+// unavailable, because the process tracks its own changes. The result is empty if the cloud has no Barbican or the
+// credentials may not use it.
 func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
 	c.mu.Lock()
 	taken := c.taken
@@ -48,7 +50,7 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	return all
 }
 
-// note records whether there may be certificates of a name.
+// setMayExist records whether certificates with this name may exist.
 func (c *Census) note(name string, some bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +62,7 @@ func (c *Census) note(name string, some bool) {
 	}
 }
 
-// found reports whether a Service of this name may have certificates.
+// mayHaveCertificates reports whether Barbican may hold certificates for a Service of this name.
 func (c *Census) found(service owner.Service) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

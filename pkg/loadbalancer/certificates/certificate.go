@@ -38,13 +38,15 @@ type Certificate struct {
 	key func() any
 }
 
-// Read reads a Secret of the type kubernetes.io/tls. It refuses a certificate that Octavia or HAProxy would refuse.
+// Read parses a Secret of type kubernetes.io/tls. It returns an error for a certificate that Octavia or HAProxy would
+// reject.
 func Read(secret *v1.Secret) (*Certificate, error) {
 	if secret.Type != v1.SecretTypeTLS {
 		return nil, fmt.Errorf("its type is %q, not %q", secret.Type, v1.SecretTypeTLS)
 	}
 	for _, field := range []string{v1.TLSCertKey, v1.TLSPrivateKeyKey} {
-		if len(secret.Data[field]) == 0 { // cert-manager creates the Secret before it has the certificate
+		// cert-manager creates the Secret before the certificate is issued.
+		if len(secret.Data[field]) == 0 {
 			return nil, fmt.Errorf("%s is empty", field)
 		}
 	}
@@ -93,9 +95,9 @@ func checkLeaf(leaf *x509.Certificate) error {
 
 var weakSignatures = []x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.DSAWithSHA1, x509.ECDSAWithSHA1}
 
-// checkStrength returns an error if OpenSSL refuses a certificate of the chain at security level 2, the default of the
-// amphora's distributions. HAProxy would then refuse the configuration of all listeners. The signature of a self-signed
-// certificate does not count.
+// checkStrength returns an error if OpenSSL rejects a certificate of the chain at security level 2, the default in
+// amphora images. HAProxy would then reject the configuration of all listeners. The signature of a self-signed
+// certificate is not checked.
 // Source: openssl/ssl/t1_lib.c, ssl_security_cert.
 func checkStrength(chain []*x509.Certificate) error {
 	for i, c := range chain {
@@ -123,8 +125,8 @@ func (c *Certificate) Check(now time.Time) error {
 	return nil
 }
 
-// PKCS12 is the certificate with its chain and its key as a PKCS #12 file without a password. Two
-// calls never give the same bytes.
+// PKCS12 encodes the certificate, its chain and its key as a PKCS #12 file without a password. The bytes differ on every
+// call.
 func (c *Certificate) PKCS12() ([]byte, error) {
 	file, err := pkcs12.Modern2023.Encode(c.key(), c.leaf, slices.Clone(c.chain), "")
 	if err != nil {

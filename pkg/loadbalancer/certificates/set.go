@@ -19,21 +19,23 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Secrets gives one Secret, nil if there is none.
+// Secrets is a function that returns the named Secret, or nil if it does not exist.
 type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 
-// Set has the certificates of one Service in Barbican. It lists them once, so that a Service at rest makes no calls.
-// It is not safe for concurrent use.
+// Set manages the certificates of one Service in Barbican. It caches their list, so that reconciling an unchanged Service
+// makes no API calls. It is not safe for concurrent use.
 type Set struct {
 	// Barbican and Secrets may be nil.
 	Barbican cloudapi.Certificates
 	Secrets  Secrets
 	Census   *Census
 	Service  owner.Service
-	// Memory has what Barbican, Octavia or HAProxy has refused.
+	// Memory holds the backoff for failed Barbican calls, and for certificates that Barbican, Octavia or HAProxy
+	// rejected.
 	Memory *retry.Memory
-	// DefaultRef is the certificate in cloud.conf, which every Service may use. ExternalStore is container-store=external,
-	// with which no reference is checked. In both cases, Barbican may be reachable only for Octavia.
+	// DefaultRef is the certificate in cloud.conf, which every Service may use. ExternalStore is true for
+	// container-store=external. CheckForeign skips DefaultRef, and with ExternalStore all references, because in these
+	// cases only Octavia may be able to reach the store.
 	DefaultRef    string
 	ExternalStore bool
 
@@ -41,8 +43,8 @@ type Set struct {
 	listed bool
 	// pending are the certificates that are yet to be stored, by PendingRef.
 	pending map[string]pending
-	// foreign has, for references that the Service names itself, the Service of another namespace whose certificate it
-	// is, or "".
+	// otherNamespaceOwners caches lookups of the certificate references that the Service specifies directly. The value is
+	// the Service in another namespace that owns the certificate, or "" if there is none.
 	foreign map[string]string
 }
 
@@ -53,8 +55,8 @@ type pending struct {
 
 const listKey = "list certificates"
 
-// Stored returns the certificates that the cluster stored for the Service. One that is not expected to have any needs
-// no call.
+// Stored returns the certificates that the cluster has stored for the Service. It does not call Barbican if expected is
+// false and no certificates are known for the Service.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
 	case s.listed || !expected && len(s.stored) == 0 && !s.Census.found(s.Service):
@@ -76,12 +78,12 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 	return slices.Clone(s.stored), nil
 }
 
-// updateCensus tells the census whether the Service may have certificates, so that it keeps no name without one.
+// updateCensus records in the Census whether the Service may have certificates, so that unused names are dropped.
 func (s *Set) updateCensus() {
 	s.Census.note(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
 }
 
-// scheduleOf returns when a failed call to Barbican is repeated: after an outage within a minute.
+// scheduleOf returns the backoff for a failed Barbican call. During an outage, calls are retried within a minute.
 func scheduleOf(err error) retry.Schedule {
 	if errors.Is(err, cloud.ErrUnavailable) {
 		return retry.Schedule{First: 15 * time.Second, Limit: 30 * time.Second}
@@ -89,11 +91,12 @@ func scheduleOf(err error) retry.Schedule {
 	return retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 }
 
-// Forget makes the next caller ask Barbican: somebody may have deleted a certificate.
+// Forget invalidates the cached list of certificates, for example because one may have been deleted externally.
 func (s *Set) Forget() { s.listed = false }
 
-// Choose returns the certificate to serve for each of the named Secrets, after Stored: the one that the Secret has now
-// or, where anybody refuses that, the last good one. b is the Service's load balancer, or nil.
+// Choose returns the certificate to serve for each of the named Secrets. That is the Secret's current certificate or, if
+// it is invalid or was rejected, the last good one. Call Stored first, and pass its error as listErr. b is the Service's
+// load balancer, or nil.
 func (s *Set) Choose(ctx context.Context, cluster owner.Cluster, names []string, b *tree.Balancer, listErr error) map[string]spec.Certificate {
 	s.pending = map[string]pending{}
 	chosen := make(map[string]spec.Certificate, len(names))
@@ -109,7 +112,8 @@ func (s *Set) Choose(ctx context.Context, cluster owner.Cluster, names []string,
 	return chosen
 }
 
-// current returns the reference of the certificate that a Secret has now, a pending one where it is yet to be stored.
+// currentRef returns the Barbican reference of the Secret's current certificate, or a placeholder (PendingRef) if the
+// certificate is not stored yet.
 func (s *Set) current(ctx context.Context, cluster owner.Cluster, name string) (string, error) {
 	if s.Secrets == nil {
 		return "", errors.New("this program does not read Secrets")
@@ -141,8 +145,8 @@ func (s *Set) current(ctx context.Context, cluster owner.Cluster, name string) (
 	return next.PendingRef(), nil
 }
 
-// lastGood returns the reference of a stored certificate of the Secret, or "": best one that is served and not refused,
-// then the latest that is not refused, then one that is served.
+// lastGood returns the reference of the best stored certificate of the Secret, or "". It prefers a certificate that is in
+// use and was not rejected, then the latest that was not rejected, then any that is in use.
 func (s *Set) lastGood(secret string, served []tree.Certificate) string {
 	var best tree.Certificate
 	bestRank := 0
@@ -161,15 +165,15 @@ func (s *Set) lastGood(secret string, served []tree.Certificate) string {
 	return best.Ref
 }
 
-// Served returns those of the stored certificates that a listener of the load balancer (nil: none) has.
+// Served returns the stored certificates that a listener of b uses. b may be nil.
 func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 	return slices.DeleteFunc(slices.Clone(stored), func(c tree.Certificate) bool {
 		return b == nil || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(l.Settings.Refs(), c.Ref) })
 	})
 }
 
-// AllStored reports whether the load balancer has no other certificates than these. A new one then gets the last good
-// ones, even if it was a certificate that this one refused.
+// AllStored reports whether every certificate that b uses is in stored. If so, a replacement can fall back to the last
+// good certificates, even if a bad certificate caused b to fail.
 func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	return !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.ContainsFunc(l.Settings.Refs(), func(ref string) bool {
@@ -178,8 +182,9 @@ func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	})
 }
 
-// Blame takes the failure of a request with these references for a refusal of the certificates among them that the
-// error names, or that replace another of their Secret. It reports whether there are any; Choose then passes them over.
+// Blame attributes a failed request to some of the certificates in refs: any that err mentions, and any that replaces
+// another certificate of the same Secret. Choose skips these certificates until their backoff expires. Blame reports
+// whether it found any.
 func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed bool) {
 	for _, c := range s.stored {
 		replaces := slices.ContainsFunc(s.stored, func(other tree.Certificate) bool {
@@ -193,7 +198,7 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 	return blamed
 }
 
-// Store stores a pending certificate. If Barbican refuses it, Choose passes it over for a while.
+// Store uploads a pending certificate to Barbican. If that fails, Choose skips the certificate until its backoff expires.
 func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	next := s.pending[pendingRef]
 	defer s.updateCensus()
@@ -205,7 +210,8 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	case err == nil:
 		s.stored = append(s.stored, next.Certificate)
 	case errors.Is(err, cloud.ErrAmbiguous):
-		s.Forget() // the next list shows whether it exists
+		// The upload may have succeeded, so list the certificates again.
+		s.Forget()
 	default:
 		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), scheduleOf(err))
 	}
@@ -215,7 +221,8 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 // ErrNotDeletable means that Barbican will never let us delete a certificate.
 var ErrNotDeletable = errors.New("it is left in Barbican")
 
-// Delete deletes a certificate. One that may not be deleted is no longer the Service's.
+// Delete deletes a certificate from Barbican. If Barbican does not permit that, Delete still removes the certificate from
+// the Set, and returns an error that wraps ErrNotDeletable.
 func (s *Set) Delete(ctx context.Context, ref string) error {
 	err := cloud.IgnoreNotFound(s.Barbican.DeleteCertificate(ctx, ref))
 	switch {
@@ -229,9 +236,9 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 	return err
 }
 
-// CheckForeign returns an error if a new reference among the listeners is that of a certificate which a controller
-// stored for a Service of another namespace. It has that namespace's private key, and is deleted at its renewal. b is
-// the Service's load balancer, or nil. If Barbican cannot tell, the error wraps that of the cloud.
+// CheckForeign returns an error if a listener newly refers to a certificate that a controller stored for a Service in
+// another namespace. Such a certificate contains that namespace's private key, and is deleted when it is renewed. b is
+// the Service's load balancer, or nil. If the lookup in Barbican fails, the result wraps that error.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
 	if s.Barbican == nil || s.ExternalStore {
 		return nil
@@ -257,7 +264,8 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 
 const lookUpKey = "look up certificates"
 
-// lookUp finds out whose a certificate is. Credentials that may not list certificates have stored none.
+// lookUpOwner finds and caches whether a Service in another namespace owns the certificate. A Forbidden error counts as
+// no owner, because credentials that cannot list certificates have not stored any.
 func (s *Set) lookUp(ctx context.Context, ref string) error {
 	memory := cmp.Or(s.Memory, &retry.Memory{})
 	if err := memory.Held(lookUpKey); err != nil {
@@ -274,7 +282,8 @@ func (s *Set) lookUp(ctx context.Context, ref string) error {
 	}
 	s.foreign[ref] = ""
 	for _, c := range all {
-		id := c.Ref[strings.LastIndex(c.Ref, "/")+1:] // Octavia reads no more of a reference
+		// Octavia uses only the last path segment of a reference, so compare only that.
+		id := c.Ref[strings.LastIndex(c.Ref, "/")+1:]
 		if service := owner.ServiceOfCertificate(c.Name); strings.Contains(strings.ToLower(ref), id) && !strings.HasPrefix(service, s.Service.Namespace+"/") {
 			s.foreign[ref] = service
 		}

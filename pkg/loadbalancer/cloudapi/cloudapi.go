@@ -1,8 +1,8 @@
-// Package cloudapi has the calls that load balancers need of Octavia, Neutron and Barbican.
+// Package cloudapi defines the Octavia, Neutron and Barbican calls that the load balancer controller uses.
 //
-// Every method is one API call unless it says otherwise (a list over 1,000 objects pages). Errors are classified as
-// internal/cloud says; a write to a load balancer that is not ACTIVE gives cloud.ErrBusy. The caller owns all results
-// unless stated otherwise.
+// Every method makes one API call unless documented otherwise, except that lists of over 1,000 objects are paginated.
+// Errors are classified by package internal/cloud. A write to a load balancer that is not ACTIVE returns cloud.ErrBusy.
+// The caller may modify all results unless documented otherwise.
 package cloudapi
 
 import (
@@ -16,46 +16,47 @@ import (
 
 // Errors of CreateLoadBalancer for which the error class alone is not specific enough.
 var (
-	// ErrAddressTaken: Octavia reports that the address is in use.
+	// ErrAddressTaken means that Octavia reports the requested address as in use.
 	ErrAddressTaken = fmt.Errorf("%w for its address", cloud.ErrInvalid)
-	// ErrProvider: the provider failed for a reason of its own.
+	// ErrProvider means that Octavia's provider driver failed with an internal error.
 	ErrProvider = fmt.Errorf("%w by its provider", cloud.ErrUnavailable)
 )
 
 // ErrNoGateway means that no router connects the port's subnet to the floating IP's network.
 var ErrNoGateway = fmt.Errorf("%w without a router", cloud.ErrInvalid)
 
-// Cloud has the calls of Octavia and Neutron. In those that list, an empty id means: all of the project.
+// Cloud is the interface to Octavia and Neutron. List methods return all objects of the project if the ID is empty.
 type Cloud interface {
-	// APIVersion is the newest API version; cached by the implementation for an hour.
+	// APIVersion returns the newest API version that Octavia supports. The implementation caches it for an hour.
 	APIVersion(ctx context.Context) (tree.Version, error)
-	// LoadBalancers lists without listeners and pools. If an additional VIP has its own port and Octavia does not
-	// report it, it is looked up in the shared list of ports.
+	// LoadBalancers lists load balancers without their listeners and pools. If an additional VIP has its own port and
+	// Octavia does not report it, the port is looked up in the cached list of ports.
 	LoadBalancers(ctx context.Context, query BalancerQuery) ([]tree.Balancer, error)
-	// Listeners lists with Pool set to one that has its ID only.
+	// Listeners lists the listeners of a load balancer. In each listener's Pool, only the ID is set.
 	Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error)
-	// Pools lists with MemberIDs, MonitorID and UpdatedAt, Members and Monitor nil.
+	// Pools lists the pools of a load balancer. MemberIDs, MonitorID and UpdatedAt are set; Members and Monitor are nil.
 	Pools(ctx context.Context, balancerID string) ([]tree.Pool, error)
 	Members(ctx context.Context, poolID string) ([]tree.Member, error)
-	// Monitors lists those of the project.
+	// Monitors lists all health monitors of the project.
 	Monitors(ctx context.Context) ([]tree.Monitor, error)
 	Monitor(ctx context.Context, id string) (tree.Monitor, error)
-	// StatusMembers reads the status tree: the members of every pool by pool id,
-	// with target, name and statuses; their other fields are nil.
+	// StatusMembers returns the members in Octavia's status tree, by pool ID. They have their target, name and statuses;
+	// their other fields are nil.
 	StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error)
 
-	// CreateLoadBalancer creates the whole tree in one call. The result has the ids that Octavia returns, including the
-	// VIP's port and address.
+	// CreateLoadBalancer creates a load balancer with all its child resources in one call. The result has the IDs that
+	// Octavia returns, and the VIP's port and address.
 	CreateLoadBalancer(ctx context.Context, desired tree.Balancer) (tree.Balancer, error)
 	// UpdateLoadBalancer writes the fields that are not nil.
 	UpdateLoadBalancer(ctx context.Context, id string, change BalancerChange) error
 	DeleteLoadBalancer(ctx context.Context, id string, cascade bool) error
-	// FailoverLoadBalancer replaces its backing resources, such as amphorae; usually admin only.
+	// FailoverLoadBalancer replaces the load balancer's backing resources, such as amphorae. It usually requires the
+	// admin role.
 	FailoverLoadBalancer(ctx context.Context, id string) error
 
-	// CreateListener creates a listener over an existing pool ("": none).
+	// CreateListener creates a listener with an existing pool as its default pool, or without a pool if poolID is empty.
 	CreateListener(ctx context.Context, balancerID, poolID string, desired tree.Listener) (tree.Listener, error)
-	// UpdateListener writes settings, tags and default pool where not nil.
+	// UpdateListener writes the fields of change that are not nil.
 	UpdateListener(ctx context.Context, id string, change ListenerChange) error
 	DeleteListener(ctx context.Context, id string) error
 
@@ -63,10 +64,10 @@ type Cloud interface {
 	CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error)
 	UpdatePool(ctx context.Context, id string, change PoolChange) error
 	DeletePool(ctx context.Context, id string) error
-	// SetMembers replaces all members (identity: tree.Target).
+	// SetMembers replaces all members of the pool. Existing members are matched by their tree.Target.
 	SetMembers(ctx context.Context, poolID string, members []tree.Member) error
-	// CreateMember, UpdateMember and DeleteMember are for providers without batch updates; an update writes what is not
-	// nil.
+	// CreateMember, UpdateMember and DeleteMember are for providers without batch updates. UpdateMember writes the fields
+	// that are not nil.
 	CreateMember(ctx context.Context, poolID string, member tree.Member) error
 	UpdateMember(ctx context.Context, poolID, id string, member tree.Member) error
 	DeleteMember(ctx context.Context, poolID, id string) error
@@ -74,44 +75,46 @@ type Cloud interface {
 	UpdateMonitor(ctx context.Context, id string, change tree.Monitor) error
 	DeleteMonitor(ctx context.Context, id string) error
 
-	// FloatingIPs lists those of any project that are attached to a port, or all of the project ("").
+	// FloatingIPs lists the floating IPs attached to a port, whichever project owns them. If portID is empty, it lists
+	// all floating IPs of this project.
 	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
-	// CreateFloatingIP creates it on the port; subnetID "" and address "" mean any.
+	// CreateFloatingIP creates a floating IP on the requested port. If SubnetID or Address is empty, Neutron chooses it.
 	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
-	// UpdateFloatingIP attaches it to the port and address of a VIP, detaches it (no port)
-	// or leaves it (nil), and writes the description where not nil.
+	// UpdateFloatingIP attaches a floating IP to the given VIP. A VIP without a port detaches it, and a nil VIP leaves
+	// the attachment unchanged. The description is written unless it is nil.
 	UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteFloatingIP(ctx context.Context, id string) error
 	// ExternalNetworks lists router:external networks; cached for ten minutes.
 	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
-	// UsableNetworks lists the ids of the networks that are the project's, shared with it or external; cached for ten
-	// minutes. Only roles such as admin see others.
+	// UsableNetworks lists the IDs of the networks that the project owns, that are shared with it or that are external.
+	// Only roles such as admin see other networks. The result is cached for ten minutes.
 	UsableNetworks(ctx context.Context) ([]string, error)
 	// Subnets lists all subnets that the project sees; cached for ten minutes.
 	Subnets(ctx context.Context) ([]tree.Subnet, error)
-	// Gateways returns the external networks of the routers on a subnet: a call for their
-	// ports, and one for each router.
+	// Gateways returns the external networks of the routers on a subnet. It makes one call to list the router ports, and
+	// one call for each router.
 	Gateways(ctx context.Context, subnetID string) (tree.Gateways, error)
 
-	// SecurityGroups lists with rules: those of this name, or all of the project ("").
+	// SecurityGroups lists the security groups with this name, including their rules. An empty name matches all groups of
+	// the project.
 	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
 	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error)
 	DeleteSecurityGroup(ctx context.Context, id string) error
-	// CreateRules creates all rules in one call, or none.
+	// CreateRules creates all rules atomically in one call.
 	CreateRules(ctx context.Context, groupID, description string, rules []tree.RuleMatch) error
 	DeleteRule(ctx context.Context, id string) error
-	// Ports lists the project's ports, from a shared list at most maxAge
-	// old (0: read now). The caller must not modify it.
+	// Ports lists the project's ports from a shared cache that is at most maxAge old. A maxAge of 0 forces a fresh read.
+	// The caller must not modify the result.
 	Ports(ctx context.Context, maxAge time.Duration) ([]tree.Port, error)
-	// SetPortGroups replaces the port's groups if it still has this revision (If-Match), else cloud.ErrBusy. The shared
-	// list is updated with the result.
+	// SetPortGroups replaces the port's security groups and updates the port cache. It returns cloud.ErrBusy if the port
+	// no longer has the given revision (If-Match).
 	SetPortGroups(ctx context.Context, portID string, revision int, groupIDs []string) error
 	// DescribePort writes a port's description.
 	DescribePort(ctx context.Context, portID, description string) error
 }
 
-// ConditionalCloud is a Cloud that can write a floating IP on the condition that it is still as it was seen. Otherwise the
-// error is cloud.ErrBusy. A write can cost further calls, to learn the floating IP's revision.
+// ConditionalCloud is a Cloud that can update or delete a floating IP only if it has not changed since it was observed.
+// If it has changed, the methods return cloud.ErrBusy. They may make extra calls to read the floating IP's revision.
 type ConditionalCloud interface {
 	UpdateUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP) error
@@ -126,18 +129,18 @@ type StatisticsCloud interface {
 type BalancerQuery struct {
 	ID, Name string
 	Tag      string
-	// StatusOnly asks for id and statuses alone: what a waiter polls.
+	// StatusOnly requests only the ID and the statuses, which is enough for polling.
 	StatusOnly bool
 }
 
-// BalancerChange is an update of a load balancer; nil leaves a field.
+// BalancerChange is an update of a load balancer. Nil fields are left unchanged.
 type BalancerChange struct {
 	Name, Description   *string
 	Tags                []string
 	VIPSecurityGroupIDs []string
 }
 
-// ListenerChange is an update of a listener; nil leaves a field.
+// ListenerChange is an update of a listener. Nil fields are left unchanged.
 type ListenerChange struct {
 	Settings tree.ListenerSettings
 	Name     *string
@@ -145,7 +148,7 @@ type ListenerChange struct {
 	PoolID   *string
 }
 
-// PoolChange is an update of a pool; nil leaves a field.
+// PoolChange is an update of a pool. Nil fields are left unchanged.
 type PoolChange struct {
 	Settings tree.PoolSettings
 	Name     *string
@@ -155,9 +158,10 @@ type PoolChange struct {
 // FloatingIPRequest is a floating IP to be created. FixedIP is the port address that it maps to.
 type FloatingIPRequest struct{ NetworkID, SubnetID, Address, PortID, FixedIP, Description string }
 
-// Certificates keeps certificates where Octavia reads them.
+// Certificates is the interface to Barbican, from which Octavia reads TLS certificates.
 type Certificates interface {
-	// StoredCertificates lists the certificates with this name, of any cluster, or all in the project ("").
+	// StoredCertificates lists the certificates with this name, whichever cluster stored them. An empty name matches all
+	// certificates of the project.
 	StoredCertificates(ctx context.Context, name string) ([]tree.Certificate, error)
 	// StoreCertificate stores a PKCS #12 file without a password, and returns its reference.
 	StoreCertificate(ctx context.Context, desired tree.Certificate, pkcs12 []byte) (ref string, err error)

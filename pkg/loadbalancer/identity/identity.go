@@ -1,11 +1,11 @@
-// Package identity finds the identity with which a cluster marks its load balancers:
+// Package identity determines the UID with which a cluster tags its load balancers. It uses the first that is available:
 //
-//	the UID of kube-system can be read              → that
-//	it is forbidden, and load balancers that are
-//	provably those of our Services carry a UID      → that: it could be read when they were made
-//	it is forbidden                                 → the UID of the Service default/kubernetes
+//  1. The UID of the kube-system namespace.
+//  2. If reading that namespace is forbidden, the UID on load balancers that provably belong to this cluster's Services.
+//     They were tagged while the namespace was still readable.
+//  3. The UID of the Service default/kubernetes.
 //
-// Objects with another mark of ours get the right one when the UID can be read again.
+// Objects that were tagged with the fallback UID are retagged once kube-system can be read again.
 package identity
 
 import (
@@ -26,12 +26,13 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// retryPeriod is the time to the next attempt after a Forbidden error.
+// retryPeriod is how long to wait before reading the UID of kube-system again after a Forbidden error.
 const retryPeriod = 5 * time.Minute
 
-// Source is safe for concurrent use.
+// Source determines and caches the identity of the cluster. It is safe for concurrent use.
 type Source struct {
-	// Name is --cluster-name. ReadUID reads that of kube-system, Services lists all.
+	// Name is the value of --cluster-name. ReadUID reads the UID of the kube-system namespace. Services lists all
+	// Services of the cluster.
 	Name      string
 	ReadUID   func(context.Context) (string, error)
 	Services  func() []*v1.Service
@@ -39,11 +40,11 @@ type Source struct {
 
 	mu    keylock.Mutex
 	known *owner.Cluster
-	// retryAt is when to read the UID again; zero: never.
+	// retryAt is when to read the UID again. It is zero once the UID has been read successfully.
 	retryAt time.Time
 }
 
-// Cluster returns the identity.
+// Cluster returns the identity of the cluster, which it determines on first use.
 func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
 	unlock, err := s.mu.Lock(ctx)
 	if err != nil {
@@ -68,7 +69,8 @@ func (s *Source) read(ctx context.Context) error {
 			klog.FromContext(ctx).Info("The cluster identity is now readable; load balancers will be marked with it", "uid", uid)
 			s.known.UID = uid
 		}
-		return nil // on an error, the other mark stays in use
+		// If the UID still cannot be read, the fallback identity stays in use.
+		return nil
 	}
 	cluster := owner.Cluster{Name: s.Name, UID: uid}
 	for _, service := range s.Services() {
@@ -85,7 +87,7 @@ func (s *Source) read(ctx context.Context) error {
 	return err
 }
 
-// fromBalancers returns the cluster UID in the marks of this cluster's load balancers, "" where none has one.
+// uidFromBalancers returns the cluster UID with which this cluster's load balancers are tagged, or "" if there is none.
 func (s *Source) fromBalancers(ctx context.Context) (uid string, err error) {
 	in, now := &assign.Input{Cluster: owner.Cluster{Name: s.Name}, Services: s.Services()}, time.Now()
 	if !slices.ContainsFunc(in.Services, func(s *v1.Service) bool { return spec.BalancerID(s) != "" }) {

@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// unready reports whether an endpoint is one that may wait for its gate.
+// unready reports whether an endpoint is neither ready nor terminating, so that its pod may be waiting for the gate.
 func unready(e discovery.Endpoint) bool {
 	return !ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Terminating, false) && e.TargetRef != nil && len(e.Addresses) > 0
 }
@@ -24,8 +24,8 @@ func anyUnready(all []*discovery.EndpointSlice) bool {
 	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, unready) })
 }
 
-// amend returns the EndpointSlices as they will be when the gates of their pods are open, so that the members need no
-// change then. It does not modify its input.
+// markGatedPodsReady returns copies of the EndpointSlices in which pods that wait only for the readiness gate are ready.
+// The members then need no update when the gate opens.
 func amend(all []*discovery.EndpointSlice, find func(name string) *pod) []*discovery.EndpointSlice {
 	var amended []*discovery.EndpointSlice
 	for _, original := range all {
@@ -44,8 +44,8 @@ func amend(all []*discovery.EndpointSlice, find func(name string) *pod) []*disco
 	return amended
 }
 
-// WithGatedPodsReady returns the EndpointSlices of a Service in which pods count as ready if they wait only for their
-// load balancers. It reads the pods once, if some are not ready.
+// WithGatedPodsReady returns the Service's EndpointSlices, with pods marked as ready if they wait only for the readiness
+// gate. It lists the pods from the API server only if an endpoint is unready.
 func WithGatedPodsReady(ctx context.Context, client kubernetes.Interface, service *v1.Service, all []*discovery.EndpointSlice) ([]*discovery.EndpointSlice, error) {
 	pods, err := readPods(ctx, client, service, all)
 	if err != nil || len(pods) == 0 {
@@ -54,7 +54,7 @@ func WithGatedPodsReady(ctx context.Context, client kubernetes.Interface, servic
 	return amend(all, func(name string) *pod { return pods[name] }), nil
 }
 
-// readPods reads the pods of a Service by name, if some are not ready.
+// readPods returns the Service's pods by name. It returns nil without an API call if no endpoint is unready.
 func readPods(ctx context.Context, client kubernetes.Interface, service *v1.Service, all []*discovery.EndpointSlice) (map[string]*pod, error) {
 	if !anyUnready(all) || len(service.Spec.Selector) == 0 {
 		return nil, nil
@@ -70,13 +70,14 @@ func readPods(ctx context.Context, client kubernetes.Interface, service *v1.Serv
 	return pods, nil
 }
 
-// WaitingPod is a pod that would be ready if its load balancers had it.
+// WaitingPod is a pod that is ready except for the load balancer readiness gate.
 type WaitingPod struct {
 	Name  string
 	Since time.Time
 }
 
-// Waiting reads which pods of a Service wait for its load balancer, if some are not ready.
+// Waiting returns the Service's pods that wait only for the readiness gate, sorted by name. It lists the pods from the
+// API server only if an endpoint is unready.
 func Waiting(ctx context.Context, client kubernetes.Interface, service *v1.Service, all []*discovery.EndpointSlice) ([]WaitingPod, error) {
 	pods, err := readPods(ctx, client, service, all)
 	var found []WaitingPod

@@ -43,13 +43,14 @@ const (
 	monitorPollInterval = 3 * time.Second
 	// recheckInterval is the time between two periodic checks. Synced triggers one earlier.
 	recheckInterval = 30 * time.Second
-	// waitingEventDelay is how long pods wait before an event says so.
+	// waitingEventDelay is how long pods must have waited before a Warning event is recorded on their Service.
 	waitingEventDelay = time.Minute
-	// maxReloadWait is for how long changes of other members make a new one wait again, so that no gate waits forever.
+	// maxReloadWait limits how long changes to other members, which reload HAProxy, can restart a new member's wait for
+	// its health checks. Without the limit, a gate might never open.
 	maxReloadWait = 3 * time.Minute
 	// maxChecks bounds how many load balancers are read at the same time.
 	maxChecks = 8
-	// waiting is the index of the pods that wait, by namespace.
+	// waitingIndex is the name of the informer index that lists, by namespace, the pods that wait for the gate.
 	waiting = "waiting"
 )
 
@@ -57,11 +58,12 @@ const (
 type Options struct {
 	// Kubernetes reads pods and writes their condition.
 	Kubernetes kubernetes.Interface
-	// Endpoints gives the EndpointSlices of a Service.
+	// Endpoints returns the EndpointSlices of a Service.
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
-	// Services are those whose members are pods.
+	// Services returns the Services whose load balancers have pods as members.
 	Services func() []*v1.Service
-	// Members are those of a Service's load balancer by pool, with their statuses; nil without a load balancer.
+	// Members returns the members of a Service's load balancer with their statuses, by pool ID. It returns nil if the
+	// Service has no load balancer.
 	Members func(context.Context, *v1.Service) (map[string][]tree.Member, error)
 	// Config has the timing of health monitors.
 	Config config.LoadBalancer
@@ -70,35 +72,37 @@ type Options struct {
 	Events  *telemetry.DedupRecorder
 }
 
-// Gates opens the gates of pods. A nil *Gates has nothing to do.
+// Gates is the controller that opens the readiness gate of pods, by setting their condition. Run and Synced do nothing on
+// a nil *Gates.
 type Gates struct {
 	options  Options
 	informer cache.SharedIndexInformer
 	start    func()
 	started  chan struct{}
-	// watchFailed: an attempt to list or watch pods has failed.
+	// watchFailed is true if an attempt to list or watch pods has failed.
 	watchFailed atomic.Bool
-	// checks has the Services to check, by "namespace/name"; "namespace/" stands for no Service. It is nil until pods
-	// are watched.
+	// checks is the queue of Services to check, keyed by "namespace/name". The key "namespace/" is for pods that no
+	// Service selects. The queue is nil until pods are watched.
 	checks workqueue.TypedDelayingInterface[string]
 
 	mu sync.Mutex
-	// failures are why the members of a Service are not as they should be.
+	// failures holds, by Service key, the error that prevents the Service's members from being updated.
 	failures map[string]string
-	// members has the Services that have a pod, by the UIDs of both, while it waits.
+	// members holds the memberships of each waiting pod, by pod UID and then by Service UID.
 	members map[types.UID]map[types.UID]membership
 }
 
-// membership is a pod in the load balancer of one Service.
+// membership is the state of a waiting pod in the load balancer of one Service.
 type membership struct {
-	// first is when this process first saw it there. A new process waits again, and so never opens a gate too early.
-	// since is when it first saw it beside others, the ids of all members.
+	// firstObserved is when this process first observed the pod as a member. After a restart the wait begins again, so a
+	// gate never opens too early.
+	// stableSince is when memberIDs, the IDs of all members of the load balancer, last changed.
 	first, since time.Time
 	others       string
 	joined       bool
 }
 
-// New returns Gates, without a call.
+// New returns a Gates controller. It makes no API calls.
 func New(o Options) *Gates {
 	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{}}
 	g.start = sync.OnceFunc(func() { close(g.started) })
@@ -126,13 +130,14 @@ func New(o Options) *Gates {
 	})
 	errWatch := g.informer.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) { g.watchFailed.Store(true) })
 	if err := errors.Join(errHandler, errTransform, errWatch); err != nil {
-		klog.Background().Error(err, "Pods with a readiness gate cannot be watched") // fails only if the informer is already running
+		// These calls fail only if the informer is already running.
+		klog.Background().Error(err, "Pods with a readiness gate cannot be watched")
 	}
 	return g
 }
 
-// Endpoints returns the EndpointSlices of a Service whose members are pods. Pods that only wait for
-// their load balancers are ready in them. The first call begins to watch pods.
+// Endpoints returns the EndpointSlices of a Service whose members are pods, with pods marked as ready if they wait only
+// for the readiness gate. The first call starts the pod informer.
 func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 	g.start()
 	all, err := g.options.Endpoints(ctx, service)
@@ -146,8 +151,8 @@ func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discover
 	}), nil
 }
 
-// synced waits for the initial list of pods. It returns false if the API server does not provide it: pods with the gate
-// then stay unready, as in their EndpointSlices.
+// waitForCacheSync waits for the initial list of pods. It returns false if the list fails or times out. Pods with the
+// gate then stay unready, as in their EndpointSlices.
 func (g *Gates) synced(ctx context.Context) bool {
 	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, syncTimeout, true, func(context.Context) (bool, error) {
 		return g.informer.HasSynced() || g.watchFailed.Load(), nil
@@ -164,7 +169,8 @@ func (g *Gates) podChanged(before, after any) {
 		was = &pod{}
 	case is == nil:
 		is = &pod{ObjectMeta: was.ObjectMeta}
-	case was.UID != is.UID: // a new pod with the same name, as in a StatefulSet
+	// The pod was recreated with the same name, as in a StatefulSet.
+	case was.UID != is.UID:
 		g.podChanged(was, nil)
 		was = &pod{}
 	}
@@ -172,10 +178,12 @@ func (g *Gates) podChanged(before, after any) {
 		g.mu.Lock()
 		delete(g.members, was.UID)
 		g.mu.Unlock()
-		g.checks.Add(is.Namespace + "/") // for the metric
+		// Trigger a check, so that the metric of waiting pods is updated.
+		g.checks.Add(is.Namespace + "/")
 	}
 	if was.complete == is.complete || is.ready {
-		return // its EndpointSlices say that it is ready
+		// Either nothing relevant changed, or the pod is ready and the EndpointSlice change triggers the update.
+		return
 	}
 	services := lists.Filter(g.options.Services(), is.selectedBy)
 	for _, service := range services {
@@ -187,8 +195,8 @@ func (g *Gates) podChanged(before, after any) {
 	}
 }
 
-// Synced is called when the members of a Service are as they should be, or with the reason why not. After a Service has
-// ended, a call without a reason drops the last one.
+// Synced records the result of updating a Service's members, and rechecks the waiting pods. When a Service no longer
+// needs a load balancer, call it with a nil error to drop the stored failure.
 func (g *Gates) Synced(namespace, name string, err error) {
 	if g == nil {
 		return
@@ -204,9 +212,10 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	}
 }
 
-// waiting are the pods of a namespace that wait.
+// waitingPods returns the pods in a namespace that wait only for the readiness gate.
 func (g *Gates) waiting(namespace string) []*pod {
-	objects, _ := g.informer.GetIndexer().ByIndex(waiting, namespace) // the index exists
+	// ByIndex fails only for an unknown index.
+	objects, _ := g.informer.GetIndexer().ByIndex(waiting, namespace)
 	pods := make([]*pod, 0, len(objects))
 	for _, object := range objects {
 		if p, ok := object.(*pod); ok {
@@ -216,7 +225,7 @@ func (g *Gates) waiting(namespace string) []*pod {
 	return pods
 }
 
-// Run opens gates from the first call of Endpoints until ctx ends.
+// Run runs the controller until ctx is canceled. It stays idle until Endpoints is first called.
 func (g *Gates) Run(ctx context.Context) {
 	if g == nil {
 		return
@@ -242,8 +251,8 @@ func (g *Gates) Run(ctx context.Context) {
 	workers.Wait()
 }
 
-// check looks at the pods that wait for one Service, and opens the gates of those that wait for no
-// other.
+// check updates the memberships of the waiting pods for the Service with this key. It then opens the gate of each pod
+// that has joined the load balancers of all its Services.
 func (g *Gates) check(ctx context.Context, key string) {
 	namespace, name, _ := strings.Cut(key, "/")
 	pods := g.waiting(namespace)
@@ -274,8 +283,7 @@ func (g *Gates) hasAll(p *pod, services []*v1.Service) bool {
 	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.members[p.UID][s.UID].joined })
 }
 
-// checkMembers compares pods with the members of a Service's load balancer, and returns those that have to
-// wait for it.
+// checkMembers compares pods with the members of a Service's load balancer, and returns the pods that must keep waiting.
 func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*pod) []*pod {
 	if len(pods) == 0 {
 		return nil
@@ -318,7 +326,8 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 	return late
 }
 
-// observe notes the state of a pod in a Service's load balancer, and returns it with the age of the pod's members.
+// observe records and returns the state of a pod in a Service's load balancer. It also returns how long health checks
+// have had to evaluate the pod.
 func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, others string) (verdict, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -329,7 +338,8 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	if !known {
 		m.first, m.since = time.Now(), time.Now()
 	}
-	// Each change reloads HAProxy, which counts a server as up again whose first check has not ended.
+	// Restart the wait when the members change. Each change reloads HAProxy, which then counts a server as up again if
+	// its first health check had not finished.
 	if m.others != others && !m.joined && time.Since(m.first) < maxReloadWait {
 		m.since, m.others = time.Now(), others
 	}
@@ -358,10 +368,13 @@ func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, e
 	g.options.Events.Event(service, signals.PodsWait, reason, fmt.Sprintf("%d pods are waiting for the load balancer, including %s: %s", len(pods), first.Name, reason))
 }
 
-// open sets the condition of a pod. service is one that it waited for, nil: there is none.
+// openGate sets the pod's readiness gate condition to True. A failure is reported as an event on service, which is nil if
+// no Service selects the pod.
 func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, message string) {
-	patch, _ := json.Marshal(map[string]any{ // plain values
-		"metadata": map[string]any{"uid": p.UID}, // do not patch a new pod with the same name
+	// Marshaling these plain values cannot fail.
+	patch, _ := json.Marshal(map[string]any{
+		// The UID makes the patch fail on a new pod with the same name.
+		"metadata": map[string]any{"uid": p.UID},
 		"status": map[string]any{"conditions": []v1.PodCondition{{
 			Type: Gate, Status: v1.ConditionTrue, Reason: reason, Message: text.Message(message), LastTransitionTime: metav1.Now(),
 		}}},
@@ -372,7 +385,8 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 	switch {
 	case err == nil:
 		log.Info("The pod counts as ready", "reason", message)
-	case apierrors.IsNotFound(err), invalid.Field == "metadata.uid", ctx.Err() != nil: // it is gone, or another has its name
+	// There is nothing to retry if the pod was deleted or recreated, or if the controller is stopping.
+	case apierrors.IsNotFound(err), invalid.Field == "metadata.uid", ctx.Err() != nil:
 	default:
 		key := p.Namespace + "/"
 		if service != nil {
@@ -385,9 +399,10 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 	}
 }
 
-// count updates the metric of the pods that wait.
+// updateWaitingMetric sets the gauge of pods that wait for the readiness gate.
 func (g *Gates) count() {
-	g.mu.Lock() // an older count must not be set last
+	// The lock prevents another worker from overwriting the gauge with an older count.
+	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := 0
 	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waiting) {

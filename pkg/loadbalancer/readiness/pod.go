@@ -16,20 +16,21 @@ import (
 // Gate is the type of the readiness gate, and of the condition that opens it.
 const Gate v1.PodConditionType = "loadbalancer.openstack.org/member"
 
-// gatesNotReady is the reason of the condition Ready that the kubelet gives where containers are
-// ready and a gate is not. A pod whose node is lost has another one.
+// gatesNotReady is the reason that the kubelet sets on the Ready condition if the containers are ready but a readiness
+// gate is not. A pod on a lost node has a different reason.
 // Source: https://github.com/kubernetes/kubernetes/blob/v1.34.0/pkg/kubelet/status/generate.go
 const gatesNotReady = "ReadinessGatesNotReady"
 
-// kubeletTimeout is how long a kubelet may take to see that a gate is open. One that takes longer is
-// gone, and so are its pods.
+// kubeletTimeout is how long a kubelet may take to mark a pod as ready after its gate has opened. After that, the kubelet
+// and its pods are assumed to be down.
 const kubeletTimeout = time.Minute
 
-// pod is the cached data of a pod; only the name if it has no gate.
+// pod is the subset of a v1.Pod that the informer caches. For a pod without the gate, it has only identifying metadata.
 type pod struct {
 	metav1.ObjectMeta
 	addresses []string
-	// complete: the pod is ready except possibly for the gate. The time is when that began.
+	// readyIgnoringGate is true if the pod meets all readiness conditions other than Gate. since is when its containers
+	// became ready.
 	complete bool
 	since    time.Time
 	// openedAt is when the gate was opened, zero while it is closed; ready is the readiness that the kubelet reports.
@@ -37,7 +38,7 @@ type pod struct {
 	ready    bool
 }
 
-// newPod reads a pod.
+// newPod converts a v1.Pod to its cached form.
 func newPod(p *v1.Pod) *pod {
 	few := &pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion}}
 	if !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool { return g.ConditionType == Gate }) {
@@ -65,11 +66,11 @@ func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
 	return ptr.Deref(lists.First(p.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == kind }), v1.PodCondition{})
 }
 
-// waits reports whether the pod waits only for its load balancers.
+// waitsForGate reports whether the closed readiness gate is all that keeps the pod from being ready.
 func (p *pod) waits() bool { return p.complete && p.openedAt.IsZero() }
 
-// serves reports whether the pod is to be a member although its EndpointSlices do not have it as
-// ready: nothing but the gate is missing, or it is open and they do not show that yet.
+// shouldBeMember reports whether the pod should be a member although its EndpointSlices list it as unready. That is the
+// case if it waits only for the gate, or if the gate is open and the EndpointSlices have not caught up.
 func (p *pod) serves() bool {
 	return p.complete && (p.ready || p.openedAt.IsZero() || time.Since(p.openedAt) < kubeletTimeout)
 }

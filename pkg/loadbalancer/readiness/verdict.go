@@ -10,24 +10,25 @@ import (
 )
 
 const (
-	// heartbeat is the time after which Octavia learns a result of a health monitor.
+	// heartbeatInterval is how long an amphora may take to report a health check result to Octavia.
 	// Source: octavia/common/config.py, heartbeat_interval.
 	heartbeat = 10 * time.Second
-	// monitorTimeout is how long a member waits for a health monitor that has no result, or fails for all members,
-	// unless the monitor itself is slower.
+	// monitorTimeout is how long a pod waits if the health monitor has no result or fails for all members. The wait is
+	// longer if the monitor needs more time to detect a failure.
 	monitorTimeout = time.Minute
 )
 
-// verdict is the state of a pod in a load balancer; higher is worse.
+// memberState is the state of a pod in a load balancer. Higher values are further from ready.
 type verdict int
 
 const (
 	joined verdict = iota
-	// unproven: it is ONLINE, as every new member is until its checks have failed.
+	// onlineUnconfirmed means that the member is ONLINE, but too new for that to be reliable: every new member is ONLINE
+	// until its health checks fail.
 	unproven
-	// unchecked: its health monitor has no result yet.
+	// unchecked means that the health monitor has no result for the member yet.
 	unchecked
-	// failing: its health monitor finds that it does not answer, while others do.
+	// failing means that the member fails its health checks, and either is new or other members pass.
 	failing
 	missing
 )
@@ -42,7 +43,8 @@ func (v verdict) String() string {
 	}[v]
 }
 
-// proofTime is the age from which a member of all these ports is ONLINE only if it answers.
+// confirmationDelay returns how long a new member must exist before ONLINE proves that it passes the health checks of all
+// these ports.
 func proofTime(ports []spec.PodPort) time.Duration {
 	var longest time.Duration
 	for _, port := range ports {
@@ -51,24 +53,25 @@ func proofTime(ports []spec.PodPort) time.Duration {
 	return longest + heartbeat
 }
 
-// evaluateMembers returns the state of a waiting pod in a load balancer. pools are the members of the load balancer,
-// nil if there is none; age is how long the pod is known to be a member.
+// evaluateMembers returns the state of a waiting pod in a load balancer. pools holds the members by pool ID, and is nil
+// if there is no load balancer. age is how long the pod is known to have been a member. The result is:
 //
-//	no pool has a target of some port, ACTIVE          → missing, unless that port waits for its certificate
-//	it is ONLINE, and younger than proofTime           → unproven
-//	its health monitor has no result, for a minute     → unchecked
-//	its health monitor fails, another member's does not → failing: who replaces that one loses requests
-//	else                                               → joined
+//	missing            if a port has no ACTIVE member for the pod, unless the port waits for its certificate
+//	onlineUnconfirmed  if the member is ONLINE, but younger than confirmationDelay
+//	unchecked          if the health monitor has no result, until monitorTimeout
+//	failing            if the member fails while another passes, so that continuing a rollout would lose requests
+//	joined             otherwise
 //
-// So a health monitor that fails for all members, or never has a result, blocks no pod.
+// A health monitor that fails for all members, or never has a result, therefore blocks a pod only until the timeout.
 func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.Member, age time.Duration) verdict {
 	ports = slices.DeleteFunc(slices.Clone(ports), func(port spec.PodPort) bool { return len(port.Targets[pod]) == 0 })
 	if len(ports) == 0 || pools == nil {
 		return missing
 	}
 	worst := joined
-	free := maps.Clone(pools) // ports with the same target have a pool each
-	// The ports that must have a pool choose first.
+	// Match each pool only once, because ports with the same target have separate pools.
+	free := maps.Clone(pools)
+	// Ports that need a TLS Secret are matched last, because they may not have a pool yet.
 	for _, needsSecret := range []bool{false, true} {
 		for _, port := range ports {
 			if port.NeedsSecret != needsSecret {
@@ -89,7 +92,8 @@ func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.M
 	return worst
 }
 
-// findMember returns a pool that has one of the targets as an ACTIVE member, and its index; -1 for none.
+// findMember returns the ID of a pool that has one of the targets as an ACTIVE member, and the index of that member. The
+// index is -1 if there is none.
 func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool string, at int) {
 	for id, members := range pools {
 		at := slices.IndexFunc(members, func(m tree.Member) bool {
@@ -113,7 +117,7 @@ func hasPool(pools map[string][]tree.Member, port spec.PodPort) bool {
 	return false
 }
 
-// health evaluates the result of the health monitor for a member.
+// evaluateHealth returns the state of members[at] according to its operating status.
 func health(members []tree.Member, at int, age, proof time.Duration) verdict {
 	patient := age < max(monitorTimeout, proof)
 	switch status := members[at].Operating; {

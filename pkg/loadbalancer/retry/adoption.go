@@ -6,26 +6,27 @@ import (
 	"time"
 )
 
-// adoptionPause is how long no load balancer is tagged after one was last seen in ERROR, or after a tag with an unknown
-// outcome. Octavia tries for ten minutes to reach an amphora.
+// adoptionPause is how long tagging is suspended after a load balancer was last observed in ERROR, or after a tag update
+// with an unknown outcome. It exceeds the ten minutes for which Octavia tries to reach an amphora.
 const adoptionPause = 15 * time.Minute
 
-// Adoptions lets one Service at a time write the cluster's tag to a load balancer. Octavia sends the whole configuration
-// to the amphora for a tag too, and sets ERROR if that fails (octavia/controller/worker/v2/flows/load_balancer_flows.py,
-// get_update_load_balancer_flow). So a hidden fault of all amphorae puts one load balancer into ERROR, not all.
+// Adoptions lets one Service at a time write the cluster's tag to a load balancer. Even for a tag update, Octavia sends
+// the whole configuration to the amphora, and sets ERROR if that fails
+// (octavia/controller/worker/v2/flows/load_balancer_flows.py, get_update_load_balancer_flow). If all amphorae are
+// unreachable, tagging one at a time puts only one load balancer into ERROR.
 //
-// Services are named by their keys. The zero value is ready to use, and safe for concurrent use.
+// Services are identified by namespace/name. The zero value is ready to use, and safe for concurrent use.
 type Adoptions struct {
 	mu sync.Mutex
-	// current has the turn; "" if no Service has.
+	// current is the Service that may tag its load balancer now, or "".
 	current string
 	waiting []string
-	// suspect is the id of the load balancer for which the others pause.
+	// pausedBy is the ID of the load balancer that caused the pause. It is exempt from the pause itself.
 	suspect     string
 	pausedUntil time.Time
 }
 
-// Begin reports whether the Service may tag its load balancer now, and then must call End.
+// Begin reports whether the Service may tag its load balancer now. If it returns true, the caller must call End.
 func (a *Adoptions) Begin(service, balancerID string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -42,7 +43,7 @@ func (a *Adoptions) Begin(service, balancerID string) bool {
 	return a.current == service
 }
 
-// End ends the current turn, and returns the Service that is next; "" if none waits.
+// End finishes the current adoption, and returns the next waiting Service, or "" if there is none.
 func (a *Adoptions) End() (next string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -53,14 +54,14 @@ func (a *Adoptions) End() (next string) {
 	return next
 }
 
-// Pause holds back all other load balancers, because this one is in ERROR or may be about to be.
+// Pause suspends the tagging of all other load balancers, because this one is in ERROR or may soon be.
 func (a *Adoptions) Pause(balancerID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.suspect, a.pausedUntil = balancerID, time.Now().Add(adoptionPause)
 }
 
-// Resume ends the pause for a load balancer that is ACTIVE after all.
+// Resume ends the pause if this load balancer caused it. Call it when the load balancer turns out to be ACTIVE.
 func (a *Adoptions) Resume(balancerID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

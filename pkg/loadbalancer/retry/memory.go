@@ -1,5 +1,5 @@
-// Package retry decides when something that failed for a Service is tried again. What it remembers only delays: a
-// process that has forgotten it tries once more, and comes to the same result.
+// Package retry decides when a failed operation for a Service is retried. Its state is in memory and only delays retries,
+// so losing it in a restart costs one extra attempt and does not change the result.
 package retry
 
 import (
@@ -18,17 +18,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Schedule is the time from a first failure to the next attempt, which doubles up to Limit. With the zero value the
-// next reconcile tries again.
+// Schedule is an exponential backoff that starts at First and doubles up to Limit. With the zero value, the next
+// reconcile retries.
 type Schedule struct{ First, Limit time.Duration }
 
 // The schedules, by the cause of the failure.
 var (
-	// Invalid is for requests that the cloud refuses as they are. The cause may lie in the cloud, and end.
+	// Invalid is for requests that the cloud rejects as invalid. They are still retried, because the cause may be a
+	// temporary condition in the cloud.
 	Invalid = Schedule{time.Minute, 30 * time.Minute}
-	// Lacking is for a missing right, a full quota, and a change that has no effect.
+	// Lacking is for a missing permission, an exceeded quota, or an update that had no effect.
 	Lacking = Schedule{15 * time.Second, 5 * time.Minute}
-	// Harmful is for requests that have put a load balancer's parts into ERROR.
+	// Harmful is for requests that have put a load balancer's child resources into ERROR.
 	Harmful = Schedule{5 * time.Minute, 6 * time.Hour}
 )
 
@@ -44,24 +45,27 @@ func ScheduleOf(err error) Schedule {
 	}
 }
 
-// Memory has the failures of one Service. The zero value has none. It is not safe for concurrent use.
+// Memory records the failed requests of one Service and their backoff. The zero value is ready to use. It is not safe for
+// concurrent use.
 type Memory struct {
 	holds  map[string]*hold
 	parts  partWatch
 	resets map[tree.Key]resets
-	// repair has the attempts to repair the load balancer; failedSince is when it was first seen in ERROR.
+	// repair is the backoff for repairs of the load balancer. failedSince is when it was first observed in ERROR.
 	repair      backoff.Entry
 	failedSince time.Time
 }
 
-// hold keeps one request back.
+// requestBackoff is the backoff state of one failed request.
 type hold struct {
 	backoff.Entry
-	// current: it failed in this reconcile, which does not try it again. asked: this reconcile has wanted it.
+	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile is true if the current
+	// reconcile has sent or checked the request, so that End keeps the entry.
 	current, asked bool
 }
 
-// Key identifies the request of a step, whatever it says for people and whichever members a new load balancer gets.
+// Key returns the backoff key of a step. It ignores fields that only describe the step to users, and the listeners and
+// members of a new load balancer, so that changes to them do not reset the backoff.
 func Key(s step.Step) string {
 	switch same := s.(type) {
 	case plan.CreateLoadBalancer:
@@ -72,11 +76,12 @@ func Key(s step.Step) string {
 	case plan.SetPortGroups:
 		s = plan.SetPortGroups{PortID: same.PortID, Add: same.Add, Remove: same.Remove}
 	}
-	text, _ := json.Marshal(s) // steps are plain values
+	// Steps are plain values, so marshaling cannot fail.
+	text, _ := json.Marshal(s)
 	return fmt.Sprintf("%T %x", s, sha256.Sum256(text))
 }
 
-// Hold records a failure, and keeps the request back as the schedule says.
+// Hold records that the request with this key has failed, and starts or extends its backoff according to the schedule.
 func (m *Memory) Hold(key string, err error, schedule Schedule) {
 	if m.holds == nil {
 		m.holds = map[string]*hold{}
@@ -89,7 +94,7 @@ func (m *Memory) Hold(key string, err error, schedule Schedule) {
 	h.Fail(err, backoff.Delay(schedule.First, schedule.Limit, h.Count))
 }
 
-// Held returns the error of a request that is not to be sent now.
+// Held returns the last error of a request that is still backing off, or nil if the request may be sent.
 func (m *Memory) Held(key string) error {
 	h := m.holds[key]
 	if h == nil {
@@ -101,7 +106,7 @@ func (m *Memory) Held(key string) error {
 	return nil
 }
 
-// StepHeld is Held for a step.
+// StepHeld returns the last error of a step that is still backing off, or nil if the step may run.
 func (m *Memory) StepHeld(s step.Step) error {
 	if len(m.holds) == 0 {
 		return nil
@@ -117,13 +122,13 @@ func (m *Memory) Failures(key string) (int, error) {
 	return 0, nil
 }
 
-// Release lets the requests be sent again whose error matches.
+// Release clears the backoff of all requests whose last error matches.
 func (m *Memory) Release(matches func(error) bool) {
 	maps.DeleteFunc(m.holds, func(_ string, h *hold) bool { return matches(h.Err) })
 }
 
-// End ends a reconcile, and returns the time until the first held request is due; 0 if there is none. If the reconcile
-// got as far as a plan, the requests that it did not want are forgotten.
+// End is called at the end of a reconcile. It returns the time until the earliest backoff expires, or 0 if there is none.
+// If planned is true, the reconcile has computed its steps, and End drops the requests that were no longer needed.
 func (m *Memory) End(planned bool) (next time.Duration) {
 	for key, h := range m.holds {
 		if planned && !h.asked {

@@ -7,38 +7,45 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// partLimit is how long a part may be in ERROR, or pending while no other finishes, on an ACTIVE load balancer.
+// childResourceTimeout is the time after which a child resource of an ACTIVE load balancer counts as stuck, if it stays
+// in ERROR, or stays PENDING while no other child resource finishes.
 //
-// It is not shorter because the provider ovn reports a load balancer as ACTIVE while its parts still wait in the
-// driver's queue (ovn_octavia_provider/helper.py, request_handler). A part that is deleted before its turn is created in
-// OVN all the same, and stays there. On a busy cloud that takes more than a minute.
+// It cannot be shorter, because the ovn provider reports a load balancer as ACTIVE while its child resources still wait
+// in the driver's queue (ovn_octavia_provider/helper.py, request_handler). On a busy cloud they wait for more than a
+// minute. A resource that is deleted while it is queued is still created in OVN, and leaks.
 const partLimit = 2 * time.Minute
 
-// partWatch has since when parts have been unsettled, and the TLS settings with which all listeners last were ACTIVE.
+// childResourceWatch records since when each child resource has been PENDING or in ERROR, and the TLS settings with which
+// all listeners were last ACTIVE.
 type partWatch struct {
 	since   map[tree.Part]time.Time
 	goodTLS string
 }
 
-// Parts is the state of the parts of an ACTIVE load balancer.
+// Parts summarizes the state of the child resources (listeners, pools, members and health monitors) of an ACTIVE load
+// balancer.
 type Parts struct {
-	// Pending is for how long Octavia has been at work on some; 0 if on none, or for so long that waiting is useless.
+	// Pending is the longest time for which a child resource has been PENDING, or 0. Resources that count as stuck are
+	// ignored, because waiting for them is useless.
 	Pending time.Duration
-	// NeverCreated are the ids of listeners, pools and monitors that stay PENDING_CREATE.
+	// NeverCreated are the IDs of the listeners, pools and health monitors that are stuck in PENDING_CREATE.
 	NeverCreated []string
-	// Failed: some are in ERROR. Suspect: on an amphora, and for so long that it may be dead.
+	// Failed is true if a child resource is in ERROR. Suspect is true if that has lasted so long that the amphora may be
+	// dead; it is never true for the ovn provider.
 	Failed, Suspect bool
-	// TLSProven: the TLS settings of the listeners are not the cause.
+	// TLSProven is true if the listeners have no TLS settings, or settings that worked before, so that TLS cannot be the
+	// cause of a failure.
 	TLSProven bool
 }
 
-// Watch notes the parts of the Service's load balancer (nil: none), and judges them.
+// Watch records the provisioning statuses of b's child resources, and returns a summary. b may be nil.
 func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 	if b == nil || b.Provisioning != tree.Active {
 		return p
 	}
 	since, unsettled := map[tree.Part]time.Time{}, b.Unsettled()
-	progress := len(unsettled) < len(m.parts.since) // the driver's queue moves
+	// Fewer unfinished resources than last time mean that the provider driver is working through its queue.
+	progress := len(unsettled) < len(m.parts.since)
 	for _, part := range unsettled {
 		failed := part.Provisioning == tree.Failed
 		if since[part] = m.parts.since[part]; since[part].IsZero() || progress && !failed {
@@ -64,12 +71,13 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 	return p
 }
 
-// tlsOf returns the TLS settings of all listeners as a text; "" without any.
+// tlsOf serializes the TLS settings of all listeners for comparison. It returns "" if no listener terminates TLS.
 func tlsOf(b *tree.Balancer) string {
 	var all []byte
 	for i := range b.Listeners {
 		if l := &b.Listeners[i]; l.Protocol == tree.TerminatedHTTPS {
-			text, _ := json.Marshal(l.Settings.TLS()) // plain values
+			// Marshaling these plain values cannot fail.
+			text, _ := json.Marshal(l.Settings.TLS())
 			all = append(all, text...)
 		}
 	}

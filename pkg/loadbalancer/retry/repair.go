@@ -18,36 +18,39 @@ const (
 	// doubles up to maxRepairDelay.
 	firstRepairDelay = 5 * time.Minute
 	maxRepairDelay   = 2 * time.Hour
-	// recentCreate is how long after a create Octavia counts as able to create load balancers.
+	// recentCreate is how long after a successful create Octavia is assumed to be able to create load balancers.
 	recentCreate = 2 * time.Minute
-	// maxRecreations is how many load balancers are recreated at a time while Octavia is able to.
+	// maxRecreations is how many load balancers may be recreated concurrently after a recent successful create.
 	maxRecreations = 2
-	// stalledAfter is when a recreation no longer holds up others, if Octavia has created a load balancer since.
+	// stalledAfter is the time after which an unfinished recreation stops blocking other recreations, provided that
+	// Octavia has created a load balancer since.
 	stalledAfter = 10 * time.Minute
-	// repairResetAfter is the time without an attempt after which the backoff starts again.
+	// repairResetAfter is the time without an attempt after which the backoff is reset.
 	repairResetAfter = 6 * time.Hour
 )
 
-// Repairs limits the attempts to repair load balancers in ERROR: one at once, then with exponential backoff. The first
-// is a failover where the cloud allows that, which keeps everything; all others recreate the load balancer. Of those
-// that may still serve, one is recreated as a trial. The others follow when Octavia has created one, and only a few at a
-// time: a fault of the cloud can make all look dead. The zero value is ready to use, and safe for concurrent use.
+// Repairs limits the attempts to repair load balancers in ERROR. The first attempt is immediate, and is a failover if the
+// cloud allows it, because a failover loses nothing. Later attempts recreate the load balancer, with exponential backoff.
+// A fault in the cloud can make all load balancers look dead. So only one load balancer that may still serve traffic is
+// recreated at first, as a trial. The rest follow a few at a time, once Octavia has completed a create.
+// The zero value is ready to use, and safe for concurrent use.
 //
-// Deprecated: The controller does not use it. It builds a replacement before it deletes a load balancer.
+// Deprecated: The controller no longer uses Repairs, because it creates a replacement before it deletes a load balancer.
 type Repairs struct {
 	mu sync.Mutex
 	// failoverDenied are the providers whose load balancers the cloud does not let us fail over.
 	failoverDenied map[string]bool
-	// underWay has the Services whose load balancers are being recreated, each with the time when that began. The key nil
-	// stands for an earlier process.
+	// underWay holds the start time of each running recreation, keyed by the Service's Memory. The nil key stands for a
+	// recreation that began before a restart.
 	underWay map[*Memory]time.Time
-	// failedTrials counts the trials without success: each doubles the wait for the next.
+	// failedTrials counts the trial recreations that did not succeed. Each doubles the wait for the next trial.
 	failedTrials int
 	// created is when Octavia last created a load balancer.
 	created time.Time
 }
 
-// Choose returns whether a load balancer in ERROR is to be recreated where possible, or an error while it has to wait.
+// Choose reports whether a load balancer in ERROR should be recreated rather than failed over. It returns an error while
+// the repair is backing off.
 func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -60,7 +63,7 @@ func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error)
 	if m.repair.Count == 0 {
 		return r.failoverDenied[b.Provider], nil
 	}
-	// After a create, the cause of the failure may be gone.
+	// Retry early if Octavia has created a load balancer since, because the cause of the failure may be fixed.
 	if m.repair.Wait() == 0 || r.created.After(m.repair.Last) && time.Since(m.repair.Last) >= firstRepairDelay {
 		return true, nil
 	}
@@ -100,8 +103,9 @@ func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 	return nil
 }
 
-// InheritTrial takes a load balancer that Octavia has failed to create for the trial of the previous process, unless
-// this one knows better. started is when this one did. So restarts do not cost one load balancer each.
+// InheritTrial is called for a load balancer that Octavia failed to create. It counts that failure as a trial recreation
+// from before the restart, so that each restart does not destroy another load balancer. It does nothing if this process
+// has a recreation running or has observed a successful create. started is the start time of this process.
 func (r *Repairs) InheritTrial(started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,12 +122,13 @@ func (r *Repairs) begin(m *Memory, at time.Time) {
 	r.underWay[m] = at
 }
 
-// lastBegun needs a recreation that is under way.
+// lastBegun returns the start time of the latest running recreation. r.underWay must not be empty.
 func (r *Repairs) lastBegun() time.Time {
 	return slices.MaxFunc(slices.Collect(maps.Values(r.underWay)), time.Time.Compare)
 }
 
-// Attempted notes an attempt to repair b, and its error. A first failover that the cloud denies does not count.
+// Attempted records an attempt to repair b, and its error. The first failover that the cloud denies for a provider does
+// not count as an attempt.
 func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,13 +142,16 @@ func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, er
 	m.repair.Fail(err, backoff.Delay(firstRepairDelay, maxRepairDelay, m.repair.Count))
 	switch {
 	case err == nil:
-		m.holds, m.parts.since = nil, nil // what failed on the old amphorae may work now
+		// Requests that failed on the old amphorae may succeed now.
+		m.holds, m.parts.since = nil, nil
 	case b.Serves() && !errors.Is(err, cloud.ErrAmbiguous):
-		delete(r.underWay, m) // it has not been deleted
+		// The load balancer was not deleted, so no recreation is running.
+		delete(r.underWay, m)
 	}
 }
 
-// Healthy notes that the Service has no load balancer in ERROR; created: Octavia has just created it.
+// Healthy records that the Service has no load balancer in ERROR. created is true if Octavia has just created the
+// Service's load balancer.
 func (r *Repairs) Healthy(m *Memory, created bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

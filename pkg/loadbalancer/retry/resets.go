@@ -6,13 +6,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// An empty list of TLS versions, ciphers or ALPN protocols asks for Octavia's default. Octavia then shows that default,
-// which nobody else knows. So such a reset is written once, and cannot be verified.
+// Writing an empty list of TLS versions, ciphers or ALPN protocols resets the setting to Octavia's default. Octavia then
+// returns the default value, which the controller does not know. So a reset cannot be verified, and is written only once.
 
-// resets are the settings of one listener whose last write was a reset.
+// tlsResets records which TLS settings of a listener were reset to Octavia's default by their last write.
 type resets struct{ versions, ciphers, protocols bool }
 
-// Applied notes a step that has succeeded.
+// Applied is called for each successful step. It records which TLS settings the step has reset to their defaults.
 func (m *Memory) Applied(s step.Step) {
 	switch s.(type) {
 	case plan.CreateListener, plan.CreateLoadBalancer:
@@ -38,7 +38,8 @@ func (m *Memory) Applied(s step.Step) {
 	m.resets[update.Key] = r
 }
 
-// DropResets takes the resets that have been written out of the desired listeners.
+// DropResets removes already applied resets of TLS settings from the desired listeners, so that they are not written
+// again.
 func (m *Memory) DropResets(desired []tree.Listener) {
 	for i := range desired {
 		r, want := m.resets[desired[i].Key()], &desired[i].Settings

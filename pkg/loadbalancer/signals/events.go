@@ -10,7 +10,7 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// The events of the controller; each says what it means.
+// These are the events that the controller records. The Meaning field documents each event.
 var (
 	Gone = telemetry.Event{
 		Reason: "LoadBalancerGone", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,

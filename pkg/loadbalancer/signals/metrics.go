@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The first three have the names that openstack-cloud-controller-manager gives them.
+// The first three metrics have the same names as in openstack-cloud-controller-manager.
 var (
 	reconcileDuration = declare(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_duration_seconds", Type: "histogram", Labels: []string{"operation"},
@@ -87,7 +87,8 @@ var Register = sync.OnceFunc(func() {
 	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, servicesNotReady, podsWaiting)
 })
 
-// Measure counts an operation; the function that it gives is called at its end.
+// Measure starts timing an operation. Call the returned function when the operation ends, to record its duration and
+// result.
 func Measure(operation string) func(err *error) {
 	began := time.Now()
 	return func(err *error) {
@@ -105,7 +106,8 @@ func CountRepair() { balancersRepaired.Inc() }
 // CountGroupRepair counts a repair of a managed security group.
 func CountGroupRepair() { groupsRepaired.Inc() }
 
-// SetNotReady replaces the reason for which a Service is not served as asked; "" is none.
+// SetNotReady updates the not-ready gauge of a Service. It deletes the series for the previous reason, before, and sets
+// the series for the new reason. An empty reason means that the Service is ready.
 func SetNotReady(service owner.Service, before, reason string) {
 	servicesNotReady.DeleteLabelValues(service.Namespace, service.Name, before)
 	if reason != "" {
@@ -116,7 +118,8 @@ func SetNotReady(service owner.Service, before, reason string) {
 // SetWaitingPods sets the number of pods that wait for their readiness gate.
 func SetWaitingPods(n int) { podsWaiting.Set(float64(n)) }
 
-// Served is a Service with its load balancer ("": none) and the certificates that it serves from Secrets.
+// Served describes a Service for the gauges: the ID of its load balancer, if any, and the certificates from Secrets that
+// are in use.
 type Served struct {
 	Service      owner.Service
 	BalancerID   string

@@ -1,6 +1,6 @@
-// Package health remembers what Octavia does not report about a load balancer: whether its amphora accepts changes,
-// which configuration is in effect, and whether it has traffic. The Services that share a load balancer share that
-// knowledge. A process that has lost it observes again before it acts.
+// Package health tracks facts about a load balancer that Octavia does not report: whether its amphora accepts changes,
+// which configuration is in effect, and whether it has traffic. The state is kept in memory per load balancer, not per
+// Service. After a restart, the controller collects it again before it acts.
 package health
 
 import (
@@ -15,33 +15,35 @@ import (
 )
 
 const (
-	// SlowWrite is the duration from which a failed write means that Octavia cannot reach the amphora. An amphora
-	// refuses a configuration within seconds, and by default Octavia tries to connect for ten minutes.
+	// SlowWrite is the threshold above which a failed write means that Octavia cannot reach the amphora. A reachable
+	// amphora rejects a configuration within seconds, whereas Octavia by default tries to connect for ten minutes.
 	SlowWrite = time.Minute
-	// maxPause limits the pause after a failed write, which is twice as long as that write has locked the load balancer.
+	// maxPause caps the pause after a slow failed write. The pause is twice the time that the load balancer was PENDING.
 	maxPause = time.Hour
-	// probePause is the pause after a probe that has failed quickly.
+	// probePause is how long writes are paused after a probe (a no-op update) has failed quickly.
 	probePause = 5 * time.Minute
-	// failoverPeriod is the least time between two failovers of a load balancer.
+	// failoverPeriod is the minimum time between two failovers of a load balancer.
 	failoverPeriod = 30 * time.Minute
 )
 
 // Status is the health of one load balancer.
 type Status struct {
-	// Broken: it was in ERROR or unresponsive when Octavia last finished an operation.
+	// Broken is true if the load balancer was in ERROR or unresponsive when Octavia last finished an operation.
 	Broken bool
-	// Unresponsive: it was ACTIVE then, but its amphora accepted no change.
+	// Unresponsive is true if the load balancer is not in ERROR itself, but its amphora does not accept changes.
 	Unresponsive bool
-	// Paused: it is unresponsive, and is not to be written now. An administrator can fail it over meanwhile.
+	// Paused is true while writes to an unresponsive load balancer are suspended, so that an administrator can fail it
+	// over.
 	Paused bool
 	// CanFailOver is false after a denied or a recent failover.
 	CanFailOver bool
-	// InEffect is the load balancer when all its parts were last ACTIVE, or else when it was first seen. Octavia also
-	// shows the values of a change that has failed.
+	// InEffect is the configuration that the load balancer is assumed to run: its state when all child resources were
+	// last ACTIVE, or else when it was first observed. Octavia's API cannot tell, because it also returns the values of a
+	// failed update.
 	InEffect *tree.Balancer
 }
 
-// Tracker has the health of all load balancers. The zero value is ready to use, and safe for concurrent use.
+// Tracker tracks the health of all load balancers. The zero value is ready to use, and safe for concurrent use.
 type Tracker struct {
 	mu      sync.Mutex
 	entries map[string]*entry
@@ -70,7 +72,7 @@ func (t *Tracker) update(id string, change func(*entry)) {
 	change(t.entries[id])
 }
 
-// Observe takes a load balancer with its parts (nil: none), and returns its health.
+// Observe records the current state of a load balancer and its child resources, and returns its health. b may be nil.
 func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	if b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete {
 		return Status{InEffect: b}
@@ -119,18 +121,18 @@ func (e *entry) noteLocked(since time.Time) {
 	e.lockedUntil = time.Now()
 }
 
-// Waited notes that a write has locked a load balancer for this long, until now.
+// RecordPending records that a write has kept the load balancer in a PENDING state for the past duration d.
 func (t *Tracker) Waited(id string, d time.Duration) {
 	t.update(id, func(e *entry) { e.noteLocked(time.Now().Add(-d)) })
 }
 
-// Resume notes that a load balancer has a replacement. If an earlier process has begun that, parts in ERROR need no further
-// write to show that it is unresponsive.
+// ResumeReplacement is called for a load balancer that already has a replacement. If the replacement began before a
+// restart, child resources in ERROR are enough to mark the load balancer as unresponsive, without another test write.
 func (t *Tracker) Resume(b *tree.Balancer) {
 	t.update(b.ID, func(e *entry) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }
 
-// Probed notes whether a write that changes nothing has failed.
+// RecordProbe records the result of a probe, which is a no-op update that tests whether the amphora responds.
 func (t *Tracker) Probed(id string, failed bool) {
 	t.update(id, func(e *entry) {
 		if e.unresponsive = failed; failed && time.Now().After(e.pausedUntil) {
@@ -139,7 +141,7 @@ func (t *Tracker) Probed(id string, failed bool) {
 	})
 }
 
-// FailedOver notes a request for a failover, and whether the cloud has denied it.
+// RecordFailover records that a failover was requested, and whether the cloud denied it.
 func (t *Tracker) FailedOver(b *tree.Balancer, denied bool) {
 	t.update(b.ID, func(e *entry) {
 		e.failedOver = time.Now()
@@ -149,7 +151,7 @@ func (t *Tracker) FailedOver(b *tree.Balancer, denied bool) {
 	})
 }
 
-// Retain forgets all other load balancers.
+// Retain drops the state of all load balancers that are not in existing.
 func (t *Tracker) Retain(existing []*tree.Balancer) {
 	ids := sets.New[string]()
 	for _, b := range existing {

@@ -7,27 +7,29 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Octavia's operating status is that of the last heartbeat, however old, so a dead amphora stays ONLINE. The statistics
-// come with the heartbeats too, also in ERROR: while they change, an amphora works and has clients
-// (octavia/amphorae/drivers/health/heartbeat_udp.py, update_stats).
+// Octavia's operating status reflects the last heartbeat, however old, so a dead amphora stays ONLINE. Statistics are a
+// better signal. They also arrive with the heartbeats, even in ERROR, so changing statistics prove that the amphora works
+// and has clients (octavia/amphorae/drivers/health/heartbeat_udp.py, update_stats).
 
 const (
-	// GracePeriod is how long the statistics have to show no traffic, or be unreadable.
+	// GracePeriod is how long the statistics must show no traffic, or fail to be read, before the result is repair.Silent
+	// or repair.Unreadable.
 	GracePeriod = 5 * time.Minute
-	// busyGracePeriod is how long they have to be unreadable after they have shown traffic.
+	// busyGracePeriod replaces GracePeriod for failing reads if the load balancer was last known to have traffic.
 	busyGracePeriod = 12 * time.Minute
-	// statisticsPeriod is the least time between two reads. An amphora reports every ten seconds by default.
+	// statisticsPeriod is the minimum time between two reads of the statistics. An amphora reports every ten seconds by
+	// default.
 	statisticsPeriod = 30 * time.Second
 )
 
-// trafficWatch follows the statistics of one load balancer. The zero value has seen none.
+// trafficWatch tracks the statistics of one load balancer over time. The zero value is ready to use.
 type trafficWatch struct {
 	shown repair.Traffic
 	asked time.Time
 	// last are the latest statistics. quietSince is when they last showed traffic, or were first read.
 	last       tree.Statistics
 	quietSince time.Time
-	// failingSince is zero if the latest read has succeeded.
+	// failingSince is when reads of the statistics began to fail. It is zero if the latest read succeeded.
 	failingSince time.Time
 }
 
@@ -45,7 +47,8 @@ func (w *trafficWatch) note(now tree.Statistics) {
 	w.last, w.failingSince = now, time.Time{}
 }
 
-// noteFailure takes a read that has failed. Clients may have returned since the last one.
+// recordReadFailure records that the statistics could not be read. A Silent load balancer becomes Unreadable at once,
+// because clients may have returned since the last read.
 func (w *trafficWatch) noteFailure() {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
@@ -59,7 +62,8 @@ func (w *trafficWatch) noteFailure() {
 	}
 }
 
-// Traffic returns what the statistics of a load balancer show. It calls read if that is due, or with fresh.
+// Traffic returns whether the load balancer has traffic according to its statistics. It calls read at most once per
+// statisticsPeriod, unless fresh is true.
 func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statistics, error)) repair.Traffic {
 	var shown repair.Traffic
 	t.update(b.ID, func(e *entry) {

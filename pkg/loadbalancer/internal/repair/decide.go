@@ -1,20 +1,21 @@
-// Package repair decides whether a load balancer is kept, failed over or replaced. It is pure. The controller, the
-// condition of a Service, and the dry runs of the tool all read this decision.
+// Package repair decides whether a load balancer is kept, failed over or replaced. It has no side effects. The
+// controller's actions, the Service's condition and the dry runs of the command-line tool all use this decision.
 package repair
 
-// State is what Octavia can do with a load balancer.
+// State classifies a load balancer by whether Octavia can still update it.
 type State int
 
 const (
-	// Healthy accepts changes.
+	// Healthy means that the load balancer accepts changes.
 	Healthy State = iota
-	// Broken is in ERROR, or its amphora accepts no change. It may still forward traffic.
+	// Broken means that the load balancer is in ERROR, or that its amphora accepts no changes. It may still forward
+	// traffic.
 	Broken
-	// NeverStarted is in ERROR since its creation.
+	// NeverStarted means that the load balancer has been in ERROR since its creation.
 	NeverStarted
 )
 
-// Traffic is what the statistics of a load balancer show.
+// Traffic classifies a load balancer's client activity according to its statistics.
 type Traffic int
 
 const (
@@ -22,52 +23,52 @@ const (
 	Unknown Traffic = iota
 	// Flowing means that a client was connected within the grace period.
 	Flowing
-	// Quiet means that no client was seen, for less than the grace period.
+	// Quiet means that there is no traffic, but health.GracePeriod has not elapsed yet.
 	Quiet
-	// Silent means that no client was seen for the grace period.
+	// Silent means that there has been no traffic for at least health.GracePeriod.
 	Silent
-	// Unreadable means that reads have failed for the grace period.
+	// Unreadable means that the statistics could not be read for the grace period, or since they were Silent.
 	Unreadable
 	// NotReported means that the provider is not known to count connections.
 	NotReported
 )
 
-// Progress is how far a second load balancer is.
+// Progress is the state of the replacement load balancer.
 type Progress int
 
 const (
-	// Absent means that there is none.
+	// Absent means that there is no replacement.
 	Absent Progress = iota
-	// Building means that it does not serve all ports yet.
+	// Preparing means that the replacement exists, but does not serve all ports yet.
 	Building
-	// Ready means that it is ACTIVE, and has the ports of all Services.
+	// Ready means that the replacement is ACTIVE and has the ports of all Services.
 	Ready
 )
 
-// Evidence is all that the decision depends on.
+// Evidence holds the facts about a load balancer that Decide uses.
 type Evidence struct {
 	State   State
 	Traffic Traffic
-	// Outdated: the load balancer lacks something that one of its Services needs.
+	// Outdated is true if the load balancer is missing a change that one of its Services needs.
 	Outdated bool
-	// Offline: its operating status says that it serves nothing. That status may be stale.
+	// Offline is true if the operating status says that the load balancer serves no traffic. That status may be stale.
 	Offline bool
-	// NoMembers: none of the nodes and pods that it forwards to is left.
+	// OnlyStaleMembers is true if none of the nodes and pods that the load balancer forwards to exists any longer.
 	NoMembers bool
-	// Movable: its Services publish only a floating IP.
+	// AddressMovable is true if the Services publish only a floating IP, which can be moved to a replacement.
 	Movable bool
-	// Unsafe: a replacement would lose something, open something, or not serve a Service.
+	// Unsafe is true if a replacement would lose configuration, allow additional clients, or not work for a Service.
 	Unsafe bool
-	// Requested: the user has asked for a replacement.
+	// Requested is true if the user has requested a replacement.
 	Requested bool
-	// Displaced: an earlier replacement has yet to restore the private address.
+	// HasTemporaryVIP is true if an earlier replacement changed the private address, and it has not been restored yet.
 	Displaced bool
-	// Disabled: cloud.conf turns automatic replacement off.
+	// AutoReplaceDisabled is true if cloud.conf turns automatic replacement off.
 	Disabled bool
-	// CanFailOver: a failover has not been denied, and none was tried recently.
+	// CanFailOver is true if the cloud has not denied a failover, and none was tried recently.
 	CanFailOver bool
-	// Untested: a new load balancer could show whether new amphorae reach the members, and none has done so recently. A
-	// failover cannot be undone.
+	// NewAmphoraeUntested is true if creating a load balancer could show whether new amphorae reach the members, and this
+	// has not been tested recently. The test precedes a failover, because a failover cannot be undone.
 	Untested    bool
 	Replacement Progress
 }
@@ -77,7 +78,7 @@ func (e Evidence) ServesNobody() bool {
 	return e.State == NeverStarted || e.Traffic == Silent || e.NoMembers
 }
 
-// ServesAsAsked reports whether the load balancer is healthy, or is known to have clients and all that its Services need.
+// WorksAsDesired reports whether the load balancer is healthy, or at least has traffic and an up-to-date configuration.
 func (e Evidence) ServesAsAsked() bool {
 	return e.State == Healthy || e.Traffic == Flowing && !e.Outdated
 }
@@ -87,19 +88,19 @@ func (e Evidence) MayBeDown() bool {
 	return e.State != Healthy && (e.Traffic != Flowing || e.NoMembers)
 }
 
-// Action is what is done with a load balancer.
+// Action is the next operation to perform on a load balancer.
 type Action int
 
 const (
-	// Keep leaves it in place, and deletes an unused replacement.
+	// Keep leaves the load balancer in place, and deletes any unused replacement.
 	Keep Action = iota
-	// FailOver lets Octavia replace its amphorae.
+	// FailOver makes Octavia replace the load balancer's amphorae.
 	FailOver
-	// Build creates or completes a second load balancer. It changes nothing for clients.
+	// PrepareReplacement creates or finishes configuring a second load balancer. It does not affect clients.
 	Build
-	// Move attaches the floating IP to the second load balancer. The old one is deleted afterwards.
+	// MoveFloatingIP attaches the floating IP to the replacement. The old load balancer is deleted afterwards.
 	Move
-	// Recreate deletes it, and creates another at its addresses.
+	// Recreate deletes the load balancer, and creates another at its addresses.
 	Recreate
 )
 
@@ -116,7 +117,7 @@ const (
 	TurnedOff
 )
 
-// The reasons for any other action.
+// The reasons to fail over or replace a load balancer.
 const (
 	CreateFailed Reason = iota + TurnedOff + 1
 	UserRequest
@@ -127,17 +128,18 @@ const (
 	MayBeDown
 )
 
-// Verdict is the decision. The zero value keeps the load balancer.
+// Decision is an action together with its reason. The zero value keeps the load balancer.
 type Verdict struct {
 	Action Action
 	Reason Reason
 }
 
-// Decide returns the verdict for the evidence.
+// Decide chooses whether to keep, fail over or replace the load balancer that e describes.
 func Decide(e Evidence) Verdict {
 	why, wanted := e.cause()
 	automatic := e.State == Broken && why != UserRequest
-	// A failover keeps all parts and addresses, so it does not wait for the end of the grace period.
+	// A failover keeps all child resources and addresses, so it need not wait until traffic has been absent for the whole
+	// grace period.
 	worthFailover := automatic && (wanted || e.Traffic == Quiet)
 	failsOver := worthFailover && e.CanFailOver
 	downtimeAllowed := why == UserRequest || why == NoMembersLeft || why == NoTraffic
@@ -179,7 +181,7 @@ func reasonToTest(why Reason, wanted bool) Reason {
 	return MayBeDown
 }
 
-// cause reports whether another load balancer is wanted, and the reason for either answer.
+// needsReplacement reports whether the load balancer should be replaced, and the reason for either answer.
 func (e Evidence) cause() (_ Reason, wanted bool) {
 	switch {
 	case e.Requested:

@@ -5,17 +5,18 @@ import (
 	"strings"
 )
 
-// AnnotationKey identifies an entry that is named after an annotation of the Service. Such an entry has the value that
-// was applied or, if 0.3.0 wrote it for an adopted Service, Named.
+// AnnotationKey identifies a settings entry that mirrors one of the Service's annotations. The entry holds the annotation
+// value that was last applied. For an adopted Service, release 0.3.0 stored the constant Named instead.
 type AnnotationKey struct {
-	// Port is the name or number of a port, as the annotation has it; "" for the whole Service.
+	// Port is the port name or number as written in the annotation key. It is empty for a Service-wide annotation.
 	Port string
 	Name string
 }
 
 const portPrefix = "port."
 
-// ParseAnnotationKey reads NAME or port.PORT.NAME: the key of an annotation without loadbalancer.openstack.org/.
+// ParseAnnotationKey parses an annotation key without its loadbalancer.openstack.org/ prefix. The key has the form NAME
+// or port.PORT.NAME.
 func ParseAnnotationKey(key string) AnnotationKey {
 	rest, ofPort := strings.CutPrefix(key, portPrefix)
 	port, name, hasName := strings.Cut(rest, ".")
@@ -33,8 +34,7 @@ func (k AnnotationKey) String() string {
 	return portPrefix + k.Port + "." + k.Name
 }
 
-// Annotation returns the entry that is named after an annotation, also if it has a field. It is for code that treats all
-// annotations alike.
+// Annotation returns the stored value of an annotation, whether or not Settings has a dedicated field for it.
 func (s Settings) Annotation(key AnnotationKey) (text string, present bool) {
 	if fieldOf, found := fields[key.Name]; found && key.Port == "" {
 		return fieldOf(new(s)).text()
@@ -43,7 +43,7 @@ func (s Settings) Annotation(key AnnotationKey) (text string, present bool) {
 	return text, present
 }
 
-// AddAnnotations sets the entries that are named after these annotations.
+// AddAnnotations stores the given annotation values, and keeps all other entries.
 func (s *Settings) AddAnnotations(texts map[AnnotationKey]string) {
 	all := make(map[AnnotationKey]string, len(s.annotations)+len(texts))
 	maps.Copy(all, s.annotations)

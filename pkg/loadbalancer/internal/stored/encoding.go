@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Parse reads the annotation. Anything but a JSON object of strings counts as no annotation.
+// Parse decodes the value of the settings annotation. It returns the zero Settings unless the value is a JSON object of
+// strings.
 func Parse(text string) Settings {
 	var entries map[string]string
 	if err := json.Unmarshal([]byte(text), &entries); err != nil || entries == nil {
@@ -16,7 +17,8 @@ func Parse(text string) Settings {
 	return s
 }
 
-// SharedWith returns that entry of an annotation. For most Services it is much cheaper than Parse.
+// SharedWith returns the shared-with entry from the value of a settings annotation. It is much cheaper than Parse for the
+// majority of Services, which have no such entry.
 func SharedWith(text string) string {
 	if !strings.Contains(text, sharedWithKey) {
 		return ""
@@ -26,7 +28,8 @@ func SharedWith(text string) string {
 
 // String returns the value of the annotation, with the entries sorted by key.
 func (s Settings) String() string {
-	text, _ := json.Marshal(s.entries()) // strings always marshal
+	// Marshaling a map of strings cannot fail.
+	text, _ := json.Marshal(s.entries())
 	return string(text)
 }
 

@@ -1,22 +1,22 @@
 package stored
 
-// Entry is the value of one entry. The zero value is an absent entry, which differs from an empty one. An Entry keeps
-// any text, so a value that a later release has added to an enumeration is written back unchanged.
+// Entry is one optional value in the settings annotation. The zero value is an absent entry, which differs from an empty
+// string. An Entry accepts any text, so an enumeration value from a later release is written back unchanged.
 type Entry[T ~string] struct {
 	value   T
 	present bool
 }
 
-// Value returns the value; "" if the entry is absent.
+// Value returns the entry's value, or "" if the entry is absent.
 func (e Entry[T]) Value() T { return e.value }
 
 // HasValue reports whether the entry is neither absent nor empty.
 func (e Entry[T]) HasValue() bool { return e.value != "" }
 
-// Is reports whether Value returns the value.
+// Is reports whether the entry's value equals value.
 func (e Entry[T]) Is(value T) bool { return e.value == value }
 
-// Set makes the entry present, also with an empty value.
+// Set stores the value and makes the entry present, even if the value is empty.
 func (e *Entry[T]) Set(value T) { *e = Entry[T]{value: value, present: true} }
 
 // Remove makes the entry absent.

@@ -9,19 +9,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ConditionReplaced is the type of the condition that stores IDs. They decide which load balancer a Service uses, so they
-// are in its status, which a manifest can neither set nor remove.
+// ConditionReplaced is the type of the Service condition that stores the current and previous load balancer IDs. They
+// determine which load balancer a Service uses, so they are kept in the status, which a manifest cannot change.
 const ConditionReplaced = "LoadBalancerReplaced"
 
 const idsSeparator = " replaces "
 
-// IDs are the ID of a Service's load balancer and those of its predecessors, the oldest first.
+// IDs holds the ID of a Service's load balancer, and the IDs of the load balancers that it replaced, oldest first.
 type IDs struct {
 	Current string
 	Former  []string
 }
 
-// IDsOf returns the zero value for a Service whose load balancer has no predecessor.
+// IDsOf reads the IDs from the Service's condition. It returns the zero value if the load balancer was never replaced.
 func IDsOf(service *v1.Service) IDs {
 	condition := meta.FindStatusCondition(service.Status.Conditions, ConditionReplaced)
 	if condition == nil {
@@ -31,7 +31,7 @@ func IDsOf(service *v1.Service) IDs {
 	return IDs{Current: current, Former: List(former).Items()}
 }
 
-// Resolve returns the current ID for a former one, and any other ID unchanged.
+// Resolve maps the ID of a replaced load balancer to the current ID, and returns any other ID unchanged.
 func (ids IDs) Resolve(id string) string {
 	if slices.Contains(ids.Former, id) {
 		return ids.Current
@@ -39,7 +39,7 @@ func (ids IDs) Resolve(id string) string {
 	return id
 }
 
-// Condition returns the stored form, or nil if there is no former ID.
+// Condition encodes the IDs as a Service condition. It returns nil if the load balancer was never replaced.
 func (ids IDs) Condition() *metav1.Condition {
 	if len(ids.Former) == 0 {
 		return nil

@@ -9,32 +9,33 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Notes are the settings that a load balancer had beyond those of its Service when it was adopted. A noted value counts
-// as if the Service asked for it, on this load balancer and on its replacements. The note ends when the Service or
-// cloud.conf names the setting. A nil value means that nothing has been adopted.
+// Notes are the preserved manual settings of an adopted load balancer: values that it had in Octavia at adoption, and
+// that its Service did not specify. They are treated as if the Service requested them, also on replacements. A value is
+// dropped once the Service or cloud.conf specifies that setting. Nil means that nothing was adopted.
 type Notes map[NoteKey]string
 
-// NoteKey identifies a note.
+// NoteKey identifies a preserved manual setting.
 type NoteKey struct {
-	// Name is that of the setting's annotation, if there is one.
+	// Name is the name of the setting. If an annotation exists for the setting, it has the same name.
 	Name string
-	// Port is as tree.Key prints it; "" for the whole Service.
+	// Port has the format of tree.Key.String, such as "TCP/80". It is empty for a Service-wide setting.
 	Port string
 }
 
-// The names of the notes that belong to no annotation and to no row of spec's table of port settings.
+// These are the names of the manual settings that have neither an annotation nor a row in portSettings of package spec.
 const (
-	// SourceRanges has the allowed CIDRs of a port. It is also the key of Settings.SourceRanges.
+	// SourceRanges is the manual setting for a port's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
 	SourceRanges = "source-ranges"
-	// CheckedPort is the port at which the members are checked.
+	// CheckedPort is the manual setting for the port on which the health monitor checks the members.
 	CheckedPort = "health-monitor-port"
-	// TunedMembers means that the members keep their weights, roles and monitor addresses.
+	// TunedMembers means that the members' manually set weights, backup roles and monitor addresses are preserved.
 	TunedMembers = "members"
-	// UnwatchedPorts means that a Service with externalTrafficPolicy=Local had no health monitor.
+	// UnwatchedPorts means that a Service with externalTrafficPolicy=Local had no health monitor at adoption.
 	UnwatchedPorts = "no-health-monitor"
-	// WithoutFloatingIP means that an external Service which prefers IPv6 had no floating IP.
+	// WithoutFloatingIP means that an external Service that prefers IPv6 had no floating IP at adoption.
 	WithoutFloatingIP = "no-floating-ip"
-	// OnlyNamedSources means that the security group did not admit the cluster's own addresses.
+	// OnlyNamedSources means that at adoption the security group did not allow the cluster's own addresses in addition to
+	// the specified source ranges.
 	OnlyNamedSources = "no-cluster-sources"
 	// PaddedKeys lists the annotations that had no effect because of white space around their values.
 	PaddedKeys = "white-space"
@@ -42,16 +43,19 @@ const (
 
 const (
 	notePrefix = "manual."
-	// InCloud stands for a value that is too long to be stored: the listener keeps the value that it has.
+	// InCloud is stored in place of a value that is too long for the annotation. The listener then keeps its current
+	// value in Octavia.
 	InCloud = "*"
-	// maxNoted bounds the noted values of a Service, in bytes.
+	// maxManualSettingsBytes limits the total size of the manual settings that are saved for a Service.
 	maxNoted = 64 << 10
 )
 
-// noteEntry is NAME for a note about the whole Service, or NAME@PORT,PORT for ports that have the same value.
+// manualSettingKey is the stored key of a manual setting: NAME if it is Service-wide, or NAME@PORT,PORT for ports that
+// have the same value.
 type noteEntry string
 
-// Notes returns the notes if they were taken for this Service, and else nil. service is NAMESPACE/NAME.
+// Notes returns the preserved manual settings, or nil if they were not saved for this Service. service has the form
+// NAMESPACE/NAME.
 func (s Settings) Notes(service string) Notes {
 	if !s.NotedFor.Is(service) {
 		return nil
@@ -66,12 +70,13 @@ func (s Settings) Notes(service string) Notes {
 	return all
 }
 
-// CopiedTo reports whether the notes were taken for another Service, whose manifest was copied to this one.
+// CopiedTo reports whether the manual settings were saved for a different Service, which means that the annotation was
+// copied from that Service's manifest.
 func (s Settings) CopiedTo(service string) bool {
 	return s.NotedFor.HasValue() && !s.NotedFor.Is(service)
 }
 
-// SetNotes replaces the notes. With nil it removes NotedFor too.
+// SetNotes replaces the preserved manual settings, and records the Service in NotedFor. If all is nil, it removes both.
 func (s *Settings) SetNotes(service string, all Notes) {
 	s.notes = map[noteEntry]string{}
 	if all == nil {
@@ -91,13 +96,13 @@ func (s *Settings) SetNotes(service string, all Notes) {
 	}
 }
 
-// NoteGroup is a value with all ports that have it.
+// NoteGroup is one value of a manual setting, together with all ports that have this value.
 type NoteGroup struct {
 	Name, Value string
 	Ports       []string
 }
 
-// Grouped returns the notes by name and value.
+// Grouped returns the manual settings, grouped and sorted by name and value.
 func (all Notes) Grouped() (groups []NoteGroup) {
 	inOrder := func(a, b NoteKey) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(all[a], all[b]), cmp.Compare(a.Port, b.Port))
@@ -113,7 +118,7 @@ func (all Notes) Grouped() (groups []NoteGroup) {
 	return groups
 }
 
-// Of returns the noted value of a port's setting.
+// Of returns the preserved value of a port's setting. found is false if there is none, or if it was too long to store.
 func (all Notes) Of(port tree.Key, name string) (text string, found bool) {
 	if len(all) == 0 {
 		return "", false
@@ -122,10 +127,10 @@ func (all Notes) Of(port tree.Key, name string) (text string, found bool) {
 	return text, found && text != InCloud
 }
 
-// Has reports whether the whole Service has the note.
+// Has reports whether a Service-wide manual setting of this name is preserved.
 func (all Notes) Has(name string) bool { return all[NoteKey{Name: name}] != "" }
 
-// Ranges returns the noted allowed CIDRs by port. The result is never nil.
+// Ranges returns the preserved allowed CIDRs by port. The result is never nil.
 func (all Notes) Ranges() map[string]string {
 	byPort := map[string]string{}
 	for key, value := range all {

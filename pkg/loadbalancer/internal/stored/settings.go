@@ -1,5 +1,5 @@
-// Package stored is the format of the annotation load-balancer-settings, in which the controller stores what it needs
-// to know about a Service after a restart and cannot read from the cloud.
+// Package stored defines the format of the load-balancer-settings annotation. The controller uses it to store facts about
+// a Service that it needs after a restart and cannot read from the cloud.
 //
 // The annotation is a JSON object of strings. Older releases read it after a rollback, so an entry never changes its
 // key or its meaning. docs/developing/load-balancer-settings.md describes each entry, and how to add one.
@@ -7,10 +7,11 @@ package stored
 
 import "maps"
 
-// Settings is the content of the annotation. The zero value is that of a Service without the annotation. A copy is
-// independent of the original: methods replace the maps, and do not write to them.
+// Settings is the parsed settings annotation. The zero value represents a Service without the annotation. Settings can be
+// copied safely, because its methods replace the maps instead of modifying them.
 type Settings struct {
-	// These settings are fixed at creation. Each has a value if the load balancer got it on request.
+	// These settings cannot change after the load balancer is created. Each is stored only if it was explicitly
+	// requested.
 	FlavorID, AvailabilityZone                                         Entry[string]
 	SubnetID, NetworkID, PortID, AdditionalSubnetID, FloatingNetworkID Entry[string]
 
@@ -18,59 +19,66 @@ type Settings struct {
 	MemberSubnetID Entry[string]
 	// These are the tags that the controller has added, so that it removes a tag that is no longer requested.
 	Tags, BalancerTags, ListenerTags, PoolTags Entry[List]
-	// ManageSecurityGroups is the key of that name in cloud.conf.
+	// ManageSecurityGroups records that manage-security-groups was enabled in cloud.conf.
 	ManageSecurityGroups Entry[Switch]
 
-	// SharedWith is the name of the load balancer on which the Service is a guest.
+	// SharedWith is the name of the load balancer that the Service shares as a guest, that is, without owning it.
 	SharedWith Entry[string]
-	// SharedPortID is the VIP port of that load balancer, if the Service has inherited the floating IP there.
+	// SharedPortID is the VIP port of a shared load balancer whose floating IP this Service inherited from the owner.
 	SharedPortID Entry[string]
-	// Replaces is the ID of a shared load balancer that was lost, and that the Service has recreated.
+	// Replaces is the ID of a shared load balancer that was deleted externally, and that this Service has recreated.
 	Replaces Entry[string]
-	// FulfilledRequest is the digest of the last value of the annotation replace that a replacement has fulfilled.
+	// FulfilledRequest is the digest of the last value of the replace annotation for which the load balancer was
+	// replaced.
 	FulfilledRequest Entry[string]
-	// EarlierRequests are the digests of the values before that one, the oldest first.
+	// EarlierRequests are the digests of the values that were fulfilled before FulfilledRequest, oldest first.
 	EarlierRequests Entry[List]
 
-	// LimitedBy tells how open the Service was, after its load balancer is lost.
+	// LimitedBy records how access to the Service was restricted, so that this is still known if the load balancer is
+	// deleted externally.
 	LimitedBy Entry[Limiter]
-	// GlobalIPv6 or IPv6Clients has the state of a global IPv6 address. 0.3.0 confines every Service that has the first
-	// entry, so the states that may be open need the second.
+	// Either GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. There are two entries because,
+	// after a rollback, release 0.3.0 restricts access to every internal Service that has GlobalIPv6. States in which an
+	// internal Service may stay reachable therefore use IPv6Clients.
 	GlobalIPv6  Entry[IPv6State]
 	IPv6Clients Entry[IPv6Clients]
-	// ConfinedPorts are the ports that 0.3.0 closed to the IPv6 internet and that stay closed, or EveryPort.
+	// ConfinedPorts lists the ports that release 0.3.0 blocked from the IPv6 internet and that stay blocked, or
+	// EveryPort.
 	ConfinedPorts Entry[List]
-	// ConfinedRanges are the source ranges that covered the IPv6 internet at the upgrade from 0.3.0. It may be empty.
+	// ConfinedRanges holds the source ranges that covered the IPv6 internet at the upgrade from release 0.3.0, and may be
+	// empty. ConfinedPorts stops applying when these ranges change.
 	ConfinedRanges Entry[List]
 
-	// FloatingIPRequest is what the Service asked for when it was last served on a shared subnet with public addresses.
-	// It tells why the Service shows its VIP there.
+	// FloatingIPRequest records which floating IP the Service requested at its last reconcile. It is stored only if the
+	// VIP is on a shared subnet with public addresses, and explains why the Service's status has the VIP instead of a
+	// floating IP.
 	FloatingIPRequest Entry[FloatingIPRequest]
 
 	// Adopted is the ID of the load balancer, if another controller created it.
 	Adopted Entry[string]
-	// IgnoredAddress is the value that spec.loadBalancerIP had, without effect, at the adoption.
+	// IgnoredAddress is the value of spec.loadBalancerIP at adoption, if that value had no effect at the time.
 	IgnoredAddress Entry[string]
 	// SourceRanges is present if the controller writes the allowed CIDRs of an adopted Service.
 	SourceRanges Entry[Origin]
-	// NotedFor is the namespace and name of the Service for which the notes were taken. SetNotes writes it.
+	// NotedFor is the namespace/name of the Service for which the manual settings were saved. SetNotes writes it.
 	NotedFor Entry[string]
-	// NotedPorts exists while allowed CIDRs are noted. It distinguishes a new port from one whose listener is missing.
+	// NotedPorts lists the Service's ports for as long as manually set allowed CIDRs are preserved. It distinguishes a
+	// new port from an existing port whose listener is missing.
 	NotedPorts Entry[NodePorts]
-	// HealthCheckNodePort is the field of that name of an adopted Service. Only 0.3.0 writes it.
+	// HealthCheckNodePort is the spec.healthCheckNodePort of an adopted Service. Only release 0.3.0 writes it.
 	HealthCheckNodePort Entry[Number]
 
-	// notes are the entries that begin with notePrefix, without it.
+	// notes holds the preserved manual settings: the entries whose keys begin with notePrefix, with that prefix removed.
 	notes map[noteEntry]string
 	// replacedListeners are the entries that begin with replacedListenerPrefix, by port.
 	replacedListeners map[string]replacedListener
-	// annotations are the remaining entries: those named after an annotation, and those of a later release.
+	// annotations holds all remaining entries: stored annotation values, and unknown entries written by a later release.
 	annotations map[AnnotationKey]string
 
 	exists bool
 }
 
-// fields are the entries that have a field in Settings, by their keys in the annotation.
+// fields maps each JSON key that has a dedicated field in Settings to an accessor for that field.
 var fields = map[string]func(*Settings) field{
 	"flavor-id":              func(s *Settings) field { return &s.FlavorID },
 	"availability-zone":      func(s *Settings) field { return &s.AvailabilityZone },
@@ -106,11 +114,12 @@ var fields = map[string]func(*Settings) field{
 
 const sharedWithKey = "shared-with"
 
-// Exists reports whether the settings come from a valid annotation, which may have no entries. If not, no release that
-// writes the annotation is known to have served the Service.
+// Exists reports whether the settings were parsed from a valid annotation, even an empty one. If not, there is no
+// evidence that this controller has reconciled the Service before.
 func (s Settings) Exists() bool { return s.exists }
 
-// Merge returns the entries of both. Where both have an entry, that of other wins, even if it is empty.
+// Merge returns the union of the entries of s and other. If both have an entry, the value in other wins, even if it is
+// empty.
 func (s Settings) Merge(other Settings) Settings {
 	all := s.entries()
 	maps.Copy(all, other.entries())
@@ -119,5 +128,5 @@ func (s Settings) Merge(other Settings) Settings {
 	return merged
 }
 
-// Equal reports whether both have the same entries.
+// Equal reports whether s and other have the same entries.
 func (s Settings) Equal(other Settings) bool { return maps.Equal(s.entries(), other.entries()) }

@@ -7,59 +7,61 @@ import (
 	"underlay/internal/lists"
 )
 
-// Limiter is what keeps unwanted clients away from a load balancer.
+// AccessControl is the mechanism that restricts which clients can connect through a load balancer.
 type Limiter string
 
 // The values of Settings.LimitedBy.
 const (
-	// ByListeners means the allowed CIDRs of the listeners.
+	// ByListeners means that the listeners' allowed CIDRs restrict access.
 	ByListeners Limiter = "listeners"
-	// ByNodes means the security groups of the nodes, because the provider has no allowed CIDRs.
+	// ByNodes means that access control is left to the nodes' security groups, because the provider does not support
+	// allowed CIDRs.
 	ByNodes Limiter = "nodes"
 	// ByNodesInternal is ByNodes for an internal Service.
 	ByNodesInternal Limiter = "nodes, internal"
 )
 
-// IPv6State is the state of a global IPv6 address.
+// IPv6State records whether a Service's global IPv6 address is public or restricted to internal clients.
 type IPv6State string
 
 // The values of Settings.GlobalIPv6.
 const (
 	// Public means that the Service is not internal.
 	Public IPv6State = "public"
-	// Confined means that the controller admits only clients inside the project.
+	// Confined means that the controller restricts access to the project's internal clients.
 	Confined IPv6State = "confined"
 )
 
-// IPv6Clients says who can connect to the global IPv6 address of an internal Service that is not Confined.
+// IPv6Clients records who can connect to the global IPv6 address of an internal Service that the controller does not
+// restrict to internal clients.
 type IPv6Clients string
 
 // The values of Settings.IPv6Clients.
 const (
-	// Open means everybody, as before the controller confined such Services.
+	// Open means that all clients can connect, as they could before the controller began to restrict internal Services.
 	Open IPv6Clients = "open"
-	// AsAsked means that the Service's source ranges or security groups decide.
+	// AsAsked means that the Service's own source ranges or security groups determine who can connect.
 	AsAsked IPv6Clients = "as asked"
 )
 
-// FloatingIPRequest is the ID in the annotation floating-network-id, or one of the following values.
+// FloatingIPRequest is the network ID from the floating-network-id annotation, or NoFloatingIP or AnyNetwork.
 type FloatingIPRequest string
 
-// The other values of Settings.FloatingIPRequest.
+// The values of Settings.FloatingIPRequest that are not network IDs.
 const (
 	// NoFloatingIP means that the Service is internal.
 	NoFloatingIP FloatingIPRequest = "none"
-	// AnyNetwork means that the Service is external, and has no such annotation.
+	// AnyNetwork means that the Service is external and has no floating-network-id annotation.
 	AnyNetwork FloatingIPRequest = "any"
 )
 
 // Origin says where the value of a setting comes from.
 type Origin string
 
-// Named means that the Service or cloud.conf names the setting.
+// Named means that the Service or cloud.conf specifies the setting explicitly.
 const Named Origin = "named"
 
-// Switch is a setting whose entry is absent while it is off.
+// Switch is a boolean setting. Its entry is absent while the setting is off.
 type Switch string
 
 // On is the only value of a Switch.
@@ -71,7 +73,7 @@ type Number string
 // NumberOf returns the stored form of a number.
 func NumberOf(n int) Number { return Number(strconv.Itoa(n)) }
 
-// List has items that are separated by commas.
+// List is a comma-separated list.
 type List string
 
 // EveryPort is the item of Settings.ConfinedPorts that stands for the whole Service.
@@ -90,7 +92,7 @@ type NodePorts string
 
 // NodePort is an item of NodePorts.
 type NodePort struct {
-	// Port is as tree.Key prints it.
+	// Port has the format of tree.Key.String, such as "TCP/80".
 	Port string
 	// Number is 0 if the port has no NodePort.
 	Number int
@@ -106,7 +108,8 @@ func (n NodePorts) ByPort() map[string]int {
 	all := map[string]int{}
 	for _, pair := range List(n).Items() {
 		port, number, _ := strings.Cut(pair, "=")
-		all[port], _ = strconv.Atoi(number) // a damaged number counts as no NodePort
+		// A malformed number is treated as no NodePort.
+		all[port], _ = strconv.Atoi(number)
 	}
 	return all
 }
