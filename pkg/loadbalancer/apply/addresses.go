@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// vip returns the VIP that a floating IP maps to; zero if there is none yet.
+// vip returns the VIP that a floating IP maps to, or the zero value if the load balancer does not exist yet.
 func (r *run) vip() tree.VIP {
 	if r.balancer == nil {
 		return tree.VIP{}
@@ -46,7 +46,7 @@ func (r *run) applyAddress(ctx context.Context, s step.Step) error {
 	}
 }
 
-// createFloatingIP tries the subnets in turn until one has an address.
+// createFloatingIP creates a floating IP, trying the requested subnets in order until one has a free address.
 func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
 	intent, on := s.Intent, r.vip()
 	if s.Unattached {
@@ -75,13 +75,16 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 		}
 	}
 	err := cloud.Join(failures...)
-	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) { // Neutron checks the quota first, so a router may be missing too
+	// Neutron checks the quota before it looks for a router, so a quota error can hide that the network has no router
+	// and needs no floating IP.
+	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) {
 		return fmt.Errorf("%w; if clients reach the load balancer's network without a floating IP, set floating-network-id to %s", err, r.balancer.VIP.NetworkID)
 	}
 	return err
 }
 
-// unreachable tells the inventory if err says that no router connects the load balancer to the network. It returns err.
+// recordIfUnreachable tells the inventory if err says that no router connects the load balancer to the external
+// network. It returns err unchanged.
 func (r *run) unreachable(err error, networkID string) error {
 	if errors.Is(err, cloudapi.ErrNoGateway) {
 		r.Inventory.Unreachable(r.vip().SubnetID, networkID)
@@ -123,8 +126,9 @@ func (r *run) deleteFloatingIP(ctx context.Context, id string) error {
 	return nil
 }
 
-// judged returns a floating IP as the job's guard has just seen it in the cached list. It is nil for a write without a
-// condition: the job has no guard, the cloud takes no condition, or the floating IP is of another project.
+// floatingIPPrecondition returns the cached floating IP that Job.Guard has just checked, so that the write can require
+// it to be unchanged. The floating IP is nil if the write is unconditional: the job has no Guard, the cloud does not
+// support conditional writes, or the floating IP belongs to another project.
 func (r *run) judged(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
 	api, conditional := r.Cloud.(cloudapi.ConditionalCloud)
 	if !conditional || r.Guard == nil {

@@ -1,6 +1,6 @@
-// Package apply applies the steps of a plan, one API call each, and tells the inventory what it has written. It stops
-// where the cloud has to be read again before it is safe to go on, and at the first failure. It pauses while Octavia
-// works.
+// Package apply executes the steps of a plan, one API call each, and records the writes in the inventory. A job stops
+// at the first failure, or when the cloud has to be read again before it is safe to continue. It pauses while Octavia
+// processes a change.
 package apply
 
 import (
@@ -22,20 +22,21 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ErrOutdated means that the cloud is no longer as the plan has it.
+// ErrOutdated means that the cloud has changed since the plan was computed.
 var ErrOutdated = errors.New("the plan is out of date")
 
-// waitLimit bounds one wait for Octavia. The job ends then, and its caller reads the cloud again.
+// waitLimit is the longest time to wait for one Octavia operation. After that the job ends, and the caller reads the
+// cloud again.
 const waitLimit = 3 * time.Minute
 
-// Applier is safe for concurrent use.
+// Applier applies the steps of plans to the cloud. It is safe for concurrent use.
 type Applier struct {
 	Cloud     cloudapi.Cloud
 	Inventory *inventory.Inventory
-	// Serial: the provider takes members one by one.
+	// Serial is true if the provider requires a separate API call for each member.
 	Serial bool
 	ports  portWriter
-	// singleWritesDenied logs that members can be written only in batches.
+	// logBatchOnlyOnce ensures that a missing permission to write individual members is logged only once.
 	singleWritesDenied sync.Once
 }
 
@@ -45,60 +46,66 @@ type Certificates interface {
 	Delete(ctx context.Context, ref string) error
 }
 
-// Job is a plan with what is needed to apply it. No other job may be under way on the load balancer that its first step
-// writes.
+// Job is a list of steps, with the state and options needed to apply them. No other job may be running on the load
+// balancer that the first step changes.
 type Job struct {
 	Actual       *tree.Actual
 	Steps        []step.Step
 	Certificates Certificates
-	// Bare creates a load balancer without its listeners, AnyAddress without its previous addresses.
+	// If Bare is true, a new load balancer is created without listeners. If AnyAddress is true, it is created without
+	// requesting the Service's previous addresses.
 	Bare, AnyAddress bool
 	// NoWait ends the job as soon as Octavia has accepted a write.
 	NoWait bool
-	// Obsolete reports whether the Service has changed since the plan was made; nil: never.
+	// Obsolete reports whether the Service has changed since the plan was computed, which ends the job. It may be nil.
 	Obsolete func() bool
-	// Preempted reports whether a node has to be removed that the plan keeps; nil: never. It is called before the job adds a
-	// single member, and true ends the job.
+	// Preempted reports whether a node that the plan keeps as a member now has to be removed. It is called before the
+	// job adds an individual member, and the job ends if it returns true. It may be nil.
 	Preempted func() bool
-	// Guard makes the call of a step, unless the step has become wrong; nil: no step can. It is called concurrently
-	// for the groups of several ports.
+	// Guard, if not nil, wraps the API call of each step, and invokes call only if the step is still valid. It is
+	// called concurrently when the security groups of several ports are updated.
 	Guard func(ctx context.Context, s step.Step, call func() error) error
 }
 
-// Result is what became of a job. Without an error, steps that are not done are left for the next plan.
+// Result is the outcome of a job. A job can end early without an error, which leaves the remaining steps to the next
+// plan.
 type Result struct {
 	Done []step.Step
-	// Failed is the step that Err is about; nil if it is about none.
+	// Failed is the step that caused Err, or nil if no step failed.
 	Failed step.Step
 	Err    error
-	// Status is that of the load balancer after the last write to it; "" without one.
+	// Status is the provisioning status of the load balancer after the last write that the job waited for, or "" if
+	// there was none.
 	Status tree.Provisioning
 	// Preempted is true if Job.Preempted has ended the job.
 	Preempted bool
-	// Waited is how long the job has waited for that write.
+	// Waited is how long the job waited for Octavia to finish the last write.
 	Waited time.Duration
 }
 
-// run is one job while it is applied.
+// jobRun holds the state of a job while it is being applied.
 type run struct {
 	*Applier
 	Job
 	targets plan.Targets
-	// balancer is the Service's, nil while there is none. target is the id of the one that is written.
+	// balancer is the Service's load balancer, or nil if it does not exist yet. targetID is the ID of the load balancer
+	// that the job changes, which may be a previous load balancer of the Service.
 	balancer *tree.Balancer
 	target   string
 	result   Result
-	// busy: Octavia has not finished the last write, which started work.
+	// writePending is true until Octavia has finished the last write. lastOperation is the kind of that write.
 	busy bool
 	work inventory.Work
-	// updatesBalancer: that write is to the fields of the load balancer itself, which its provider may store late.
+	// updatesBalancer is true if the last write changed fields of the load balancer itself, which the provider may
+	// store with a delay.
 	updatesBalancer bool
-	// members is the change of members that needs further calls, or nil.
+	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
 	members memberChange
 	ovn     ovnPools
-	// wrote and added: the job has written to Octavia, and something other than a deletion. ended: it cannot go on.
+	// wroteOctavia is true once Octavia has accepted a write of this job, and addedOrChanged once it has accepted a
+	// creation, an update or a change of members. stopped is true if the job must not apply further steps.
 	wrote, added, ended bool
-	// The ids of what the job has created, to which later steps refer.
+	// These fields identify the resources that the job has created, so that later steps can refer to them.
 	pools      map[tree.Key]string
 	group      *tree.SecurityGroup
 	floatingIP string
@@ -108,7 +115,7 @@ type run struct {
 // Progress is a job that has begun. It is not safe for concurrent use.
 type Progress struct{ run *run }
 
-// Begin prepares a job, without a call.
+// Begin prepares a job for Advance. It makes no API call.
 func (a *Applier) Begin(job Job) Progress {
 	r := &run{
 		Applier: a, Job: job,
@@ -119,7 +126,7 @@ func (a *Applier) Begin(job Job) Progress {
 	return Progress{r}
 }
 
-// Run applies a job, and returns when Octavia has finished it. It is for callers that have nothing else to do.
+// Run applies a job and blocks until Octavia has finished it. Callers that must not block use Begin instead.
 func (a *Applier) Run(ctx context.Context, job Job) Result {
 	progress := a.Begin(job)
 	for {
@@ -131,7 +138,8 @@ func (a *Applier) Run(ctx context.Context, job Job) Result {
 	}
 }
 
-// Advance applies steps in their order until Octavia has to finish one. Unless the job is done, Await comes next.
+// Advance applies steps in order until the job is done or has to wait for Octavia. If done is false, the caller must
+// call Await and then Advance again.
 func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 	r := p.run
 	for !r.ended && len(r.result.Done) < len(r.Steps) {
@@ -160,7 +168,7 @@ func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 	return r.result, !r.busy
 }
 
-// Await returns when Octavia has finished the last write, or ctx ends. The job goes on only after a success.
+// Await blocks until Octavia has finished the last write, or ctx ends. The job continues only if the write succeeded.
 func (p Progress) Await(ctx context.Context) {
 	r := p.run
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
@@ -178,7 +186,8 @@ func (p Progress) Await(ctx context.Context) {
 		r.result.Err = err
 	}
 	deleted := r.work == inventory.Delete && status == tree.Deleted
-	// A change that fails leaves the load balancer ACTIVE too, and the next would take as long.
+	// A slow change may have failed, because the load balancer returns to ACTIVE after a failure too. Stop the job,
+	// since the next change would be just as slow.
 	mayHaveFailed := r.work == inventory.Change && r.result.Waited >= health.SlowWrite
 	if mayHaveFailed || status != tree.Active && !deleted {
 		r.ended = true
@@ -188,7 +197,8 @@ func (p Progress) Await(ctx context.Context) {
 	}
 }
 
-// createdOVNParts reports whether the last write has created a load balancer that is ACTIVE before its parts are.
+// createdOVNWithListeners reports whether the last write created an ovn load balancer together with listeners. Such a
+// load balancer becomes ACTIVE before its child resources do.
 func (r *run) createdOVNParts() bool {
 	return r.work == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
 }
@@ -217,12 +227,14 @@ func (r *run) needsNewPlan(next step.Step) bool {
 func (r *run) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
 func (r *run) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
-// waitsForLastWrite reports whether a step, of Octavia or not, can be applied only after the write under way.
+// waitsForLastWrite reports whether the next step has to wait until Octavia has finished the pending write. octavia is
+// true if that step calls Octavia.
 func (r *run) waitsForLastWrite(octavia bool) bool {
 	return octavia || r.work == inventory.Delete || r.updatesBalancer
 }
 
-// note records the outcome of a step's call. Done stays a prefix of Steps, so it gets no step after a failed one.
+// recordOutcome records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
+// remains a prefix of Steps.
 func (r *run) note(ctx context.Context, s step.Step, err error) {
 	if err == nil && r.members == nil {
 		klog.FromContext(ctx).Info("Applied", "step", s.String())
@@ -238,7 +250,8 @@ func (r *run) note(ctx context.Context, s step.Step, err error) {
 	}
 }
 
-// pending reports whether somebody else's change of the load balancer was under way when the plan was made.
+// hasEarlierChangePending reports whether the load balancer was in a PENDING state when the plan was computed, and this
+// job has not written to it since.
 func (r *run) pending() bool {
 	return !r.wrote && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
 }
@@ -250,7 +263,7 @@ func (r *run) guarded(ctx context.Context, s step.Step, octavia bool) error {
 	return r.Guard(ctx, s, func() error { return r.apply(ctx, s, octavia) })
 }
 
-// apply makes the step's call.
+// apply makes the API call of a step, and invalidates cached state that the result shows to be outdated.
 func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
 	switch s := s.(type) {
 	case plan.StoreCertificate:
@@ -284,12 +297,13 @@ func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
 	return err
 }
 
-// Stale reports whether an error says that the cloud may not be as it was read. Another plan can help then.
+// Stale reports whether an error suggests that the cloud has changed since it was read. Reading it again and computing
+// a new plan may then succeed.
 func Stale(err error) bool {
 	return errors.Is(err, ErrOutdated) || errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, cloud.ErrNotFound)
 }
 
-// started notes the work that a write has started, unless it failed.
+// recordOperation records that Octavia has started an asynchronous operation, if err is nil. It returns err unchanged.
 func (r *run) started(work inventory.Work, err error) error {
 	if err == nil {
 		r.busy = true
@@ -299,7 +313,7 @@ func (r *run) started(work inventory.Work, err error) error {
 	return err
 }
 
-// changed is started for a write that adds or changes something.
+// recordChange is like recordOperation, for a write that adds or changes a resource.
 func (r *run) changed(err error) error {
 	r.added = r.added || err == nil
 	return r.started(inventory.Change, err)

@@ -18,13 +18,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ErrFailoverDenied means that the cloud does not let us fail load balancers over.
+// ErrFailoverDenied means that the cloud does not allow the controller to fail over load balancers.
 var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it over")
 
-// ErrAfterRefusal means that a request failed which replaced one that Octavia had refused.
+// ErrAfterRefusal means that Octavia rejected a load balancer with listeners, and the retry without listeners failed
+// too.
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
 
-// applyOctavia makes the call of a step on a load balancer. pool is the id of plan.PoolOf.
+// applyOctavia makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
 func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
@@ -45,7 +46,8 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 		if !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported)) {
 			return fmt.Errorf("%w; %w", err, ErrFailoverDenied)
 		}
-		r.ended = true // it changes the statuses of all parts
+		// A failover changes the statuses of all child resources, so the rest of the plan is outdated.
+		r.ended = true
 		return r.started(inventory.Failover, err)
 	case plan.CreateListener:
 		return r.createListener(ctx, s)
@@ -89,7 +91,7 @@ func (r *run) applyPool(ctx context.Context, s step.Step, pool string) error {
 	}
 }
 
-// poolID resolves a reference; "" for nil.
+// poolID returns the ID of the pool that ref refers to, or "" if ref is nil.
 func (r *run) poolID(ref *plan.PoolRef) string {
 	if ref == nil {
 		return ""
@@ -97,10 +99,10 @@ func (r *run) poolID(ref *plan.PoolRef) string {
 	return cmp.Or(ref.ID, r.pools[ref.Key])
 }
 
-// createBalancer creates the load balancer. If Octavia refuses it, it asks for less: without listeners, which the next
-// plan adds as far as they are accepted; then without the Service's previous addresses. Octavia creates the VIP port
-// before it validates listeners, and leaves it behind if they are refused (octavia/api/v2/controllers/load_balancer.py,
-// post): so Bare is for every further attempt.
+// createBalancer creates the load balancer. If Octavia rejects the request, it retries without listeners, which the
+// next plan adds one by one, and then without the Service's previous addresses. Octavia creates the VIP port before it
+// validates listeners, and leaks the port if it rejects them (octavia/api/v2/controllers/load_balancer.py, post).
+// Callers should therefore set Job.Bare on every later attempt.
 func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	log, populated := klog.FromContext(ctx), len(desired.Listeners) > 0
 	desired = r.withoutAutomatic(ctx, desired)
@@ -136,8 +138,8 @@ func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	return r.started(inventory.Create, nil)
 }
 
-// maxEntriesInCreate bounds the members and source ranges in the request that creates a load balancer. A larger one takes
-// hundreds of megabytes to encode, and is many times what Octavia accepts by default.
+// maxEntriesInCreate limits the number of members and source ranges in the request that creates a load balancer. A
+// larger request takes hundreds of megabytes to encode, and far exceeds Octavia's default size limit.
 const maxEntriesInCreate = 50_000
 
 func countEntries(listeners []tree.Listener) (entries int) {
@@ -150,8 +152,9 @@ func countEntries(listeners []tree.Listener) (entries int) {
 	return entries
 }
 
-// withoutAutomatic drops the kept addresses in subnets that assign addresses automatically: there Neutron refuses every
-// requested address, free or not (neutron/db/ipam_pluggable_backend.py, _test_fixed_ips_for_port).
+// withoutAutoAssignedAddresses returns b without the Service's previous addresses in subnets that assign addresses
+// automatically. In such a subnet Neutron rejects every requested address, even a free one
+// (neutron/db/ipam_pluggable_backend.py, _test_fixed_ips_for_port).
 func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balancer {
 	if _, kept := b.WithoutKeptAddresses(); !kept {
 		return b
@@ -167,9 +170,9 @@ func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balanc
 	return b
 }
 
-// checkReplacement tries to create the replacement of a load balancer in ERROR that may still serve. Octavia
-// validates the address, which is still in use, last. So a request that it refuses for another reason would also fail
-// after the deletion, and leave the Service without a load balancer.
+// checkReplacement tests whether a replacement can be created, before deleting a load balancer in ERROR that may still
+// serve traffic. It sends the create request and expects an address conflict, which Octavia checks last. A request that
+// is rejected for another reason would also fail after the deletion, and leave the Service without a load balancer.
 func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
 	if s.For == nil || !r.balancer.Serves() {
 		return nil
@@ -183,7 +186,8 @@ func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) e
 	switch {
 	case err == nil:
 		return fmt.Errorf("load balancer %s was created while %s still exists: %w", created.ID, s.ID, ErrOutdated)
-	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota): // deleting the old one frees the address and the quota
+	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota):
+		// Deleting the old load balancer frees the address and the quota.
 		return nil
 	default:
 		return fmt.Errorf("the load balancer is kept because it may still forward traffic and a replacement cannot be created: %w", err)
@@ -195,9 +199,10 @@ func (r *run) createListener(ctx context.Context, s plan.CreateListener) error {
 	return r.changed(err)
 }
 
-// checkListenerReplacement tries to create a listener (nil: none) while the old one still has its port. Octavia reads
-// its certificates before it checks the port (octavia/api/v2/controllers/listener.py, post), so a request that it
-// refuses for another reason would also fail after the deletion, and leave the port without a listener.
+// checkListenerReplacement tests whether the listener s, if not nil, can be created, before the old listener on its
+// port is deleted. It sends the create request and expects a port conflict, which Octavia checks after reading the
+// certificates (octavia/api/v2/controllers/listener.py, post). A request that is rejected for another reason would also
+// fail after the deletion, and leave the port without a listener.
 func (r *run) checkListenerReplacement(ctx context.Context, s *plan.CreateListener) error {
 	if s == nil {
 		return nil
@@ -208,7 +213,7 @@ func (r *run) checkListenerReplacement(ctx context.Context, s *plan.CreateListen
 	case err == nil:
 		return fmt.Errorf("a second listener was created for %s: %w", s.Desired.Key(), ErrOutdated)
 	case errors.Is(err, cloud.ErrBusy):
-		return err // it has not read the certificate yet
+		return err // Octavia has not read the certificate yet, so the test is inconclusive.
 	case errors.As(err, &answer) && (answer.Status == http.StatusConflict || errors.Is(err, cloud.ErrQuota)):
 		return nil
 	default:

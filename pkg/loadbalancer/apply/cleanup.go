@@ -22,16 +22,17 @@ const (
 	cleanUpPause    = 2 * time.Second
 )
 
-// CleanUp applies one step on what a cluster left behind, and returns when Octavia has finished it. An
-// object that is deleted already is no error.
+// CleanUp applies one step to a resource that a deleted cluster left behind, and blocks until Octavia has finished it.
+// It is not an error if the resource is already deleted.
 //
-// balancerID is the load balancer that the step belongs to, or "". Before each attempt, current gets
-// that load balancer as it is when Octavia is not changing it, nil if there is none. It returns the step
-// to apply, nil if that is done already.
+// balancerID is the load balancer that the step belongs to, or "". Before each attempt, CleanUp waits until that load
+// balancer is not in a PENDING state and passes it to current (nil if it does not exist). current returns the step to
+// apply, or nil if nothing is left to do.
 func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
 	for attempt := 1; ; attempt++ {
 		err := a.tryCleanUp(ctx, balancerID, current)
-		// A port that has changed is tried again; a load balancer that went to ERROR is not.
+		// ErrOutdated is retried only for a step without a load balancer, such as the update of a port that has
+		// changed.
 		retry := errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, ErrOutdated) && balancerID == ""
 		if !retry || attempt == cleanUpAttempts {
 			return err
@@ -69,8 +70,8 @@ func (a *Applier) tryCleanUp(ctx context.Context, balancerID string, current fun
 	return nil
 }
 
-// settledBalancer reads a load balancer, without its parts, when it is not PENDING; nil if there is none.
-// It waits until ctx ends at most.
+// waitForIdleBalancer waits until the load balancer is not in a PENDING state, or ctx ends. It returns the load
+// balancer without its child resources, or nil if it does not exist.
 func (a *Applier) settledBalancer(ctx context.Context, id string) (*tree.Balancer, error) {
 	if id == "" {
 		return nil, nil
@@ -85,7 +86,7 @@ func (a *Applier) settledBalancer(ctx context.Context, id string) (*tree.Balance
 		case !found[0].Provisioning.Pending():
 			return &found[0], nil
 		}
-		// The poller reads statuses only, so the load balancer is read again for its tags.
+		// Await returns only the status, so the loop reads the load balancer again to get its current tags.
 		if _, err := a.Inventory.Await(ctx, id, inventory.Unknown); err != nil {
 			return nil, fmt.Errorf("the load balancer is %s: %w", found[0].Provisioning, err)
 		}

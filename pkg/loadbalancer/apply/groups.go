@@ -37,8 +37,8 @@ func (r *run) applyGroup(ctx context.Context, s step.Step) error {
 	}
 }
 
-// createGroup creates the Service's group. If Neutron makes it of a kind that the ports refuse, the group is deleted
-// again: otherwise each plan would add one.
+// createGroup creates the Service's security group. If Neutron ignores the requested statefulness, so that the ports
+// cannot use the group, the group is deleted again. Otherwise each plan would add another unusable group.
 func (r *run) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
 	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
 	if err != nil {
@@ -54,7 +54,7 @@ func (r *run) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error
 	return nil
 }
 
-// groupID resolves a reference.
+// groupID returns the ID of the security group that ref refers to, which this job may have created.
 func (r *run) groupID(ref plan.GroupRef) string {
 	if ref.ID == "" && r.group != nil {
 		return r.group.ID
@@ -62,7 +62,7 @@ func (r *run) groupID(ref plan.GroupRef) string {
 	return ref.ID
 }
 
-// rereadGroup gives the inventory the Service's group after its rules were written.
+// refreshCachedGroup reads the Service's security group into the inventory if the job has changed its rules.
 func (r *run) rereadGroup(ctx context.Context) {
 	if !r.wroteRules {
 		return
@@ -71,7 +71,8 @@ func (r *run) rereadGroup(ctx context.Context) {
 		r.group = &groups[0]
 	}
 	if r.group != nil {
-		found, _ := r.Cloud.SecurityGroups(ctx, r.group.Name) // without it, the next reader lists all
+		// The error can be ignored, because the cache is then invalidated below.
+		found, _ := r.Cloud.SecurityGroups(ctx, r.group.Name)
 		if at := slices.IndexFunc(found, func(g tree.SecurityGroup) bool { return g.ID == r.group.ID }); at >= 0 {
 			r.Inventory.Groups.Put(found[at])
 			return

@@ -15,17 +15,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// memberTries limits how often one step retries with smaller batches of members.
+// maxBatchAttempts limits how often one step retries with smaller batches of members.
 const memberTries = 16
 
 // memberChange replaces the members of one pool in several calls.
 type memberChange interface {
-	// next makes calls until Octavia accepts one. The change is over when it is done or has an error.
+	// next makes API calls until Octavia accepts a write. It must be called again until it returns done or an error.
 	next(ctx context.Context) (done bool, err error)
 }
 
-// setMembers replaces the members of a pool, or goes on with that. If Octavia refuses some, because a quota is reached
-// or their subnet is gone, the others are still added and obsolete members are still removed.
+// setMembers starts or continues replacing the members of a pool. If Octavia rejects some members, because a quota is
+// reached or their subnet no longer exists, the other members are still added and obsolete members are still removed.
 func (r *run) setMembers(ctx context.Context, pool string, s *plan.SetMembers) (err error) {
 	if r.members == nil {
 		r.members, err = r.beginMembers(ctx, pool, s)
@@ -40,7 +40,8 @@ func (r *run) setMembers(ctx context.Context, pool string, s *plan.SetMembers) (
 	return err
 }
 
-// beginMembers returns the change that sets the members; nil if one call has done that.
+// beginMemberChange selects how to update the members of a pool. It returns nil if a single API call has already
+// completed the update.
 func (r *run) beginMembers(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
 	if r.ovn.isSmallChange(s) {
 		return newSmallChange(poolChange{run: r, pool: pool, step: s}), nil
@@ -48,7 +49,8 @@ func (r *run) beginMembers(ctx context.Context, pool string, s *plan.SetMembers)
 	return r.beginAllMembers(ctx, pool, s)
 }
 
-// beginAllMembers writes all members in one call. Where that is not possible, it returns the change that takes more calls.
+// beginFullMemberChange tries to write all members in one call. If that is not possible, it returns a memberChange that
+// writes them in several calls.
 func (r *run) beginAllMembers(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
 	obsolete := r.ovn.obsolete(s)
 	delete(r.ovn, pool)
@@ -77,12 +79,13 @@ func (r *run) beginAllMembers(ctx context.Context, pool string, s *plan.SetMembe
 	return newInBatches(change, current)
 }
 
-// poolChange is what all kinds of memberChange know.
+// memberChangeBase holds the state that is common to all implementations of memberChange.
 type poolChange struct {
 	run  *run
 	pool string
 	step *plan.SetMembers
-	// accepted are the wanted members that the pool has. refusal is why Octavia refuses others.
+	// accepted are the desired members that are in the pool so far. rejection is the error with which Octavia rejected
+	// other members.
 	accepted []tree.Member
 	refusal  error
 }
@@ -94,7 +97,7 @@ func (c *poolChange) outcome() error {
 	return &PartialError{Key: c.step.Pool.Key, Accepted: len(c.accepted), Wanted: len(c.step.Members), Cause: c.refusal}
 }
 
-// PartialError means that Octavia accepts only some members of a pool. It is a plan.ErrPartial.
+// PartialError means that Octavia accepted only some members of a pool. It wraps plan.ErrPartial.
 type PartialError struct {
 	Key              tree.Key
 	Accepted, Wanted int
@@ -107,25 +110,27 @@ func (e *PartialError) Error() string {
 
 func (e *PartialError) Unwrap() []error { return []error{plan.ErrPartial, e.Cause} }
 
-// among returns a function that reports whether one of the members has the same target as its argument.
+// isAmong returns a function that reports whether one of the members has the same address and port as its argument.
 func among(members []tree.Member) func(tree.Member) bool {
 	targets := sets.New(lists.Map(members, func(m tree.Member) tree.Target { return m.Target })...)
 	return func(m tree.Member) bool { return targets.Has(m.Target) }
 }
 
-// refused reports whether the error may be specific to a part of the request, so that a smaller one may be accepted.
+// isContentRejected reports whether the error may be caused by only a part of the request, so that a smaller request
+// may be accepted.
 func refused(err error) bool {
 	return errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
 }
 
-// inBatches adds members in smaller and smaller batches until Octavia accepts no more. Octavia counts what a call adds
-// less what it removes (octavia/api/v2/controllers/member.py, put), so members removed in the same call free quota.
+// batchedChange adds members in smaller and smaller batches until Octavia accepts no more. Octavia checks the quota
+// against the net number of members that a call adds (octavia/api/v2/controllers/member.py, put), so members removed in
+// the same call free quota.
 type inBatches struct {
 	poolChange
 	batches [][]tree.Member
-	// room is the size of the largest batch that the quota may allow.
+	// maxBatchSize is the size of the largest batch that the quota may still allow. tries counts the API calls.
 	room, tries int
-	// outdated: members have to be removed or changed, even if none is added.
+	// outdated is true if existing members have to be removed or changed, even if no member can be added.
 	outdated bool
 }
 
@@ -141,7 +146,7 @@ func newInBatches(change poolChange, current []tree.Member) (memberChange, error
 	c.accepted = stay
 	c.outdated = len(stay) < len(current) || len(change.step.Changed) > 0
 	if errors.Is(c.refusal, cloud.ErrQuota) {
-		c.room-- // the full set is known to be too large
+		c.room-- // Adding all new members at once has already exceeded the quota.
 	}
 	return c, nil
 }
@@ -162,7 +167,8 @@ func (c *inBatches) next(ctx context.Context) (done bool, err error) {
 		}
 		c.batches = append(c.batches, halves(batch)...)
 	}
-	if c.outdated && len(c.accepted) > 0 { // if none is accepted, the previous members stay
+	// If Octavia accepted none of the desired members, keep the old members rather than empty the pool.
+	if c.outdated && len(c.accepted) > 0 {
 		if err := c.send(ctx, c.accepted); err != nil {
 			return false, err
 		}
@@ -180,7 +186,7 @@ func (c *inBatches) send(ctx context.Context, members []tree.Member) error {
 	return err
 }
 
-// halves splits a list in two; a single member has been tried already.
+// halves splits a rejected batch in two. It returns nil for a single member, which leaves nothing smaller to try.
 func halves(members []tree.Member) [][]tree.Member {
 	if len(members) < 2 {
 		return nil
@@ -188,11 +194,11 @@ func halves(members []tree.Member) [][]tree.Member {
 	return [][]tree.Member{members[:(len(members)+1)/2], members[(len(members)+1)/2:]}
 }
 
-// oneByOne writes each differing member in its own call. It adds members first, so that the pool is never empty,
-// unless the quota leaves no room.
+// serialChange writes each differing member in its own call. It adds members before it removes any, so that the pool is
+// never empty, unless the quota forces it to remove a member first.
 type oneByOne struct {
 	poolChange
-	// ids are those of the members that the pool had.
+	// existingIDs contains the IDs of the members that the pool had before the change.
 	ids           map[tree.Target]string
 	write, remove []tree.Member
 }

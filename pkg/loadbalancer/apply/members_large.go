@@ -12,10 +12,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// additiveSince is the minor version of Octavia's API that brought additive_only.
+// additiveOnlyMinorVersion is the minor version of the Octavia API that introduced the additive_only parameter.
 const additiveSince = 11
 
-// memberAdder is a cloud that can write some members of a pool in one call, and leave the others.
+// memberAdder is a cloud client that can add or update several members in one call without removing the other members.
 type memberAdder interface {
 	AddMembers(ctx context.Context, poolID string, members []tree.Member) error
 }
@@ -23,19 +23,21 @@ type memberAdder interface {
 // largePoolChange changes a pool whose members do not fit into one request. It writes the new and the changed members in
 // additive batches, and then removes the obsolete ones.
 type largePoolChange struct {
-	// single has the members to remove, and removes them one by one.
+	// serial tracks the accepted and the obsolete members, and can remove the obsolete members one by one.
 	single *oneByOne
 	adder  memberAdder
-	// batches are yet to be written. One that Octavia refuses is split.
+	// batches are the batches that still have to be written. A batch that Octavia rejects is split in two.
 	batches [][]tree.Member
-	// refusals counts those for another reason than the size.
+	// rejections counts the batches that Octavia rejected for a reason other than the request size.
 	refusals int
-	// mayList: a request that only lists the members to keep may be small enough.
+	// tryBulkRemoval is true if it is worth trying to remove all obsolete members with one request, which lists the
+	// remaining members with as few fields as possible.
 	mayList bool
 }
 
-// newLargePoolChange returns the change for a pool that has, or is to get, too many members for one request. The provider
-// ovn rewrites all members for each additive batch, so it gets those only to repair a member: see ovnPools.
+// newLargePoolChange returns the change for a pool that has, or will have, too many members for one request. The ovn
+// provider rewrites all members for each additive batch, which is slow (see ovnPools). With that provider, batches are
+// used only to repair a member in ERROR.
 func newLargePoolChange(ctx context.Context, change poolChange, current []tree.Member) (memberChange, error) {
 	single, provider := newOneByOne(change, current), change.run.balancer.Provider
 	adder, canAdd := change.run.Cloud.(memberAdder)
@@ -75,13 +77,15 @@ func (c *largePoolChange) next(ctx context.Context) (done bool, err error) {
 		}
 		c.split(batch, err)
 	}
-	if len(s.remove) > 0 && len(s.accepted) > 0 { // if none is accepted, the previous members stay
+	// If Octavia accepted none of the desired members, keep the old members rather than empty the pool.
+	if len(s.remove) > 0 && len(s.accepted) > 0 {
 		return false, c.remove(ctx)
 	}
 	return true, s.outcome()
 }
 
-// split queues the halves of a batch that Octavia has refused, or gives the batch up.
+// split queues the two halves of a batch that Octavia rejected. If the batch has only one member or too many batches
+// were rejected, it drops the batch and records the error.
 func (c *largePoolChange) split(batch []tree.Member, refusal error) {
 	tooLarge := errors.Is(refusal, cloud.ErrTooLarge)
 	if !tooLarge {
@@ -94,7 +98,8 @@ func (c *largePoolChange) split(batch []tree.Member, refusal error) {
 	}
 }
 
-// remove removes all obsolete members if Octavia accepts the list of the others, and else one of them.
+// remove tries to remove all obsolete members in one call, by sending the list of the remaining members. If that is not
+// possible, it removes a single obsolete member.
 func (c *largePoolChange) remove(ctx context.Context) error {
 	s := c.single
 	if c.mayList && len(s.remove) > 1 && len(s.accepted) > 0 {
@@ -108,8 +113,9 @@ func (c *largePoolChange) remove(ctx context.Context) error {
 	return s.removeOne(ctx)
 }
 
-// abbreviated returns an existing member without what a batch may leave out: Octavia keeps the name and the subnet, and
-// sets the rest to its defaults (octavia/api/v2/controllers/member.py, put).
+// withoutOptionalFields returns an existing member without the fields that a batch update may omit. Octavia preserves
+// an omitted name and subnet, and resets other omitted fields to their defaults (octavia/api/v2/controllers/member.py,
+// put).
 func abbreviated(m tree.Member) tree.Member {
 	m.Name, m.DrainedFrom, m.SubnetID = "", 0, nil
 	if ptr.Deref(m.Weight, 1) == 1 {

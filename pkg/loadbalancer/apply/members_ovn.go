@@ -13,12 +13,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ovnPools has the members of an ovn load balancer by pool ID, as far as a job knows them. That provider takes a second
-// or more for each member of a batch, changed or not, and removes members last (ovn_octavia_provider/driver.py,
-// member_batch_update).
+// ovnPools maps the pool IDs of an ovn load balancer to their last known members, so that a job can avoid batch
+// updates. The ovn provider takes a second or more for each member of a batch, changed or not, and removes members last
+// (ovn_octavia_provider/driver.py, member_batch_update).
 type ovnPools map[string][]tree.Member
 
-// newOVNPools returns no pools for nil, or for another provider.
+// newOVNPools returns the members of b by pool ID. The result is empty if b is nil or its provider is not ovn.
 func newOVNPools(b *tree.Balancer) ovnPools {
 	pools := ovnPools{}
 	if b != nil && b.Provider == tree.OVN {
@@ -29,8 +29,9 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 	return pools
 }
 
-// isSmallChange reports whether a step changes no more members than it keeps, and needs no batch for a repair: only a
-// batch adds a member to OVN that Octavia has already.
+// isSmallChange reports whether a step should write members individually: it changes no more members than it leaves
+// unchanged, and all remaining members are ACTIVE. Repairing a member requires a batch update, because no other call
+// adds a member to OVN that already exists in Octavia.
 func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
 	staying := lists.Filter(current, among(s.Members))
@@ -41,21 +42,21 @@ func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	return added+removed+len(s.Changed) <= len(staying)-len(s.Changed)
 }
 
-// obsolete returns the IDs of the members that a step removes.
+// obsoleteMemberIDs returns the IDs of the members that a step removes.
 func (p ovnPools) obsolete(s *plan.SetMembers) []string {
 	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), among(s.Members))
 	return lists.Map(removed, func(m tree.Member) string { return m.ID })
 }
 
-// memberRef identifies a member.
 type memberRef struct{ pool, id string }
 
-// smallChange writes only the members that change. It begins with the removals, including those of the steps that
-// follow, because connections to a node that is gone fail for as long as it is a member.
+// incrementalChange writes only the members that change, on an ovn load balancer. It removes members first, including
+// the members that the following steps remove from other pools, because connections to a deleted node fail for as long
+// as it is a member.
 type smallChange struct {
 	poolChange
 	removals []memberRef
-	// rest adds and updates members after the removals.
+	// remaining adds and updates members after the removals.
 	rest *oneByOne
 }
 
@@ -97,7 +98,8 @@ func (c *smallChange) write(ctx context.Context) (done bool, err error) {
 	for len(c.removals) > 0 {
 		m := c.removals[0]
 		c.removals = c.removals[1:]
-		if err := c.remove(ctx, m); err == nil || m.pool == c.pool { // the step of another pool reports its own errors
+		// Ignore an error in another pool, because the step for that pool retries the removal and reports the error.
+		if err := c.remove(ctx, m); err == nil || m.pool == c.pool {
 			return false, err
 		}
 	}

@@ -7,11 +7,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// needsVerification reports whether the cloud has to be read between two steps. Octavia accepts a change before it
-// tries it, so nothing is removed, switched or made public until the parts that were written show that they work.
+// needsVerification reports whether the cloud has to be read between two steps. Octavia applies changes asynchronously,
+// so an accepted change can still fail. Nothing is therefore removed, switched or made public until the earlier writes
+// are known to have succeeded.
 func (r *run) needsVerification(last, next step.Step) bool {
 	if step.Is[plan.StoreCertificate](last) {
-		return !step.Is[plan.StoreCertificate](next) // the next plan has the references
+		// Later steps need the Barbican references of the stored certificates, which only a new plan contains.
+		return !step.Is[plan.StoreCertificate](next)
 	}
 	if plan.WritesTLS(last) {
 		return true
@@ -28,16 +30,17 @@ func (r *run) needsVerification(last, next step.Step) bool {
 	case plan.CreateFloatingIP, plan.AttachFloatingIP:
 		return !r.takesFloatingIP()
 	case plan.DeleteFloatingIP, plan.DetachFloatingIP, plan.DeleteRule, plan.DeleteSecurityGroup, plan.DeleteCertificate:
-		return r.wrote && r.work != inventory.Delete // the wait for a deletion verifies it
+		return r.wrote && r.work != inventory.Delete // A deletion was already verified by waiting for it.
 	default:
 		return false
 	}
 }
 
-// takesFloatingIP reports whether the load balancer may get a floating IP without another read. A new one may while it
-// boots, unless its provider is ovn. That provider creates a load balancer in OVN for each transport protocol, and copies
-// the floating IP from the first to the next: a floating IP that comes meanwhile is missing for some ports
-// (ovn_octavia_provider/helper.py, _find_ovn_lbs and vip_port_update_handler).
+// canAttachFloatingIPNow reports whether a floating IP can be attached without reading the load balancer again. That is
+// allowed while a new load balancer is being created, except with the ovn provider. That provider creates one load
+// balancer in OVN per transport protocol and copies the floating IP from the first to the next, so a floating IP
+// attached in the meantime is missing for some ports (ovn_octavia_provider/helper.py, _find_ovn_lbs and
+// vip_port_update_handler).
 func (r *run) takesFloatingIP() bool {
 	if r.balancer != nil && r.balancer.Provider == tree.OVN {
 		return !r.wrote && !r.pending()

@@ -14,28 +14,29 @@ import (
 	"underlay/pkg/loadbalancer/plan"
 )
 
-// portWrites bounds how many ports are written at the same time. A port update is Neutron's slow call: more would only
-// queue up there, ahead of the routes.
+// maxConcurrentPortWrites limits how many ports are updated at the same time. Port updates are slow in Neutron, so
+// additional calls would only queue up there and delay the calls of the route controller.
 const portWrites = 8
 
-// portWriter combines the waiting changes of one port into one write: every Service has a group on the port of every
-// node. The zero value is ready to use.
+// portWriter combines the pending changes of one Neutron port into one write. Such changes often coincide, because
+// every Service has a security group on the port of every node. The zero value is ready to use.
 type portWriter struct {
 	start   sync.Once
 	batches *batch.Keyed[string, portChange]
 }
 
-// portChange is what one Service wants of a port.
+// portChange is the change that one Service requests to the security groups of a port.
 type portChange struct {
 	plan.SetPortGroups
-	// added is the id of the group that Add stands for.
+	// addedGroupID is the resolved ID of the security group that SetPortGroups.Add refers to.
 	added string
-	// withdrawn is closed when the Service no longer waits.
+	// canceled is closed when the caller no longer waits for the result.
 	withdrawn <-chan struct{}
 }
 
-// furtherPorts returns the next steps that do to other ports what the last step did to one. They depend on no other, and
-// that one has shown that the cloud accepts such a write.
+// parallelPortSteps returns the upcoming SetPortGroups steps that are of the same kind (adding or removing) as the step
+// just completed. They can run in parallel, because they are independent and the completed step has shown that Neutron
+// accepts such a write.
 func (r *run) furtherPorts() []step.Step {
 	done := len(r.result.Done)
 	if done == 0 {
@@ -54,7 +55,7 @@ func (r *run) furtherPorts() []step.Step {
 	return r.Steps[done:end]
 }
 
-// applyPorts applies the steps of furtherPorts at the same time.
+// applyPortSteps applies SetPortGroups steps concurrently, and records their results in order.
 func (r *run) applyPorts(ctx context.Context, steps []step.Step) {
 	errs := make([]error, len(steps))
 	var writing sync.WaitGroup
@@ -67,7 +68,8 @@ func (r *run) applyPorts(ctx context.Context, steps []step.Step) {
 	}
 }
 
-// setPortGroups removes groups from a port and adds one, in one call with what other Services want of that port.
+// setPortGroups updates the security groups of a port. The update is batched with the changes that other Services
+// request for the same port.
 func (r *run) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
 	r.ports.start.Do(func() { r.ports.batches = batch.NewKeyed(r.commitPort, batch.Parallel(portWrites)) })
 	change := portChange{SetPortGroups: s, withdrawn: ctx.Done()}
@@ -77,9 +79,11 @@ func (r *run) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
 	return r.ports.batches.Do(ctx, s.PortID, change)
 }
 
-// commitPort writes one batch. It gives up when no Service waits any more, so that a process that stops sends nothing.
+// commitPortBatch writes one batch of changes to a port. It is canceled once all callers have stopped waiting, so that
+// a process that is shutting down sends no more requests.
 func (a *Applier) commitPort(ctx context.Context, portID string, changes []portChange) []error {
-	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil)) // a change of pods may wait for it
+	// The write is urgent, because a member update after a change of pods may be waiting for it.
+	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil))
 	defer cancel()
 	go func() {
 		for _, change := range changes {
@@ -93,8 +97,8 @@ func (a *Applier) commitPort(ctx context.Context, portID string, changes []portC
 	return a.writeInParts(ctx, portID, changes)
 }
 
-// writeInParts returns the error of each change. It halves what Neutron refuses, so that the group of one Service keeps
-// no other from the port.
+// writeOrBisect writes the changes to a port and returns an error for each change. If Neutron rejects the batch, each
+// half is retried, so that one Service's rejected security group does not block the groups of other Services.
 func (a *Applier) writeInParts(ctx context.Context, portID string, changes []portChange) []error {
 	err := a.writePort(ctx, portID, changes)
 	contentRefused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota)

@@ -10,7 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// addressActions tells package fate which load balancers end, and returns its decision.
+// addressActions returns the action, such as attach or release, that package address selects for each floating IP. The
+// actions depend on which load balancers will be deleted. The result is cached.
 func (v *view) addressActions() address.Decision {
 	if v.decision != nil {
 		return *v.decision
@@ -25,30 +26,31 @@ func (v *view) addressActions() address.Decision {
 	return *v.decision
 }
 
-// ends reports whether the load balancer is being deleted, or is to be.
+// balancerWillBeDeleted reports whether the load balancer is already being deleted, or this plan deletes it.
 func (v *view) ends() bool {
 	goesWithService := v.desired.Gone && v.deletesBalancer()
 	return v.deleting != nil || v.recreate() || goesWithService
 }
 
-// addresses returns the floating IPs that match.
 func (v *view) addresses(matches func(*address.FloatingIPState) bool) []*address.FloatingIPState {
 	return lists.Filter(v.addressActions().Addresses, matches)
 }
 
-// outgoing reports whether a floating IP has to leave the VIP.
+// mustLeaveVIP reports whether a floating IP is attached to the VIP and has to be detached or released.
 func outgoing(a *address.FloatingIPState) bool {
 	return a.Place == address.Attached && a.Action.GivesUp()
 }
 
-// planFloatingIP returns the steps for all floating IPs but those that go with a former load balancer.
+// planFloatingIP returns the steps that create, attach, detach and release the Service's floating IPs. Floating IPs
+// that are released together with a previous load balancer are left to cleanUpFloatingIPsOfPrevious.
 func (v *view) planFloatingIP() []step.Step {
 	why := "the Service does not use it"
 	if v.desired.Gone {
 		why = "the Service no longer exists"
 	}
 	spare := v.addresses(func(a *address.FloatingIPState) bool {
-		// A Service that is gone cannot wait for a former load balancer to set the floating IP free.
+		// The cleanup of a Service does not wait until Octavia has finished deleting a previous load balancer, so the
+		// floating IP of that load balancer counts as unattached.
 		cannotWait := v.desired.Gone && a.From != nil && a.From.Provisioning == tree.PendingDelete
 		free := a.From == nil || cannotWait
 		return a.Place != address.Attached && free
@@ -56,9 +58,10 @@ func (v *view) planFloatingIP() []step.Step {
 	return slices.Concat(v.changeVIP(), markKept(spare), release(spare, why))
 }
 
-// changeVIP attaches the chosen floating IP in place of the outgoing ones. Those are detached only when their
-// replacement exists, and released only when it is attached. A replacement from another external network is attached
-// first, since Neutron refuses it if the VIP's router is not connected there.
+// switchFloatingIP returns the steps that attach the selected floating IP to the VIP in place of the old floating IPs.
+// An old floating IP is detached only after the new one exists, and released only after the new one is attached. A new
+// floating IP from another external network is attached before anything is detached, because Neutron rejects it if the
+// VIP's router is not connected to that network.
 func (v *view) changeVIP() []step.Step {
 	want, chosen, old := v.desired.FloatingIP, v.addressActions().Chosen(), v.addresses(outgoing)
 	if want == nil {
@@ -84,7 +87,7 @@ func (v *view) changeVIP() []step.Step {
 	return slices.Concat(create, markKept(old), detach(before, why), []step.Step{attach}, detach(after, why), release(old, why))
 }
 
-// takeOff removes floating IPs from the VIP, where no other has to be attached first.
+// removeFromVIP returns the steps that detach or release floating IPs when no replacement has to be attached first.
 func takeOff(all []*address.FloatingIPState, why string) []step.Step {
 	staying := lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action != address.Release })
 	return slices.Concat(markKept(staying), detach(staying, why), release(all, why))
@@ -96,7 +99,8 @@ func detach(all []*address.FloatingIPState, why string) []step.Step {
 	})
 }
 
-// release deletes the floating IPs whose fate that is. No other function plans a release.
+// release returns a delete step for each floating IP whose action is Release. No other function plans the deletion of a
+// floating IP.
 func release(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	for _, a := range all {
 		if a.Action == address.Release {
@@ -106,7 +110,7 @@ func release(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	return steps
 }
 
-// mark writes the descriptions that are to change.
+// updateDescriptions returns a step for each floating IP that needs a new description.
 func mark(all []*address.FloatingIPState) (steps []step.Step) {
 	for _, a := range all {
 		if a.Mark != "" {
@@ -116,18 +120,21 @@ func mark(all []*address.FloatingIPState) (steps []step.Step) {
 	return steps
 }
 
-// markKept is mark for the floating IPs that are kept.
+// markRetained returns the steps that write a marker into the description of each retained floating IP, so that no
+// Service releases it later.
 func markKept(all []*address.FloatingIPState) []step.Step {
 	return mark(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
 }
 
-// inherit marks the floating IPs of deleted Services as those of their heir, which will release them.
+// markInheritedFloatingIPs returns the steps that rewrite the descriptions of floating IPs that were created for a
+// deleted Service. The new description refers to this Service, which becomes responsible for releasing them.
 func (v *view) inherit() []step.Step {
 	return mark(v.addresses(func(a *address.FloatingIPState) bool { return a.Place != address.Vacated && a.Action != address.Keep }))
 }
 
-// vacate prepares the floating IPs of the load balancer for its deletion. A user's port outlives the load balancer, so a
-// floating IP that is to be released is detached from it.
+// prepareFloatingIPsForDeletion returns the steps on floating IPs that must precede the deletion of the load balancer.
+// They record the Service in the descriptions. They also detach a floating IP that will be released from a user-created
+// port, because that port outlives the load balancer.
 func (v *view) vacate() []step.Step {
 	all := v.addresses(func(a *address.FloatingIPState) bool {
 		return a.Place == address.Vacated && a.From == nil && a.Action != address.Keep
@@ -138,7 +145,8 @@ func (v *view) vacate() []step.Step {
 	return slices.Concat(mark(all), detach(stuck, "its port is not deleted"))
 }
 
-// vacateFormer comes before the deletion of a former load balancer, since a user's port would keep its floating IPs.
+// cleanUpFloatingIPsOfPrevious returns the steps that release the floating IPs of the previous load balancer b, or
+// update their descriptions. They run before b is deleted, because a user-created VIP port would keep its floating IPs.
 func (v *view) vacateFormer(b *tree.Balancer) []step.Step {
 	all := v.addresses(func(a *address.FloatingIPState) bool {
 		return a.Place == address.Vacated && a.From != nil && a.From.ID == b.ID
@@ -146,8 +154,8 @@ func (v *view) vacateFormer(b *tree.Balancer) []step.Step {
 	return slices.Concat(mark(all), release(all, "its load balancer is deleted"))
 }
 
-// stillServes reports whether a former load balancer has to stay, because the next one boots or is not ready for its
-// floating IP.
+// mustKeepPrevious reports whether the Service still needs a previous load balancer, because the new load balancer is
+// still being created or is not ready to take over the floating IP.
 func (v *view) stillServes(former *tree.Balancer) bool {
 	if v.balancer != nil && v.balancer.Provisioning == tree.PendingCreate {
 		return true
@@ -159,15 +167,15 @@ func (v *view) stillServes(former *tree.Balancer) bool {
 	return chosen.Action == address.Hold && chosen.From.ID == former.ID
 }
 
-// usersPort reports whether the VIP port was created by a user.
+// isUserCreatedPort reports whether the VIP port was created by a user rather than by Octavia.
 func (v *view) usersPort(id string) bool {
 	return id == v.desired.Balancer.VIP.PortID || slices.ContainsFunc(v.actual.Ports, func(p tree.Port) bool {
 		return p.ID == id && tree.OutlivesBalancer(p)
 	})
 }
 
-// describePort writes the wanted description on the VIP port. A guest writes it only when no other Service uses the
-// load balancer, since two Services would overwrite each other.
+// updatePortDescription returns the step that sets the description of the VIP port. A Service that does not own the
+// load balancer sets it only if it is the sole user, because two Services would overwrite each other's description.
 func (v *view) describePort() []step.Step {
 	text := v.desired.PortDescription
 	mayWrite := v.actual.Owned || len(v.others) == 0

@@ -11,8 +11,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// makeBalancer creates the whole tree in one call, or only the load balancer if the provider needs its parts created
-// one by one: see makeParts. A replacement gets the addresses of the old load balancer.
+// createBalancer returns the steps that create or recreate the load balancer. Child resources are included in the same
+// call where possible, and createRemainingChildren adds the rest. A replacement gets the addresses of the old load
+// balancer.
 func (v *view) makeBalancer() []step.Step {
 	desired := v.desired.Balancer
 	if v.desired.Capabilities.Has(tree.Tags) {
@@ -34,7 +35,7 @@ func (v *view) makeBalancer() []step.Step {
 	return append(v.vacate(), drop, create)
 }
 
-// initialListeners are those in the request that creates the load balancer.
+// initialListeners returns the listeners to include in the request that creates the load balancer.
 func (v *view) initialListeners() []tree.Listener {
 	all := slices.DeleteFunc(slices.Clone(v.desired.Balancer.Listeners), v.addedLater)
 	if !v.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
@@ -43,7 +44,7 @@ func (v *view) initialListeners() []tree.Listener {
 	return all
 }
 
-// whyCreate names the load balancer that a new one replaces, and the reason; "" for none.
+// creationReason describes which load balancer the new one replaces, and why. It returns "" if none is replaced.
 func (v *view) whyCreate() string {
 	switch {
 	case v.recreate():
@@ -57,9 +58,10 @@ func (v *view) whyCreate() string {
 	}
 }
 
-// addedLater reports whether a listener of a new load balancer is created by itself: the provider needs that, or it has
-// TLS settings that nobody has checked, or that may be why the load balancer is recreated. In one request, one refused
-// port would stop all, and each refusal would leave a VIP port behind.
+// needsSeparateCreate reports whether a listener must be left out of the request that creates the load balancer. That
+// is the case if the provider requires separate calls, or if the listener's TLS settings are unvalidated or may have
+// broken the old load balancer. One rejected listener would fail the whole request, and each rejection leaks a VIP
+// port.
 func (v *view) addedLater(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(v.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
@@ -68,7 +70,8 @@ func (v *view) addedLater(l tree.Listener) bool {
 		l.Protocol == tree.TerminatedHTTPS && (v.recreate() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
 }
 
-// makeParts adds to the new load balancer the parts that were not in its request: health monitors, listeners and pools.
+// createRemainingChildren returns the steps that create the listeners, pools and health monitors that were left out of
+// the request that creates the load balancer.
 func (v *view) makeParts() []step.Step {
 	var steps []step.Step
 	later := v.desired
@@ -92,7 +95,8 @@ func withoutMonitor(l tree.Listener) tree.Listener {
 	return l
 }
 
-// sameAddresses returns the VIPs of a replacement load balancer: those of the old one, unless others are requested.
+// replacementVIPs returns the primary and additional VIPs for a replacement load balancer. It reuses the addresses of
+// the old load balancer unless desired specifies a different address, port, subnet or network.
 func sameAddresses(desired, old *tree.Balancer) (tree.VIP, []tree.VIP) {
 	vip := desired.VIP
 	if vip.PortID == "" && vip.Address == "" && cmp.Or(vip.SubnetID, old.VIP.SubnetID) == old.VIP.SubnetID &&
@@ -110,11 +114,13 @@ func sameAddresses(desired, old *tree.Balancer) (tree.VIP, []tree.VIP) {
 	return vip, more
 }
 
-// changeBalancer tags the load balancer with the Service. Only the Service that owns it changes more than its tags.
+// updateBalancer returns the step that updates the load balancer's own fields. Every Service on the load balancer adds
+// its tag, but only the owner changes the name, the description and the security groups of the VIP.
 func (v *view) changeBalancer() []step.Step {
 	b := v.balancer
 	if taken := len(v.checkKeys()); !v.actual.Owned && taken > 0 && taken == len(v.desired.Balancer.Listeners) {
-		return nil // a guest that gets no port holds nothing
+		// All ports of this guest Service are taken, so it does not use the load balancer and must not tag it.
+		return nil
 	}
 	update, d := UpdateLoadBalancer{ID: b.ID, Label: v.balancer.Label()}, differences{}
 	if tags := v.tagsAfter(); b.Tags != nil && (!containsAll(b.Tags, tags) || !containsAll(tags, b.Tags)) {
@@ -127,7 +133,8 @@ func (v *view) changeBalancer() []step.Step {
 			update.Description = &want.Description
 			d.add("description")
 		}
-		if want.Name != "" && !v.isName(b.Name) { // under this name it would not be found again
+		// Restore the name, because the load balancer would not be found again under its current name.
+		if want.Name != "" && !v.isName(b.Name) {
 			update.Name = &want.Name
 			d.add("name")
 		}
@@ -140,8 +147,9 @@ func (v *view) changeBalancer() []step.Step {
 	return []step.Step{update}
 }
 
-// tagsAfter returns the existing and the required tags, without the obsolete ones. A Service that has lost its tag
-// restores those of the others too: one that has moved on finds its listeners only by its tag.
+// desiredBalancerTags returns the existing and the required tags, without the obsolete tags. If this Service's tag was
+// removed, the tags of the other Services are restored from their listeners too: a Service that has moved to another
+// load balancer needs its tag to find and delete its old listeners.
 func (v *view) tagsAfter() []string {
 	tags := v.balancer.Tags
 	if !slices.ContainsFunc(tags, v.isName) && (v.actual.Owned || len(v.ownListeners()) > 0) {
@@ -163,9 +171,9 @@ func containsAll(all, some []string) bool {
 	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 }
 
-// deletesBalancer reports whether the load balancer is deleted together with the Service: no other Service uses it, and
-// it is the Service's own, or one that this cluster or its previous controller created for a Service that no longer
-// exists.
+// deletesBalancer reports whether the load balancer is deleted together with the Service. No other Service may be using
+// it. In addition, either the Service owns it, or this cluster (possibly under its previous controller) created it for
+// a Service that no longer exists.
 func (v *view) deletesBalancer() bool {
 	if v.balancer == nil || len(v.others) > 0 {
 		return false

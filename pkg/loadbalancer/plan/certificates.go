@@ -14,9 +14,9 @@ import (
 
 // Steps on the certificates of a Service in Barbican.
 type (
-	// StoreCertificate stores the certificate whose PendingRef later steps have.
+	// StoreCertificate stores a certificate in Barbican. Later steps refer to it by the placeholder PendingRef.
 	StoreCertificate struct{ PendingRef string }
-	// DeleteCertificate deletes one that no listener refers to any more.
+	// DeleteCertificate deletes a certificate that no listener refers to any more.
 	DeleteCertificate struct{ Ref, Secret string }
 )
 
@@ -30,12 +30,13 @@ func (s DeleteCertificate) String() string {
 	return "delete an old certificate of Secret " + s.Secret + " from Barbican"
 }
 
-// withCertificates prepends steps that store the certificates which the steps refer to, and appends steps that delete
-// those which no listener uses afterwards. Octavia reads the certificates of a listener at every later change, so a
-// referenced one is never deleted.
+// withCertificates adds the Barbican steps to a plan: new certificates are stored first, and certificates that no
+// listener uses afterwards are deleted last. A certificate in use is never deleted, because Octavia reads it again at
+// every later change.
 func (v *view) withCertificates(steps []step.Step) []step.Step {
 	var written []string
-	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{} // by the id of the listener or load balancer
+	// Both are keyed by the ID of a listener or load balancer.
+	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{}
 	for _, s := range steps {
 		written = append(written, Refs(s)...)
 		switch s := s.(type) {
@@ -55,7 +56,8 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 		}
 		used.Insert(ref)
 	}
-	used.Insert(Refs(CreateLoadBalancer{Desired: v.desired.Balancer})...) // including those needed later
+	// Keep all desired certificates, even if only a later plan will use them.
+	used.Insert(Refs(CreateLoadBalancer{Desired: v.desired.Balancer})...)
 	used.Insert(v.actual.ServedElsewhere...)
 	for _, b := range append(lists.Pointers(v.actual.Former), v.actual.Balancer) {
 		if b == nil || deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
@@ -75,8 +77,9 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 	return slices.Concat(store, steps, drop)
 }
 
-// dropsInterim reports whether a step deletes a certificate that no listener has, and that is not the oldest of its
-// Secret, which may be the last good one. It waits for no other step: each renewal would leave one more.
+// deletesSupersededCertificate reports whether a step deletes an unused certificate other than the oldest of its
+// Secret. The oldest is excluded because it may be the last that worked. Such a step runs even if other steps have
+// failed, because otherwise each renewal would leave one more certificate in Barbican.
 func dropsInterim(s step.Step, actual *tree.Actual, targets Targets) bool {
 	drop, ok := s.(DeleteCertificate)
 	if !ok || targets.certificates.Has(drop.Ref) {
@@ -86,7 +89,7 @@ func dropsInterim(s step.Step, actual *tree.Actual, targets Targets) bool {
 	return len(all) > 1 && slices.MinFunc(all, func(a, b tree.Certificate) int { return a.Issued.Compare(b.Issued) }).Ref != drop.Ref
 }
 
-// Refs are the references of certificates that a step writes.
+// Refs returns the certificate references that a step sets on listeners.
 func Refs(s step.Step) []string {
 	switch s := s.(type) {
 	case CreateLoadBalancer:
@@ -104,7 +107,7 @@ func Refs(s step.Step) []string {
 	}
 }
 
-// refsAfter are the references of a listener once it is updated.
+// refsAfterUpdate returns the certificate references that a listener has after update is applied to its settings.
 func refsAfter(settings, update tree.ListenerSettings) []string {
 	settings.DefaultTLSContainerRef = cmp.Or(update.DefaultTLSContainerRef, settings.DefaultTLSContainerRef)
 	if update.SNIContainerRefs != nil {

@@ -10,11 +10,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ConflictError means that another Service's listener has a port that this Service wants.
+// ConflictError means that a port that the Service requests is taken by a listener that does not belong to the Service.
 type ConflictError struct {
 	Key      tree.Key
 	Balancer string
-	// Holders are the Services that have it, by the names of their load balancers; empty if the listener has no owner.
+	// Holders are the Services that own the listener, identified by their generated load balancer names. It is empty if
+	// the listener has no owner.
 	Holders []string
 }
 
@@ -26,12 +27,12 @@ func (e *ConflictError) Error() string {
 	return fmt.Sprintf("port %s of load balancer %s belongs to %s: use a different port in this Service", e.Key, e.Balancer, holder)
 }
 
-// ErrBroken means that a load balancer which is not ours is in ERROR.
+// ErrBroken means that a load balancer is in ERROR and cannot be repaired, because this cluster does not manage it.
 var ErrBroken = errors.New("is in ERROR; only its owner can repair it")
 
-// Check reports everything that Plan leaves undone, because it must not be done or cannot be, joined;
-// nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with
-// ErrBroken it is empty.
+// Check returns the joined errors for all changes that Plan skips because they are forbidden or impossible. It returns
+// nil if the plan reaches the desired state. The plan is safe to apply despite any of these errors; with ErrBroken it
+// is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
 	switch v := newView(desired, actual); {
 	case desired.Gone:
@@ -56,7 +57,7 @@ func (v *view) checkKeys() []error {
 	return problems
 }
 
-// checkVIPs returns an error if the load balancer would be created with an address that is denied to the Service.
+// checkVIPs returns an error if the load balancer would be created with an address that the Service may not use.
 func (v *view) checkVIPs() error {
 	for _, vip := range v.desired.Balancer.VIPs() {
 		if why := v.actual.Claims.To[vip.Address].Denied; why != "" {
@@ -73,8 +74,8 @@ func Recreates(desired tree.Desired, actual tree.Actual) bool {
 	return newView(desired, actual).recreate()
 }
 
-// CheckDeletion returns ErrBroken if a deleted Service still has parts on a load balancer in ERROR that is not
-// ours: only its owner can repair it, and it refuses every change.
+// CheckDeletion returns ErrBroken if a deleted Service still has resources on a load balancer that is in ERROR and not
+// managed by this cluster. Octavia rejects every change to that load balancer until its owner repairs it.
 func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	v := newView(desired, actual)
 	views := []*view{v}
@@ -89,7 +90,7 @@ func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	return nil
 }
 
-// usesBalancer reports whether the Service has something on the load balancer.
+// usesBalancer reports whether the Service has a tag, a listener or a pool on the load balancer.
 func (v *view) usesBalancer() bool {
 	return slices.ContainsFunc(v.balancer.Tags, v.isName) || len(v.ownListeners()) > 0 || slices.ContainsFunc(v.pools, v.ownsPool)
 }

@@ -7,10 +7,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// deleteService removes everything of the Service, the load balancer first: if
-// Octavia refuses the deletion, the Service keeps its address.
+// cleanupSteps returns the steps that delete all cloud resources of the Service. The load balancer is deleted before
+// the floating IP, so that the Service keeps its address if Octavia rejects the deletion.
 func (v *view) deleteService() []step.Step {
-	early := func(b *tree.Balancer) bool { // need not wait for a repair; a dead amphora shows only in the parts
+	// Clean up a previous load balancer first if it is healthier than the current one, so that its cleanup does not
+	// wait for a repair. A dead amphora is visible only in the statuses of the child resources.
+	early := func(b *tree.Balancer) bool {
 		if v.balancer == nil || v.deletesBalancer() || b.Provisioning == tree.Failed {
 			return false
 		}
@@ -21,8 +23,8 @@ func (v *view) deleteService() []step.Step {
 		v.removeFromFormer(func(b *tree.Balancer) bool { return !early(b) }))
 }
 
-// removeFromBalancer deletes the load balancer or, where other Services use it, only
-// the parts of this Service. Its tag goes last: it marks that there is more to remove.
+// removeFromBalancer returns the steps that delete the load balancer or, if it has to stay, only this Service's
+// listeners and pools. The Service's tag is removed last, because it shows that the cleanup is unfinished.
 func (v *view) removeFromBalancer(why string) []step.Step {
 	switch {
 	case v.balancer == nil:
@@ -44,8 +46,8 @@ func (v *view) removeFromBalancer(why string) []step.Step {
 	return append(v.failover(), steps...)
 }
 
-// deleteBalancer deletes it in one call or part by part. One in ERROR refuses
-// every change of a part.
+// deleteBalancer returns the steps that delete the load balancer, either by cascade or one child resource at a time. A
+// load balancer in ERROR always needs a cascade, because Octavia rejects every change to its child resources.
 func (v *view) deleteBalancer(why string) []step.Step {
 	b := v.balancer
 	whole := DeleteLoadBalancer{ID: b.ID, Label: v.balancer.Label(), Cascade: true, Why: why}
@@ -63,7 +65,7 @@ func (v *view) deleteBalancer(why string) []step.Step {
 	return append(steps, whole)
 }
 
-// failover repairs a load balancer in ERROR, which refuses every other change.
+// failover returns a failover step if the load balancer is in ERROR or unresponsive, and so accepts no other change.
 func (v *view) failover() []step.Step {
 	if !v.needsRepair() {
 		return nil
@@ -71,8 +73,8 @@ func (v *view) failover() []step.Step {
 	return []step.Step{FailoverLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Why: "it is in ERROR"}}
 }
 
-// removeFromFormer removes the Service from some of the load balancers that it no longer uses. From one in ERROR with
-// other Services on it, it is removed after the repair.
+// removeFromPrevious returns the steps that remove the Service from the matching load balancers that it no longer uses.
+// A shared load balancer in ERROR is skipped until it is repaired, unless the Service is being cleaned up.
 func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
 	for i := range v.actual.Former {
@@ -87,8 +89,8 @@ func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
 	return steps
 }
 
-// formerView returns the view in which the Service leaves a former load balancer. The Service owns it only if this
-// cluster created it under the Service's name.
+// plannerForPrevious returns a planner that removes the Service from the previous load balancer actual.Former[i]. The
+// Service owns that load balancer only if this cluster created it under the Service's name.
 func (v *view) formerView(i int) *view {
 	former := &v.actual.Former[i]
 	gone := tree.Desired{

@@ -9,7 +9,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// differences collects the names of the fields that differ, for texts.
+// differences collects the names of the fields that differ between the desired and the actual state. The names appear
+// in the description of an update step.
 type differences struct{ names []string }
 
 func (d *differences) add(name string) { d.names = append(d.names, name) }
@@ -18,12 +19,12 @@ func (d *differences) none() bool { return len(d.names) == 0 }
 
 func (d *differences) why() string { return strings.Join(d.names, ", ") }
 
-// differ reports whether both values are known and differ.
+// differ reports whether both values are non-nil and differ.
 func differ[T comparable](desired, actual *T) bool {
 	return desired != nil && actual != nil && *desired != *actual
 }
 
-// changed is the desired value if both are known and differ, else nil.
+// changed returns desired and records name in d if both values are non-nil and differ. Otherwise it returns nil.
 func changed[T comparable](d *differences, name string, desired, actual *T) *T {
 	if !differ(desired, actual) {
 		return nil
@@ -32,7 +33,7 @@ func changed[T comparable](d *differences, name string, desired, actual *T) *T {
 	return desired
 }
 
-// changedList is the desired list if both are known and differ, else nil.
+// changedList returns desired and records name in d if both lists are non-nil and differ. Otherwise it returns nil.
 func changedList(d *differences, name string, desired, actual []string) []string {
 	if desired == nil || actual == nil || slices.Equal(desired, actual) {
 		return nil
@@ -41,12 +42,13 @@ func changedList(d *differences, name string, desired, actual []string) []string
 	return desired
 }
 
-// changedSet is changedList for lists whose order means nothing.
+// changedSet is like changedList, but ignores order and duplicates.
 func changedSet(d *differences, name string, desired, actual []string) []string {
 	return changedList(d, name, lists.Unique(desired), lists.Unique(actual))
 }
 
-// listenerChange is what to write so that actual becomes desired, except the allowed CIDRs: they are a step of their own.
+// listenerChange returns the desired settings that differ from the actual settings. It omits the allowed CIDRs, which
+// are updated in a separate step.
 func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
 	c := tree.ListenerSettings{
 		ConnectionLimit:        changed(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
@@ -68,7 +70,7 @@ func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree
 	return c
 }
 
-// poolChange is what to write so that actual becomes desired.
+// poolChange returns the desired settings that differ from the actual settings.
 func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSettings {
 	return tree.PoolSettings{
 		Method:      changed(d, "method", desired.Method, actual.Method),
@@ -77,8 +79,8 @@ func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSet
 	}
 }
 
-// monitorChange is what to write so that actual becomes desired. The type is
-// not among it: it never changes in place.
+// monitorChange returns the desired settings that differ from the actual settings. It omits the type, which is
+// immutable.
 func monitorChange(d *differences, desired, actual *tree.Monitor) tree.Monitor {
 	return tree.Monitor{
 		Delay:          changed(d, "delay", desired.Delay, actual.Delay),

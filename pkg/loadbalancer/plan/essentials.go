@@ -8,12 +8,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Certain says what is known of the intent of a Service that has invalid settings.
+// Certain says which of the desired values are still reliable when a Service has invalid settings. Members is true if
+// the desired members are reliable, and Ranges is true if the allowed source ranges are.
 type Certain struct{ Members, Ranges bool }
 
-// Essentials lists the steps that must not wait for a setting that is invalid, or that the cloud refuses: the members
-// follow the nodes and pods, and what the Service no longer wants open is closed, also on a load balancer that it
-// has yet to leave. Everything else stays as it is. closing comes first, but members do not wait if it fails.
+// Essentials returns the steps that must run even if a setting of the Service is invalid or rejected by the cloud. The
+// steps in closing restrict access, and the steps in members update the members to match the nodes and pods. Both also
+// cover previous load balancers of the Service. The caller applies closing first, and then members even if closing
+// fails.
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (closing, members []step.Step) {
 	v := newView(desired, actual)
 	servedNowhere := v.balancer == nil && len(actual.Former) == 0
@@ -27,7 +29,8 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 	members, ranges := v.follow(certain)
 	for i, former := range lists.Pointers(v.actual.Former) {
 		if v.balancer != nil || i > 0 {
-			desired.SecurityGroup = nil // it is the same for all, and follows with the first
+			// All load balancers of the Service share one security group, which is updated with the first of them.
+			desired.SecurityGroup = nil
 		}
 		if v.exposes(former) {
 			continue
@@ -44,7 +47,7 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 	return slices.Concat(v.inherit(), address, v.removeFromFormer(v.exposes), ranges), members
 }
 
-// follow returns the essentials of one load balancer.
+// memberAndRangeSteps returns the steps that update the members and the allowed source ranges of one load balancer.
 func (v *view) follow(certain Certain) (members, ranges []step.Step) {
 	usable := v.balancer != nil && v.balancer.Provisioning != tree.Failed
 	if certain.Members && usable {
@@ -56,7 +59,8 @@ func (v *view) follow(certain Certain) (members, ranges []step.Step) {
 	return members, ranges
 }
 
-// followNodes adds, removes and drains members, and gives the nodes' ports the security group.
+// updateMembersOnly returns the steps that add, remove and drain members of existing pools, and that add the managed
+// security group to the nodes' Neutron ports or remove it.
 func (v *view) followNodes() []step.Step {
 	var members []step.Step
 	for _, l := range v.ownListeners() {
@@ -73,8 +77,8 @@ func (v *view) followNodes() []step.Step {
 	return slices.Concat(portGroups(v.ensureSecurityGroup()), members, portGroups(v.pruneSecurityGroups()))
 }
 
-// keepSettings returns the wanted members with the monitor port, name and subnet of
-// the existing ones: only the weight of a member may change.
+// withCurrentMemberSettings returns the desired members with the monitor port, name and subnet of the existing members,
+// so that only the weight of an existing member changes.
 func keepSettings(want, have []tree.Member) []tree.Member {
 	want = slices.Clone(want)
 	for i := range want {
@@ -88,7 +92,7 @@ func keepSettings(want, have []tree.Member) []tree.Member {
 	return want
 }
 
-// portGroups returns the steps that add an existing group to ports or remove it.
+// onlyPortGroupUpdates keeps only the steps that add an existing security group to a port or remove one from it.
 func portGroups(steps []step.Step) []step.Step {
 	return slices.DeleteFunc(steps, func(s step.Step) bool {
 		set, ok := s.(SetPortGroups)
@@ -96,11 +100,12 @@ func portGroups(steps []step.Step) []step.Step {
 	})
 }
 
-// closeListeners writes the allowed CIDRs. A listener of a port that the Service no longer has stays until its
-// replacement works, but only while it leads to the Service.
+// restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners. A listener for a port
+// that was removed from the Service is kept until its replacement works, but is deleted if none of its members forwards
+// to the Service any more.
 func (v *view) closeListeners() []step.Step {
 	targets := map[int]bool{}
-	var ranges []string // all ports have the same
+	var ranges []string // All listeners of a Service have the same source ranges.
 	for i := range v.desired.Balancer.Listeners {
 		if l := &v.desired.Balancer.Listeners[i]; l.Pool != nil {
 			ranges = l.Settings.AllowedCIDRs
@@ -119,7 +124,7 @@ func (v *view) closeListeners() []step.Step {
 		case want == nil && l.Pool == nil:
 		case want == nil && len(targets) > 0 && !slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return targets[m.Port] }):
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
-		case len(allowed) > 0: // an empty list allows all clients
+		case len(allowed) > 0: // An empty list would allow all clients.
 			steps = append(steps, setAllowedCIDRs(l, allowed)...)
 		}
 	}

@@ -10,25 +10,25 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Failures of a step that hold up no other step.
+// A step that fails with one of these errors does not block the steps that depend on it.
 var (
-	// ErrPartial: the step was applied as far as the cloud allows.
+	// ErrPartial means that Octavia accepted only some of the members in a step.
 	ErrPartial = errors.New("only some of the members are accepted by Octavia")
-	// ErrPostponed: the step can wait, and nothing is wrong meanwhile.
+	// ErrPostponed means that a step was deferred, and that the delay does no harm.
 	ErrPostponed = errors.New("postponed")
 )
 
-// Runnable returns the steps of a plan that may be applied although others have failed, and the errors of those others.
-// failure returns the error of a step that is not to be tried now.
+// Runnable returns the steps of a plan that can run although other steps have failed, and the errors of the failed
+// steps. The failure function returns an error for a step that must not be tried now, and nil for any other step.
 //
-//	this fails                                       and holds up
-//	a write of the load balancer itself              every later step
-//	the removal of a floating IP                     every later step
-//	a pool, its members or its monitor               the listener in front of it
-//	anything of a port                               the removal of what it may replace, unless a quota needs that
-//	a rule of the security group                     a new monitor of a pool that serves
-//	a step that shuts clients out                    a floating IP
-//	anything                                         the removal of a group, and of what is on a former load balancer
+//	A failure to                            blocks
+//	write the load balancer itself          every later step
+//	remove a floating IP                    every later step
+//	write a pool, its members or monitor    the pool's listener
+//	set up a Service port                   deleting resources that it may replace, except to free quota
+//	create a security group rule            adding a monitor to a pool that serves traffic
+//	restrict access                         changes to floating IPs
+//	apply any step                          deleting a security group, and cleaning up a previous load balancer
 func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) error) (run []step.Step, failures []error) {
 	b := blockers{ports: map[tree.Key]bool{}, targets: NewTargets(actual), replaced: map[tree.Key]bool{}}
 	for _, s := range steps {
@@ -56,19 +56,20 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 	return run, failures
 }
 
-// blockers record which kinds of steps have failed, or wait for one that has.
+// blockers records which kinds of steps have failed or are blocked, to decide which later steps must not run.
 type blockers struct {
 	targets Targets
-	// replaced are the ports that get a new listener.
+	// newListeners contains the ports for which the plan creates a listener.
 	replaced map[tree.Key]bool
 
 	all, some, postponed bool
 	ports                map[tree.Key]bool
 	address, group       bool
 	rules                bool
-	// open: clients can still reach what they should not.
+	// restrictionFailed is true if a step that restricts access has failed or is blocked.
 	open bool
-	// portQuota and ruleQuota: a removal may make room.
+	// listenerQuotaHit and ruleQuotaHit are true if a step exceeded a quota, in Octavia or for security group rules
+	// respectively. Deletions are then allowed, because they may free quota.
 	portQuota, ruleQuota bool
 }
 
@@ -111,7 +112,8 @@ func (b *blockers) blocks(s step.Step) bool {
 	case DeleteListener:
 		return b.ports[key] || !b.replaced[key] && len(b.ports) > 0 && !b.portQuota
 	case UpdateLoadBalancer:
-		return b.some // the tag of a Service that leaves
+		// The update may remove the Service's tag, which must stay until the earlier steps have succeeded.
+		return b.some
 	case DeletePool:
 		return b.some && b.targets.defaultPools[s.ID]
 	case CreateFloatingIP, AttachFloatingIP, DetachFloatingIP, DeleteFloatingIP:
@@ -128,15 +130,15 @@ func (b *blockers) blocks(s step.Step) bool {
 	}
 }
 
-// holdsFormer reports whether a step takes a part or a floating IP from a former load balancer, while the next one lacks
-// something.
+// blocksLeavingPrevious reports whether a step must wait because it removes a resource or a floating IP from a previous
+// load balancer, while a failed step has left the new load balancer incomplete.
 func (b *blockers) holdsFormer(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
 	takes := attach.Moves || b.targets.Former(s)
 	return b.some && takes
 }
 
-// blocksGroup is blocks for the steps on security groups.
+// blocksSecurityGroupStep reports whether an earlier failure blocks a step on a security group or its rules.
 func (b *blockers) blocksGroup(s step.Step) bool {
 	switch s := s.(type) {
 	case SetPortGroups:
@@ -150,7 +152,8 @@ func (b *blockers) blocksGroup(s step.Step) bool {
 	}
 }
 
-// keyOf returns the port whose listener, pool, members or monitor a step writes.
+// listenerKeyOf returns the protocol and port of the listener that a step changes, directly or through its pool,
+// members or monitor.
 func keyOf(s step.Step) (key tree.Key, ok bool) {
 	switch s := s.(type) {
 	case CreateListener:
@@ -166,9 +169,9 @@ func keyOf(s step.Step) (key tree.Key, ok bool) {
 	return pool.Key, ok && pool.Key != tree.Key{}
 }
 
-// Undo reports whether s, which wrote TLS settings, has left its listener in ERROR, and returns the step that takes them
-// back; nil if they were there before. HAProxy has one configuration for all ports: while it refuses a part of it, no
-// other change arrives. before and after are the load balancer around s.
+// Undo reports whether s, which wrote TLS settings, has left its listener in ERROR, and returns the step that reverts
+// the settings. That step is nil if s did not change them. HAProxy has one configuration for all ports, so one rejected
+// setting blocks every other change. before and after are the states of the load balancer before and after s.
 func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
 	key, _ := keyOf(s)
 	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
@@ -186,10 +189,11 @@ func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed boo
 	return nil, true
 }
 
-// WhyProbe is the reason of a Probe.
+// WhyProbe is the Why field of the step that Probe returns.
 const WhyProbe = "to see whether the load balancer takes any change"
 
-// Probe returns a write to one of the Service's listeners that changes nothing; nil if it has none.
+// Probe returns a no-op update of one of the Service's listeners, which tests whether the load balancer still applies
+// changes. It returns nil if the Service has no listener.
 func Probe(desired tree.Desired, actual tree.Actual) step.Step {
 	if l := cmp.Or(newView(desired, actual).ownListeners()...); l != nil {
 		return UpdateListener{ID: l.ID, Key: l.Key(), Name: &l.Name, Why: WhyProbe}
@@ -197,7 +201,7 @@ func Probe(desired tree.Desired, actual tree.Actual) step.Step {
 	return nil
 }
 
-// Serves reports whether the Service has a listener.
+// Serves reports whether the load balancer has a listener that belongs to the Service.
 func Serves(desired tree.Desired, actual tree.Actual) bool {
 	return len(newView(desired, actual).ownListeners()) > 0
 }
@@ -212,7 +216,8 @@ func Closes(desired *tree.Desired, s step.Step) bool {
 	}
 }
 
-// WritesTLS reports whether a step writes settings of a listener that Octavia accepts and HAProxy may refuse.
+// WritesTLS reports whether a step writes TLS settings of a listener. HAProxy may reject such settings after the
+// Octavia API has accepted them.
 func WritesTLS(s step.Step) bool {
 	switch s := s.(type) {
 	case CreateListener:
@@ -225,8 +230,9 @@ func WritesTLS(s step.Step) bool {
 	}
 }
 
-// Routine reports whether the steps only follow nodes and pods, or build a new load balancer with any address. Lists
-// that are some seconds old are good enough for those.
+// Routine reports whether the steps only react to changes of nodes and pods, or create a Service's first load balancer
+// without requesting a specific floating IP. Such steps can safely be planned from cached lists that are a few seconds
+// old.
 func Routine(steps []step.Step) bool {
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		switch s := s.(type) {

@@ -17,10 +17,10 @@ import (
 // managedGroups are the security groups of one Service.
 type managedGroups struct {
 	own []*tree.SecurityGroup
-	// keep is the one to keep using; nil if none exists, none is wanted, or all are of a kind (stateful or stateless)
-	// that their ports do not accept.
+	// keep is the security group that stays in use. It is nil if no group exists, none is desired, or all groups are of
+	// a kind (stateful or stateless) that the ports do not accept.
 	keep *tree.SecurityGroup
-	// ports are the IDs of the ports that are to carry it.
+	// ports contains the IDs of the Neutron ports that should have the security group.
 	ports sets.Set[string]
 }
 
@@ -49,8 +49,8 @@ func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
 	return group == nil || len(v.createRules(group)) > 0
 }
 
-// updateRules gives an existing group the rules that it lacks. With the provider ovn these rules enforce the source
-// ranges, so outdated rules are deleted immediately.
+// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider these
+// rules enforce the source ranges, so the rules for outdated ranges are deleted immediately.
 func (v *view) updateRules() []step.Step {
 	group := v.managedGroups().keep
 	if group == nil {
@@ -60,7 +60,7 @@ func (v *view) updateRules() []step.Step {
 	return append(v.createRules(group), sources...)
 }
 
-// createRules adds the rules that a group lacks.
+// createRules returns the step that adds the missing rules to a security group.
 func (v *view) createRules(group *tree.SecurityGroup) []step.Step {
 	lacking := sets.New(v.desired.SecurityGroup.Rules...)
 	for i := range group.Rules {
@@ -95,15 +95,15 @@ func (v *view) ensureSecurityGroup() (steps []step.Step) {
 	return steps
 }
 
-// missingOn reports whether the group is missing on the port. Without port
-// security nothing is filtered, and Neutron refuses groups.
+// missingOn reports whether the managed security group has to be added to the port. A port without port security is
+// skipped, because it filters nothing and Neutron rejects security groups on it.
 func (m managedGroups) missingOn(p *tree.Port) bool {
 	has := m.keep != nil && carries(p, m.keep.ID)
 	return p.PortSecurity && m.ports.Has(p.ID) && !has
 }
 
-// carries reports whether the port has the group. A node has a group for each Service; the client sorts them, so a
-// group that is there is found without a scan.
+// portHasGroup reports whether the port has the security group. A node's port has one group per Service, so the list
+// can be long. The cloud client sorts it, which lets a binary search succeed before the linear scan.
 func carries(p *tree.Port, groupID string) bool {
 	_, found := slices.BinarySearch(p.SecurityGroupIDs, groupID)
 	return found || slices.Contains(p.SecurityGroupIDs, groupID)
@@ -117,8 +117,8 @@ func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
 	return lists.Find(all, func(g *tree.SecurityGroup) bool { return g.ID == id })
 }
 
-// pruneSecurityGroups removes what is not wanted any more: the group from ports, its
-// rules, then duplicate and unused groups.
+// pruneSecurityGroups returns the steps that remove the Service's security groups from ports that no longer need them,
+// delete obsolete rules, and then delete duplicate and unused groups.
 func (v *view) pruneSecurityGroups() []step.Step {
 	if v.desired.SecurityGroup == nil && !v.desired.Gone {
 		return nil
@@ -142,7 +142,7 @@ func (v *view) pruneSecurityGroups() []step.Step {
 	return steps
 }
 
-// unwantedOn are the groups that the port carries and should not.
+// unwantedOn returns the IDs of the Service's security groups that have to be removed from the port.
 func (m managedGroups) unwantedOn(p *tree.Port) []string {
 	var remove []string
 	for _, g := range m.own {
@@ -154,8 +154,9 @@ func (m managedGroups) unwantedOn(p *tree.Port) []string {
 	return remove
 }
 
-// dropRules removes the managed rules that are not wanted. Rules that people added stay. sources are the rules that
-// admit former clients to a port that the Service still has.
+// deleteObsoleteRules returns the steps that delete managed rules that are no longer desired. Manually added rules are
+// preserved. The steps in sources revoke the access of clients to a port that the Service still has (ovn provider
+// only), and others has the remaining steps.
 func (v *view) dropRules(group *tree.SecurityGroup) (sources, others []step.Step) {
 	ports := sets.New(lists.Map(v.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
 	wanted := sets.New(v.desired.SecurityGroup.Rules...)
@@ -174,27 +175,30 @@ func (v *view) dropRules(group *tree.SecurityGroup) (sources, others []step.Step
 	return sources, others
 }
 
-// groupRank is highest for the group on most ports, then for the one with most rules.
+// groupRank scores duplicate security groups to select the one to keep. The group on the most ports scores highest, and
+// the number of rules breaks ties.
 func (v *view) groupRank(g *tree.SecurityGroup) int {
 	return len(g.Rules) + len(lists.Filter(v.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
 }
 
-// ownGroup reports whether the managed group is this Service's: its name holds
-// the Service's UID, and no other cluster is named in its description.
+// ownsSecurityGroup reports whether the security group belongs to this Service. Either its description says so, or it
+// has the name generated from the Service's UID and its description refers to no other cluster.
 func (v *view) ownGroup(g *tree.SecurityGroup) bool {
 	uid := owner.DescribedCluster(g.Description)
 	return (uid == "" || uid == v.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(v.desired.Service) ||
 		v.desired.Cluster.CreatedSecurityGroup(v.desired.Service, g.Description)
 }
 
-// MatchGroups makes the managed group stateful or stateless to match the groups on its ports: Neutron allows no port to
-// have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port). If the ports differ, the group follows the
-// majority; the others are taken out of intent, and returned. all are the groups of the project.
+// MatchGroups makes the desired security group stateful or stateless to match the other groups on its ports, because
+// Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port). If the ports
+// differ, the majority decides, and the IDs of the remaining ports are removed from intent and returned. The argument
+// all lists the security groups of the project.
 func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
 	ours := func(id string) bool {
 		return slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return g.ID == id })
 	}
-	ports := slices.DeleteFunc(slices.Clone(actual.Ports), func(p tree.Port) bool { // those that are to carry it
+	// Consider only the ports that should have the managed group.
+	ports := slices.DeleteFunc(slices.Clone(actual.Ports), func(p tree.Port) bool {
 		_, wanted := slices.BinarySearch(intent.PortIDs, p.ID)
 		return !wanted || !p.PortSecurity
 	})
@@ -205,7 +209,7 @@ func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*
 		return nil
 	}
 	found := map[string]*tree.SecurityGroup{}
-	of := map[bool][]string{} // ports by whether their groups are stateless
+	of := map[bool][]string{} // The key is true for ports with stateless groups.
 	for _, p := range ports {
 		for _, id := range p.SecurityGroupIDs {
 			if _, searched := found[id]; !searched && !ours(id) {

@@ -11,11 +11,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Lacks names the first thing that the Service asks for and its load balancer does not have; "" if there is none. Only
-// that is a reason to put a serving load balancer at risk. These are no reason: tags, names, draining,
-// and settings that the load balancer has beyond its Service.
+// Lacks describes the first resource or setting that the Service requests and its load balancer is missing, or returns
+// "". Only such a difference justifies a risky repair of a load balancer that serves traffic. Lacks therefore ignores
+// tags, names, draining, and extra settings that the Service does not request.
 //
-// A listener in ERROR counts as present, since a failed update of the load balancer marks every listener.
+// A listener in ERROR counts as present, because a failed update of the load balancer puts every listener in ERROR.
 func Lacks(desired tree.Desired, actual tree.Actual) string {
 	v := newView(desired, actual)
 	if v.balancer == nil {
@@ -44,7 +44,7 @@ func (v *view) portLacks(want *tree.Listener) string {
 	case at == nil, at.Provisioning == tree.PendingCreate:
 		return "the listener"
 	case !v.usable(at):
-		return "" // another Service has the port, and no repair changes that
+		return "" // Another Service has the port, and a repair would not change that.
 	case at.Protocol != want.Protocol:
 		return "the protocol"
 	case v.lacksRanges(want.Settings.AllowedCIDRs, at):
@@ -60,8 +60,8 @@ func (v *view) portLacks(want *tree.Listener) string {
 	}
 }
 
-// lacksRanges reports whether a listener may admit other clients than the wanted ones. A listener whose own update has
-// failed may show a restriction that is not in effect.
+// sourceRangesMayDiffer reports whether a listener may allow different clients than desired. If an update of the
+// listener has failed, Octavia may report a restriction that is not in effect.
 func (v *view) lacksRanges(want []string, at *tree.Listener) bool {
 	if want == nil || at.Settings.AllowedCIDRs == nil {
 		return false
@@ -74,7 +74,8 @@ func (v *view) lacksRanges(want []string, at *tree.Listener) bool {
 	return !covers(wanted, shown) || !covers(shown, wanted)
 }
 
-// clients returns the ranges that allowed CIDRs admit. An empty list admits everybody, in the families of the VIPs.
+// allowedPrefixes parses the allowed CIDRs of a listener. An empty list allows all clients, so it yields a /0 prefix
+// for the IP family of each VIP.
 func (v *view) clients(allowed []string) (ranges []netip.Prefix) {
 	if len(allowed) == 0 {
 		allowed = lists.Map(v.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
@@ -112,8 +113,9 @@ func lacksListenerSetting(want, at *tree.ListenerSettings) bool {
 	return !reflect.ValueOf(change).IsZero()
 }
 
-// lacksMonitor reports whether clients feel that a pool needs another health monitor, or none: its monitor takes members
-// out, or only kube-proxy can tell which members have a pod.
+// monitorMismatchAffectsTraffic reports whether the pool's health monitor differs from the desired monitor in a way
+// that affects clients. A difference matters only if a member is marked as down, or if the monitor has to ask
+// kube-proxy which nodes have a pod.
 func lacksMonitor(want, at *tree.Pool) bool {
 	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return turnsOn(m.MonitorPort) })
 	if !at.HasMemberDown() && !asksKubeProxy {
@@ -148,7 +150,7 @@ func poolLacks(want, at *tree.Pool) string {
 	return ""
 }
 
-// turnsOn reports whether a setting is written with another value than "none".
+// isNonZero reports whether a setting is non-nil and not the zero value, which would disable it.
 func turnsOn[T comparable](setting *T) bool {
 	var none T
 	return setting != nil && *setting != none

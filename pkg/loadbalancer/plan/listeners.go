@@ -10,14 +10,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ensureListeners creates or updates each wanted listener, its pool first.
+// ensureListeners returns the steps that create or update each desired listener, preceded by the steps for its pool.
 func (v *view) ensureListeners() []step.Step {
 	steps := v.markAbandonedPools()
 	for i := range v.desired.Balancer.Listeners {
 		want := &v.desired.Balancer.Listeners[i]
 		at := v.balancer.Listener(want.Key())
 		if at != nil && !v.usable(at) {
-			continue // owned by another Service: Check reports it
+			continue // The listener does not belong to this Service. Check reports the conflict.
 		}
 		pool, ref := v.ensurePool(want)
 		before, after := v.aroundListener(pool)
@@ -26,9 +26,10 @@ func (v *view) ensureListeners() []step.Step {
 	return steps
 }
 
-// aroundListener splits the steps of a pool into those before its listener uses it, and those after. Only an amphora gets
-// the monitor first. The provider ovn binds a check to the listener's port when either is created, and not when the
-// listener gets another pool (ovn_octavia_provider/helper.py, _add_lbhc). A10's driver fails without a listener.
+// splitPoolSteps splits the steps of a pool into the steps before and after the pool is attached to its listener. Only
+// with the amphora provider is the monitor created before. The ovn provider binds a health check to the listener's port
+// when either is created, but not when the listener switches pools (ovn_octavia_provider/helper.py, _add_lbhc). A10's
+// driver fails to create a monitor without a listener.
 func (v *view) aroundListener(pool []step.Step) (before, after []step.Step) {
 	can := v.desired.Capabilities
 	needsListener := can.Provider == tree.OVN || can.ThirdParty()
@@ -39,7 +40,7 @@ func (v *view) aroundListener(pool []step.Step) (before, after []step.Step) {
 	return pool[:i], pool[i:]
 }
 
-// updateAllowedCIDRs writes the source ranges of the ports that stay.
+// updateAllowedCIDRs returns the steps that update the source ranges of existing listeners that are still desired.
 func (v *view) updateAllowedCIDRs() (steps []step.Step) {
 	for _, want := range lists.Pointers(v.desired.Balancer.Listeners) {
 		if at := v.balancer.Listener(want.Key()); at != nil && v.usable(at) && !v.neverCreated.Has(at.ID) {
@@ -49,7 +50,8 @@ func (v *view) updateAllowedCIDRs() (steps []step.Step) {
 	return steps
 }
 
-// setAllowedCIDRs writes those of one listener. One in ERROR may show a restriction that is not in effect.
+// setAllowedCIDRs returns the step that updates the allowed CIDRs of a listener, if they differ. They are also
+// rewritten on a listener in ERROR, for which Octavia may report a restriction that is not in effect.
 func setAllowedCIDRs(l *tree.Listener, allowed []string) []step.Step {
 	d, unproven := differences{}, len(allowed) > 0 && l.Provisioning == tree.Failed
 	if changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) == nil && !unproven {
@@ -68,7 +70,8 @@ func (v *view) ensureListener(want, at *tree.Listener, ref *PoolRef) []step.Step
 	case at.Protocol != want.Protocol:
 		drop := DeleteListener{ID: at.ID, Key: at.Key(), Why: fmt.Sprintf(
 			"its protocol changes from %s to %s, which cannot be updated in place", at.Protocol, want.Protocol)}
-		if want.Protocol == tree.TerminatedHTTPS { // only Octavia can say whether it reads the certificates
+		// Only Octavia can tell whether the certificates are readable, so test the new listener before the deletion.
+		if want.Protocol == tree.TerminatedHTTPS {
 			drop.For = &create
 		}
 		return []step.Step{drop, create}
@@ -98,15 +101,16 @@ func (v *view) updateListener(want, at *tree.Listener, ref *PoolRef) []step.Step
 	return []step.Step{update}
 }
 
-// retagged returns the tags that a part is to have: those of others stay.
+// mergeTags returns the actual tags without the obsolete tags, plus the wanted tags. Unrelated tags are preserved.
 func retagged(actual, wanted, obsolete []string) []string {
 	kept := lists.Filter(actual, func(tag string) bool { return !slices.Contains(obsolete, tag) })
-	return append([]string{}, union(kept, wanted...)...) // nil would leave the last tag
+	// The result must not be nil: nil means "unchanged", so the last tag could never be removed.
+	return append([]string{}, union(kept, wanted...)...)
 }
 
-// mark returns the wanted tags of a part if it has others, or the name where the
-// API has no tags. Numbers in names may differ: a port that moved up in its
-// Service keeps its listener.
+// tagsOrNameUpdate returns the tags or the name to write so that a listener or pool is identified as this Service's.
+// Both are nil if nothing has to change. The name is used only if the API has no tags. The port index in the name is
+// not compared, so reordering the ports of a Service causes no update.
 func (v *view) mark(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
 	switch {
 	case actual != nil && (!containsAll(actual, wanted) || !containsAll(wanted, actual)):
@@ -120,7 +124,8 @@ func (v *view) mark(d *differences, name string, wanted []string, actualName str
 	}
 }
 
-// NeverCreated lists the parts of the Service that Octavia has accepted and not created, as texts.
+// NeverCreated describes the Service's listeners, pools and health monitors that Octavia accepted but never finished
+// creating.
 func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	v := newView(desired, actual)
 	var names []string
@@ -141,8 +146,8 @@ func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	return names
 }
 
-// dropParts removes the listeners of this Service that it does not want any
-// more, then its pools that serve nothing.
+// deleteObsoleteChildren returns the steps that delete the Service's listeners that are no longer desired, and then its
+// unused pools.
 func (v *view) dropParts() []step.Step {
 	if v.desired.Balancer.Listeners == nil && !v.desired.Gone {
 		return nil
@@ -162,7 +167,7 @@ func (v *view) dropParts() []step.Step {
 	return steps
 }
 
-// usedByPolicy reports whether an L7 policy of a listener that stays sends requests to the pool.
+// usedByPolicy reports whether an L7 policy of a listener that is still desired sends requests to the pool.
 func (v *view) usedByPolicy(p *tree.Pool) bool {
 	return slices.ContainsFunc(v.users[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefault(l, p) && v.wanted(l) })
 }

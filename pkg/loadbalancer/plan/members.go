@@ -10,7 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// setMembers replaces the members of a pool if any is wrong. A member without a subnet is in home, the VIP's subnet.
+// setMembers returns the steps that replace the members of a pool if any member differs. A member without a subnet is
+// in the subnet of the VIP.
 // Source: https://docs.openstack.org/api-ref/load-balancer/v2/#create-member
 func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, home string) []step.Step {
 	set, have := SetMembers{Pool: ref, Members: want}, pool.Members
@@ -39,13 +40,14 @@ func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, home string) [
 	return append(removeMovedMembers(ref, want, have, moved), set)
 }
 
-// removeMovedMembers removes members that have to be recreated in another subnet, which is immutable. If that would
-// empty the pool, they move in two halves.
+// removeMovedMembers returns the steps that remove the members whose subnet changes. They have to be recreated, because
+// the subnet of a member is immutable. If that would empty the pool, they move in two halves.
 func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
 	without := func(gone, still []tree.Target) step.Step {
 		var members []tree.Member
 		for _, m := range want {
-			if _, stays := slices.BinarySearchFunc(still, m.Target, tree.Target.Compare); stays { // in its old subnet
+			// A member that moves in a later step keeps its old subnet for now.
+			if _, stays := slices.BinarySearchFunc(still, m.Target, tree.Target.Compare); stays {
 				m.SubnetID = memberAt(have, m.Target).SubnetID
 			}
 			if _, goes := slices.BinarySearchFunc(gone, m.Target, tree.Target.Compare); !goes {
@@ -61,7 +63,7 @@ func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Targ
 	return []step.Step{without(first, second), without(second, nil)}
 }
 
-// memberAt finds a member in a sorted list, or nil.
+// findMember returns the member with the given address and port from a sorted list, or nil.
 func memberAt(members []tree.Member, target tree.Target) *tree.Member {
 	i, found := sort.Find(len(members), func(i int) int { return target.Compare(members[i].Target) })
 	if !found {
@@ -75,8 +77,9 @@ func subnetDiffers(want, at *tree.Member, home string) bool {
 	return want.SubnetID != nil && at.SubnetID != nil && cmp.Or(*want.SubnetID, home) != cmp.Or(*at.SubnetID, home)
 }
 
-// memberDiffers reports whether a member has to be written again. kubernetes/cloud-provider-openstack names members
-// member_NODE_ADDRESS_PORT when it creates them one by one (pkg/openstack/loadbalancer_serial.go).
+// memberDiffers reports whether a member has to be updated. The actual name only has to contain the desired name,
+// because kubernetes/cloud-provider-openstack names members member_NODE_ADDRESS_PORT when it creates them one by one
+// (pkg/openstack/loadbalancer_serial.go).
 func memberDiffers(want, at *tree.Member) bool {
 	otherWeight := differ(want.Weight, at.Weight) || want.DrainedFrom != at.DrainedFrom
 	otherSetting := otherWeight || differ(want.MonitorPort, at.MonitorPort)

@@ -8,8 +8,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Opens names a restriction of the Service's load balancer that would be missing on next, its replacement; "" if there
-// is none. A restriction that the Service itself gives up does not count.
+// Opens describes an access restriction of the Service's load balancer that its replacement, next, would not have. It
+// returns "" if there is none. A restriction that the Service's own settings remove does not count.
 func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string {
 	v := newView(desired, actual)
 	b := v.balancer

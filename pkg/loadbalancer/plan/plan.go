@@ -7,13 +7,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Plan lists the steps from actual to desired. Their order opens nothing too early and keeps traffic flowing: a floating
-// IP is removed first and attached last, source ranges come before whatever restores traffic, rules that allow traffic
-// before whatever sends it, members before their listeners, and nothing is deleted before its replacement. A new load
-// balancer is requested first, because it takes longest.
+// Plan returns the steps that turn the actual state into the desired state. Their order keeps traffic flowing and never
+// allows access too early. A floating IP is removed first and attached last. Source ranges are set before any step that
+// restores traffic, security group rules before any step that sends traffic to the nodes, and members before their
+// listeners. Nothing is deleted before its replacement exists. A new load balancer is requested first, because it takes
+// longest.
 //
-// What Check objects to is left alone; the rest of the plan stands. A nil
-// desired value is left as it is; a nil actual value is taken as equal.
+// Changes for which Check returns an error are skipped, and the rest of the plan remains valid. A field that is nil in
+// the desired or the actual state causes no change.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
 	v := newView(desired, actual)
 	return v.withCertificates(append(v.inherit(), v.steps()...))
@@ -44,15 +45,17 @@ func (v *view) steps() []step.Step {
 		v.ensureSecurityGroup(), v.ensureListeners(), v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
 }
 
-// exposes reports whether a Service that has become internal is still known by a floating IP of the load balancer.
+// exposesInternalService reports whether the Service has become internal while its published address is still a
+// floating IP that is attached to b.
 func (v *view) exposes(b *tree.Balancer) bool {
 	return v.desired.FloatingIP == nil && slices.ContainsFunc(v.actual.FloatingIPs, func(f tree.FloatingIP) bool {
 		return f.PortID == b.Public().PortID && f.Address == v.desired.KnownAddress
 	})
 }
 
-// unusable reports whether the Service cannot use the load balancer: the named one does not exist, a new one would take
-// the address of another Service, or it is in ERROR and only its owner can repair it.
+// cannotUseBalancer reports whether the Service can neither use nor create a load balancer. That is the case if the
+// load balancer that it refers to does not exist, if a new one would take the address of another Service, or if the
+// load balancer needs a repair that this cluster may not perform.
 func (v *view) unusable() bool {
 	if v.balancer == nil {
 		return v.desired.Shared != "" || v.checkVIPs() != nil
@@ -60,7 +63,7 @@ func (v *view) unusable() bool {
 	return v.broken()
 }
 
-// broken reports whether the load balancer is in ERROR and not ours.
+// needsExternalRepair reports whether the load balancer is in ERROR or unresponsive, and not managed by this cluster.
 func (v *view) broken() bool {
 	return v.needsRepair() && !v.actual.Owned && !v.madeByCluster(v.balancer)
 }

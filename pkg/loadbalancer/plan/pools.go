@@ -10,8 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ensurePool creates or updates the pool of a wanted listener and returns it;
-// nil for a listener without a pool.
+// ensurePool returns the steps that create or update the pool of a desired listener, and a reference to that pool. Both
+// are nil for a listener without a pool.
 func (v *view) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 	if want.Pool == nil {
 		return nil, nil
@@ -27,8 +27,8 @@ func (v *view) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 	return append([]step.Step{create}, v.fillPool(ref, want.Pool, &tree.Pool{})...), &ref
 }
 
-// fillPool gives a pool its members and its monitor. A misconfigured monitor is handled before the members that it
-// would mark as down; a new monitor comes after them.
+// ensureMembersAndMonitor returns the steps that update the members and the health monitor of a pool. An obsolete
+// monitor is deleted first, because it could mark the new members as down. A new monitor is created after the members.
 func (v *view) fillPool(ref PoolRef, want, at *tree.Pool) (steps []step.Step) {
 	replace := at.MonitorID != "" && (want.Monitor == nil || at.Monitor != nil && at.Monitor.Type != want.Monitor.Type)
 	if replace {
@@ -39,7 +39,8 @@ func (v *view) fillPool(ref PoolRef, want, at *tree.Pool) (steps []step.Step) {
 		steps = append(steps, DeleteMonitor{ID: at.MonitorID, Pool: ref, Why: why})
 	}
 	members := want.Members
-	if v.balancer.Provisioning == tree.Failed { // it is failed over, and no members are moved
+	// Do not move members to another subnet while the load balancer needs a failover.
+	if v.balancer.Provisioning == tree.Failed {
 		members = withCurrentSubnets(members, at.Members)
 	}
 	steps = append(steps, setMembers(ref, members, at, v.balancer.VIP.SubnetID)...)
@@ -56,8 +57,8 @@ func (v *view) fillPool(ref PoolRef, want, at *tree.Pool) (steps []step.Step) {
 func (v *view) updatePool(ref PoolRef, want, at *tree.Pool) []step.Step {
 	d := differences{}
 	update := UpdatePool{Pool: ref, Settings: poolChange(&d, &want.Settings, &at.Settings)}
-	// A pool of openstack-cloud-controller-manager has no tag, but its name
-	// identifies the Service.
+	// A pool created by openstack-cloud-controller-manager has no tag. It needs none, because its name identifies the
+	// Service.
 	tags := lists.Filter(want.Tags, func(tag string) bool { return tag != v.desired.BalancerName })
 	if !v.markedOurs(at.Tags, at.Name) {
 		tags = union(tags, v.desired.BalancerName)
@@ -74,8 +75,9 @@ func (v *view) updatePool(ref PoolRef, want, at *tree.Pool) []step.Step {
 	return []step.Step{update}
 }
 
-// updateMonitor changes what differs. Older releases of the provider ovn drop the timing values that an update omits
-// (ovn_octavia_provider/helper.py, hm_update).
+// updateMonitor returns the step that updates the differing settings of a health monitor. With the ovn provider it
+// sends all timing values, because older releases drop the values that an update omits (ovn_octavia_provider/helper.py,
+// hm_update).
 func (v *view) updateMonitor(ref PoolRef, want, at *tree.Monitor) []step.Step {
 	d := differences{}
 	change := monitorChange(&d, want, at)
@@ -93,7 +95,7 @@ func (v *view) updateMonitor(ref PoolRef, want, at *tree.Monitor) []step.Step {
 	return []step.Step{UpdateMonitor{ID: at.ID, Pool: ref, Change: change, Why: d.why()}}
 }
 
-// withCurrentSubnets are the wanted members, each in the subnet that it has.
+// withCurrentSubnets returns the desired members, but with each existing member in its current subnet.
 func withCurrentSubnets(want, have []tree.Member) []tree.Member {
 	want = slices.Clone(want)
 	for i := range want {
@@ -104,8 +106,9 @@ func withCurrentSubnets(want, have []tree.Member) []tree.Member {
 	return want
 }
 
-// markAbandonedPools marks pools that only their listener identifies as this Service's, before that listener leaves
-// them. Otherwise they could not be identified after a crash.
+// tagObsoletePools returns the steps that tag or rename obsolete pools that only their listener identifies as this
+// Service's. The steps run before the listener is deleted or switches pools. Otherwise the pools could not be
+// identified after a crash.
 func (v *view) markAbandonedPools() []step.Step {
 	var steps []step.Step
 	for _, p := range v.pools {
@@ -122,7 +125,7 @@ func (v *view) markAbandonedPools() []step.Step {
 	return steps
 }
 
-// keyOf is the key of the listener in front of the pool; the zero key for an idle pool.
+// listenerKeyOfPool returns the key of the listener that has p as its default pool, or the zero key if there is none.
 func (v *view) keyOf(p *tree.Pool) tree.Key {
 	if users := v.users[p.ID]; len(users) > 0 && isDefault(users[0], p) {
 		return users[0].Key()
@@ -130,9 +133,8 @@ func (v *view) keyOf(p *tree.Pool) tree.Key {
 	return tree.Key{}
 }
 
-// assignPools assigns existing pools to listeners: the current one, else an
-// unused one from an interrupted change. Protocols never change in place, so
-// only a pool of the right one will do.
+// assignPools selects an existing pool for each desired listener: the listener's current pool, or else an unused pool
+// left by an interrupted change. The pool must have the desired protocol, because the protocol is immutable.
 func (v *view) assignPools() {
 	idle := v.idlePools()
 	for i := range v.desired.Balancer.Listeners {
@@ -151,9 +153,9 @@ func (v *view) assignPools() {
 	}
 }
 
-// assignable reports whether a listener may keep or get a pool. One whose health monitor was never created is replaced
-// with it: to delete that monitor alone leaves the load balancer in PENDING_UPDATE forever
-// (ovn_octavia_provider/helper.py, hm_delete).
+// canReusePool reports whether an existing pool can be used for the desired listener. A pool whose health monitor is
+// stuck in PENDING_CREATE has to be replaced, because deleting only the monitor leaves the load balancer in
+// PENDING_UPDATE forever (ovn_octavia_provider/helper.py, hm_delete).
 func (v *view) assignable(p *tree.Pool, want *tree.Listener) bool {
 	claimed := p.ID == want.Pool.ID && len(v.servicesOf(p.Tags, p.Name)) == 0
 	available := (v.ownsPool(p) || claimed) && !v.assignedIDs[p.ID]
@@ -161,7 +163,8 @@ func (v *view) assignable(p *tree.Pool, want *tree.Listener) bool {
 	return p.Protocol == want.Pool.Protocol && available && created
 }
 
-// idlePools are those that are no listener's default pool, by name, the fullest first.
+// unattachedPools returns the pools that are not the default pool of any listener, grouped by name. Pools with more
+// members come first.
 func (v *view) idlePools() map[string][]*tree.Pool {
 	idle := map[string][]*tree.Pool{}
 	for _, p := range slices.SortedStableFunc(slices.Values(v.pools), func(x, y *tree.Pool) int { return len(y.MemberIDs) - len(x.MemberIDs) }) {

@@ -9,8 +9,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// AddressesOf returns the addresses and users' ports on whose fates a step depends, sorted. guarded is false for a step
-// that is right whatever other Services do.
+// AddressesOf returns the sorted IP addresses and IDs of user-created ports that a step depends on. guarded is true if
+// another Service could invalidate the step, so that it must be checked with StillRight just before it is applied.
 func AddressesOf(desired *tree.Desired, s step.Step) (addresses []string, guarded bool) {
 	if create, ok := s.(CreateLoadBalancer); ok {
 		for _, vip := range create.Desired.VIPs() {
@@ -19,13 +19,16 @@ func AddressesOf(desired *tree.Desired, s step.Step) (addresses []string, guarde
 	}
 	address, floating := floatingIPOf(s)
 	if floating && desired.FloatingIP != nil {
-		addresses = append(addresses, desired.FloatingIP.Address) // no floating IP makes room for one that is being taken
+		// The step also depends on the requested address: the old floating IP must not be removed while another Service
+		// is taking the requested one.
+		addresses = append(addresses, desired.FloatingIP.Address)
 	}
 	addresses = lists.Filter(append(addresses, address), func(address string) bool { return address != "" })
 	return lists.Unique(addresses), floating || len(addresses) > 0
 }
 
-// floatingIPOf returns the address of the floating IP that a step writes; "" for a new one with any address.
+// floatingIPOf returns the address of the floating IP that a step writes. The address is "" if the step lets Neutron
+// allocate it. ok is false if the step does not write a floating IP.
 func floatingIPOf(s step.Step) (address string, ok bool) {
 	switch s := s.(type) {
 	case CreateFloatingIP:
@@ -45,8 +48,8 @@ func floatingIPOf(s step.Step) (address string, ok bool) {
 	}
 }
 
-// StillRight reports whether a guarded step of the plan for desired and planned agrees with the floating IPs and the
-// claims in now.
+// StillRight reports whether a step that depends on an address (see AddressesOf) is still valid. planned is the state
+// from which the step was planned, and now has the current floating IPs and the current claims of other Services.
 func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) bool {
 	if step.Is[CreateLoadBalancer](s) {
 		addresses, _ := AddressesOf(&desired, s)
@@ -71,7 +74,8 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 		return a.Action.GivesUp()
 	case DeleteFloatingIP:
 		return a.Action == address.Release
-	case DescribeFloatingIP: // a mark stays right when the floating IP has moved on, but replaces no newer mark
+	case DescribeFloatingIP:
+		// The step stays valid if the floating IP has moved, but it must not overwrite a newer description.
 		return slices.ContainsFunc(planned.FloatingIPs, func(f tree.FloatingIP) bool { return f.ID == a.ID && f.Description == a.Description })
 	default:
 		return false

@@ -18,18 +18,18 @@ func (s MoveFloatingIP) String() string {
 	return "move floating IP " + s.Address + " to the new load balancer, which closes open connections"
 }
 
-// Alone reports whether the load balancer is the Service's own, and serves no other Service.
+// Alone reports whether the Service owns the load balancer and shares it with no other Service.
 func Alone(desired tree.Desired, actual tree.Actual) bool {
 	return actual.Owned && len(newView(desired, actual).others) == 0
 }
 
-// AtAddressesOf returns a desired load balancer with the VIPs of an old one, unless it asks for others.
+// AtAddressesOf returns the desired load balancer with the VIP addresses of old, unless it specifies different VIPs.
 func AtAddressesOf(desired tree.Balancer, old *tree.Balancer) tree.Balancer {
 	desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
 	return desired
 }
 
-// AvailableListeners returns the desired listeners without those whose port another Service has.
+// AvailableListeners returns the desired listeners whose ports are not taken by another Service.
 func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listener {
 	v := newView(desired, actual)
 	return slices.DeleteFunc(slices.Clone(desired.Balancer.Listeners), func(l tree.Listener) bool {
@@ -37,23 +37,23 @@ func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listene
 	})
 }
 
-// CreateReplacement returns the step that creates a desired load balancer, without the listeners that terminate TLS or
-// that the provider needs one by one.
+// CreateReplacement returns the step that creates a replacement load balancer. The step omits listeners that terminate
+// TLS or that the provider requires to be created separately. Prepare adds them later.
 func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
 	b := desired.Balancer
 	b.Listeners = lists.Filter(newView(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
 	return CreateLoadBalancer{Desired: b, Why: why}
 }
 
-// Prepare returns the steps that let actual.Balancer, a replacement, serve the Service. They remove nothing that the old
-// load balancer needs.
+// Prepare returns the steps that make actual.Balancer, a replacement load balancer, ready to serve the Service's
+// traffic. The steps remove nothing that the old load balancer needs.
 func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
 	v := newView(desired, actual)
 	steps := slices.Concat(v.updateAllowedCIDRs(), v.allowBalancer(), v.ensureListeners(), v.dropParts())
 	return slices.DeleteFunc(v.withCertificates(steps), step.Is[DeleteCertificate])
 }
 
-// allowBalancer adds the managed security group and its rules where they are missing.
+// allowTrafficToNodes returns the steps that add the managed security group and its rules where they are missing.
 func (v *view) allowBalancer() (steps []step.Step) {
 	if group := v.managedGroups().keep; group != nil {
 		steps = v.createRules(group)
@@ -61,8 +61,8 @@ func (v *view) allowBalancer() (steps []step.Step) {
 	return append(steps, v.ensureSecurityGroup()...)
 }
 
-// ReplacementLacks is Lacks for actual.Balancer, the replacement of old. A port that old does not serve either may be
-// missing, so that one refused port does not hold up the others.
+// ReplacementLacks is like Lacks, but checks actual.Balancer as the replacement of old. It ignores a missing listener
+// that old does not have either, so that one rejected port does not block the replacement.
 func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balancer) string {
 	wanted := desired.Balancer.Listeners
 	desired.Balancer.Listeners = lists.Filter(wanted, func(l tree.Listener) bool {
@@ -78,8 +78,9 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 	return Lacks(desired, actual)
 }
 
-// MarkFloatingIPs returns the steps that come before the Service's own load balancer is replaced. They mark the floating
-// IPs of another controller, which only that load balancer ties to the Service.
+// MarkFloatingIPs returns the steps that record the Service in the descriptions of floating IPs that another controller
+// created. They must run before the Service's load balancer is replaced, because nothing but that load balancer links
+// these floating IPs to the Service.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
 	desired.Recreate, actual.Unresponsive = true, true
 	return newView(desired, actual).vacate()

@@ -6,29 +6,28 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The steps, each one API call. They refer to what does not exist yet by key or name, never by a future id: PoolRef and
-// GroupRef.
+// Each step is one API call. A step refers to a resource that an earlier step creates through a PoolRef or GroupRef,
+// because the ID is not known yet.
 
-// PoolRef names a pool: by ID when it exists, else as the one that serves Key
-// in this plan.
+// PoolRef refers to an existing pool by ID. If ID is empty, it refers to the pool that this plan creates for the
+// listener with Key.
 type PoolRef struct {
 	ID  string
 	Key tree.Key
 }
 
-// GroupRef names a security group: by ID when it exists, else as the managed
-// one of this plan.
+// GroupRef refers to an existing security group by ID. If ID is empty, it refers to the group that this plan creates.
 type GroupRef struct{ ID string }
 
 // Steps on load balancers.
 type (
-	// CreateLoadBalancer creates the load balancer with what is in Desired.
+	// CreateLoadBalancer creates a load balancer together with the child resources in Desired.
 	CreateLoadBalancer struct {
 		Desired tree.Balancer
-		// Why names the load balancer that it replaces; "" for none.
+		// Why describes the load balancer that the new one replaces. It is empty if none is replaced.
 		Why string
 	}
-	// UpdateLoadBalancer writes what is not nil.
+	// UpdateLoadBalancer updates a load balancer. Nil fields are left unchanged.
 	UpdateLoadBalancer struct {
 		ID, Label           string
 		Name, Description   *string
@@ -36,29 +35,29 @@ type (
 		VIPSecurityGroupIDs []string
 		Why                 string
 	}
-	// DeleteLoadBalancer deletes it, with everything on it when Cascade.
+	// DeleteLoadBalancer deletes a load balancer, including its child resources if Cascade is true.
 	DeleteLoadBalancer struct {
-		// For is the replacement load balancer, or nil. If Octavia would refuse the replacement, a load balancer that
-		// still serves traffic is kept.
+		// For is the step that creates the replacement, or nil. If Octavia would reject that step, a load balancer that
+		// still serves traffic is not deleted.
 		For *CreateLoadBalancer
 
 		ID, Label string
 		Cascade   bool
 		Why       string
 	}
-	// FailoverLoadBalancer replaces its backing resources; the load balancer itself stays.
+	// FailoverLoadBalancer triggers a failover, which keeps the load balancer and replaces its backing resources.
 	FailoverLoadBalancer struct{ ID, Label, Why string }
 )
 
 // Steps on listeners.
 type (
-	// CreateListener creates a listener over Pool (nil: none).
+	// CreateListener creates a listener. Pool is its default pool, or nil if it has none.
 	CreateListener struct {
-		Label   string // of the load balancer
+		Label   string // Label is the name or ID of the load balancer, for messages.
 		Desired tree.Listener
 		Pool    *PoolRef
 	}
-	// UpdateListener writes what is not nil.
+	// UpdateListener updates a listener. Nil fields are left unchanged.
 	UpdateListener struct {
 		ID       string
 		Key      tree.Key
@@ -70,7 +69,8 @@ type (
 	}
 	// DeleteListener deletes a listener.
 	DeleteListener struct {
-		// For is the replacement listener, or nil. If Octavia would refuse the replacement, this one is kept.
+		// For is the step that creates the replacement, or nil. If Octavia would reject that step, the listener is not
+		// deleted.
 		For *CreateListener
 
 		ID  string
@@ -83,11 +83,11 @@ type (
 type (
 	// CreatePool creates an empty pool for the listener at Key.
 	CreatePool struct {
-		Label   string // of the load balancer
+		Label   string // Label is the name or ID of the load balancer, for messages.
 		Key     tree.Key
 		Desired tree.Pool
 	}
-	// UpdatePool writes what is not nil.
+	// UpdatePool updates a pool. Nil fields are left unchanged.
 	UpdatePool struct {
 		Pool     PoolRef
 		Name     *string
@@ -111,7 +111,7 @@ type (
 		Pool    PoolRef
 		Desired tree.Monitor
 	}
-	// UpdateMonitor writes what is not nil in Change.
+	// UpdateMonitor updates a health monitor. Nil fields of Change are left unchanged.
 	UpdateMonitor struct {
 		ID     string
 		Pool   PoolRef
@@ -128,21 +128,22 @@ type (
 
 // Steps on floating IPs. The VIP port belongs to the load balancer and is created with it.
 type (
-	// CreateFloatingIP creates a floating IP on the VIP port or, if Unattached, on no port: the old one is still
-	// attached, and is removed only when the new one exists.
+	// CreateFloatingIP creates a floating IP and attaches it to the VIP port, unless Unattached is true. Unattached is
+	// used when the port still has an old floating IP, which is removed only after the new one exists.
 	CreateFloatingIP struct {
 		Intent     tree.DesiredFloatingIP
 		Unattached bool
 	}
-	// AttachFloatingIP attaches an existing floating IP to the VIP port. ID is "" for the one that this plan creates.
+	// AttachFloatingIP attaches a floating IP to the VIP port. ID is empty if an earlier step creates the floating IP.
 	AttachFloatingIP struct {
 		ID, Address, NetworkID string
-		// Moves: the floating IP leaves a former load balancer that has listeners of the Service.
+		// Moves is true if the floating IP is taken from a previous load balancer that still has listeners of the
+		// Service.
 		Moves bool
 	}
-	// DetachFloatingIP detaches it from its port.
+	// DetachFloatingIP detaches a floating IP from its port.
 	DetachFloatingIP struct{ ID, Address, Why string }
-	// DescribeFloatingIP writes its description.
+	// DescribeFloatingIP sets the description of a floating IP.
 	DescribeFloatingIP struct{ ID, Address, Description string }
 	// DeleteFloatingIP releases the address.
 	DeleteFloatingIP struct{ ID, Address, Why string }
@@ -150,12 +151,12 @@ type (
 
 // Steps on security groups and ports.
 type (
-	// CreateSecurityGroup creates the managed group.
+	// CreateSecurityGroup creates the Service's managed security group.
 	CreateSecurityGroup struct {
 		Name, Description string
 		Stateless         bool
 	}
-	// CreateRules adds rules to a group.
+	// CreateRules adds rules to a security group.
 	CreateRules struct {
 		Group       GroupRef
 		Description string
@@ -166,23 +167,23 @@ type (
 		ID   string
 		Rule tree.RuleMatch
 	}
-	// SetPortGroups adds the managed group to a port or removes it: the list is the port's groups as observed at
-	// Revision, with GroupRef added (Add) or the ids in Remove taken out.
+	// SetPortGroups updates the security groups of a Neutron port. It adds the group Add, if set, and removes the
+	// groups in Remove.
 	SetPortGroups struct {
 		PortID   string
 		Revision int
-		GroupIDs []string // observed
+		GroupIDs []string // GroupIDs are the port's security groups as observed at Revision.
 		Add      *GroupRef
 		Remove   []string
 	}
-	// DeleteSecurityGroup deletes a group that no port carries any more.
+	// DeleteSecurityGroup deletes a security group that no port uses any more.
 	DeleteSecurityGroup struct{ ID, Name string }
-	// DescribePort writes the description of the VIP port; PortID is "" for the load balancer that this plan creates.
+	// DescribePort sets the description of the VIP port. PortID is empty if an earlier step creates the load balancer.
 	DescribePort struct{ PortID, Description string }
 )
 
-// Groups is the list of groups that the port is to carry, id being the one that
-// Add stands for: the observed ones in their order, without Remove.
+// Groups returns the security groups that the port has after the step, preserving their order. id is the resolved ID of
+// the group that Add refers to.
 func (s SetPortGroups) Groups(id string) []string {
 	groups := slices.DeleteFunc(slices.Clone(s.GroupIDs), func(g string) bool { return slices.Contains(s.Remove, g) })
 	if s.Add != nil && !slices.Contains(groups, id) {

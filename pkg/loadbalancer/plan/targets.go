@@ -10,11 +10,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Targets says which load balancer a step writes.
+// Targets maps each step to the load balancer that it changes, which is the Service's current or a previous one.
 type Targets struct {
-	// current is the id of the Service's load balancer, or "".
+	// current is the ID of the Service's load balancer, or "" if it has none.
 	current string
-	// parents are the load balancers by the ids of their listeners, pools and floating IPs.
+	// parents maps the ID of each listener, pool and floating IP to the ID of its load balancer.
 	parents      map[string]string
 	listeners    map[string]*tree.Listener
 	defaultPools map[string]bool
@@ -22,9 +22,10 @@ type Targets struct {
 	certificates sets.Set[string]
 }
 
-// NewTargets indexes the load balancers that a plan for actual can write.
+// NewTargets indexes the current and previous load balancers in actual.
 func NewTargets(actual *tree.Actual) Targets {
-	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, certificates: sets.New[string](), memberPorts: map[int]bool{0: true}} // 0 is any port
+	// memberPorts always contains 0, which means "any port" in a security group rule.
+	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, certificates: sets.New[string](), memberPorts: map[int]bool{0: true}}
 	all := lists.Pointers(actual.Former)
 	if actual.Balancer != nil {
 		t.current, all = actual.Balancer.ID, append(all, actual.Balancer)
@@ -51,8 +52,9 @@ func NewTargets(actual *tree.Actual) Targets {
 	return t
 }
 
-// Of returns the id of the load balancer that a step writes, and octavia. For a step of Neutron or Barbican it returns
-// that of the Service's own or shared one, or of the one whose floating IP is released. It is "" for a load balancer that is yet to be created.
+// Of returns the ID of the load balancer that a step belongs to, and whether the step calls Octavia. A Neutron or
+// Barbican step belongs to the Service's current load balancer, except that the release of an attached floating IP
+// belongs to the load balancer that has it. The ID is "" if the load balancer does not exist yet.
 func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	if pool, ok := PoolOf(s); ok {
 		return cmp.Or(t.parents[pool.ID], t.current), true
@@ -79,7 +81,7 @@ func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	return cmp.Or(id, t.current), true
 }
 
-// Former reports whether a step writes a load balancer that the Service leaves.
+// Former reports whether a step changes a previous load balancer of the Service rather than the current one.
 func (t Targets) Former(s step.Step) bool {
 	id, _ := t.Of(s)
 	return id != t.current
@@ -103,7 +105,7 @@ func PoolOf(s step.Step) (pool PoolRef, ok bool) {
 	}
 }
 
-// Beside returns the steps of a plan that leave the Service's load balancer and its certificates as they are.
+// Beside returns the steps that neither change the Service's current load balancer in Octavia nor delete a certificate.
 func Beside(steps []step.Step, actual *tree.Actual) []step.Step {
 	targets := NewTargets(actual)
 	return lists.Filter(steps, func(s step.Step) bool {

@@ -13,7 +13,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// maxListed is how many things of one kind a line lists.
+// maxListed is the maximum number of items, such as members or rules, that the description of a step lists.
 const maxListed = 10
 
 func (s CreateLoadBalancer) String() string {
@@ -97,7 +97,7 @@ func (s DeleteMonitor) String() string {
 	return fmt.Sprintf("delete monitor of pool %s%s", s.Pool, why(s.Why))
 }
 
-// String is the pool's key, as in "TCP/80".
+// String returns the key of the pool's listener, such as "TCP/80", or the pool's ID if it has no listener.
 func (r PoolRef) String() string {
 	if r.Key == (tree.Key{}) {
 		return r.ID
@@ -118,7 +118,7 @@ func why(reason string) string {
 
 func list(items []string) string { return strings.Join(lists.Abridged(items, maxListed), ", ") }
 
-// Describe returns the steps on one line, the first few of them.
+// Describe returns a one-line summary of the first five steps.
 func Describe(steps []step.Step) string {
 	texts := lists.Map(steps[:min(len(steps), 5)], step.Step.String)
 	if len(steps) > len(texts) {
@@ -175,7 +175,7 @@ func (s DescribePort) String() string {
 	return "set the description of the VIP port to " + strconv.Quote(text.Short(s.Description))
 }
 
-// String is "security group 5d8c…", or what it is where it has no id yet.
+// String returns "security group <ID>", or a generic description if the group does not exist yet.
 func (r GroupRef) String() string {
 	if r.ID == "" {
 		return "the managed security group"
@@ -183,7 +183,7 @@ func (r GroupRef) String() string {
 	return "security group " + r.ID
 }
 
-// rule is "ingress IPv4 tcp/30080 from 10.0.0.0/24".
+// formatRule returns a text such as "ingress IPv4 tcp/30080 from 10.0.0.0/24".
 func rule(r tree.RuleMatch) string {
 	text := r.Direction + " " + r.EtherType + " " + cmp.Or(r.Protocol, "any protocol")
 	switch {

@@ -12,26 +12,31 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// view combines the desired and the actual state of one Service, and knows the owner of each part.
+// planner computes the steps for one Service. It holds the desired and the actual state, and indexes of the load
+// balancer's child resources.
 type view struct {
 	desired tree.Desired
 	actual  tree.Actual
-	// balancer is nil where there is none to work with; deleting is one that is being deleted, whose VIP port may still
-	// exist.
+	// balancer is the Service's load balancer, or nil if there is none or it is being deleted. In the latter case
+	// deleting is set instead, because the VIP port may still exist.
 	balancer, deleting *tree.Balancer
-	// decision is the result of fates, nil before its first call.
+	// decision caches the result of addressActions. It is nil before the first call.
 	decision *address.Decision
-	// names are those under which parts of the load balancer are this Service's.
+	// ownNames are the current and earlier generated load balancer names of this Service. They identify the Service in
+	// the tags and names of Octavia resources.
 	names []string
-	// others are the other Services on the load balancer, by name, sorted.
+	// otherServices are the other Services that use the load balancer, identified by their generated load balancer
+	// names and sorted.
 	others []string
-	// pools are all of the load balancer, listeners' and idle ones, sorted by ID.
+	// pools are all pools of the load balancer, with or without a listener, sorted by ID.
 	pools []*tree.Pool
-	// users are the listeners that use a pool, by its ID: first those that have it as their default pool, by key.
+	// listenersByPool maps a pool ID to the listeners that use the pool. Listeners that have it as their default pool
+	// come first, sorted by key.
 	users map[string][]*tree.Listener
-	// neverCreated are actual.NeverCreated.
+	// neverCreated contains the IDs of the child resources that are stuck in PENDING_CREATE.
 	neverCreated sets.Set[string]
-	// assigned are the existing pools by the listener that keeps them; assignedIDs are their ids.
+	// assignedPools maps each desired listener to the existing pool that it will use. assignedPoolIDs contains the IDs
+	// of these pools.
 	assigned    map[tree.Key]*tree.Pool
 	assignedIDs map[string]bool
 }
@@ -52,7 +57,8 @@ func newView(desired tree.Desired, actual tree.Actual) *view {
 	if actual.Owned && v.desired.Service.MatchesBalancerName(b.Name) {
 		v.names = append(v.names, b.Name)
 	}
-	// Parts have the --cluster-name of their time, including those of Services that only share the load balancer.
+	// The tags and names of child resources contain the --cluster-name under which they were created, which may have
+	// changed since. This also applies to Services that share the load balancer without owning it.
 	if former := owner.ClusterOfBalancerName(b.Name); former != "" && v.madeByCluster(b) {
 		v.names = append(v.names, owner.Cluster{Name: former}.BalancerName(desired.Service))
 	}
@@ -63,7 +69,8 @@ func newView(desired tree.Desired, actual tree.Actual) *view {
 	return v
 }
 
-// sort sorts copies of the lists whose order is the cloud's. Listeners and members are sorted already.
+// sortActual replaces the lists in the actual state with sorted copies, so that the plan does not depend on the order
+// of API responses. Listeners and members are already sorted.
 func (v *view) sort() {
 	a := &v.actual
 	a.FloatingIPs = slices.SortedFunc(slices.Values(a.FloatingIPs), func(x, y tree.FloatingIP) int { return cmp.Compare(x.ID, y.ID) })
@@ -101,15 +108,15 @@ func isDefault(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil && l.
 // needsCreate reports whether the load balancer has to be created or recreated.
 func (v *view) needsCreate() bool { return v.balancer == nil || v.recreate() }
 
-// recreate reports whether the load balancer is to be deleted and recreated: it
-// is in ERROR, this Service's own, and serves no other Service.
+// shouldRecreate reports whether the plan deletes and recreates the load balancer. This requires that Desired.Recreate
+// allows it, that the load balancer needs a repair, and that this Service is its owner and only user.
 func (v *view) recreate() bool {
 	allowed := v.desired.Recreate && !v.desired.Gone
 	alone := v.actual.Owned && len(v.others) == 0
 	return v.needsRepair() && allowed && alone
 }
 
-// needsRepair reports whether the load balancer takes no change until it is failed over or recreated.
+// needsRepair reports whether the load balancer accepts no change until it is failed over or recreated.
 func (v *view) needsRepair() bool {
 	return v.balancer != nil && (v.balancer.Provisioning == tree.Failed || v.actual.Unresponsive)
 }

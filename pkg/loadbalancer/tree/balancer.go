@@ -10,7 +10,7 @@ import (
 	"underlay/internal/owner"
 )
 
-// Balancer is an Octavia load balancer with all its parts.
+// Balancer is an Octavia load balancer with its child resources: listeners, pools, members and health monitors.
 // API: https://docs.openstack.org/api-ref/load-balancer/v2/#load-balancers
 type Balancer struct {
 	ID, Name, Description string
@@ -20,53 +20,54 @@ type Balancer struct {
 	// desired value "" means the cloud's default.
 	Provider, FlavorID, AvailabilityZone string
 	VIP                                  VIP
-	// AdditionalVIPs: one per subnet, all in the network of VIP (API 2.26).
+	// AdditionalVIPs has at most one address per subnet, all in the same network as VIP (API 2.26).
 	AdditionalVIPs []VIP
-	// VIPSecurityGroupIDs are the tenant's own groups on the VIP port (API 2.29).
+	// VIPSecurityGroupIDs are the user's own security groups on the VIP port (API 2.29).
 	VIPSecurityGroupIDs []string
-	// VIPQoSPolicyID is set by hand. A replacement gets that of the old load balancer.
+	// VIPQoSPolicyID is only ever set manually in Octavia. It is copied to a replacement load balancer.
 	VIPQoSPolicyID string
 	AdminUp        *bool
 
 	Provisioning Provisioning
 	Operating    Operating
-	// UpdatedAt moves with every change of the load balancer or a part of it, by the cloud's clock.
+	// UpdatedAt is the time of the last change to the load balancer or a child resource, by the cloud's clock.
 	UpdatedAt string
 
-	// Listeners are sorted by Key. Pools are those that are no listener's
-	// default pool, sorted by ID: ours where an unfinished change left them.
+	// Listeners are sorted by Key. Pools contains only the pools that are not the default pool of any listener, sorted
+	// by ID. An interrupted change can leave such a pool behind.
 	Listeners []Listener
 	Pools     []Pool
 }
 
-// VIP is one address of a load balancer. All of it is immutable.
+// VIP is one address of a load balancer. It cannot be changed after the load balancer is created.
 type VIP struct {
 	NetworkID, SubnetID string
-	// PortID, in a desired value, is a user-created port.
+	// PortID is the ID of the VIP port. In a desired value it is set only for a user-created port.
 	PortID string
-	// Address is canonical; "" in a desired value: any.
+	// Address is the IP address in canonical form. In a desired value, "" lets Neutron choose the address.
 	Address string
-	// Kept, in a desired value: Address was not requested, it is the Service's previous address. If it is taken, any
-	// other will do.
+	// Kept is true in a desired value if Address is the Service's previous address rather than an address that the user
+	// requested. If it is taken, any other address is acceptable.
 	Kept bool
 }
 
-// Label is its name or, without one, its id.
+// Label returns the name of the load balancer, or its ID if it has no name.
 func (b *Balancer) Label() string { return cmp.Or(b.Name, b.ID) }
 
-// Origin says which load balancer it replaces, and why.
+// Origin returns which load balancer b replaces and why, as recorded in its tags or description.
 func (b *Balancer) Origin() owner.Origin { return owner.OriginOf(b.Tags, b.Description) }
 
-// VIPs returns all addresses, VIP first.
+// VIPs returns the primary VIP, followed by the additional VIPs.
 func (b *Balancer) VIPs() []VIP { return append([]VIP{b.VIP}, b.AdditionalVIPs...) }
 
-// HasVIP reports whether the address is one of the load balancer's own.
+// HasVIP reports whether the address is the primary or an additional VIP of the load balancer.
 func (b *Balancer) HasVIP(address string) bool {
 	return address != "" && slices.ContainsFunc(b.VIPs(), func(vip VIP) bool { return vip.Address == address })
 }
 
-// Public is the address that a floating IP maps to, with its port: the first IPv4 VIP. The provider ovn gives each
-// address a port of its own (ovn_octavia_provider/helper.py, create_vip_port), others have one port for all.
+// Public returns the VIP that a floating IP maps to, which is the first IPv4 VIP, with its port ID. The ovn provider
+// gives each VIP its own port (ovn_octavia_provider/helper.py, create_vip_port); other providers use one port for all
+// VIPs.
 func (b *Balancer) Public() VIP {
 	for _, vip := range b.VIPs() {
 		if address, err := netip.ParseAddr(vip.Address); err == nil && address.Unmap().Is4() {
@@ -77,17 +78,19 @@ func (b *Balancer) Public() VIP {
 	return b.VIP
 }
 
-// Behind reports whether a floating IP leads to the load balancer. A user-created port may have other addresses, too.
+// Behind reports whether the floating IP is attached to a VIP of the load balancer. It also compares the fixed IP,
+// because a user-created port may have other addresses.
 func (b *Balancer) Behind(f FloatingIP) bool {
 	return f.PortID != "" && f.PortID == b.Public().PortID && (f.FixedIP == "" || b.VIP.Address == "" || b.HasVIP(f.FixedIP))
 }
 
-// WithoutKeptAddresses drops the addresses that are only kept; false when there are none.
+// WithoutKeptAddresses returns a copy of b that no longer requests the Service's previous addresses (see VIP.Kept), and
+// reports whether there were any.
 func (b Balancer) WithoutKeptAddresses() (Balancer, bool) {
 	return b.WithoutKeptAddressesIn(func(string) bool { return true })
 }
 
-// WithoutKeptAddressesIn is WithoutKeptAddresses for the subnets that match, by id.
+// WithoutKeptAddressesIn is like WithoutKeptAddresses, but only for VIPs whose subnet ID matches the predicate.
 func (b Balancer) WithoutKeptAddressesIn(subnet func(id string) bool) (_ Balancer, dropped bool) {
 	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
 	for _, vip := range append(lists.Pointers(b.AdditionalVIPs), &b.VIP) {
@@ -113,7 +116,7 @@ const (
 	Deleted       Provisioning = "DELETED"
 )
 
-// Pending reports whether Octavia is still at work and refuses every change.
+// Pending reports whether the status is a PENDING state, in which Octavia rejects every change.
 func (p Provisioning) Pending() bool {
 	return p == PendingCreate || p == PendingUpdate || p == PendingDelete
 }
@@ -131,7 +134,7 @@ const (
 	NoMonitor Operating = "NO_MONITOR"
 )
 
-// Listener finds the listener at a key, or nil. It relies on the order of Listeners.
+// Listener returns the listener with the given key, or nil. Listeners must be sorted.
 func (b *Balancer) Listener(key Key) *Listener {
 	if i, found := sort.Find(len(b.Listeners), func(i int) int { return key.Compare(b.Listeners[i].Key()) }); found {
 		return &b.Listeners[i]
@@ -139,8 +142,9 @@ func (b *Balancer) Listener(key Key) *Listener {
 	return nil
 }
 
-// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed. Its operating
-// status is ERROR as soon as the members of one pool are down, which is no fault of the load balancer.
+// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed. The operating
+// status ERROR counts as serving if a member is down, because Octavia reports it as soon as the members of one pool are
+// down, although the load balancer itself works.
 func (b *Balancer) Serves() bool {
 	if b.Operating == Unhealthy {
 		return slices.ContainsFunc(b.AllPools(), (*Pool).HasMemberDown)

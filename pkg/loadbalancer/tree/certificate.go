@@ -7,30 +7,31 @@ import (
 
 // Certificate is a certificate with its key that the controller stored in Barbican for a Service.
 type Certificate struct {
-	// Ref is the reference that listeners have.
+	// Ref is the Barbican reference by which listeners use the certificate.
 	Ref string
-	// Name is Barbican's (owner.CertificateName), Owner the tag of the cluster (owner.Cluster.Tag).
+	// Name is the name in Barbican (owner.CertificateName). Owner is the cluster tag (owner.Cluster.Tag).
 	Name, Owner string
-	// Secret is the name of the Kubernetes Secret that it was read from, as SecretLabel has it; Digest is that
-	// of its public content.
+	// Secret is the name of the Kubernetes Secret that the certificate came from, shortened by SecretLabel. Digest is a
+	// hash of the certificate's public content.
 	Secret, Digest string
-	// Issued and Expires are the times between which it is valid, in UTC.
+	// Issued and Expires are the start and the end of the validity period, in UTC.
 	Issued, Expires time.Time
 }
 
 // SecretLabel returns the name of a Secret, shortened to fit in Barbican.
 func SecretLabel(name string) string { return name[:min(len(name), 175)] }
 
-// pendingRef is the prefix of a placeholder for a reference that Barbican has not assigned yet.
+// pendingRefPrefix starts the placeholder for a reference that Barbican has not assigned yet.
 const pendingRef = "pending:"
 
-// PendingRef stands in a desired listener for the reference of a certificate that is yet to be stored.
+// PendingRef returns the placeholder that a desired listener uses as the reference until the certificate is stored in
+// Barbican.
 func (c Certificate) PendingRef() string { return pendingRef + c.Secret + "/" + c.Digest }
 
-// IsPendingRef reports whether PendingRef gave the reference.
+// IsPendingRef reports whether ref is a placeholder returned by PendingRef.
 func IsPendingRef(ref string) bool { return strings.HasPrefix(ref, pendingRef) }
 
-// Refs are the references of certificates in the settings, each as often as it is there.
+// Refs returns the references of the default and the SNI certificates. It does not remove duplicates.
 func (s *ListenerSettings) Refs() []string {
 	var refs []string
 	if s.DefaultTLSContainerRef != nil && *s.DefaultTLSContainerRef != "" {

@@ -2,25 +2,24 @@ package tree
 
 import "underlay/internal/owner"
 
-// Desired is all that one Service wants of the cloud.
+// Desired is the desired state of all cloud resources of one Service.
 type Desired struct {
 	Cluster owner.Cluster
 	Service owner.Service
-	// BalancerName is the generated name (owner.Cluster.BalancerName): the name
-	// of the load balancer that this Service owns, and its tag on any it uses.
+	// BalancerName is the load balancer name generated for the Service (owner.Cluster.BalancerName). It is also the tag
+	// that identifies the Service on every load balancer that it uses.
 	BalancerName string
 	Capabilities Capabilities
 
-	// Balancer is what this Service wants of a load balancer. Its Listeners are
-	// those of this Service only; its Tags are those that must be there (others
-	// may be there too).
+	// Balancer is the desired load balancer. Its Listeners field has only this Service's listeners. Its Tags field has
+	// the required tags; the actual load balancer may have more.
 	Balancer Balancer
-	// ReplacementListeners, when not nil, are those of a load balancer that replaces one in ERROR.
+	// ReplacementListeners, if not nil, are the listeners for the replacement of a load balancer in ERROR.
 	//
 	// Deprecated: The controller does not set it. Put the listeners of a replacement into Balancer.
 	ReplacementListeners []Listener
-	// Gone: the Service no longer wants a load balancer. In Balancer only VIP.PortID is set, if the user created that
-	// port: it outlives the load balancer, with the floating IP on it.
+	// Gone is true if the Service is deleted or no longer needs a load balancer. Balancer is then empty, except for
+	// VIP.PortID if the user created that port, because such a port and its floating IP outlive the load balancer.
 	Gone bool
 	// DepartingServices are the names (BalancerName) of other Services on the load balancer that no longer need it.
 	DepartingServices []string
@@ -29,7 +28,8 @@ type Desired struct {
 	//
 	// Deprecated: Build the replacement first, with plan.CreateReplacement and plan.Prepare.
 	Recreate bool
-	// Shared is the id of the load balancer that the Service uses without owning it; "": own.
+	// Shared is the ID of the load balancer that the Service uses without owning it. It is empty if the Service has its
+	// own load balancer.
 	Shared string
 
 	// ObsoleteTags are removed from the Service's own load balancer.
@@ -38,92 +38,101 @@ type Desired struct {
 	ObsoleteListenerTags, ObsoletePoolTags []string
 	// PortDescription, when not nil, is written on the VIP port.
 	PortDescription *string
-	// FloatingIP is nil for an internal Service: an existing one is removed.
+	// FloatingIP is nil for an internal Service. An existing floating IP is then removed.
 	FloatingIP *DesiredFloatingIP
-	// ReservedAddress is the floating IP that a public Service asks for, if its load balancer has no IPv4 address for one.
+	// ReservedAddress is the floating IP that a public Service requests when its load balancer has no IPv4 VIP to
+	// attach it to. That floating IP is not released.
 	ReservedAddress string
-	// KnownAddress is the IPv4 address by which the Service is known, "" while it has none. An idle floating IP of that
-	// address belongs to the Service, unless it is marked for another owner.
+	// KnownAddress is the published IPv4 address of the Service, or "" if it has none. An unattached floating IP with
+	// this address belongs to the Service, unless its description identifies another owner.
 	KnownAddress string
 	// SecurityGroup is nil where security groups are not managed.
 	SecurityGroup *DesiredSecurityGroup
 
-	// KeepFloatingIP: the floating IP is kept when the Service is deleted.
+	// KeepFloatingIP is true if the floating IP is retained when the Service is deleted.
 	KeepFloatingIP bool
-	// PinnedAddress is a floating IP that is kept even without KeepFloatingIP, because the Service names it; or "".
+	// PinnedAddress, if not empty, is a floating IP that is retained even without KeepFloatingIP, because the Service
+	// requests it by address.
 	PinnedAddress string
-	// CascadeDelete: delete the whole tree in one call.
+	// CascadeDelete is true if the load balancer and its child resources are deleted in one call.
 	CascadeDelete bool
-	// Serial: the provider wants listeners and pools made one by one, never with
-	// the load balancer.
+	// Serial is true if the provider requires listeners and pools to be created in separate calls, after the load
+	// balancer.
 	Serial bool
 }
 
-// DesiredFloatingIP is the public address that a Service wants.
+// DesiredFloatingIP describes the floating IP that a Service requests.
 type DesiredFloatingIP struct {
-	// NetworkID is "" if no suitable network is visible to the project: then none is created, and an existing one
-	// stays.
+	// NetworkID is the external network. It is empty if no suitable network is visible to the project. No floating IP
+	// is created then, but an existing one is kept.
 	NetworkID string
-	// BlockedReason says why none can be created; "" where one can.
+	// BlockedReason explains why no floating IP can be created. It is empty if creation is possible.
 	BlockedReason string
-	// Unusable: no floating IP can reach the load balancer, or clients use its VIP, so none is attached. An existing one stays.
+	// Unusable is true if no floating IP can reach the load balancer, or if clients use its VIP directly. No floating
+	// IP is attached then, but an existing one is kept.
 	Unusable bool
-	// Optional: the load balancer's own address may be public, so the Service uses that if Neutron finds no router.
+	// Optional is true if the VIP itself may be public. The Service then uses the VIP if Neutron finds no router for a
+	// floating IP.
 	Optional bool
-	// Unreachable are networks whose floating IPs cannot lead to the load balancer.
+	// Unreachable lists the external networks whose floating IPs cannot be attached to the load balancer.
 	Unreachable []string
-	// SubnetIDs are tried in turn until one gives an address; empty: any.
+	// SubnetIDs are tried in order until one has a free address. If the list is empty, Neutron chooses the subnet.
 	SubnetIDs []string
-	// CIDRs are those of SubnetIDs, as far as the project sees the subnets.
+	// CIDRs are the address ranges of the subnets in SubnetIDs that are visible to the project.
 	CIDRs []string
-	// Address asks for this very floating IP; "": any.
+	// Address is the specific floating IP that the Service requests, or "" if any address is acceptable.
 	Address     string
 	Description string
 }
 
-// DesiredSecurityGroup is the managed group that lets the load balancer in.
+// DesiredSecurityGroup is the managed security group that allows traffic from the load balancer to the nodes.
 type DesiredSecurityGroup struct {
 	Name, Description string
 	Rules             []RuleMatch // sorted
-	// PortIDs are the ports of the member nodes that must carry the group,
-	// sorted; every other port that carries it loses it.
+	// PortIDs are the sorted IDs of the member nodes' ports that must have the security group. The group is removed
+	// from every other port.
 	PortIDs []string
-	// Stateless is the kind of group that the ports accept; nil: any existing group will do.
+	// Stateless says whether the ports require a stateless or a stateful group. If it is nil, an existing group of
+	// either kind is acceptable.
 	Stateless *bool
 }
 
-// Actual is what the cloud has for one Service.
+// Actual is the observed state of all cloud resources of one Service.
 type Actual struct {
-	// Balancer is nil while there is none.
+	// Balancer is the Service's load balancer, or nil if it has none.
 	Balancer *Balancer
-	// Unresponsive: Balancer is ACTIVE, but takes no change any more. It is repaired like one in ERROR.
+	// Unresponsive is true if Balancer is ACTIVE but no longer applies changes. It is repaired like a load balancer in
+	// ERROR.
 	Unresponsive bool
-	// MissingID is the load balancer that the Service had and that no longer exists; "" for none.
+	// MissingID is the ID of the Service's load balancer if that no longer exists, and "" otherwise.
 	MissingID string
-	// NeverCreated are the ids of listeners, pools and health monitors that stay PENDING_CREATE on an ACTIVE load
-	// balancer: they do not work, and never will.
+	// NeverCreated are the IDs of listeners, pools and health monitors that are stuck in PENDING_CREATE on an ACTIVE
+	// load balancer. They will never work.
 	NeverCreated []string
-	// Owned: the Service owns the load balancer, and may change and delete it as a whole. Otherwise it owns only the
-	// listeners that carry its name.
+	// Owned is true if the Service owns the load balancer, and may change and delete it as a whole. Otherwise the
+	// Service owns only the listeners whose tags or names identify it.
 	Owned bool
-	// Aliases are the names that the Service has on a load balancer from other values of --cluster-name, by its id.
+	// Aliases maps a load balancer ID to additional names that identify the Service on that load balancer. These names
+	// were generated with other values of --cluster-name.
 	Aliases map[string][]string
-	// Former are load balancers other than Balancer on which this Service still has parts: a duplicate of its own,
-	// caused by a lost response, or one that it shared before. They are read like Balancer, with all their listeners
-	// and pools.
+	// Former are the previous load balancers, on which this Service still has child resources. Each is either a
+	// duplicate caused by a lost API response, or a load balancer that the Service used to share. Like Balancer, they
+	// include all their listeners and pools.
 	Former []Balancer
-	// FloatingIPs are those attached to the VIP port (without a load balancer, to the port that the user created for
-	// it), those of this Service by their description, attached or not, and those at the wanted address and at KnownAddress.
+	// FloatingIPs contains every floating IP that is attached to the VIP port, has a description that refers to this
+	// Service, or has the requested address or Desired.KnownAddress. A user-created VIP port counts even if the load
+	// balancer does not exist.
 	FloatingIPs []FloatingIP
-	// Claims are what other Services mean for the Service's addresses.
+	// Claims describes how other Services limit the addresses that this Service may use.
 	Claims Claims
-	// SecurityGroups are the groups of this Service: usually one.
+	// SecurityGroups are the managed security groups of this Service. There is usually one.
 	SecurityGroups []SecurityGroup
-	// Certificates are those that the controller stored for the Service.
+	// Certificates are the certificates that the controller stored in Barbican for the Service.
 	Certificates []Certificate
-	// ServedElsewhere are the references of certificates on a load balancer that is on standby, or was handed over to
-	// another cluster.
+	// ServedElsewhere are the references of certificates that must not be deleted because another load balancer uses
+	// them. That load balancer either does not serve the Service yet, or was handed over to another cluster.
 	ServedElsewhere []string
-	// Ports are those that carry one of SecurityGroups or are to, and the VIP port where that is to be written.
+	// Ports are the Neutron ports that have or should have one of SecurityGroups, and the VIP port if it has to be
+	// updated.
 	Ports []Port
 }

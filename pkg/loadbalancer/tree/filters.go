@@ -11,7 +11,8 @@ import (
 	"underlay/internal/owner"
 )
 
-// FilterOf returns what the groups let through together. nil stands for a group that is not visible.
+// FilterOf returns a filter that combines the rules of the security groups. A nil element stands for a group that is
+// not visible to the project.
 func FilterOf(groups ...*SecurityGroup) *neutron.Filter {
 	filter := &neutron.Filter{}
 	for _, g := range groups {
@@ -41,7 +42,8 @@ func (r *Rule) parse(groupID string) neutron.Rule {
 	return parsed
 }
 
-// ParseRange reads a CIDR or a single address. Other text gives a prefix that is not valid, and contains nothing.
+// ParseRange parses a CIDR or a single IP address. For any other text it returns an invalid prefix, which contains no
+// address.
 func ParseRange(text string) netip.Prefix {
 	if prefix, err := netip.ParsePrefix(text); err == nil {
 		return prefix.Masked()
@@ -50,19 +52,20 @@ func ParseRange(text string) netip.Prefix {
 	return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
 }
 
-// Adopted reports whether openstack-cloud-controller-manager created this group of a Service.
+// Adopted reports whether a Service's security group was created by openstack-cloud-controller-manager.
 func (g *SecurityGroup) Adopted() bool { return !owner.HasClusterMark(g.Description) }
 
-// Manages reports whether a rule in this group of a Service is the controller's to delete: the cluster has marked the
-// rule or, in an adopted group, it is an unmarked ingress rule of one port. People have added any other rule.
+// Manages reports whether the controller may delete a rule from a Service's security group. It may if the rule's
+// description is the cluster tag or, in an adopted group, if the rule is a single-port ingress rule without a
+// description. Any other rule was added manually.
 func (g *SecurityGroup) Manages(cluster owner.Cluster, r *Rule) bool {
 	toOnePort := r.Direction == neutron.Ingress && r.PortMin != 0 && r.PortMin == r.PortMax
 	inherited := toOnePort && r.Description == "" && g.Adopted()
 	return inherited || cluster.IsTag(r.Description)
 }
 
-// Filters has the filters of one list of ports and one list of groups. Each filter is built once, and ports with the
-// same groups share it. It is safe for concurrent use.
+// Filters caches the combined security group rules of each port, for one snapshot of the ports and security groups.
+// Ports with the same groups share a filter. It is safe for concurrent use.
 type Filters struct {
 	groups map[string]*SecurityGroup
 
@@ -70,7 +73,7 @@ type Filters struct {
 	byPort, byGroups map[string]*neutron.Filter
 }
 
-// NewFilters returns the filters that the groups of a project make.
+// NewFilters returns an empty filter cache for the security groups of a project.
 func NewFilters(groups []*SecurityGroup) *Filters {
 	f := &Filters{groups: make(map[string]*SecurityGroup, len(groups)), byPort: map[string]*neutron.Filter{}, byGroups: map[string]*neutron.Filter{}}
 	for _, g := range groups {
@@ -81,15 +84,16 @@ func NewFilters(groups []*SecurityGroup) *Filters {
 
 var noFilter = &neutron.Filter{Open: true}
 
-// Group returns a group, or nil if it is not visible.
+// Group returns the security group with the given ID, or nil if it is not visible to the project.
 func (f *Filters) Group(id string) *SecurityGroup { return f.groups[id] }
 
-// OfGroups returns the filter of a port with these groups.
+// OfGroups returns a filter that combines the rules of the security groups with the given IDs.
 func (f *Filters) OfGroups(ids ...string) *neutron.Filter {
 	return FilterOf(lists.Map(ids, f.Group)...)
 }
 
-// OfPort returns the filter of a port.
+// OfPort returns a filter that combines the rules of the port's security groups. Without port security, the filter
+// allows all traffic.
 func (f *Filters) OfPort(port *Port) *neutron.Filter {
 	if !port.PortSecurity {
 		return noFilter

@@ -23,7 +23,7 @@ const (
 	ProxyV2         Protocol = "PROXYV2"
 )
 
-// Transport is the layer-4 protocol below: TCP, UDP or SCTP.
+// Transport returns the underlying layer-4 protocol: TCP, UDP or SCTP.
 func (p Protocol) Transport() Protocol {
 	if p == UDP || p == SCTP {
 		return p
@@ -31,14 +31,13 @@ func (p Protocol) Transport() Protocol {
 	return TCP
 }
 
-// Key identifies a listener within a load balancer: Octavia keeps one for each
-// layer-4 protocol and port.
+// Key identifies a listener within a load balancer. Octavia allows one listener per layer-4 protocol and port.
 type Key struct {
 	Transport Protocol // TCP, UDP or SCTP
 	Port      int
 }
 
-// String is "TCP/443".
+// String formats the key like "TCP/443".
 func (k Key) String() string { return fmt.Sprintf("%s/%d", k.Transport, k.Port) }
 
 // Compare orders keys by port, then transport.
@@ -46,22 +45,22 @@ func (k Key) Compare(other Key) int {
 	return cmp.Or(cmp.Compare(k.Port, other.Port), cmp.Compare(k.Transport, other.Transport))
 }
 
-// Listener is an Octavia listener. Protocol and Port are immutable: another
-// protocol means another listener.
+// Listener is an Octavia listener. Protocol and Port are immutable, so changing them requires a new listener.
 // API: https://docs.openstack.org/api-ref/load-balancer/v2/#listeners
 type Listener struct {
 	ID, BalancerID, Name string
-	// Tags are sorted; nil where the API is older than 2.5. A listener of ours
-	// carries the name of its Service's load balancer (owner.Cluster.BalancerName).
+	// Tags are sorted, and nil if the API is older than 2.5. A managed listener is tagged with the load balancer name
+	// generated for its Service (owner.Cluster.BalancerName).
 	Tags     []string
 	Protocol Protocol
 	Port     int
 	Settings ListenerSettings
-	// Pool is the default pool. Nil: none (a PROMETHEUS listener).
+	// Pool is the default pool, or nil if there is none, as for a PROMETHEUS listener.
 	Pool *Pool
-	// L7Policies counts its L7 policies. It is only read.
+	// L7Policies is the number of L7 policies on the listener. The controller never writes L7 policies.
 	L7Policies int
-	// RequiresClientCertificate is only read, too.
+	// RequiresClientCertificate is true if clients must present a TLS certificate. The controller never writes this
+	// setting.
 	RequiresClientCertificate bool
 
 	Provisioning Provisioning
@@ -70,18 +69,19 @@ type Listener struct {
 // Key identifies the listener within its load balancer.
 func (l *Listener) Key() Key { return Key{Transport: l.Protocol.Transport(), Port: l.Port} }
 
-// ListenerSettings is what may change on a listener. Nil: unmanaged, or unknown to this API version or provider.
+// ListenerSettings holds the mutable settings of a listener. A nil field is unmanaged, or not supported by this API
+// version or provider.
 type ListenerSettings struct {
 	AdminUp *bool
-	// ConnectionLimit: -1 is none.
+	// ConnectionLimit is the maximum number of connections, or -1 for no limit.
 	ConnectionLimit *int
 	// The timeouts are in milliseconds (API 2.1).
 	TimeoutClientData, TimeoutMemberConnect, TimeoutMemberData, TimeoutTCPInspect *int
 	// AllowedCIDRs are canonical and sorted (API 2.12).
 	AllowedCIDRs []string
-	// InsertHeaders: "X-Forwarded-For": "true" and the like; HTTP and TERMINATED_HTTPS only.
+	// InsertHeaders has entries such as "X-Forwarded-For": "true". It applies only to HTTP and TERMINATED_HTTPS.
 	InsertHeaders map[string]string
-	// The TLS settings belong to TERMINATED_HTTPS. Refs are Barbican hrefs.
+	// The TLS settings apply only to TERMINATED_HTTPS. The references are Barbican URLs.
 	DefaultTLSContainerRef *string
 	SNIContainerRefs       []string // sorted
 	TLSVersions            []string // sorted (API 2.17)
@@ -96,7 +96,7 @@ type HSTS struct {
 	IncludeSubdomains, Preload bool
 }
 
-// TLS returns the settings of TLS alone.
+// TLS returns a copy that contains only the certificates, TLS versions, ciphers and ALPN protocols.
 func (s *ListenerSettings) TLS() ListenerSettings {
 	return ListenerSettings{
 		DefaultTLSContainerRef: s.DefaultTLSContainerRef, SNIContainerRefs: s.SNIContainerRefs,

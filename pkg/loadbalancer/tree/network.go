@@ -12,7 +12,7 @@ import (
 // API: https://docs.openstack.org/api-ref/network/v2/#floating-ips-floatingips
 type FloatingIP struct {
 	ID, Address, NetworkID string
-	// PortID and FixedIP are "" while it is attached to nothing.
+	// PortID and FixedIP are empty if the floating IP is unattached.
 	PortID, FixedIP string
 	Description     string
 }
@@ -21,12 +21,13 @@ type FloatingIP struct {
 type SecurityGroup struct {
 	ID, Name, Description string
 	Rules                 []Rule
-	// Stateless: Neutron does not track its connections, and lets no port carry both kinds.
+	// Stateless is true if Neutron does not track connections for the group. A port cannot have both stateful and
+	// stateless groups.
 	Stateless bool
 }
 
-// Rule is one security group rule. Two rules with equal Match are the same to
-// Neutron: it refuses the second (409 SecurityGroupRuleExists).
+// Rule is one security group rule. Neutron treats two rules with an equal RuleMatch as duplicates, and rejects the
+// second (409 SecurityGroupRuleExists).
 type Rule struct {
 	ID string
 	RuleMatch
@@ -35,12 +36,12 @@ type Rule struct {
 	RemoteAddressGroupID string
 }
 
-// RuleMatch is what a rule lets through.
+// RuleMatch describes the traffic that a security group rule allows.
 type RuleMatch struct {
 	Direction        string // ingress, egress
 	EtherType        string // IPv4, IPv6
 	Protocol         string // tcp, udp, sctp, … or "" for any
-	PortMin, PortMax int    // 0: any
+	PortMin, PortMax int    // 0 for any port
 	RemotePrefix     string // canonical CIDR, or ""
 	RemoteGroupID    string
 }
@@ -66,41 +67,43 @@ type Network struct {
 	SubnetIDs []string
 }
 
-// Gateways are the external networks to which the routers on a subnet lead.
+// Gateways lists the external networks that the routers on a subnet are connected to.
 type Gateways struct {
-	// NetworkIDs begins with that of the subnet's default gateway.
+	// NetworkIDs are the IDs of the external networks. The network behind the subnet's default gateway comes first.
 	NetworkIDs []string
-	// Complete: routers exist, and none connects to another network. A router of another project may not be visible.
+	// Complete is true if the subnet has routers and none of them connects to a network outside NetworkIDs. A router of
+	// another project may not be visible.
 	Complete bool
 }
 
 // Subnet is a Neutron subnet.
 type Subnet struct {
 	ID, Name, NetworkID string
-	// Gateway is the address of its default gateway, or "".
+	// Gateway is the address of the subnet's default gateway, or "" if it has none.
 	Gateway string
-	// CIDR is canonical. IPv6 says its family.
+	// CIDR is the address range in canonical form.
 	CIDR string
 	IPv6 bool
-	// Automatic: ports derive their address from their MAC address, and cannot request one.
+	// Automatic is true if ports derive their IP address from their MAC address, and cannot request a specific address.
 	Automatic bool
-	// SharedPublic: another project shares the subnet, and it has public IPv4 addresses. Its network need not be external.
+	// SharedPublic is true if the subnet is shared by another project and has public IPv4 addresses. Its network need
+	// not be external.
 	SharedPublic bool
 	Tags         []string
-	// HostRoutes and NameServers are those that DHCP gives to its ports.
+	// HostRoutes and NameServers are announced to the subnet's ports by DHCP.
 	HostRoutes  []neutron.Route
 	NameServers []string
 }
 
 // Contains reports whether the address is in the subnet.
 func (s *Subnet) Contains(address string) bool {
-	cidr, _ := netip.ParsePrefix(s.CIDR) // an invalid one contains nothing
+	cidr, _ := netip.ParsePrefix(s.CIDR) // A parse error yields a prefix that contains no address.
 	at, err := netip.ParseAddr(address)
 	return err == nil && cidr.Contains(at.Unmap())
 }
 
-// OutlivesBalancer reports whether a VIP port was created by a user. Octavia names the ports that it creates and deletes
-// "octavia-lb-" or "ovn-lb-vip-" and the load balancer's id.
+// OutlivesBalancer reports whether a VIP port was created by a user, and so is not deleted with the load balancer. The
+// ports that Octavia creates are named "octavia-lb-" or "ovn-lb-vip-", followed by the load balancer's ID.
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
 // ovn_octavia_provider/helper.py, create_vip_port.
 func OutlivesBalancer(p Port) bool {

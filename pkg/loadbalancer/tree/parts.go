@@ -7,14 +7,15 @@ import (
 	"underlay/internal/owner"
 )
 
-// Part is a listener, pool, member or health monitor with its provisioning status.
+// Part is a child resource of a load balancer (a listener, pool, member or health monitor) with its provisioning
+// status.
 type Part struct {
 	ID           string
 	Provisioning Provisioning
 	IsMember     bool
 }
 
-// AllPools returns the default pools of the listeners, then the others.
+// AllPools returns the default pools of the listeners, followed by all other pools.
 func (b *Balancer) AllPools() []*Pool {
 	var pools []*Pool
 	for i := range b.Listeners {
@@ -25,13 +26,14 @@ func (b *Balancer) AllPools() []*Pool {
 	return append(pools, lists.Pointers(b.Pools)...)
 }
 
-// ServicesOfParts returns owner.ServicesOfPart for each listener and pool.
+// ServicesOfParts returns, for each listener and pool, the Services that it belongs to according to its tags or name.
+// See owner.ServicesOfPart for the meaning of known.
 func (b *Balancer) ServicesOfParts(known ...string) [][]string {
 	return append(lists.Map(b.Listeners, func(l Listener) []string { return owner.ServicesOfPart(l.Tags, l.Name, known...) }),
 		lists.Map(b.AllPools(), func(p *Pool) []string { return owner.ServicesOfPart(p.Tags, p.Name, known...) })...)
 }
 
-// Unsettled returns the parts that Octavia is still changing or has failed to change.
+// Unsettled returns the child resources that are in a PENDING state or in ERROR.
 func (b *Balancer) Unsettled() []Part {
 	parts := lists.Map(b.Listeners, func(l Listener) Part { return Part{ID: l.ID, Provisioning: l.Provisioning} })
 	for _, pool := range b.AllPools() {
@@ -40,12 +42,12 @@ func (b *Balancer) Unsettled() []Part {
 	return lists.Filter(parts, Part.unsettled)
 }
 
-// HasFailedParts reports whether a part is in ERROR.
+// HasFailedParts reports whether a child resource is in ERROR.
 func (b *Balancer) HasFailedParts() bool {
 	return slices.ContainsFunc(b.Unsettled(), func(p Part) bool { return p.Provisioning == Failed })
 }
 
-// Unsettled is Balancer.Unsettled for a pool with its members and monitor.
+// Unsettled returns the resources among the pool, its members and its monitor that are in a PENDING state or in ERROR.
 func (p *Pool) Unsettled() []Part {
 	parts := []Part{{ID: p.ID, Provisioning: p.Provisioning}}
 	if p.Monitor != nil {

@@ -6,42 +6,42 @@ import (
 	"strconv"
 )
 
-// Pool is an Octavia pool with its members and monitor. Protocol is immutable. A desired pool has an ID only to claim
-// an existing one, which may lack the Service's marks.
+// Pool is an Octavia pool with its members and monitor. Protocol is immutable. In a desired pool, ID is set only to
+// adopt an existing pool, whose tags and name need not identify the Service.
 // API: https://docs.openstack.org/api-ref/load-balancer/v2/#pools
 type Pool struct {
 	ID, BalancerID, Name string
 	Tags                 []string
 	Protocol             Protocol
 	Settings             PoolSettings
-	// Members are sorted by Target. A pool from a list has only MemberIDs.
+	// Members are sorted by Target. A pool returned by a list call has only MemberIDs.
 	Members   []Member
 	MemberIDs []string
-	// MonitorID is "" without a monitor. In an actual pool Monitor is nil while
-	// it was not read; in a desired one nil means none.
+	// MonitorID is empty if the pool has no health monitor. In an actual pool, Monitor is nil until it has been read.
+	// In a desired pool, a nil Monitor means that the pool should have none.
 	MonitorID string
 	Monitor   *Monitor
-	// ListenerIDs are the listeners that use it.
+	// ListenerIDs are the IDs of the listeners that use the pool.
 	ListenerIDs []string
-	// UpdatedAt is Octavia's updated_at (or created_at), as text. It moves with
-	// every change of the pool, of a member or of the monitor.
+	// UpdatedAt is Octavia's updated_at (or created_at), as text. It advances with every change to the pool, a member
+	// or the monitor.
 	UpdatedAt string
 
 	Provisioning Provisioning
 }
 
-// PoolSettings is what may change on a pool.
+// PoolSettings holds the mutable settings of a pool.
 type PoolSettings struct {
 	AdminUp *bool
 	// Method is lb_algorithm: ROUND_ROBIN, LEAST_CONNECTIONS, SOURCE_IP, SOURCE_IP_PORT (2.13).
 	Method *string
-	// Persistence: Type "" means none; nil means leave.
+	// Persistence with an empty Type disables session persistence. Nil leaves the setting unchanged.
 	Persistence *Persistence
-	// TLS to the members.
+	// TLSEnabled is true if the load balancer uses TLS to connect to the members.
 	TLSEnabled *bool
 }
 
-// Persistence is session persistence.
+// Persistence holds the session persistence settings of a pool.
 type Persistence struct {
 	Type        string // SOURCE_IP, HTTP_COOKIE, APP_COOKIE
 	CookieName  string // APP_COOKIE only
@@ -49,13 +49,13 @@ type Persistence struct {
 	Granularity string // netmask; SOURCE_IP of UDP and SCTP only
 }
 
-// Target identifies a member within a pool: immutable, and unique in it.
+// Target is the address and port of a member. It is immutable, and unique within a pool.
 type Target struct {
-	Address string // canonical
+	Address string // IP address in canonical form
 	Port    int
 }
 
-// String is "10.0.0.7:30080" or "[fd00::7]:30080".
+// String formats the target like "10.0.0.7:30080" or "[fd00::7]:30080".
 func (t Target) String() string { return net.JoinHostPort(t.Address, strconv.Itoa(t.Port)) }
 
 // Compare orders targets by address, then port.
@@ -70,13 +70,15 @@ type Member struct {
 	ID       string
 	Name     string
 	SubnetID *string
-	// Weight 0 takes no new connections; default 1.
+	// Weight defaults to 1. A member with weight 0 receives no new connections.
 	Weight *int
-	// MonitorPort: 0 means the member's own port.
+	// MonitorPort is the port for health checks. 0 means the member's own port.
 	MonitorPort *int
-	// DrainedFrom is the weight that a member of an adopted load balancer gets back after draining; 0 unless Underlay drains it.
+	// DrainedFrom is the weight to restore after draining a member of an adopted load balancer. It is 0 unless the
+	// controller is draining the member.
 	DrainedFrom int
-	// These are never compared. A write of all members resets them, so a desired member repeats those that stay.
+	// Differences in Disabled, Backup and MonitorAddress never trigger an update. A batch update resets these fields,
+	// so a desired member must repeat the values that should be preserved.
 	Disabled, Backup bool
 	MonitorAddress   string
 
@@ -93,7 +95,7 @@ type Monitor struct {
 	Delay, Timeout, MaxRetries, MaxRetriesDown *int
 	// The HTTP fields are nil for other types.
 	HTTPMethod, URLPath, ExpectedCodes *string
-	// Disabled is only read.
+	// Disabled is true if the monitor is administratively down. The controller never writes this setting.
 	Disabled bool
 
 	Provisioning Provisioning

@@ -5,12 +5,12 @@ package tree
 type Statistics struct {
 	// Connections, BytesIn and BytesOut are totals.
 	Connections, BytesIn, BytesOut int64
-	// Open are the current connections. Octavia leaves out those of an amphora that it has given up
-	// (octavia/common/stats.py, get_listener_stats).
+	// Open is the number of active connections. Octavia does not count the connections of an amphora that it no longer
+	// uses (octavia/common/stats.py, get_listener_stats).
 	Open int64
 }
 
-// ShowTraffic reports whether a client is connected, or has been since the earlier statistics.
+// ShowTraffic reports whether a client is connected, or any counter has changed since the earlier statistics.
 func (s Statistics) ShowTraffic(earlier Statistics) bool {
 	earlier.Open = 0
 	return s != earlier
