@@ -25,8 +25,8 @@ const (
 	slowAfter = 3 * time.Minute
 )
 
-// These schedules set the time between the starts of two attempts to create a replacement. urgentCreateBackoff applies if
-// the Service may be down, repairCreateBackoff if its old load balancer still serves traffic, and firstCreateBackoff if
+// These schedules set the time between the starts of two attempts to create a replacement. urgentReplaceBackoff applies if
+// the Service may be down, repairReplaceBackoff if its old load balancer still serves traffic, and neverServedBackoff if
 // it has never had an address.
 var (
 	urgentBuilds = retry.Schedule{First: failurePause, Limit: time.Minute}
