@@ -1,12 +1,19 @@
-// Package assign decides what belongs to whom: which load balancer serves a Service, which ports and addresses it may
-// have there, why it is refused, and what belongs to nobody. It is pure. A plan may touch only what it grants.
+// Package assign decides which cloud resources belong to which Service: the load balancer that a Service uses, the ports
+// and addresses that it may have there, and the reason if its request is refused. It also finds orphaned resources. The
+// package makes no API calls. A plan may change only the resources that this package has assigned to the Service.
 //
-//	ownership.go   whose a load balancer is
-//	balancers.go   which load balancer serves a Service
-//	standby.go     which of two serves during a replacement
-//	group.go       what the Services on one load balancer owe each other
-//	claims.go      which of all Services holds an address
-//	addresses.go   what that means for one Service; package fate makes each address's fate of it
+// Several Services can share a load balancer. The Service for which it was created is its owner, and the others are
+// guests. A Service is identified on a load balancer by its generated name, kube_service_CLUSTER_NAMESPACE_NAME, which is
+// used in names and tags. An address is published if a Service has it in its status.
+//
+//	ownership.go   which cluster and Service own a load balancer
+//	balancers.go   which load balancer a Service uses
+//	standby.go     which of two load balancers is in use during a replacement
+//	handover.go    load balancers that move from one cluster to another
+//	sharing.go     the rules for Services that share a load balancer
+//	claims.go      which Service gets an address that several Services claim
+//	addresses.go   the addresses of one Service, for which package address then selects actions
+//	orphans.go     resources whose Service no longer exists
 package assign
 
 import (
@@ -24,86 +31,99 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Input is the cluster and the cloud. It is not modified.
+// Input is the state of the cluster and the cloud from which resources are assigned. This package does not modify it.
 type Input struct {
 	Cluster owner.Cluster
 	Config  config.LoadBalancer
 	Classes map[string]*config.LoadBalancerClass
-	// Services and Nodes are all of the cluster.
+	// Services and Nodes are all Services and nodes of the cluster.
 	Services []*v1.Service
 	Nodes    []*v1.Node
-	// Balancers are all of the project, and any other that a Service names. Trees has those of Candidates with their
-	// parts, by id.
+	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to. Trees has
+	// the load balancers that Candidates returned, including their child resources, keyed by ID.
 	Balancers []*tree.Balancer
 	Trees     map[string]*tree.Balancer
-	// FloatingIPs are all of the project. Unlisted are those of any project on DoubtfulPorts.
+	// FloatingIPs are all floating IPs of the project. Unlisted are the floating IPs, from any project, that are attached
+	// to the ports that DoubtfulPorts returned.
 	FloatingIPs, Unlisted []*tree.FloatingIP
 	Groups                []*tree.SecurityGroup
-	// Ports and Subnets show whether members are nodes of this cluster. They are needed where NeedsProof says so.
+	// Ports and Subnets are used to check whether pool members are nodes of this cluster. They are required only if
+	// NeedsProof returns true.
 	Ports   []tree.Port
 	Subnets []tree.Subnet
-	// Index may be nil; each call then indexes all lists.
+	// Index caches lookups between calls. If it is nil, each call indexes all lists again.
 	Index *Index
 }
 
-// Grant is what one Service may use and change.
+// Grant describes the cloud resources that are assigned to one Service, which the Service may use and change.
 type Grant struct {
-	// Actual has the Service's load balancers, floating IPs and security groups as they were observed, and its claims.
+	// Actual has the observed load balancers, floating IPs and security groups of the Service, and its claims to
+	// addresses.
 	tree.Actual
-	// Input is what the grant was decided from.
+	// Input is the state from which this result was computed.
 	Input *Input
 	Role  Role
-	// Refused is why the Service cannot have the load balancer that it names. It stays on the one that it has, if any;
-	// without one it holds nothing.
+	// Refused explains why the Service cannot use the load balancer or VIP port that it specifies. The Service stays on
+	// its current load balancer. If it has none, it is assigned no addresses.
 	Refused error
-	// Standby are the load balancers of a replacement that serve no clients: a new one, a trial, or the old one.
+	// Standby are the load balancers that take part in a replacement but serve no traffic: the new one before it takes
+	// over, the old one afterwards, or a temporary one that tests whether creation works.
 	Standby []*tree.Balancer
-	// Unproven have the Service's name, but nothing proves that they are this cluster's. They are left alone.
+	// Unproven are load balancers that have the Service's generated name, but are not proven to belong to this cluster.
+	// They are never changed.
 	Unproven []*tree.Balancer
-	// Copied: the annotation load-balancer-id was copied from another Service; it is no request to share.
+	// Copied is true if the annotation load-balancer-id was copied from another Service, and is therefore not a request
+	// to share that load balancer.
 	Copied bool
-	// Outside: the Service stays on a load balancer that restrict=sharing would not let it join.
+	// Outside is true if the Service stays on a shared load balancer that restrict=sharing in cloud.conf would not let it
+	// join now.
 	Outside bool
-	// Exposed: the Service is internal, and its load balancer has a floating IP that it may not remove.
+	// Exposed is true if the Service is internal, but its load balancer has a floating IP that the Service may not
+	// remove.
 	Exposed bool
-	// Reserved are ports without a listener to which another Service has a better claim, with that Service's name.
+	// Reserved has the Service's ports that have no listener yet, but are reserved for another Service on the load
+	// balancer. Each value is the generated name of that Service.
 	Reserved map[tree.Key]string
-	// Known is the address by which the Service or else its guests are known, or "".
+	// Known is the address that clients know: the published address of the Service or, failing that, of its guest
+	// Services. It may be empty.
 	Known string
-	// Lost are the addresses that the Service shows and no longer has.
+	// Lost are the addresses that are still in the Service's status, but no longer belong to the Service.
 	Lost []string
 	// ExemptAddresses are the floating IPs that restrict=addresses would refuse if the Service did not have them already.
 	ExemptAddresses []string
-	// Departing are the names of other Services on the load balancer that no longer need it.
+	// Departing are the generated names of the Services that are still on the load balancer, but no longer need it.
 	Departing []string
-	// Neighbours are the Services that may be waiting for what the Service has or gives up.
+	// Neighbours are the related Services: they share a load balancer with this Service or claim one of its addresses, so
+	// they may be waiting for it.
 	Neighbours []*v1.Service
 }
 
-// Role is the part of a Service in restoring what its group has lost.
+// Role says what a Service does when a shared load balancer or its floating IP has to be restored.
 type Role int
 
 const (
-	// Member depends on no other Service.
+	// Member is the default role: the Service does not depend on any other Service.
 	Member Role = iota
-	// Deputy is a guest that attaches the group's floating IP again, because the owner has left.
+	// Deputy is a guest Service that reattaches the floating IP of a shared load balancer, because the owner has left.
 	Deputy
-	// Follower waits until another Service has restored the group's load balancer or floating IP.
+	// Follower is a Service that waits until another Service has restored the shared load balancer or its floating IP.
 	Follower
-	// Retired has handed its load balancer over to another cluster, and changes nothing.
+	// Retired is a Service whose load balancer was handed over to another cluster. Nothing is changed for it.
 	Retired
 )
 
-// assigner decides for one Service.
+// assigner computes which cloud resources are assigned to one Service.
 type assigner struct {
 	*lookup
 	claimant
-	// name is the generated name of the Service's load balancer, legacy the older one.
+	// generatedName is the name that this cluster gives the Service's load balancer. legacyName is the older form of that
+	// name, which is derived from the Service's UID.
 	name, legacy string
 	leaving      bool
-	// used are the load balancers on which the Service has something, its own first.
+	// usedBalancers are the load balancers that the Service owns, or on which it has a tag or child resources. The
+	// Service's own load balancer comes first.
 	used []*tree.Balancer
-	// nodeSubnets returns the subnets of the nodes' addresses.
+	// nodeSubnets returns the subnet IDs for each node address.
 	nodeSubnets func() map[string][]string
 	grant       Grant
 }
@@ -117,17 +137,19 @@ func newAssigner(w *lookup, service *v1.Service) *assigner {
 	return a
 }
 
-// Wants reports whether a Service is to have a load balancer of this controller.
+// Wants reports whether a Service needs a load balancer from this controller.
 func Wants(service *v1.Service) bool {
 	return service.Spec.Type == v1.ServiceTypeLoadBalancer && service.Spec.LoadBalancerClass == nil && service.DeletionTimestamp == nil
 }
 
-// Served reports whether a Service, or the one that it is a copy of, has ever had an address from us.
+// Served reports whether a Service has ever had a load balancer address. It is also true for a copy of such a Service,
+// because the copy has the address annotation.
 func Served(service *v1.Service) bool {
 	return len(service.Status.LoadBalancer.Ingress) > 0 || service.Annotations[spec.LoadBalancerAddress] != ""
 }
 
-// Candidates returns the load balancers whose parts Of needs for the Service. It does not depend on Input.Services.
+// Candidates returns the load balancers that may be relevant to the Service. The caller must read their child resources
+// into Input.Trees before it calls Of.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	a := newAssigner(newWorld(in), service)
 	found := lists.Filter(a.namesakes(), func(b *tree.Balancer) bool {
@@ -145,7 +167,8 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	return sortedByID(append(found, a.strandedStandby()...))
 }
 
-// NeedsProof reports whether Of needs Input.Ports and Input.Subnets.
+// NeedsProof reports whether a load balancer in Input.Trees lacks this cluster's tag. The function Of then needs
+// Input.Ports and Input.Subnets to determine its owner.
 func NeedsProof(in *Input) bool {
 	for _, b := range in.Trees {
 		if !in.Cluster.Marked(b.Tags, b.Description) {
@@ -155,8 +178,9 @@ func NeedsProof(in *Input) bool {
 	return false
 }
 
-// DoubtfulPorts returns the VIP ports in Input.Trees that have no floating IP of the project, although a Service there
-// had one. An administrator may have attached the floating IP of another project.
+// DoubtfulPorts returns the VIP ports in Input.Trees that have no floating IP from this project, although a Service on
+// the load balancer had a floating IP. The caller should query these ports, because an administrator may have attached a
+// floating IP from another project.
 func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 	w := newWorld(in)
 	self := w.parse(service)
@@ -176,7 +200,8 @@ func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 	return lists.Unique(ports)
 }
 
-// Of returns the grant of a Service. leaving: it no longer wants a load balancer.
+// Of returns the resources that are assigned to a Service. cleaningUp is true if the Service no longer needs a load
+// balancer.
 func Of(in *Input, service *v1.Service, leaving bool) Grant {
 	a := newAssigner(newWorld(in), service)
 	a.leaving = leaving
@@ -210,22 +235,24 @@ func (a *assigner) grantSecurityGroups() {
 	slices.SortFunc(a.grant.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
 }
 
-// namesakes returns the load balancers that the Service names, or that may have one of its names as a name or tag, by id.
+// matchingBalancers returns the load balancer that the Service refers to by ID, and the load balancers whose name or tags
+// may identify the Service. The result is sorted by ID.
 func (a *assigner) namesakes() []*tree.Balancer {
 	return sortedByID(a.balancers.find(key{byBalancer, a.named}, key{byName, a.who.String()}, keyOfName(a.name), key{byName, a.legacy}))
 }
 
-// others is parties without the Service.
+// otherClaimants returns the other Services that match one of the keys and need a load balancer, oldest first.
 func (a *assigner) others(keys ...key) []*claimant {
 	return slices.DeleteFunc(a.claimantsByKey(keys...), a.is)
 }
 
-// otherNamed returns the other Service that wants a load balancer and has this generated name, or nil.
+// otherServiceByName returns the other Service that has this generated name and needs a load balancer, or nil.
 func (a *assigner) otherNamed(name string) *claimant {
 	return lists.Find(a.others(keyOfName(name)), func(p *claimant) bool { return p.who.MatchesBalancerName(name) })
 }
 
-// addSharers adds the Services that name one of the Service's load balancers, or a predecessor, to its neighbours.
+// addSharingServices records a Service as related if it refers to one of this Service's load balancers, or to a load
+// balancer that one of them has replaced.
 func (a *assigner) addSharers() {
 	keys := []key{{byBalancer, a.grant.MissingID}}
 	for _, b := range a.Trees {

@@ -14,19 +14,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// chooseBalancer decides which load balancer serves the Service:
+// chooseBalancer decides which load balancer the Service uses. That depends on the load balancer in the annotation
+// load-balancer-id:
 //
-//	its annotation names one that is
-//	  its own                             → that
-//	  handed over to another cluster      → it is refused
-//	  unrelated                           → that, if it may share it; a copy of a Service there gets its own
-//	  foreign                             → that, if it shares it already; else it is refused, or gets its own as a copy
-//	  missing, and it shared that         → the one that its owner has now
-//	  missing, and it never had an address → it is refused
-//	otherwise
-//	  its own by name, or a new one
+//	it belongs to the Service                 → use it
+//	it was handed over to another cluster     → refuse the Service
+//	it belongs to another Service or a user   → share it if allowed; a copied Service gets its own load balancer
+//	it belongs to another cluster             → stay if already sharing it; else refuse, but a copy gets its own
+//	it is missing, and the Service shared it  → use the load balancer that its owner has now
+//	it is missing, and the Service is new     → refuse the Service
+//	any other case, or no annotation          → use the load balancer with the Service's name, or create one
 //
-// All others on which it has something are former ones.
+// Any other load balancer on which the Service still has a tag or child resources is added to Grant.Former.
 func (a *assigner) chooseBalancer() {
 	g := &a.grant
 	a.findUsed()
@@ -39,7 +38,8 @@ func (a *assigner) chooseBalancer() {
 			g.Owned = false
 		}
 	}
-	if g.Balancer == nil && g.Refused != nil { // the Service stays where it is
+	if g.Balancer == nil && g.Refused != nil {
+		// A refused Service stays on the load balancer that it already uses.
 		g.Balancer = lists.Find(a.used, func(b *tree.Balancer) bool { return a.hasPartsOn(b) && a.admit(b) == nil })
 	}
 	for _, b := range a.used {
@@ -49,8 +49,8 @@ func (a *assigner) chooseBalancer() {
 	}
 }
 
-// findUsed sets assigner.used, and notes the Service's names on each load balancer. It grants the Service its own load
-// balancer, unless the Service has left that to its guests.
+// findUsedBalancers sets a.usedBalancers, and records the names that the Service has on each load balancer. It assigns
+// the Service its own load balancer, unless the Service has moved away and left that load balancer to guest Services.
 func (a *assigner) findUsed() {
 	g := &a.grant
 	g.Aliases = map[string][]string{}
@@ -71,7 +71,8 @@ func (a *assigner) findUsed() {
 	}
 }
 
-// preferredTrees sorts duplicates: a load balancer that works first, then the one whose address the Service shows, then by id.
+// balancersByPreference returns the load balancers in the order in which duplicates are preferred. Working load balancers
+// come first. Ties are broken in favor of the one with the Service's published address, and then by ID.
 func (a *assigner) preferredTrees() []*tree.Balancer {
 	order := func(b *tree.Balancer) int {
 		unfit := 2 * slices.Index([]tree.Provisioning{tree.PendingCreate, tree.Failed, tree.PendingDelete}, b.Provisioning)
@@ -83,6 +84,7 @@ func (a *assigner) preferredTrees() []*tree.Balancer {
 	return slices.SortedFunc(maps.Values(a.Trees), func(x, y *tree.Balancer) int { return cmp.Or(order(x)-order(y), strings.Compare(x.ID, y.ID)) })
 }
 
+// findUnproven records the load balancers that have the Service's generated name, but may belong to another cluster.
 func (a *assigner) findUnproven() {
 	for _, b := range a.namesakes() {
 		namedNamesake := b.ID == a.named && a.mayBeName(b.Name)
@@ -97,8 +99,8 @@ func (a *assigner) findUnproven() {
 	}
 }
 
-// wantedBalancer returns the load balancer of others that the Service asks to share; nil for none. It refuses a Service
-// that names a load balancer which it cannot have.
+// balancerToShare returns the load balancer that the Service requests to share as a guest, or nil. It sets Grant.Refused
+// if the Service refers to a load balancer that it cannot use.
 func (a *assigner) wantedBalancer() *tree.Balancer {
 	g, b := &a.grant, a.Trees[a.named]
 	switch {
@@ -124,14 +126,15 @@ func (a *assigner) wantedBalancer() *tree.Balancer {
 		g.Copied = !a.wasGuest()
 		return nil
 	case a.leaving && !onIt:
-		g.Copied = !a.wasGuest() && !a.hasStatus() // the original may be going, too
+		// isCopy can miss a copied Service here, because the original may be in cleanup too.
+		g.Copied = !a.wasGuest() && !a.hasStatus()
 		return nil
 	}
 	return b
 }
 
-// successor returns the load balancer that replaces a missing one which the Service shared, or nil. A group stays
-// together: its leader creates the next load balancer, and the other Services follow.
+// findRecreatedBalancer returns the load balancer that replaces the missing one which the Service shared, or nil.
+// Services that shared a load balancer stay together: one of them recreates it, and the others wait and then join it.
 func (a *assigner) successor() *tree.Balancer {
 	g := &a.grant
 	if g.Balancer != nil {
@@ -156,15 +159,16 @@ func (a *assigner) successor() *tree.Balancer {
 	return nil
 }
 
-// sharedMissing reports whether the Service was a guest on the missing load balancer. If its settings were removed, that
-// shows only in another Service with the same ID and a better claim to the address, unless that is its own guest.
+// wasGuestOnMissingBalancer reports whether the Service was a guest on the missing load balancer. If its settings
+// annotation was removed, the only evidence is another Service that refers to the same load balancer, has a better claim
+// to the address, and is not a guest of this Service.
 func (a *assigner) sharedMissing() bool {
 	holder := a.holdingGuest()
 	otherRecreates := holder != nil && holder.claim.Valid && !a.who.MatchesBalancerName(holder.claim.SharedWith)
 	return a.wasGuest() || otherRecreates
 }
 
-// possibleSuccessors returns the load balancers for which maySucceed holds.
+// possibleReplacements returns the load balancers that may have replaced the missing one which the Service shared.
 func (a *assigner) possibleSuccessors() []*tree.Balancer {
 	keys := []key{keyOfName(a.claim.SharedWith), {byAddress, a.claim.Shown}}
 	if f := a.floatingIP(a.claim.Shown); f != nil {
@@ -173,7 +177,7 @@ func (a *assigner) possibleSuccessors() []*tree.Balancer {
 	return lists.Filter(a.balancers.find(keys...), a.maySucceed)
 }
 
-// maySucceed reports whether a load balancer has the owner or the address of one that the Service shared.
+// mayReplaceShared reports whether b has the same owner or the same address as the load balancer that the Service shared.
 func (a *assigner) maySucceed(b *tree.Balancer) bool {
 	shared := a.wasGuest() && a.hasStatus()
 	if !shared || !a.marked(b) || b.Provisioning == tree.PendingDelete {
@@ -183,8 +187,9 @@ func (a *assigner) maySucceed(b *tree.Balancer) bool {
 	return sameAddress || a.sameOwner(b)
 }
 
-// succeeds reports whether a load balancer replaces one that the Service shared. The address counts only while no owner
-// is left to recreate the load balancer. A VIP may have gone to a stranger, so it counts only where another guest has it.
+// replacesShared reports whether b replaces the missing load balancer that the Service shared. It does if it has the same
+// owner. Having the same address is enough only if the owner is not going to recreate the load balancer. Neutron may have
+// given a VIP to an unrelated load balancer, so a matching VIP counts only if another of the guest Services created b.
 func (a *assigner) succeeds(b *tree.Balancer) bool {
 	switch {
 	case !a.maySucceed(b):
@@ -205,7 +210,7 @@ func (a *assigner) succeeds(b *tree.Balancer) bool {
 	return creator.named == a.named || creator.claim.Replaces == a.named
 }
 
-// sameOwner reports whether a load balancer was created for the same Service as the one that this Service shared.
+// hasSameOwner reports whether b has the same owner as the load balancer that this Service shared at its last reconcile.
 func (a *assigner) sameOwner(b *tree.Balancer) bool {
 	service := owner.ServiceOfBalancerName(b.Name)
 	if service == "" {
@@ -214,8 +219,8 @@ func (a *assigner) sameOwner(b *tree.Balancer) bool {
 	return service == owner.ServiceOfBalancerName(a.claim.SharedWith)
 }
 
-// otherLeader returns the Service that is to recreate the missing load balancer of the Service's group: the owner, or
-// else the guest that holds the address. It is nil if the Service itself is the leader.
+// otherRecreator returns the other Service that has to recreate the missing shared load balancer: the owner, or else the
+// guest with the best claim to the address. It returns nil if this Service has to recreate it.
 func (a *assigner) otherLeader() *claimant {
 	if formerOwner := a.otherNamed(a.claim.SharedWith); formerOwner != nil && a.recreates(formerOwner) {
 		return formerOwner
@@ -223,7 +228,7 @@ func (a *assigner) otherLeader() *claimant {
 	return a.holdingGuest()
 }
 
-// recreates reports whether the owner of the missing load balancer is going to create another.
+// willRecreate reports whether the owner of the missing load balancer is going to create a new one.
 func (a *assigner) recreates(p *claimant) bool {
 	if p.named == "" {
 		return p.claim.Valid
@@ -233,7 +238,8 @@ func (a *assigner) recreates(p *claimant) bool {
 	return lostOne && Served(p.service)
 }
 
-// holdingGuest returns the other Service of the group that holds the address which the Service shows, or nil.
+// guestWithBestClaim returns the other Service that has the best claim to this Service's published address, provided that
+// both refer to the same load balancer. Otherwise it returns nil.
 func (a *assigner) holdingGuest() *claimant {
 	if rival := a.rival(a.addressAt(a.claim.Shown)); rival != nil && rival.named == a.named {
 		return rival
@@ -241,8 +247,9 @@ func (a *assigner) holdingGuest() *claimant {
 	return nil
 }
 
-// isCopy reports whether the Service is a copy of one on the load balancer. A copy has the annotations that the
-// controller wrote for the original, without the status, and the original's name or one of its ports.
+// isCopy reports whether the Service's manifest was copied from another Service on the load balancer. A copy has the
+// annotations that the controller wrote for the original, but not its status. It also has the original's name or one of
+// its ports.
 func (a *assigner) isCopy(b *tree.Balancer) bool {
 	names, hasParts := a.namesOn(b)
 	joining := len(names) > 0 && !a.grant.Owned
@@ -254,13 +261,13 @@ func (a *assigner) isCopy(b *tree.Balancer) bool {
 	showsAnother := a.claim.Shown != "" && !a.hasAddress(b, a.claim.Shown)
 	appliedOverStatus := recordsOriginal && showsAnother
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
-	// A copy gets the address that its original gives up by asking for it, or by chance.
+	// A copy can get an address that the original has given up, either because it requests the address or by chance.
 	tookFromOriginal := !a.hasStatus() && (a.claim.FloatingIP == recorded || samePort)
 	switch {
 	case a.grant.Owned && recordsOriginal:
-		return true // the Service was taken for a copy before
+		return true // An earlier reconcile treated the Service as a copy and gave it its own load balancer.
 	case a.grant.Owned && a.hasAddress(a.grant.Balancer, recorded) && !tookFromOriginal:
-		return false // only the user can have written the id
+		return false // The address annotation was not copied, so the user must have set the ID.
 	case a.hasStatus() && !appliedOverStatus:
 		return false
 	}

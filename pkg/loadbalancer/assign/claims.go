@@ -14,38 +14,40 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// claimTarget is what Services can claim: a floating IP, a VIP of either family, or a user's port.
+// claimTarget is a resource that Services can claim: a floating IP, a VIP of either IP family, or a user-created port.
 type claimTarget struct {
-	// name is the IP address, or the id of the port.
+	// name is the IP address, or the ID of the port.
 	name string
-	// floating is nil for a VIP or a port.
+	// floatingIP is nil for a VIP or a port.
 	floating *tree.FloatingIP
 	port     bool
 }
 
-// addressAt returns the floating IP with this address, or else the VIP.
+// targetForIP returns the claimTarget for an IP address. The address counts as a VIP unless a floating IP has it.
 func (w *lookup) addressAt(ip string) claimTarget {
 	return claimTarget{name: ip, floating: w.floatingIP(ip)}
 }
 
-// rank is the strength of a claim to an address that leads nowhere, the best first.
+// claimPriority is the strength of a Service's claim to an unattached address. A lower value wins.
 type rank int
 
 const (
-	// showsItsOwn: the Service shows a floating IP that was created for it, and asks for no other.
+	// publishedAndCreated means that the floating IP is in the Service's status and was created for the Service, which
+	// requests no other address.
 	showsItsOwn rank = iota
 	showsAndAsks
 	showsAsOwner
 	showsAsGuest
-	// showsAndCannotRestore: the Service is a guest that could not create a load balancer with the address.
+	// publishedButCannotRestore means that the address is in the status of a guest Service that could not create a load
+	// balancer with it.
 	showsAndCannotRestore
 	asks
 	createdFor
 	noClaim
 )
 
-// holder returns the Service that gets an address which leads nowhere, or nil: the claimant with the best rank, and of
-// equals the oldest. The answer is the same whichever Service is being reconciled.
+// bestClaimant returns the Service that gets an unattached address, or nil. The best priority wins, and the oldest
+// Service wins a tie. The result does not depend on which Service is being reconciled.
 func (w *lookup) holder(at claimTarget, claimants []*claimant) *claimant {
 	claimants = lists.Filter(claimants, func(p *claimant) bool { return w.rank(p, at) != noClaim })
 	if len(claimants) == 0 {
@@ -100,7 +102,8 @@ func (w *lookup) rank(p *claimant, at claimTarget) rank {
 	}
 }
 
-// shows reports whether a Service is known by an address. A port counts while it has the address of a lost load balancer.
+// publishes reports whether a Service has the target address in its status. A port counts as published if the Service's
+// load balancer is missing and the port still has the Service's address.
 func (w *lookup) shows(p *claimant, at claimTarget) bool {
 	if !at.port {
 		return slices.Contains(spec.ShownAddresses(p.service), at.name) && w.mayTake(p, at.floating)
@@ -114,7 +117,8 @@ func (w *lookup) shows(p *claimant, at claimTarget) bool {
 	return p.claim.HadPortID == at.name && p.claim.PortID == at.name
 }
 
-// asked returns the address of the same kind that the Service asks for, or "".
+// requestedAddress returns the port ID, VIP or floating IP that the Service requests, depending on the kind of the
+// target. It returns "" if the Service requests none of that kind.
 func (p *claimant) asked(at claimTarget) string {
 	switch {
 	case at.port:
@@ -132,19 +136,20 @@ func (p *claimant) asked(at claimTarget) string {
 
 func isIPv6(ip string) bool { return strings.Contains(ip, ":") }
 
-// wouldBecomePublic reports whether a load balancer of the Service's own would have a floating IP in place of the address.
+// wouldBecomePublic reports whether the target is a private IPv4 VIP and the Service is not internal. If such a Service
+// created its own load balancer, it would get a floating IP in place of the private address.
 func (p *claimant) wouldBecomePublic(at claimTarget) bool {
 	privateVIP := at.floating == nil && !at.port && !isIPv6(at.name)
 	return privateVIP && !p.claim.Internal
 }
 
-// joins reports whether a Service names the load balancer of others, and has none of its own.
+// isJoiningAsGuest reports whether a Service refers to a load balancer that it does not own, and has none of its own.
 func (w *lookup) joins(p *claimant) bool {
 	named := w.balancer(p.named)
 	return named != nil && !w.createdFor(p, named) && !w.hasOwnBalancer(p)
 }
 
-// createdFor reports whether a load balancer has a generated name of a Service, or had one before somebody renamed it.
+// isBalancerOf reports whether a load balancer has a generated name of the Service, or had one before it was renamed.
 func (w *lookup) createdFor(p *claimant, b *tree.Balancer) bool {
 	if strings.HasPrefix(b.Name, owner.ServicePrefix) {
 		return p.who.MatchesBalancerName(b.Name) || b.Name == w.Cluster.BalancerName(p.who)
@@ -153,7 +158,7 @@ func (w *lookup) createdFor(p *claimant, b *tree.Balancer) bool {
 	return renamed || b.Name == owner.LegacyBalancerName(p.who)
 }
 
-// hasOwnBalancer reports whether this cluster created a load balancer for a Service, which has not left it to guests.
+// hasOwnBalancer reports whether this cluster created a load balancer for the Service, and the Service still uses it.
 func (w *lookup) hasOwnBalancer(p *claimant) bool {
 	return slices.ContainsFunc(w.balancers.find(key{byName, p.who.String()}), func(b *tree.Balancer) bool {
 		onIt := b.Tags == nil || slices.ContainsFunc(b.Tags, p.who.MatchesBalancerName)
@@ -161,7 +166,8 @@ func (w *lookup) hasOwnBalancer(p *claimant) bool {
 	})
 }
 
-// canAsk reports whether a Service could be given the address that it asks for. Otherwise it holds up no other Service.
+// canSatisfyRequest reports whether a Service could be given the address that it requests. A request that cannot be
+// satisfied must not block other Services.
 func (w *lookup) canAsk(p *claimant, at claimTarget) bool {
 	switch {
 	case !p.claim.Valid, !w.mayTake(p, at.floating):
@@ -169,7 +175,7 @@ func (w *lookup) canAsk(p *claimant, at claimTarget) bool {
 	case w.staysWithoutIPv4(p):
 		return false
 	case w.balancer(p.named) != nil, w.hasOwnBalancer(p):
-		return at.floating != nil // VIPs and ports are chosen at creation
+		return at.floating != nil // The VIP and port of an existing load balancer cannot be changed.
 	case p.named != "" && !Served(p.service):
 		return false
 	default:
@@ -177,26 +183,27 @@ func (w *lookup) canAsk(p *claimant, at claimTarget) bool {
 	}
 }
 
-// staysWithoutIPv4 reports whether a Service is on a load balancer to which no floating IP can lead.
+// isOnIPv6OnlyBalancer reports whether a Service uses a load balancer that has no IPv4 VIP for a floating IP.
 func (w *lookup) staysWithoutIPv4(p *claimant) bool {
 	b := w.balancer(p.named)
 	return b != nil && p.hasStatus() && strings.Contains(b.Public().Address, ":")
 }
 
-// reportedInvalid reports whether the Service's condition says that it is invalid. Unlike Claim.Valid, the condition
-// covers settings that this cloud cannot serve.
+// reportedInvalid reports whether the Service's condition says that it is invalid. Unlike Claim.Valid, the condition also
+// covers settings that this cloud does not support.
 func (p *claimant) reportedInvalid() bool {
 	ready := meta.FindStatusCondition(p.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
 }
 
-// mayTake reports whether restrict=addresses lets a Service have a floating IP, whether it asks for it or shows it; true
-// for nil.
+// mayUseFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP. A Service may
+// always use a floating IP that it has had before. The result is true if f is nil.
 func (w *lookup) mayTake(p *claimant, f *tree.FloatingIP) bool {
 	return w.openTo(p, f) || spec.HadAddress(p.service, f.Address)
 }
 
-// openTo is mayTake for a Service that has never had the floating IP.
+// mayAcquireFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP that it has
+// never had.
 func (w *lookup) openTo(p *claimant, f *tree.FloatingIP) bool {
 	if f == nil || !w.Config.Restricts(config.RestrictAddresses) || !describesService(f) {
 		return true
@@ -210,13 +217,13 @@ func (w *lookup) openTo(p *claimant, f *tree.FloatingIP) bool {
 	return ofNamespace || w.described(p.who, f)
 }
 
-// describesService reports whether a floating IP was created or kept for any Service of any cluster.
+// hasServiceDescription reports whether a floating IP was created or retained for any Service of any cluster.
 func describesService(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) || strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
-// contests reports whether a Service asks for a floating IP, or shows it as a guest while it is off their load balancer.
-// That keeps the floating IP from being released, even if the Service cannot attach it now.
+// competesFor reports whether a Service requests a floating IP, or is a guest that has the floating IP in its status and
+// waits to get it back. Such a floating IP is not released, even if the Service cannot attach it now.
 func (w *lookup) contests(p *claimant, f *tree.FloatingIP) bool {
 	offBalancer := f.PortID == "" || w.balancer(p.named) == nil
 	waits := p.wasGuest() && p.claim.Shown == f.Address && offBalancer

@@ -25,11 +25,12 @@ var (
 	errOutside  = errors.New("restrict=sharing in cloud.conf allows only load balancers of Services in this namespace")
 )
 
-// admit returns why the Service may not use a load balancer that it does not own. A Service that is on the load balancer
-// stays, unless it has become internal beside a floating IP.
+// checkSharing returns an error if the Service may not use a load balancer that it does not own. A Service that already
+// uses the load balancer may stay, unless it has become internal and the load balancer has a floating IP.
 func (a *assigner) admit(b *tree.Balancer) error {
 	names, hasParts := a.namesOn(b)
-	others := lists.Filter(a.othersOn(b), func(name string) bool { // a tag alone may be all that is left of a Service
+	// A deleted Service that has left only its tag behind does not count.
+	others := lists.Filter(a.othersOn(b), func(name string) bool {
 		return a.otherNamed(name) != nil || len(listenersOf(b, name)) > 0
 	})
 	lastOnOurs := len(others) == 0 && a.marked(b)
@@ -61,8 +62,9 @@ func listenersOf(b *tree.Balancer, name string) []*tree.Listener {
 	return lists.Filter(lists.Pointers(b.Listeners), func(l *tree.Listener) bool { return slices.Contains(owner.ServicesOfPart(l.Tags, l.Name), name) })
 }
 
-// checkPorts returns an error unless the Service gets one of its ports, and all that it has on other load balancers.
-// waits: the Service keeps its address there while another Service gives up a port.
+// checkPorts returns an error if all of the Service's ports are taken on b, or if a taken port is one that the Service
+// currently has on another load balancer. If canWait is true, a port that another Service is giving up does not count as
+// taken: the Service keeps its address on b and waits for the port.
 func (a *assigner) checkPorts(b *tree.Balancer, waits bool) error {
 	reserved := a.reserved(b)
 	taken := lists.Filter(a.claim.Keys, func(port tree.Key) bool {
@@ -85,7 +87,7 @@ func (a *assigner) checkPorts(b *tree.Balancer, waits bool) error {
 	return nil
 }
 
-// givenUp reports whether a listener is that of a Service which no longer wants its port.
+// isListenerObsolete reports whether a listener belongs to a Service that no longer needs its port.
 func (a *assigner) givenUp(l *tree.Listener) bool {
 	return slices.ContainsFunc(owner.ServicesOfPart(l.Tags, l.Name), func(name string) bool {
 		p := a.otherNamed(name)
@@ -93,14 +95,14 @@ func (a *assigner) givenUp(l *tree.Listener) bool {
 	})
 }
 
-// outside reports whether restrict=sharing forbids the Service to join the load balancer.
+// sharingForbidden reports whether restrict=sharing in cloud.conf forbids the Service to join the load balancer.
 func (a *assigner) outside(b *tree.Balancer) bool {
 	name := b.Name[:max(strings.LastIndex(b.Name, "_"), 0)]
 	ofNamespace := a.marked(b) && strings.HasPrefix(name, owner.ServicePrefix) && strings.HasSuffix(name, "_"+a.who.Namespace)
 	return a.Config.Restricts(config.RestrictSharing) && !ofNamespace
 }
 
-// othersOn returns one name for each of the other Services on a load balancer, sorted.
+// otherServicesOn returns one generated name for each of the other Services on a load balancer, sorted.
 func (a *assigner) othersOn(b *tree.Balancer) (others []string) {
 	mine, _ := a.namesOn(b)
 	seen := map[string]bool{}
@@ -117,7 +119,7 @@ func (a *assigner) othersOn(b *tree.Balancer) (others []string) {
 	return others
 }
 
-// otherOwner returns the other Service that a load balancer was created for, if that Service still uses it; else nil.
+// otherOwner returns the other Service for which a load balancer was created, or nil if that Service no longer uses it.
 func (a *assigner) otherOwner(b *tree.Balancer) *claimant {
 	if a.foreign(b) || !slices.Contains(b.Tags, b.Name) {
 		return nil
@@ -125,7 +127,7 @@ func (a *assigner) otherOwner(b *tree.Balancer) *claimant {
 	return a.otherNamed(b.Name)
 }
 
-// public reports whether a load balancer has a floating IP, or its owner is about to attach one.
+// isPublic reports whether a load balancer has a floating IP, or its owner is about to attach one.
 func (a *assigner) public(b *tree.Balancer) bool {
 	if a.hasFloatingIP(b) {
 		return true
@@ -134,14 +136,16 @@ func (a *assigner) public(b *tree.Balancer) bool {
 	if p == nil || p.claim.Internal || isIPv6(b.Public().Address) {
 		return false
 	}
-	// An owner that shows its VIP gets no floating IP, unless it has yet to attach again the one that the Service shows.
+	// An owner that has the VIP in its status is not about to get a floating IP, unless it still has to reattach the
+	// floating IP that is in this Service's status.
 	f := a.floatingIP(a.claim.Shown)
 	reattaches := a.described(p.who, f) && f.PortID == "" && p.claim.PortID == ""
 	return reattaches || !b.HasVIP(spec.ShownAddress(p.service))
 }
 
-// reserved returns the ports of the Service that have no listener, and that another Service on the load balancer wants
-// with a better claim: the owner's comes first, then those of the guests by age, then that of a Service that joins.
+// reservedPorts returns the Service's ports that have no listener yet, but are requested by another Service that takes
+// precedence on the load balancer. The owner comes first, then the guests from oldest to newest, and last a Service that
+// is only joining. Each value is the generated name of the other Service.
 func (a *assigner) reserved(b *tree.Balancer) map[tree.Key]string {
 	if a.ownerOf(b) == own {
 		return nil
@@ -167,7 +171,8 @@ func (a *assigner) reserved(b *tree.Balancer) map[tree.Key]string {
 	return reserved
 }
 
-// joinGroup decides what the Service may have on its load balancer beside the other Services there.
+// applySharingRules records how the other Services on the load balancer affect this Service: which ports are reserved,
+// whether a floating IP may be attached, and which Service attaches it.
 func (a *assigner) joinGroup() {
 	g, b := &a.grant, a.grant.Balancer
 	if b == nil {
@@ -197,7 +202,7 @@ func (a *assigner) joinGroup() {
 	}
 }
 
-// roleOfGuest returns the role of an external guest on a load balancer without a floating IP.
+// roleOfGuest returns the role of a guest Service that is not internal, on a load balancer without a floating IP.
 func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 	ownerLeft := a.marked(b) && a.otherOwner(b) == nil && a.sameOwner(b)
 	switch f := a.floatingIP(a.claim.Shown); {
@@ -212,9 +217,11 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 	}
 }
 
-// whyPrivate is tree.Claims.Private. A group that was internal until now waits for its internal Services to leave. One
-// that has lost its floating IP only waits for them to shut outside clients out. Both wait for the listeners of a Service
-// that is being cleaned up, as long as Octavia can delete those.
+// reasonToStayPrivate returns why no floating IP may be attached to a shared load balancer yet, or "" if one may.
+//
+// If the load balancer was internal until now, its internal Services have to leave first. If it has only lost its
+// floating IP, they just have to restrict their listeners to internal clients. In both cases, the listeners of a Service
+// that is being cleaned up have to be deleted first, unless an ERROR state prevents that.
 func (a *assigner) whyPrivate(b *tree.Balancer) string {
 	wasInternal := b.HasVIP(a.claim.Shown)
 	for _, name := range a.othersOn(b) {
@@ -233,7 +240,7 @@ func (a *assigner) whyPrivate(b *tree.Balancer) string {
 	return ""
 }
 
-// admitsAll reports whether a listener admits every client of a floating IP.
+// allowsAllClients reports whether a listener allows connections from every IPv4 address.
 func admitsAll(l *tree.Listener) bool {
 	return len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
 }
@@ -247,15 +254,20 @@ func awaitsCleanUp(s *v1.Service) bool {
 	return s.Spec.LoadBalancerClass == nil || wasOurs
 }
 
-// failed reports whether a load balancer or a part of it is in ERROR.
+// hasErrorState reports whether a load balancer or one of its child resources is in ERROR.
 func failed(b *tree.Balancer) bool {
 	return b.Provisioning == tree.Failed || b.HasFailedParts()
 }
 
-// departing returns the Services that are gone and have left only a tag. On a load balancer in ERROR no Service can remove
-// its own parts. For a Service that leaves it, gone Services count with their parts, too. So do those that are being
-// deleted, also where only parts are in ERROR. A guest waits until the owner is gone, because the owner may want to
-// keep the address.
+// departingServices returns the generated names of the Services that are still on a load balancer but no longer need it.
+// Normally these are deleted Services that have left only a tag behind.
+//
+// No Service can remove its own child resources from a load balancer in ERROR. So while this Service is cleaned up from
+// such a load balancer, the result also includes deleted Services that have left child resources.
+//
+// If the load balancer or any child resource is in ERROR during that cleanup, the result also includes the Services that
+// are being cleaned up themselves. For a guest this applies only after the owner is deleted, because the owner may have
+// to retain the address.
 func (a *assigner) departing(b *tree.Balancer) []string {
 	hasParts := usersOf(b)
 	stuck := a.leaving && b.Provisioning == tree.Failed

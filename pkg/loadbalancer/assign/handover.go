@@ -12,8 +12,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// followHandover lets a load balancer that is being handed over to the Service take the place of the one that it
-// names. Otherwise it would pass for a duplicate of that, and be deleted.
+// followHandover makes the Service refer to a load balancer that another cluster is handing over to it, in place of the
+// load balancer in its annotation. Otherwise the incoming load balancer would be deleted as a duplicate.
 func (a *assigner) followHandover() {
 	for _, b := range a.namesakes() {
 		forService := a.mayBeName(b.Name) || slices.Contains(b.Tags, a.name)
@@ -23,9 +23,9 @@ func (a *assigner) followHandover() {
 	}
 }
 
-// giveUp decides about a Service that names a load balancer which this cluster has handed over. Until the Service is
-// deleted nothing is changed for it: its security group and its certificates serve until the other cluster has
-// replaced them.
+// recordHandedOver handles a Service whose load balancer was handed over to another cluster. Nothing is changed for the
+// Service until it is deleted, because the load balancer uses its security group and certificates until the other cluster
+// has replaced them.
 func (a *assigner) giveUp(b *tree.Balancer) {
 	g := &a.grant
 	for i := range b.Listeners {
@@ -37,7 +37,8 @@ func (a *assigner) giveUp(b *tree.Balancer) {
 	}
 }
 
-// mayHaveLeft reports whether a load balancer was handed over, and not to this cluster, whose UID is not known.
+// mayBeHandedAway reports whether a load balancer was handed over, and its tags do not identify this cluster as the
+// recipient. The cluster UID is unknown here, so the UID of the Service default/kubernetes identifies the cluster.
 func (a *assigner) mayHaveLeft(b *tree.Balancer) bool {
 	return owner.HandedOver(b.Tags) && !slices.ContainsFunc(a.services.find(key{byName, metav1.NamespaceDefault + "/kubernetes"}), func(s *v1.Service) bool {
 		return slices.Contains(b.Tags, owner.Cluster{Alias: string(s.UID)}.Tag())

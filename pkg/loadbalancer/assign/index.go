@@ -10,9 +10,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Index saves the work that calls for the Services of one cluster would repeat, and changes no answer. It knows lists and
-// objects by their identity, so neither may be modified, and the configuration must stay the same. The zero value is
-// ready to use, also concurrently.
+// Index caches parsed Services and lookup tables between calls for the same cluster. It never changes a result. Slices
+// and objects are recognized by pointer, so they must not be modified, and the configuration must stay the same. The zero
+// value is ready to use, and is safe for concurrent use.
 type Index struct {
 	mu             sync.Mutex
 	services       list[v1.Service]
@@ -22,14 +22,15 @@ type Index struct {
 	claimantsByKey map[*v1.Service]*claimant
 }
 
-// party returns the parsed form of a Service.
+// claimantFor returns the parsed form of a Service, from the cache if possible.
 func (x *Index) party(in *Input, service *v1.Service) *claimant {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if known := x.claimantsByKey[service]; known != nil {
 		return known
 	}
-	if x.claimantsByKey == nil || len(x.claimantsByKey) > 2*len(x.services.items)+spare { // most are old versions
+	// Reset the cache when most of its entries are outdated versions of Services.
+	if x.claimantsByKey == nil || len(x.claimantsByKey) > 2*len(x.services.items)+spare {
 		x.claimantsByKey = map[*v1.Service]*claimant{}
 	}
 	x.claimantsByKey[service] = &claimant{
@@ -41,23 +42,24 @@ func (x *Index) party(in *Input, service *v1.Service) *claimant {
 	return x.claimantsByKey[service]
 }
 
-// An index is built again when it has more than maxVersions times the objects of its list, and spare more.
+// An index is rebuilt when it holds more than maxVersions*n + indexSlack objects, where n is the length of its list.
 const (
 	maxVersions = 3
 	spare       = 32
 )
 
-// list finds the objects of one list by their keys. Each write changes one object of a list, and callers come with
-// versions of different ages. So all versions share one index, which only grows. A list is never modified.
+// indexedList is an immutable snapshot of a list whose objects can be looked up by key. Successive snapshots usually
+// differ in one object, and concurrent callers use snapshots of different ages. Therefore all snapshots share one
+// append-only index.
 type list[T any] struct {
 	items []*T
 	index *byKey[T]
-	// positions are those of items in the index. listed has them as a set.
+	// positions[i] is the position of items[i] in index. listed[p] is true if position p belongs to this snapshot.
 	positions []int32
 	listed    []bool
 }
 
-// byKey has the positions of objects. It is safe for concurrent use.
+// keyIndex is an append-only list of objects, with a map from each key to their positions. It is safe for concurrent use.
 type byKey[T any] struct {
 	mu       sync.RWMutex
 	items    []*T
@@ -65,7 +67,7 @@ type byKey[T any] struct {
 	withKey  map[key][]int32
 }
 
-// add returns the position of an object, which it indexes if it is new. The caller holds the lock.
+// add indexes an object if it is new, and returns its position. The caller must hold x.mu.
 func (x *byKey[T]) add(item *T, keysOf func(*T) []key) int32 {
 	at, known := x.position[item]
 	if known {
@@ -83,8 +85,8 @@ func (x *byKey[T]) add(item *T, keysOf func(*T) []key) int32 {
 	return at
 }
 
-// follow returns the list of items, and keeps it for the next call. An empty list replaces none, since callers leave out
-// the lists that they do not need.
+// update returns an indexed snapshot of items, and stores it in l for the next call. An empty slice does not replace the
+// stored snapshot, because callers omit the lists that they do not need.
 func (l *list[T]) follow(items []*T, keysOf func(*T) []key) list[T] {
 	if len(items) == 0 {
 		return list[T]{}

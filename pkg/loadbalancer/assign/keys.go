@@ -10,7 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// key finds objects in a list. It may find too many, so callers check what they get. An empty text finds nothing.
+// key is an index key for Services and cloud resources. A key can also match unrelated objects, so callers check the
+// results. A key with an empty text matches nothing.
 type key struct {
 	kind keyKind
 	text string
@@ -19,17 +20,19 @@ type key struct {
 type keyKind int
 
 const (
-	// byBalancer is the id of a load balancer, or of the one that a Service names.
+	// byBalancer finds a load balancer by its ID, or the Services that refer to that ID.
 	byBalancer keyKind = iota
-	// byAddress is an IP address or the id of a port.
+	// byAddress finds objects by an IP address or a port ID.
 	byAddress
-	// byName is namespace/name of the Service that an object is or names, or else the object's own name.
+	// byName finds a Service and its cloud resources by the Service's namespace/name, and other resources by their own
+	// name.
 	byName
-	// byOwner is byName of the load balancer that a Service has shared.
+	// byOwner finds guest Services by the load balancer that they shared. The text is that load balancer's byName key,
+	// which is usually the namespace/name of its owner.
 	byOwner
-	// byReplaced is the id of the load balancer that another was built to replace.
+	// byReplaced finds a load balancer by the ID of the load balancer that it was created to replace.
 	byReplaced
-	// byFormer is the id of any earlier load balancer in a series of replacements.
+	// byPredecessor finds a load balancer by the ID of any earlier load balancer in its series of replacements.
 	byFormer
 )
 
@@ -70,10 +73,11 @@ func groupKeys(g *tree.SecurityGroup) []key {
 	return []key{{byName, g.Name}, keyOfDescription(g.Description)}
 }
 
-// headLength is how much of namespace/name every description has, even if package owner has truncated the rest.
+// namePrefixLength is the number of leading bytes of a Service's namespace/name that a resource's description always
+// contains, even if package owner has truncated the rest.
 const headLength = 36
 
-// keysOfService returns the keys of the names and descriptions that can mean a Service.
+// keysOfService returns the keys that find a Service's resources, including resources with a truncated description.
 func keysOfService(who owner.Service) []key {
 	name := who.String()
 	if len(name) <= headLength {
@@ -90,7 +94,7 @@ func keyOfDescription(description string) key {
 	return key{byName, service}
 }
 
-// keyOfName returns the key of a load balancer's name or of a Service's tag, which is the same under every cluster name.
+// keyOfName returns the key for a load balancer's name or a Service's tag. The key does not depend on the cluster name.
 func keyOfName(name string) key {
 	if !strings.HasPrefix(name, owner.ServicePrefix) {
 		return key{byName, name}

@@ -13,7 +13,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// lookup looks things up in an Input. None of its answers takes a scan of a whole list.
+// lookup finds the Services and cloud resources of an Input through indexes, so that no query scans a whole list.
 type lookup struct {
 	*Input
 	index       *Index
@@ -23,12 +23,12 @@ type lookup struct {
 	groups      list[tree.SecurityGroup]
 }
 
-// claimant is a parsed Service.
+// claimant is a Service together with its parsed claims to a load balancer, addresses and ports.
 type claimant struct {
 	service *v1.Service
 	who     owner.Service
 	claim   spec.Claim
-	// named is the id in the annotation load-balancer-id, or "".
+	// balancerID is the ID in the annotation load-balancer-id, or "".
 	named string
 }
 
@@ -51,7 +51,7 @@ func newWorld(in *Input) *lookup {
 
 func (w *lookup) parse(service *v1.Service) *claimant { return w.index.party(w.Input, service) }
 
-// claimantsByKey returns the Services with one of the keys that want a load balancer, the oldest first.
+// claimantsByKey returns the Services that match one of the keys and need a load balancer, oldest first.
 func (w *lookup) claimantsByKey(keys ...key) []*claimant {
 	found := lists.Map(lists.Filter(w.services.find(keys...), Wants), w.parse)
 	slices.SortFunc(found, byAge)
@@ -63,27 +63,27 @@ func byAge(a, b *claimant) int {
 	return cmp.Or(a.service.CreationTimestamp.Compare(b.service.CreationTimestamp.Time), strings.Compare(a.who.String(), b.who.String()))
 }
 
-// is reports whether two Services have the same namespace and name; false if other is nil.
+// sameService reports whether two Services have the same namespace and name. It returns false if other is nil.
 func (p *claimant) is(other *claimant) bool {
 	return other != nil && p.who.Name == other.who.Name && p.who.Namespace == other.who.Namespace
 }
 
 func (p *claimant) hasStatus() bool { return len(p.service.Status.LoadBalancer.Ingress) > 0 }
 
-// wasGuest reports whether the Service shared a load balancer at its last reconcile.
+// wasGuest reports whether the Service used a load balancer that it does not own at its last reconcile.
 func (p *claimant) wasGuest() bool { return p.claim.SharedWith != "" }
 
-// serviceNamed returns the Service of any type that has this generated name, or nil.
+// serviceByName returns the Service, of any type, that has this generated load balancer name, or nil.
 func (w *lookup) serviceNamed(name string) *v1.Service {
 	return lists.Find(w.services.find(keyOfName(name)), func(s *v1.Service) bool { return spec.ServiceOf(s).MatchesBalancerName(name) })
 }
 
-// balancer returns the load balancer with this id, or nil.
+// balancer returns the load balancer with this ID, or nil.
 func (w *lookup) balancer(id string) *tree.Balancer {
 	return cmp.Or(w.balancers.find(key{byBalancer, id})...)
 }
 
-// balancersAt returns the load balancers that have a VIP with this address or port, by id.
+// balancersAt returns the load balancers that have a VIP with this IP address or port ID, sorted by ID.
 func (w *lookup) balancersAt(address string) []*tree.Balancer {
 	return sortedByID(w.balancers.find(key{byAddress, address}))
 }
@@ -96,7 +96,7 @@ func sortedByID(all []*tree.Balancer) []*tree.Balancer {
 	return slices.Compact(all)
 }
 
-// findFloatingIPs returns the floating IPs with one of the keys, by id.
+// findFloatingIPs returns the floating IPs that match one of the keys, sorted by ID.
 func (w *lookup) findFloatingIPs(keys ...key) []*tree.FloatingIP {
 	found := w.floatingIPs.find(keys...)
 	for _, f := range w.Unlisted {
@@ -114,12 +114,12 @@ func (w *lookup) floatingIP(address string) *tree.FloatingIP {
 	return cmp.Or(w.findFloatingIPs(key{byAddress, address})...)
 }
 
-// hasFloatingIP reports whether a floating IP leads to a load balancer.
+// hasFloatingIP reports whether a floating IP is attached to the load balancer.
 func (w *lookup) hasFloatingIP(b *tree.Balancer) bool {
 	return slices.ContainsFunc(w.findFloatingIPs(key{byAddress, b.Public().PortID}), func(f *tree.FloatingIP) bool { return b.Behind(*f) })
 }
 
-// hasAddress reports whether an address leads to a load balancer.
+// hasAddress reports whether an address is a VIP of the load balancer, or a floating IP that is attached to it.
 func (w *lookup) hasAddress(b *tree.Balancer, address string) bool {
 	if f := w.floatingIP(address); f != nil && b.Behind(*f) {
 		return true
@@ -134,7 +134,8 @@ func (w *lookup) foreign(b *tree.Balancer) bool {
 	return uid != "" && uid != w.Cluster.UID && !w.Cluster.Awaits(b.Tags)
 }
 
-// described reports whether this cluster created or kept a floating IP for a Service; false for nil.
+// isFloatingIPOf reports whether the description of a floating IP says that this cluster created or retained it for the
+// Service. It returns false if f is nil.
 func (w *lookup) described(who owner.Service, f *tree.FloatingIP) bool {
 	if f == nil {
 		return false

@@ -15,8 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Objects are the objects of a project; any list may be nil. Balancers need not have their parts; with
-// them, Services whose tag was lost are seen too.
+// Objects are the resources of a project that are searched for orphans. Any list may be nil. The child resources of
+// Balancers are optional; if they are present, a Service is found even if its tag on the load balancer was lost.
 type Objects struct {
 	Balancers    []tree.Balancer
 	FloatingIPs  []tree.FloatingIP
@@ -24,10 +24,11 @@ type Objects struct {
 	Certificates []tree.Certificate
 }
 
-// The kinds of Orphan, as metrics and JSON have them.
+// These are the values of Orphan.Kind. They appear in metrics and JSON output.
 const (
 	OrphanBalancer = "load_balancer"
-	// OrphanListeners are the tag, listeners and pools of one Service on a load balancer that stays.
+	// OrphanListeners stands for the tag, listeners and pools of one Service on a load balancer that is not itself an
+	// orphan.
 	OrphanListeners   = "listeners"
 	OrphanFloatingIP  = "floating_ip"
 	OrphanGroup       = "security_group"
@@ -37,13 +38,13 @@ const (
 // OrphanKinds are all kinds of Orphan.
 var OrphanKinds = []string{OrphanBalancer, OrphanListeners, OrphanFloatingIP, OrphanGroup, OrphanCertificate}
 
-// Orphan is an object of the cluster whose Service is gone.
+// Orphan is a cloud resource of this cluster whose Service is deleted or no longer needs a load balancer.
 type Orphan struct {
 	Kind string
-	// ID is a certificate's reference, and for listeners the ID of their load balancer. Name is a floating IP's
-	// address, a certificate's Secret, and for listeners the Service's tag.
+	// ID and Name identify the resource. For a certificate, they are its reference and the name of its Secret. For
+	// listeners, they are the load balancer's ID and the Service's tag. For a floating IP, Name is the address.
 	ID, Name string
-	// Service is namespace/name as far as the object records it, or "".
+	// Service is the namespace/name that is recorded on the resource. It may be truncated or empty.
 	Service string
 }
 
@@ -55,9 +56,9 @@ func (o Orphan) String() string {
 	return what + " of Service " + cmp.Or(o.Service, "unknown")
 }
 
-// Orphans returns the objects with the cluster's mark that no Service wants or is still cleaning up, sorted by kind,
-// Service and ID. In doubt an object is no orphan. services are all of the cluster, and must be read after the objects:
-// otherwise those of a new Service look like orphans.
+// Orphans returns the resources that are tagged for this cluster, but that no Service needs or is still cleaning up. The
+// result is sorted by kind, Service and ID, and omits doubtful cases. services must be all Services of the cluster, read
+// after the resources; otherwise the resources of a new Service would look like orphans.
 func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan {
 	o := newOrphanSearch(cluster, services)
 	for _, g := range in.Groups {
@@ -99,19 +100,19 @@ func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan
 	return o.found
 }
 
-// orphanSearch has what the Services hold on to, and the orphans so far.
+// orphanSearch holds the state of one search: the resources that Services still use, and the orphans found so far.
 type orphanSearch struct {
 	cluster  owner.Cluster
 	services owner.Services
-	// named are the IDs of load balancers and certificates, and the addresses, that Services ask for; shown are the
-	// addresses that they have.
+	// requested has the load balancer IDs, certificate IDs and addresses that Services specify. published has the
+	// addresses in their statuses.
 	named, shown map[string]bool
 	found        []Orphan
-	// vanished are the Services of found: proof that the cluster had them.
+	// deletedServices has the Services for which an orphan was found, which proves that they existed in this cluster.
 	vanished map[string]bool
 }
 
-// Alive returns the Services that want a load balancer of this controller, or are still being cleaned up.
+// Alive returns the Services that need a load balancer from this controller, or are still being cleaned up.
 func Alive(cluster owner.Cluster, services []*v1.Service) owner.Services {
 	return newOrphanSearch(cluster, services).services
 }
@@ -141,7 +142,8 @@ func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearc
 	return o
 }
 
-// noteValues adds a list of addresses or references to a set, in the form in which they are looked up.
+// addNormalized adds comma-separated IP addresses or certificate references to a set. It converts an address to its
+// canonical form, and a reference to its ID.
 func noteValues(set map[string]bool, list string) {
 	for value := range strings.SplitSeq(list, ",") {
 		if address, err := netip.ParseAddr(strings.TrimSpace(value)); err == nil {
@@ -162,8 +164,8 @@ func (o *orphanSearch) add(kind, id, name, service string) {
 	o.vanished[service] = true
 }
 
-// balancerStays adds the orphans of a load balancer, and reports whether anybody still uses it. shown: a Service shows
-// its floating IP.
+// checkBalancer records a load balancer, or the listeners of deleted Services on it, as orphans. It reports whether the
+// load balancer is still in use. published is true if a Service has the load balancer's floating IP in its status.
 func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 	if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 		return false
@@ -176,7 +178,7 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 	}
 	gone, used := o.vanishedTags(b, marked)
 	generated := service != "" || strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name)
-	// The name of a load balancer that a Service only shares stays that of its first Service.
+	// A shared load balancer keeps the name of the Service for which it was created.
 	ownerLives := o.services.HasBalancerName(b.Name) || o.services.Has(service)
 	claimed := shown || o.shown[b.VIP.Address] || o.named[b.ID]
 	wanted := used || ownerLives || claimed
@@ -190,9 +192,9 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 	return true
 }
 
-// vanishedTags returns the tags of this cluster's Services that are gone, and whether any other tag shows a user. Without
-// the cluster's mark a tag may be that of another cluster with the same name, so it counts only if a marked object
-// names the same Service.
+// tagsOfDeletedServices returns the tags on b that belong to deleted Services of this cluster, and whether any other tag
+// shows that b is in use. If b lacks the cluster tag, a Service's tag could come from another cluster with the same name.
+// It then counts only if another orphan proves that this cluster had the Service.
 func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []string, used bool) {
 	parts := b.ServicesOfParts()
 	names := []string{o.cluster.Name}
@@ -215,7 +217,7 @@ func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []strin
 			used = true
 		case ours || slices.Contains(repeated, tag):
 			gone = append(gone, tag)
-		default: // another cluster's, or truncated
+		default: // The tag belongs to another cluster, or is truncated.
 			used = used || tag != b.Name
 		}
 	}

@@ -14,28 +14,30 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ownership is who owns a load balancer, from a Service's point of view.
+// ownership says who owns a load balancer, from the point of view of one Service.
 type ownership int
 
 const (
-	// unrelated: neither created for the Service nor by another cluster. It can only be shared.
+	// unrelated means that the load balancer was created neither for the Service nor by another cluster. The Service can
+	// only share it.
 	unrelated ownership = iota
-	// foreign: created by another cluster.
+	// ownedByOtherCluster means that the load balancer has the tag of another cluster.
 	foreign
-	// unproven: it has the Service's name, which another cluster with the same name would also generate.
+	// unproven means that the load balancer has the Service's generated name, but could belong to another cluster with
+	// the same cluster name.
 	unproven
-	// own: created for the Service.
+	// ownedByService means that the load balancer was created for the Service.
 	own
 )
 
 // ownerOf decides who owns a load balancer. The first matching row applies:
 //
-//	it has the mark of another cluster                                → foreign
-//	it has our mark, and the Service in its name or description       → own
-//	it has the legacy name, which contains the Service's UID          → own
-//	it has the generated name under any cluster name, and is proven   → own
-//	it has the generated name under today's cluster name              → unproven
-//	anything else                                                     → unrelated
+//	it has the tag of another cluster                                       → ownedByOtherCluster
+//	it has this cluster's tag, and the Service in its name or description   → ownedByService
+//	it has the legacy name, which contains the Service's UID                → ownedByService
+//	it has the generated name under any cluster name, and there is proof    → ownedByService
+//	it has the generated name under the current cluster name                → unproven
+//	anything else                                                           → unrelated
 func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 	switch {
 	case a.foreign(b):
@@ -51,9 +53,9 @@ func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 	}
 }
 
-// proven reports whether a load balancer without a mark was created for the Service, and not for a Service of the same
-// name in another cluster. Either all its members are our nodes, or the Service shows its address, and has a member
-// there or names it.
+// hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service, and not for a
+// Service of the same name in another cluster. One proof is that all members are nodes of this cluster. The other is that
+// the Service has the load balancer's address in its status, and either has a member there or refers to its ID.
 func (a *assigner) proven(b *tree.Balancer) bool {
 	switch {
 	case a.membersAreNodes(b, b.Name):
@@ -66,12 +68,14 @@ func (a *assigner) proven(b *tree.Balancer) bool {
 		return false
 	case b.Name == a.name:
 		return true
-	default: // under another cluster name, the annotation may be a request to share
+	default:
+		// The load balancer has another cluster name, so the annotation may be a request to share it.
 		return a.hasAddress(b, a.claim.Shown) && !a.isGuestOfNamesake(b)
 	}
 }
 
-// isGuestOfNamesake reports whether the Service is on a load balancer beside the Service in the load balancer's name.
+// isGuestOfSameNamedService reports whether this Service is only a guest on b, whose owner is a Service with the same
+// namespace and name under another cluster name.
 func (a *assigner) isGuestOfNamesake(b *tree.Balancer) bool {
 	for name := range usersOf(b) {
 		if name != b.Name && a.mayBeName(name) {
@@ -81,8 +85,8 @@ func (a *assigner) isGuestOfNamesake(b *tree.Balancer) bool {
 	return a.wasGuest()
 }
 
-// hasName reports whether a load balancer has a generated name of the Service or, with our mark, had one: under another
-// --cluster-name, or before somebody renamed it.
+// isNamedForService reports whether a load balancer has the generated or legacy name of the Service. A load balancer with
+// this cluster's tag also matches if it was named under another --cluster-name, or if somebody has renamed it.
 func (a *assigner) hasName(b *tree.Balancer) bool {
 	if b.Name == a.name || b.Name == a.legacy {
 		return true
@@ -94,12 +98,13 @@ func (a *assigner) hasName(b *tree.Balancer) bool {
 	return a.mayBeName(b.Name) && a.marked(b)
 }
 
-// mayBeName reports whether a name or tag is the Service's in a cluster of any name.
+// matchesServiceName reports whether a name or tag is the Service's generated name under any cluster name.
 func (a *assigner) mayBeName(name string) bool {
 	return name == a.name || a.who.MatchesBalancerName(name)
 }
 
-// usersOf returns the generated names in the tags of a load balancer and of its parts, each with whether it has parts.
+// servicesOn returns the generated Service names in the tags of a load balancer and its child resources. A value is true
+// if that Service has child resources there.
 func usersOf(b *tree.Balancer) map[string]bool {
 	users := map[string]bool{}
 	for _, name := range owner.ServicesOfPart(b.Tags, "") {
@@ -111,7 +116,8 @@ func usersOf(b *tree.Balancer) map[string]bool {
 	return users
 }
 
-// namesOn returns the names under which the Service uses a load balancer.
+// ownNamesOn returns the generated names under which the Service uses a load balancer, and whether the Service has child
+// resources there.
 func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 	users := usersOf(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -123,14 +129,15 @@ func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
 	return names, hasParts
 }
 
-// hasPartsOn reports whether the Service has a listener or a pool on a load balancer.
+// hasChildrenOn reports whether the Service has a listener or a pool on a load balancer.
 func (a *assigner) hasPartsOn(b *tree.Balancer) bool {
 	_, hasParts := a.namesOn(b)
 	return hasParts
 }
 
-// isNameOn reports whether a name on a load balancer means the Service. Without our mark another cluster may have a Service
-// of the same name there: a member must be our node or pod, or the Service must name the load balancer.
+// isOwnNameOn reports whether a generated name on a load balancer identifies this Service. If the load balancer lacks
+// this cluster's tag, the name could belong to a Service of another cluster. In that case a member must be a node or pod
+// of this cluster, or the Service must refer to the load balancer.
 func (a *assigner) isNameOn(b *tree.Balancer, name string) bool {
 	switch {
 	case name == a.legacy:
@@ -146,8 +153,9 @@ func (a *assigner) isNameOn(b *tree.Balancer, name string) bool {
 	}
 }
 
-// servedUnder reports whether the Service names and shows a load balancer on which this name has one of its ports,
-// with one of our nodes as a member, or with members that prove nothing: none, or pods.
+// usesBalancerUnderName reports whether the Service evidently uses b under the given generated name. The Service must
+// refer to b and have its address in the status, and a listener with that tag must have one of the Service's ports. One
+// member must be a node of this cluster, unless there are no members or the Service uses pods as members.
 func (a *assigner) servedUnder(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	namesAndShows := b.ID == a.named && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
@@ -158,8 +166,9 @@ func (a *assigner) servedUnder(b *tree.Balancer, name string) bool {
 	return namesAndShows && membersFit && hasPort
 }
 
-// ofAnotherCluster reports whether a name on one of our load balancers is that of a namesake in a cluster that shares the
-// load balancer: we are not known to have had its cluster name, and its members are not our nodes or pods.
+// isNameFromOtherCluster reports whether a generated name on a load balancer of this cluster belongs to a Service of the
+// same name in another cluster. That is assumed if this cluster is not known to have used that cluster name, and the
+// members are not its nodes or pods.
 func (a *assigner) ofAnotherCluster(b *tree.Balancer, name string) bool {
 	if name == a.name || owner.ClusterOfBalancerName(name) == owner.ClusterOfBalancerName(b.Name) {
 		return false
@@ -171,9 +180,9 @@ func (a *assigner) ofAnotherCluster(b *tree.Balancer, name string) bool {
 	return a.nodeOfPod(members[0]) == nil && len(a.nodesAmong(b, members)) == 0
 }
 
-// showsAddressOf reports whether the Service's status shows an address of the load balancer. A copy of a Service brings
-// its annotations along, but never its status. A status with host names only is accepted while no load balancer carries
-// our mark for this Service.
+// publishesAddressOf reports whether the Service has an address of the load balancer in its status. That is evidence of
+// ownership, because a copied Service has the annotations of the original but never its status. A status with only host
+// names is accepted as long as no load balancer of the Service has this cluster's tag.
 func (a *assigner) showsAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
@@ -182,7 +191,7 @@ func (a *assigner) showsAddressOf(b *tree.Balancer) bool {
 	return slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return a.hasAddress(b, i.IP) })
 }
 
-// membersOf returns those in the pools with this Service name.
+// membersOf returns the pool members of the Service with this generated name.
 func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 	for _, pool := range b.AllPools() {
 		if slices.Contains(pool.Tags, name) || strings.HasSuffix(pool.Name, "_"+name) {
@@ -198,8 +207,9 @@ func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
 }
 
-// hasOurMember reports whether a member under this name is our node (address and name) or our pod; others may have
-// left. Clusters in other networks have the same pod CIDRs, so the load balancer has to be in the subnet of the pod's node.
+// hasMemberInCluster reports whether at least one member of the named Service's pools is a node or pod of this cluster.
+// One is enough, because the others may have been deleted. A node must match by address and name. For a pod, the load
+// balancer must be in the subnet of the pod's node, because clusters in other networks can have the same pod CIDRs.
 func (a *assigner) hasOurMember(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	subnetsOf := a.nodeSubnets()
@@ -214,15 +224,16 @@ func (a *assigner) hasOurMember(b *tree.Balancer, name string) bool {
 	return slices.ContainsFunc(a.nodesAmong(b, members), hasNodesName) || slices.ContainsFunc(members, isOurPod)
 }
 
-// nodeOfPod returns the node that has the member in a pod CIDR, or nil.
+// nodeOfPod returns the node whose pod CIDRs contain the member's address, or nil.
 func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
 	return lists.Find(a.Nodes, func(node *v1.Node) bool {
 		return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) })
 	})
 }
 
-// nodesAmong returns the members that are nodes of this cluster. Those of another cluster may have the same addresses
-// in another subnet. A member's subnet that does not contain its address proves nothing: it is reached through a router.
+// nodesAmong returns the members that are nodes of this cluster. It also compares subnets, because nodes of another
+// cluster may have the same addresses in another subnet. If a member's address is outside its subnet, the member is
+// reached through a router, and the subnet is ignored.
 func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Member {
 	ours, subnetsOf := spec.NodeAddresses(a.Nodes), a.nodeSubnets()
 	return slices.DeleteFunc(slices.Clone(members), func(m tree.Member) bool {
@@ -237,8 +248,8 @@ func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Me
 }
 
 // alreadyShares reports whether the Service already uses a load balancer of another cluster, which
-// kubernetes/cloud-provider-openstack allows: it has its tag there, and one of our nodes as a member or the address in
-// its status.
+// kubernetes/cloud-provider-openstack allows. The load balancer must have the Service's tag. In addition, a member must
+// be a node of this cluster, or the Service must have the load balancer's address in its status.
 func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 	if a.mayBeName(b.Name) || a.Cluster.HandedOver(b.Tags) || !slices.Contains(b.Tags, a.name) {
 		return false
@@ -246,10 +257,11 @@ func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 	return len(a.nodesAmong(b, membersOf(b, a.name))) > 0 || a.showsAddressOf(b)
 }
 
-// ClusterUID returns the cluster UID in the marks of this cluster's load balancers, for a process that may not read it;
-// "" where none has one. Such a load balancer has the generated name of one of our Services, which names it in its
-// annotation and shows its address. A copy of a Service in another cluster never does both. If they carry different
-// UIDs, it is the one on more than half of them.
+// ClusterUID infers the cluster UID from the tags of this cluster's load balancers, for a process that is not allowed to
+// read the UID from Kubernetes. It returns the UID that more than half of the tagged load balancers have, or "".
+//
+// A load balancer counts if it has the generated name of a Service that both refers to its ID and has its address in the
+// status. A Service that was copied from another cluster never does both.
 func ClusterUID(in *Input) string {
 	w := newWorld(in)
 	votes := map[string]int{}

@@ -10,46 +10,51 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// During a replacement two load balancers have the parts of the same Services. One of them is on standby, and is granted
-// to no Service: the new one until it has the floating IP, and the old one from then on. A trial is always on standby.
+// During a replacement, two load balancers have listeners and pools for the same Services. One of them is on standby,
+// which means that no Service uses it: the new load balancer until it has the floating IP, and the old one from then on.
+// A trial load balancer, which only tests whether creation works, is always on standby.
 
-// replacementsOf returns the load balancers that this cluster has built to replace the one with this id.
+// replacementsOf returns the load balancers that this cluster has created to replace the load balancer with this ID.
 func (w *lookup) replacementsOf(id string) []*tree.Balancer {
 	return sortedByID(lists.Filter(w.balancers.find(key{byReplaced, id}), w.marked))
 }
 
-// hasTakenOver reports whether a replacement serves in place of the load balancer that it was built for.
+// hasTakenOver reports whether a replacement load balancer now serves traffic in place of the old one.
 func (w *lookup) hasTakenOver(b *tree.Balancer) bool {
 	switch old := w.balancer(b.Origin().Replaces); {
 	case owner.IsTrialName(b.Name):
 		return false
 	case w.hasFloatingIP(b):
 		return true
-	case old == nil: // unless Octavia took so long that another attempt has replaced the old one
+	case old == nil:
+		// The old load balancer is deleted, so b has taken over, unless Octavia took so long to create b that another
+		// replacement took over first.
 		return w.isNamed(b.ID) || !slices.ContainsFunc(w.sameName(b), func(other *tree.Balancer) bool {
 			overtook := other.Origin().Replaces == b.Origin().Replaces || !w.isNamed(b.Origin().Replaces)
 			return overtook && other.Origin().Replaces != "" && w.hasFloatingIP(other)
 		})
-	default: // the floating IP may have been detached since it moved
+	default:
+		// b may have taken over although it has no floating IP, if somebody has detached the floating IP since.
 		return !w.hasFloatingIP(old) && w.isNamed(b.ID)
 	}
 }
 
-// isNamed reports whether a Service has the id in its annotation.
+// isReferenced reports whether any Service has this ID in its annotation load-balancer-id.
 func (w *lookup) isNamed(id string) bool { return len(w.claimantsByKey(key{byBalancer, id})) > 0 }
 
-// sameName returns the load balancers of this cluster that have the name of b.
+// balancersWithSameName returns the load balancers of this cluster that have the same name as b.
 func (w *lookup) sameName(b *tree.Balancer) []*tree.Balancer {
 	return lists.Filter(w.balancers.find(keyOfName(b.Name)), func(other *tree.Balancer) bool { return other.Name == b.Name && w.marked(other) })
 }
 
+// onStandby reports whether b is a replacement that has not taken over yet, or has itself been replaced.
 func (w *lookup) onStandby(b *tree.Balancer) bool {
 	unused := b.Origin().Replaces != "" && w.marked(b) && !w.hasTakenOver(b)
 	return unused || slices.ContainsFunc(w.replacementsOf(b.ID), w.hasTakenOver)
 }
 
-// followReplacement lets a replacement that has taken over stand for the load balancer that the Service names, also after
-// several replacements.
+// followReplacement updates a.balancerID if the load balancer that the Service refers to has been replaced, once or
+// several times. The new value is the ID of the replacement that now serves traffic.
 func (a *assigner) followReplacement() {
 	serves := func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) }
 	next := lists.Find(a.replacementsOf(a.named), serves)
@@ -62,7 +67,8 @@ func (a *assigner) followReplacement() {
 	}
 }
 
-// standbyOf returns the load balancers that are on standby for one.
+// standbyOf returns the standby load balancers that belong to b: unused replacements, and the load balancer that b has
+// replaced.
 func (w *lookup) standbyOf(b *tree.Balancer) []*tree.Balancer {
 	found := w.replacementsOf(b.ID)
 	if replaced := b.Origin().Replaces; replaced != "" && w.marked(b) {
@@ -72,7 +78,8 @@ func (w *lookup) standbyOf(b *tree.Balancer) []*tree.Balancer {
 	return lists.Filter(found, func(other *tree.Balancer) bool { return other.ID != b.ID && w.onStandby(other) && !w.foreign(other) })
 }
 
-// strandedStandby returns what is on standby for a load balancer of the Service that is deleted or handed over.
+// orphanedStandby returns the Service's unused replacements whose original load balancer was deleted or handed over to
+// another cluster.
 func (a *assigner) strandedStandby() []*tree.Balancer {
 	found := a.balancers.find(key{byName, owner.TrialName(a.name)}, key{byReplaced, a.named})
 	return lists.Filter(found, func(b *tree.Balancer) bool {
@@ -82,7 +89,7 @@ func (a *assigner) strandedStandby() []*tree.Balancer {
 	})
 }
 
-// hideStandby takes the load balancers on standby out of those that the Service may be granted.
+// hideStandby removes the standby load balancers from a copy of Input.Trees, so that none is chosen for the Service.
 func (a *assigner) hideStandby() {
 	in := *a.Input
 	in.Trees = maps.Clone(in.Trees)
@@ -90,7 +97,8 @@ func (a *assigner) hideStandby() {
 	a.Input = &in
 }
 
-// grantStandby sets Grant.Standby, and keeps the certificates that those load balancers refer to.
+// assignStandby sets Grant.Standby, and records the certificates that the standby load balancers use so that they are not
+// deleted.
 func (a *assigner) grantStandby() {
 	g := &a.grant
 	found := a.strandedStandby()

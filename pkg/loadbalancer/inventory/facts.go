@@ -18,21 +18,22 @@ import (
 )
 
 const (
-	// AnyAge is the age of a list of ports for callers that need only what never changes of a port, such as its
-	// subnet, or what this process has written to it.
+	// AnyAge is the maximum age of the cached port list for callers that need only the immutable fields of a port, such
+	// as its subnet, or the changes that this process has made.
 	AnyAge = time.Hour
-	// Recent is the age of a list that is as good as a new one.
+	// Recent is the maximum age at which a cached list still counts as fresh.
 	Recent = 5 * time.Second
-	// filterAge is how old the ports and groups may be by which the exposure of a served Service is judged. Where groups
-	// are managed, both lists are newer anyway.
+	// exposureCheckMaxAge is the maximum age of the ports and security groups that are used to check which clients can
+	// reach an existing load balancer. If the controller manages security groups, both lists are newer anyway.
 	filterAge = 10 * time.Minute
 )
 
-// Facts reads what an intent (nil: none) needs to be resolved, most of it from caches. b is the Service's load balancer, or nil.
+// Facts reads the cloud data, such as networks, subnets and ports, that is needed to turn a Service's parsed settings
+// into its desired state. Most of it comes from caches. intent may be nil. b is the Service's load balancer, or nil.
 func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.Needs, nodes []*v1.Node, b *tree.Balancer) (facts spec.Facts, err error) {
 	facts.Balancer = b
 	if b != nil {
-		needs.Port = "" // it has its address
+		needs.Port = "" // The requested VIP port matters only for creating a load balancer.
 	}
 	if facts.Version, err = i.cloud.APIVersion(ctx); err != nil {
 		return facts, fmt.Errorf("read the API version of Octavia: %w", err)
@@ -74,7 +75,7 @@ func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.N
 	return facts, nil
 }
 
-// addChecks adds the optional lists, as far as they can be read.
+// addOptionalFacts adds the lists that are used only to check a Service's settings. Read errors are ignored.
 func (i *Inventory) addChecks(ctx context.Context, facts *spec.Facts, checks spec.Checks, nodes []*v1.Node) {
 	maxAge := AnyAge
 	if checks.Filters && facts.Balancer == nil {
@@ -82,7 +83,7 @@ func (i *Inventory) addChecks(ctx context.Context, facts *spec.Facts, checks spe
 	} else if checks.Filters {
 		maxAge = filterAge
 	}
-	// The usable networks include the external ones, which must not count as inside.
+	// The usable networks include the external networks, which must be known so that they are not treated as internal.
 	if checks.UsableNetworks && facts.UsableNetworks == nil && facts.ExternalNetworks != nil {
 		facts.UsableNetworks = i.indexes.usable.get(ctx, i.cloud.UsableNetworks)
 	}
@@ -94,7 +95,9 @@ func (i *Inventory) addChecks(ctx context.Context, facts *spec.Facts, checks spe
 		}
 	}
 	if checks.Filters || checks.GroupAPI {
-		groups := i.optionalGroups(ctx, maxAge) // after the ports, so that it has the groups that this process gave them
+		// Read the security groups after the ports, so that the list includes every group that this process added to a
+		// port.
+		groups := i.optionalGroups(ctx, maxAge)
 		if checks.Filters && len(groups) > 0 && facts.Ports != nil {
 			facts.Filters = i.indexes.filtersOf(facts.Ports, groups)
 		}
@@ -102,9 +105,9 @@ func (i *Inventory) addChecks(ctx context.Context, facts *spec.Facts, checks spe
 	facts.NoSecurityGroups = i.lacksGroups()
 }
 
-// nodePorts lists the ports, which show each node's subnet. That does not change while the node exists, so an old list
-// is enough if it has all nodes and any user-created port that the Service names. A port without a device may have been
-// listed before its server was created, or before it joined the server's trunk.
+// nodePorts lists the ports, from which callers find each node's subnet. That subnet never changes, so an old list is
+// enough if it covers all nodes and the user-created port userPortID, if any. A port without a device does not count: it
+// may have been listed before its server was created, or before it joined the server's trunk.
 func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, users string) ([]tree.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {
@@ -112,7 +115,7 @@ func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes [
 	}
 	index := i.indexes.indexOf(ports)
 	complete := users == "" || index.Port(users) != nil
-	// A floating IP is never a port's fixed address.
+	// Check only internal addresses, because an external one may be a floating IP, which is never a port's fixed IP.
 	for address := range spec.NodeAddresses(slices.DeleteFunc(slices.Clone(nodes), spec.Excluded), v1.NodeInternalIP) {
 		complete = complete && slices.ContainsFunc(index.WithAddress(address), func(p *tree.Port) bool { return p.DeviceID != "" })
 	}
@@ -122,7 +125,7 @@ func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes [
 	return ports, nil
 }
 
-// Ports returns the ports with these ids and those that carry one of the groups, from a list at most maxAge old.
+// Ports returns the ports that have one of these IDs or one of these security groups, from a list at most maxAge old.
 func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []string, groups []tree.SecurityGroup) ([]tree.Port, error) {
 	if len(ids)+len(groups) == 0 {
 		return nil, nil
@@ -142,13 +145,13 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 // CreateTimeout is how long Octavia may work on a request to create a load balancer.
 const CreateTimeout = 3 * time.Minute
 
-// AwaitCreate waits, until the deadline at most, for a request to create a load balancer with this name that may still
-// be running. Octavia creates the VIP port first, and shows the load balancer only when the whole request is done, which
-// may be long after its client gave up (octavia/api/v2/controllers/load_balancer.py, post). So it returns when the load
-// balancer exists, or when no VIP port is without one.
+// AwaitCreate waits for an earlier request to create the named load balancer, which Octavia may still be processing.
+// Octavia creates the VIP port first, and lists the load balancer only when the whole request is done, possibly long
+// after the client gave up (octavia/api/v2/controllers/load_balancer.py, post). AwaitCreate therefore returns when the
+// load balancer exists, when every VIP port has a load balancer, or at the deadline.
 func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.Time) error {
 	for began := time.Now(); time.Now().Before(deadline); {
-		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent/2)) // only so young a list has all ports
+		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent/2)) // An older list may be missing ports.
 		if err != nil {
 			return fmt.Errorf("look for an unfinished load balancer: %w", err)
 		}
@@ -175,8 +178,8 @@ func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.
 	return nil
 }
 
-// balancerOfVIPPort is the load balancer whose VIP port was created with it, by the port's name; "" for any other port.
-// The ports of amphorae and of second addresses are named alike, and are no sign of a create.
+// balancerOfVIPPort returns the load balancer ID in the name of a VIP port that Octavia created, or "" for any other
+// port. The ports of amphorae and additional VIPs have similar names, but do not indicate a creation in progress.
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
 // ovn_octavia_provider/helper.py, create_vip_port.
 func balancerOfVIPPort(p *tree.Port) string {

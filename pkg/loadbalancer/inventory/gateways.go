@@ -16,19 +16,19 @@ import (
 const (
 	// gatewayCacheTTL is how long the routers on a subnet are cached: they are changed manually, and rarely.
 	gatewayCacheTTL = 10 * time.Minute
-	// refusalTTL is how long a network counts as unreachable from a subnet after Neutron said so.
+	// unreachableTTL is how long a network counts as unreachable from a subnet after Neutron reported that.
 	refusalTTL = time.Hour
 )
 
-// gateways caches the external networks to which the routers of a subnet are connected. Routers are read only where
-// there is a choice, or after Neutron refused a floating IP. Only that refusal is authoritative: the routers of another
-// project cannot be read, but can still carry floating IPs.
+// gatewayCache caches the external networks to which the routers of a subnet are connected. Routers are read only if
+// there are several external networks, or after Neutron has rejected a floating IP. Only a rejection proves that a
+// network is unreachable, because the routers of another project cannot be read but can still route floating IPs.
 type gateways struct {
 	routers *sharedread.Value[tree.Gateways]
-	refused map[string]time.Time // by network
+	refused map[string]time.Time // keyed by external network ID
 }
 
-// gatewaysOn returns those of a subnet. The caller holds the lock.
+// gatewayCacheFor returns the cache of a subnet, after dropping its expired rejections. The caller must hold i.mu.
 func (i *Inventory) gatewaysOn(subnetID string) *gateways {
 	g := i.gateways[subnetID]
 	if g == nil {
@@ -40,7 +40,7 @@ func (i *Inventory) gatewaysOn(subnetID string) *gateways {
 	return g
 }
 
-// Unreachable notes that Neutron finds no route from the subnet to the network.
+// Unreachable records that Neutron found no route from the subnet to the external network.
 func (i *Inventory) Unreachable(subnetID, networkID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -68,7 +68,7 @@ func (i *Inventory) gatewaysOf(ctx context.Context, intent *spec.Intent, facts *
 	found.Refused = slices.Sorted(maps.Keys(g.refused))
 	i.mu.Unlock()
 	if len(facts.ExternalNetworks) == 0 || !choice && len(found.Refused) == 0 {
-		found.Gateways, _ = g.routers.Peek(math.MaxInt64) // of any age
+		found.Gateways, _ = g.routers.Peek(math.MaxInt64) // Use the cached value, however old it is.
 	} else if found.Gateways, err = g.routers.Get(ctx, gatewayCacheTTL); err != nil {
 		return found, fmt.Errorf("find the routers on subnet %s: %w", subnet, err)
 	}

@@ -9,7 +9,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// indexes are what all Services share of Neutron's lists. The zero value is ready to use.
+// neutronCache holds the Neutron lists, and the indexes built from them, that all Services share. The zero value is ready
+// to use.
 type indexes struct {
 	subnets   optional[tree.Subnet]
 	externals optional[tree.Network]
@@ -19,13 +20,14 @@ type indexes struct {
 
 	mu    sync.Mutex
 	index *neutron.PortIndex
-	// filters are those of filteredPorts and filteredGroups.
+	// filters caches the evaluated security group rules. It is valid for the lists filteredPorts and filteredGroups.
 	filters        *tree.Filters
 	filteredPorts  []tree.Port
 	filteredGroups []*tree.SecurityGroup
 }
 
-// sameSlice reports whether two lists are one. A cached list stays the same slice until it changes.
+// sameSlice reports whether two slices have the same length and backing array. A cached list remains the same slice until
+// its contents change.
 func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 func (n *indexes) indexOf(ports []tree.Port) *neutron.PortIndex {
@@ -56,7 +58,7 @@ func (i *Inventory) optionalGroups(ctx context.Context, maxAge time.Duration) []
 	})
 }
 
-// lacksGroups reports whether the cloud is known to have no security groups.
+// securityGroupsUnsupported reports whether the cloud is known not to support security groups.
 func (i *Inventory) lacksGroups() bool {
 	client, tells := i.cloud.(interface{ LacksSecurityGroups() bool })
 	return tells && client.LacksSecurityGroups()

@@ -1,8 +1,8 @@
-// Package inventory knows what the cloud has: load balancers with their parts, floating IPs, security groups, and the
-// facts that a desired state depends on.
+// Package inventory reads and caches the state of the cloud: load balancers with their child resources (listeners, pools,
+// members and health monitors), floating IPs, security groups, and the network data that a desired state depends on.
 //
-// What it remembers saves calls and changes no answer. A list is as new as its caller asks for, and includes every
-// write of this process. The parts of a load balancer are kept while its updated_at is unchanged.
+// The cache saves API calls without changing any result. A list is at least as fresh as the caller requires, and reflects
+// every write of this process. The child resources of a load balancer are cached while its updated_at is unchanged.
 package inventory
 
 import (
@@ -23,74 +23,77 @@ import (
 )
 
 const (
-	// crowded is the number of other people's load balancers from which only those of the cluster are listed, and
-	// the whole project once in wholeListPeriod.
+	// If the project has at least tagFilterThreshold load balancers without this cluster's tag, list calls filter by the
+	// tag, and the whole project is listed only once per fullListPeriod.
 	crowded         = 200
 	wholeListPeriod = 10 * time.Minute
-	// maxSingleReads is how many load balancers may be read by id in place of a list of the whole project.
+	// maxSingleReads is the largest number of load balancers that are read by ID to avoid listing the whole project.
 	maxSingleReads = 10
 )
 
-// ErrUnreadable is the error for a named load balancer of another project.
+// ErrUnreadable is returned if a Service refers to a load balancer of another project that the credentials cannot read.
 var ErrUnreadable = errors.New("it exists, but the credentials in cloud.conf are not allowed to read it")
 
-// Inventory is safe for concurrent use.
+// Inventory is a cache of the cloud resources that load balancers use. It is safe for concurrent use.
 type Inventory struct {
 	FloatingIPs *List[tree.FloatingIP]
 	Groups      *List[tree.SecurityGroup]
 
-	// Once is for a process that reads once and ends: it does not wait until what it reads can be cached. Set it
-	// before the first call.
+	// Once disables the short wait that makes a read of child resources safe to cache. It is meant for a process that
+	// reads once and exits. Set it before the first call.
 	Once bool
 
 	cloud     cloudapi.Cloud
 	indexes   indexes
 	balancers *List[tree.Balancer]
 	poller    *poll.Poller[tree.Balancer]
-	// The parts of all load balancers, for many callers at once.
-	listeners *sharedread.Value[map[string][]tree.Listener] // by load balancer
-	pools     *sharedread.Value[map[string][]tree.Pool]     // by load balancer
-	monitors  *sharedread.Value[map[string][]tree.Monitor]  // by id
+	// These project-wide lists of child resources are shared by concurrent callers.
+	listeners *sharedread.Value[map[string][]tree.Listener] // keyed by load balancer ID
+	pools     *sharedread.Value[map[string][]tree.Pool]     // keyed by load balancer ID
+	monitors  *sharedread.Value[map[string][]tree.Monitor]  // keyed by health monitor ID
 
 	mu sync.Mutex
-	// tag marks the load balancers of the cluster.
+	// clusterTag is the tag that identifies the load balancers of this cluster.
 	tag string
-	// entries has one for each load balancer of the last list.
+	// entries has the cache entry of each load balancer in the latest list, keyed by ID.
 	entries map[string]*entry
-	// others are the load balancers without the tag, as of the whole list at wholeListAt.
+	// untagged are the load balancers without the cluster tag, as of the project-wide list at fullListAt.
 	others      []tree.Balancer
 	wholeListAt time.Time
-	// readers counts the callers that are reading parts, by priority.
+	// readers counts the callers that are reading child resources, by priority.
 	readers [cloud.Priorities]int
-	// partsListAt is when the parts of all load balancers were last listed, or will be next.
+	// childListAt is the time of the latest project-wide list of child resources, or of the next one if it is scheduled.
 	partsListAt time.Time
-	// gateways has one for each subnet that was asked about.
+	// gateways has a cache for each subnet that was queried, keyed by subnet ID.
 	gateways map[string]*gateways
 }
 
-// entry is what is known of one load balancer beside its own fields.
+// cacheEntry holds the cached child resources of one load balancer, and the data that decides whether they are current.
 type entry struct {
-	// used: a caller has asked for it, so it is read even if a list lacks it. otherProject: the project's list does.
+	// used is true if a caller has requested the load balancer, so it is read by ID if a filtered list omits it.
+	// otherProject is true if it exists but is missing from the project's list.
 	used, otherProject bool
-	// updatedAt is its latest stamp. What is read of its parts from validFrom on holds while that stamp does.
+	// updatedAt is the latest updated_at of the load balancer. Child resources that are read at validFrom or later stay
+	// valid until updatedAt changes.
 	updatedAt string
 	validFrom time.Time
-	// parts are those of the last read; valid: they hold for updatedAt.
+	// children are the child resources from the last read. valid is true if they are current as of updatedAt.
 	parts *parts
 	valid bool
-	// validWhilePending: they were read during a change, and serve until that ends. Nothing is written before.
+	// validWhilePending is true if the child resources were read while the load balancer was in a PENDING state. They can
+	// be used until that state ends, because nothing is written before then.
 	validWhilePending bool
-	// written are the pools that this process has changed since.
+	// changedPools are the IDs of the pools that this process has changed since the last read.
 	written []string
-	// deleting has when the deletion of a member was accepted, by its ID; see DeletingMembers.
+	// deletingMembers maps a member's ID to the time at which Octavia accepted its deletion. See DeletingMembers.
 	deleting map[string]time.Time
-	// created has the members of a new load balancer by pool, until its parts are read. createdAt is its stamp when it
-	// was first seen ACTIVE.
+	// initialMembers has the members of a new load balancer by pool ID, until its child resources are first read.
+	// firstActiveAt is the load balancer's updated_at when it was first observed as ACTIVE.
 	created   map[string][]tree.Member
 	createdAt string
 }
 
-// New returns an Inventory, without a call.
+// New returns an empty Inventory. It makes no API call.
 func New(api cloudapi.Cloud) *Inventory {
 	i := &Inventory{cloud: api, entries: map[string]*entry{}, gateways: map[string]*gateways{}}
 	i.poller = i.newPoller()
@@ -108,9 +111,9 @@ func New(api cloudapi.Cloud) *Inventory {
 	return i
 }
 
-// Balancers returns the load balancers of the project without their parts, as of since or later. tag marks those of
-// the cluster. named is the id of one that may be anybody's, even another project's, or "". The result must not be
-// modified.
+// Balancers returns the load balancers of the project without their child resources, from a read no older than since. tag
+// is the cluster tag. If referencedID is not empty, that load balancer is included even if it belongs to another cluster
+// or project. The result must not be modified.
 func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, named string) ([]*tree.Balancer, error) {
 	i.mu.Lock()
 	i.tag = tag
@@ -129,15 +132,15 @@ func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, named s
 	return i.balancers.Since(ctx, since)
 }
 
-// isCurrent reports whether each list reads a load balancer that lacks the tag.
+// isRefreshedByList reports whether every refresh of the list also reads this load balancer, which lacks the cluster tag.
 func (i *Inventory) isCurrent(id string) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return len(i.others) < crowded || i.entry(id).used
 }
 
-// reread reads one load balancer again. One that the credentials may not see is an error, not a missing one: Octavia
-// looks it up before it checks the owner (octavia/api/v2/controllers/load_balancer.py, get_one).
+// reread reads one load balancer again. If access is denied, it returns an error and does not treat the load balancer as
+// missing, because Octavia checks existence before ownership (octavia/api/v2/controllers/load_balancer.py, get_one).
 func (i *Inventory) reread(ctx context.Context, id string) error {
 	found, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	switch {
@@ -158,7 +161,7 @@ func (i *Inventory) reread(ctx context.Context, id string) error {
 	return nil
 }
 
-// Put adds a load balancer as the cloud has just returned it.
+// Put stores a load balancer that the cloud has just returned, without its child resources.
 func (i *Inventory) Put(b tree.Balancer) {
 	b.Listeners, b.Pools = nil, nil
 	i.saw(&b, time.Time{})
@@ -168,8 +171,8 @@ func (i *Inventory) Put(b tree.Balancer) {
 // Invalidate makes the next caller list the load balancers again.
 func (i *Inventory) Invalidate() { i.balancers.Invalidate() }
 
-// readBalancers lists the whole project or, in a crowded one, the load balancers with the tag. Those in use that the
-// list lacks are read by id.
+// readBalancers lists the load balancers of the project. If many of them lack the cluster tag, it usually lists only the
+// tagged ones. Load balancers that callers use but that the list omits are read by ID.
 func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) {
 	i.mu.Lock()
 	tag, others := i.tag, i.others
@@ -200,7 +203,9 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 			continue
 		}
 		one, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
-		if err != nil && !errors.Is(err, cloud.ErrDenied) { // the Service that names it gets that error
+		// A permission error must not fail the whole list. It is reported for the Service that refers to the load
+		// balancer.
+		if err != nil && !errors.Is(err, cloud.ErrDenied) {
 			return nil, err
 		}
 		all = append(all, one...)
@@ -215,7 +220,7 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 	return all, nil
 }
 
-// remember notes the result of a list, and forgets the load balancers that it lacks.
+// recordList updates the cache entries from the result of a list, and drops the entries of deleted load balancers.
 func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began time.Time, whole bool) {
 	exists := make(map[string]bool, len(all))
 	for j := range all {
@@ -228,7 +233,7 @@ func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began 
 	for id, e := range i.entries {
 		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Add(-stampStep).Before(began) {
 			delete(i.entries, id)
-			i.FloatingIPs.Invalidate() // Neutron detaches those of its port
+			i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
 		}
 	}
 	if whole {
@@ -236,7 +241,7 @@ func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began 
 	}
 }
 
-// entry returns the entry of a load balancer. The caller holds the lock.
+// entry returns the cache entry of a load balancer, and creates it if necessary. The caller must hold i.mu.
 func (i *Inventory) entry(id string) *entry {
 	if i.entries[id] == nil {
 		i.entries[id] = &entry{}

@@ -9,7 +9,7 @@ import (
 	"underlay/internal/sharedread"
 )
 
-// List has all objects of one kind in the project. Callers at the same time share one read.
+// List caches all objects of one kind in the project. Concurrent callers share one API call.
 type List[T any] struct {
 	value *sharedread.Value[[]*T]
 	id    func(*T) string
@@ -22,15 +22,15 @@ func newList[T any](read func(context.Context) ([]T, error), id func(*T) string)
 	})}
 }
 
-// Since returns the objects as of that time or later. They must not be modified.
+// Since returns the objects from a read that began no earlier than since. They must not be modified.
 func (l *List[T]) Since(ctx context.Context, since time.Time) ([]*T, error) {
 	return l.value.Get(ctx, age(since))
 }
 
-// age is the age that admits a read which began at since.
+// maxAgeSince returns the smallest maximum cache age that still accepts a read which began at since.
 func age(since time.Time) time.Duration { return time.Since(since) + time.Nanosecond }
 
-// Put adds or replaces an object as the cloud has just returned it.
+// Put adds or replaces an object that the cloud has just returned.
 func (l *List[T]) Put(object T) {
 	l.value.Update(func(all []*T) []*T { return append(l.without(all, l.id(&object)), &object) })
 }
@@ -40,7 +40,8 @@ func (l *List[T]) Remove(id string) {
 	l.value.Update(func(all []*T) []*T { return l.without(all, id) })
 }
 
-// Invalidate makes the next caller read again: the outcome of a write is unknown, or the list was wrong.
+// Invalidate makes the next caller read the list again. Use it if the outcome of a write is unknown, or the list is
+// stale.
 func (l *List[T]) Invalidate() { l.value.Invalidate() }
 
 func (l *List[T]) without(all []*T, id string) []*T {
@@ -58,7 +59,7 @@ func (l *List[T]) edit(id string, change func(*T)) {
 	})
 }
 
-// grouped shares a list whose objects are looked up by a key.
+// newGroupedList returns a cached list that concurrent callers share, with its objects grouped by key.
 func grouped[T any](read func(context.Context) ([]T, error), key func(*T) string) *sharedread.Value[map[string][]T] {
 	return sharedread.New(func(ctx context.Context) (map[string][]T, error) {
 		all, err := read(ctx)

@@ -12,15 +12,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The provider ovn reports a load balancer as ACTIVE after the first member of a call, and goes on with the others one at
-// a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses).
+// When one call changes several members, the ovn provider reports the load balancer as ACTIVE after the first member, and
+// then processes the others one at a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses).
 
 const (
-	// stallLimit ends a wait in which no member finishes.
+	// stallTimeout is how long AwaitParts keeps waiting while no member leaves its PENDING state.
 	stallLimit = 30 * time.Second
-	// maxMemberPause limits the delay that a wrong estimate can cause.
+	// maxMemberPollInterval limits the delay that a wrong estimate of the remaining time can cause.
 	maxMemberPause = 20 * time.Second
-	// deletionLimit is how long an accepted deletion of a member is assumed to be in progress.
+	// deletionTimeout is how long an accepted deletion of a member is assumed to be in progress.
 	deletionLimit = 10 * time.Minute
 )
 
@@ -39,7 +39,7 @@ func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
 	}
 }
 
-// markDeleting applies DeletingMembers to members that have just been read.
+// markDeleting changes freshly read members from ACTIVE to PENDING_DELETE if DeletingMembers has recorded their deletion.
 func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -51,9 +51,9 @@ func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	}
 }
 
-// AwaitParts waits for the unfinished parts of an ACTIVE load balancer; began is when the caller first waited for them.
-// It returns when the parts are worth reading again: after one pause or, if members are pending, when those have finished
-// or have stopped making progress. Each poll is one call.
+// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. began is when the caller first waited for
+// them. If members are pending, it returns when they have finished or have stopped making progress. Otherwise it returns
+// after one poll interval. Each poll is one API call.
 func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
 	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
 	for _, pool := range b.AllPools() {
@@ -72,7 +72,8 @@ func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time
 		}
 		progress.update(pending, time.Now())
 		if pending == 0 || time.Since(progress.lastFinished) >= stallLimit {
-			i.Invalidate() // with its current stamp, the parts have to be read only once
+			// Refresh the load balancer's updated_at first, so that its child resources have to be read only once.
+			i.Invalidate()
 			return
 		}
 	}
@@ -86,7 +87,8 @@ func countPending(members []tree.Member) int {
 type memberProgress struct {
 	pending, finished int
 	began             time.Time
-	// measuredFrom is the last time at which none had finished, lastFinished that of the last poll that saw progress.
+	// measuredFrom is the last time at which no member had finished yet. lastFinished is the time of the last poll that
+	// observed progress.
 	measuredFrom, lastFinished time.Time
 }
 
@@ -100,7 +102,8 @@ func (p *memberProgress) update(pending int, now time.Time) {
 	}
 }
 
-// pause returns the time until the next poll. It grows with the age of the wait, but ends shortly before the estimate.
+// nextPollDelay returns the time until the next poll. The delay grows as the wait gets longer, but ends shortly before
+// the last member is expected to finish.
 func (p *memberProgress) pause(now time.Time) time.Duration {
 	age := now.Sub(p.began)
 	if p.finished == 0 {

@@ -11,26 +11,27 @@ import (
 	"underlay/internal/cloud"
 )
 
-// How long an optional list is not asked for after a failure, and after a denial.
+// An optional list is not read again for failureBackoff after an error, or for deniedBackoff after a permission error.
 const (
 	failurePause = time.Minute
 	denialPause  = 10 * time.Minute
 )
 
-// optional is a list by which settings are checked, and that Services can do without. The zero value is ready to use.
+// optionalList caches a list that is used only to check settings, so a reconcile can continue if it cannot be read. The
+// zero value is ready to use.
 type optional[T any] struct {
 	mu          sync.Mutex
 	last        []T
 	pausedUntil time.Time
 }
 
-// get returns the list or, while it cannot be read, its last state; nil if there is none.
+// get returns the list. If the list cannot be read, get returns the last successful result, or nil.
 func (o *optional[T]) get(ctx context.Context, read func(context.Context) ([]T, error)) []T {
 	all, _ := o.read(ctx, read)
 	return all
 }
 
-// read is get, and reports whether the list could be read.
+// read is like get, but also reports whether the list could be read.
 func (o *optional[T]) read(ctx context.Context, read func(context.Context) ([]T, error)) (all []T, current bool) {
 	o.mu.Lock()
 	last := o.last

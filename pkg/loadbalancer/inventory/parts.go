@@ -15,31 +15,35 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Octavia moves updated_at of a load balancer with every write to it or to a part of it, when the write begins and when
-// it ends (octavia/db/repositories.py, test_and_set_provisioning_status), and that of a pool with its members and its
-// monitor.
+// The cache of child resources relies on updated_at. Octavia sets a load balancer's updated_at at the start and the end
+// of every write to it or to a child resource (octavia/db/repositories.py, test_and_set_provisioning_status). Likewise,
+// it sets a pool's updated_at when the pool's members or health monitor change.
 
-// stampStep is the resolution of updated_at. A write that ends this long after a stamp was first seen gets another one,
-// whatever the cloud's clock says. So parts are read no earlier.
+// timestampResolution is the resolution of updated_at. Two writes within this time can get the same timestamp. Child
+// resources are therefore read no earlier than this long after a timestamp was first observed: any later write then
+// changes the timestamp, regardless of clock skew.
 const stampStep = time.Second
 
-// listPage is the smallest page size to expect where Octavia paginates.
+// minPageSize is the smallest page size to expect if Octavia paginates its lists.
 const listPage = 500
 
-// listPause is the time, for each load balancer, between two lists of all parts. So these lists cost the same each second
-// in a project of any size, and a longer one serves more callers.
+// listIntervalPerBalancer, multiplied by the number of load balancers, is the minimum time between two project-wide lists
+// of child resources. That keeps the load on Octavia independent of the project's size, and lets more callers share a
+// larger list.
 const listPause = 10 * time.Millisecond
 
-// parts are those of one load balancer. They are never modified.
+// childResources are the listeners and pools of one load balancer. They are never modified.
 type parts struct {
 	listeners []tree.Listener
-	pools     map[string]*tree.Pool // by id, with members and monitor
-	// stamp is the load balancer's, stampStep before they were read. A pool with a later one may get that again.
+	pools     map[string]*tree.Pool // keyed by ID, including members and health monitors
+	// balancerUpdatedAt is the load balancer's updated_at as observed at least timestampResolution before the read. A
+	// pool with a later timestamp could change again without getting a new one, so it must be read again.
 	stamp string
 }
 
-// saw notes the stamp of a load balancer, and reports whether it is the current one. began is when its read began; zero
-// if that is unknown. An earlier stamp from a later read is a change too: Octavia's clock may have been set back.
+// recordUpdatedAt records the updated_at of a load balancer, and reports whether it is the latest known value. began is
+// when the read of b began, or zero if that is unknown. An earlier timestamp from a later read also counts as a change,
+// because Octavia's clock may have been set back.
 func (i *Inventory) saw(b *tree.Balancer, began time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -52,16 +56,16 @@ func (i *Inventory) saw(b *tree.Balancer, began time.Time) bool {
 	return b.UpdatedAt == e.updatedAt
 }
 
-// dropParts makes the next caller read the parts again.
+// invalidateChildren makes the next caller read the child resources again.
 func (e *entry) dropParts() {
 	e.validFrom = time.Now().Add(stampStep)
 	e.valid = false
 	e.validWhilePending = false
 }
 
-// Created adds a load balancer as Octavia has accepted it. An amphora is built in one flow, which ends with all parts
-// ACTIVE or the load balancer in ERROR (octavia/controller/worker/v2/tasks/database_tasks.py, MarkLBActiveInDB): its
-// members need no read.
+// Created stores a load balancer whose creation Octavia has just accepted. With the amphora provider it also caches the
+// members, which then need not be read: creation is one flow that ends with all child resources ACTIVE or the load
+// balancer in ERROR (octavia/controller/worker/v2/tasks/database_tasks.py, MarkLBActiveInDB).
 func (i *Inventory) Created(b tree.Balancer) {
 	i.Put(b)
 	members := map[string][]tree.Member{}
@@ -78,7 +82,7 @@ func (i *Inventory) Created(b tree.Balancer) {
 	}
 }
 
-// asCreated returns the members of a pool that has not changed since its load balancer was created; else nil.
+// unchangedInitialMembers returns the members with which a pool was created, or nil if the pool has changed since.
 func (e *entry) asCreated(pool *tree.Pool) []tree.Member {
 	members := e.created[pool.ID]
 	if pool.Provisioning != tree.Active || pool.UpdatedAt > e.createdAt || slices.Contains(e.written, pool.ID) || len(members) != len(pool.MemberIDs) ||
@@ -88,7 +92,8 @@ func (e *entry) asCreated(pool *tree.Pool) []tree.Member {
 	return members
 }
 
-// Wrote drops what is known of the parts of a load balancer, and of the members and the monitor of one pool ("": none).
+// Wrote invalidates the cached listeners and pools of a load balancer after a write. If poolID is not empty, it also
+// invalidates the members and health monitor of that pool.
 func (i *Inventory) Wrote(balancerID, poolID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -99,8 +104,8 @@ func (i *Inventory) Wrote(balancerID, poolID string) {
 	}
 }
 
-// WithParts returns a copy of a load balancer with its listeners, pools, members and monitors, which must not be
-// modified. It makes calls only for what has changed, is unfinished, or is in ERROR.
+// WithParts returns a copy of a load balancer with its listeners, pools, members and health monitors, which must not be
+// modified. It calls the API only for resources that have changed, or are in a PENDING or ERROR state.
 func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Balancer, error) {
 	whole := *b
 	if b.Provisioning == tree.PendingDelete {
@@ -128,7 +133,7 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	return &whole, nil
 }
 
-// keepParts remembers the parts that were read from validFrom on, unless the load balancer has changed meanwhile.
+// cacheChildren caches child resources that were read at validFrom or later, unless the load balancer has changed since.
 func (i *Inventory) keepParts(whole *tree.Balancer, now *parts, validFrom time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -143,13 +148,14 @@ func (i *Inventory) keepParts(whole *tree.Balancer, now *parts, validFrom time.T
 	case whole.Provisioning.Pending():
 		e.validWhilePending = true
 	case len(whole.Unsettled()) > 0:
-		e.dropParts() // a part may finish while the stamp stays
+		e.dropParts() // A child resource can change its state without changing the load balancer's updated_at.
 	default:
 		e.valid = true
 	}
 }
 
-// WithKnownParts returns copies of load balancers, with their parts where those need no call.
+// WithKnownParts returns copies of the load balancers, including their child resources if those are cached and current.
+// It makes no API call.
 func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -162,8 +168,8 @@ func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 	return all
 }
 
-// readParts reads the parts of a load balancer by themselves or, if many callers are waiting, with those of all others.
-// Either way the reads begin at validFrom or later.
+// readChildren reads the child resources of a load balancer. If many callers are waiting, it uses project-wide lists that
+// they share. In either case the reads begin no earlier than e.validFrom.
 func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts, error) {
 	priority, _ := cloud.PriorityOf(ctx)
 	i.addReader(priority, 1)
@@ -200,8 +206,8 @@ func (i *Inventory) readParts(ctx context.Context, id string, e *entry) (*parts,
 	return now, nil
 }
 
-// addReader changes the number of readers of a priority, and reports whether whole lists are cheaper than their single
-// reads.
+// addReader adds n to the number of readers with this priority. It reports whether there are so many that project-wide
+// lists take fewer API calls than separate reads for each load balancer.
 func (i *Inventory) addReader(priority cloud.Priority, n int) (many bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -209,8 +215,8 @@ func (i *Inventory) addReader(priority cloud.Priority, n int) (many bool) {
 	return i.readers[priority] > 1+len(i.entries)/listPage
 }
 
-// awaitList returns when the parts of all load balancers may be listed as of since, or ctx ends. An urgent caller does not
-// wait.
+// awaitList limits the rate of project-wide lists of child resources: it waits until the next list is due, or ctx is
+// done. It returns at once if the caller is urgent, or the cached list is no older than since.
 func (i *Inventory) awaitList(ctx context.Context, since time.Time) {
 	priority, hurry := cloud.PriorityOf(ctx)
 	if _, there := i.listeners.Peek(age(since)); there || priority == cloud.Urgent {
@@ -231,13 +237,14 @@ func (i *Inventory) awaitList(ctx context.Context, since time.Time) {
 	}
 }
 
-// partReader says which lists may serve the read of one load balancer.
+// readOptions determine whether the child resources of one load balancer are taken from project-wide lists.
 type partReader struct {
 	since        time.Time
 	shared, many bool
 }
 
-// readShared takes objects from a list of the whole project if that is new enough or worth reading, else from single.
+// readShared returns the objects with this key from a project-wide list, if that list is fresh enough or many callers
+// need it. Otherwise it calls readOne.
 func readShared[T any](ctx context.Context, r partReader, list *sharedread.Value[map[string][]T], key string, single func() ([]T, error)) ([]T, error) {
 	if _, there := list.Peek(age(r.since)); !r.shared || !there && !r.many {
 		return single()
@@ -246,7 +253,7 @@ func readShared[T any](ctx context.Context, r partReader, list *sharedread.Value
 	return all[key], err
 }
 
-// readPool reads the monitor of a pool, and its members unless they are known.
+// readPool reads the health monitor of a pool. It also reads the members, unless the caller passes them in.
 func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool, members []tree.Member) (err error) {
 	if pool.MonitorID != "" {
 		found, err := readShared(ctx, r, i.monitors, pool.MonitorID, func() ([]tree.Monitor, error) {
@@ -269,7 +276,7 @@ func (i *Inventory) readPool(ctx context.Context, r partReader, pool *tree.Pool,
 	return err
 }
 
-// unchanged returns the pool as it was read before, if its members and monitor still hold; else nil.
+// unchangedPool returns the cached version of a pool if its members and health monitor are still current, or nil.
 func (p *parts) unchanged(pool *tree.Pool) *tree.Pool {
 	if p == nil || p.pools[pool.ID] == nil {
 		return nil
@@ -282,7 +289,7 @@ func (p *parts) unchanged(pool *tree.Pool) *tree.Pool {
 	return known
 }
 
-// join returns each listener with its default pool, and the pools that are no listener's.
+// assemble returns the listeners, each with its default pool, and the pools that are not the default of any listener.
 func (p *parts) join() (listeners []tree.Listener, idle []tree.Pool) {
 	used := make(map[string]bool, len(p.pools))
 	listeners = slices.Clone(p.listeners)

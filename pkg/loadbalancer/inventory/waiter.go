@@ -18,13 +18,14 @@ import (
 // cloud.
 type Work = poll.OperationKind
 
-// The kinds of work.
+// These are the operations that a caller can wait for.
 const (
 	Create   Work = "create"
 	Change   Work = "change"
 	Delete   Work = "delete"
 	Failover Work = "failover"
-	// Unknown work was started by somebody else, or has been waited for before.
+	// Unknown is an operation whose start time is unknown: somebody else started it, or a caller has waited for it
+	// before.
 	Unknown Work = ""
 )
 
@@ -45,21 +46,21 @@ func (i *Inventory) newPoller() *poll.Poller[tree.Balancer] {
 	})
 }
 
-// Await returns the provisioning status of a load balancer as soon as it is not PENDING; tree.Deleted if it is gone.
-// One poller serves all callers.
+// Await waits until a load balancer is no longer in a PENDING state, and returns its provisioning status. It returns
+// tree.Deleted if the load balancer no longer exists. All callers share one poller.
 func (i *Inventory) Await(ctx context.Context, id string, kind Work) (tree.Provisioning, error) {
 	return i.AwaitSince(ctx, id, kind, time.Now())
 }
 
-// AwaitSince is Await for work that began earlier.
+// AwaitSince is like Await, for an operation that started at the earlier time began.
 func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began time.Time) (tree.Provisioning, error) {
 	now, err := i.poller.AwaitSince(ctx, id, kind, began, func(b tree.Balancer) bool { return !b.Provisioning.Pending() })
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		i.balancers.Remove(id)
-		i.FloatingIPs.Invalidate() // Neutron detaches those of its port
+		i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
 		return tree.Deleted, nil
-	case now.Provisioning == "": // no poll has answered
+	case now.Provisioning == "": // No poll has succeeded, so the status is unknown.
 		i.balancers.Invalidate()
 	default:
 		i.notePolled(&now, kind)
@@ -67,10 +68,10 @@ func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began 
 	return now.Provisioning, err
 }
 
-// notePolled puts the statuses that a poll has read into the list.
+// recordPollResult copies the polled statuses of a load balancer into the cached list.
 func (i *Inventory) notePolled(now *tree.Balancer, kind Work) {
 	if !i.saw(now, time.Time{}) {
-		i.balancers.Invalidate() // the poll is older than the list, or Octavia's clock was set back
+		i.balancers.Invalidate() // The poll result is older than the cached list, or Octavia's clock was set back.
 		return
 	}
 	if kind == Create && now.Provisioning == tree.Active {
@@ -87,7 +88,8 @@ func (i *Inventory) notePolled(now *tree.Balancer, kind Work) {
 	})
 }
 
-// readStatuses makes one call for the load balancers of the project: a list, or a read by id if there is only one.
+// readStatuses reads the statuses of the load balancers with one list call, and passes each to report. A single load
+// balancer, or one in another project, is read by ID.
 func (i *Inventory) readStatuses(ctx context.Context, ids []string, tell func(string, tree.Balancer, error)) error {
 	listed := map[string]tree.Balancer{}
 	if len(ids) > 1 {

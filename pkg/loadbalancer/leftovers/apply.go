@@ -19,7 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Cloud is what a clean-up needs of the cloud.
+// Cloud has the API calls that a cleanup needs.
 type Cloud interface {
 	cloudapi.Cloud
 	// PortAge returns the time since the port was created; cloud.ErrUnsupported if Neutron does not report it.
@@ -27,8 +27,8 @@ type Cloud interface {
 	DeletePort(ctx context.Context, id string) error
 }
 
-// ReadProject reads the project: six list calls. A cloud without Octavia has no load
-// balancers.
+// ReadProject reads the resources of the project with six list calls. A cloud without Octavia is treated as having no
+// load balancers.
 func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 	p.Balancers, err = c.LoadBalancers(ctx, cloudapi.BalancerQuery{})
 	without := errors.Is(err, cloud.ErrUnsupported)
@@ -55,24 +55,23 @@ func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 
 // Remover applies the steps of jobs. It is safe for concurrent use.
 type Remover struct {
-	// Allow, if set, is called last before each attempt at a step; an error ends the step.
+	// Allow, if set, is called immediately before each attempt to apply a step. If it returns an error, the step fails.
 	Allow func(context.Context, step.Step) error
 
 	cloud   Cloud
 	applier *apply.Applier
 }
 
-// NewRemover returns a Remover. It makes no call.
+// NewRemover returns a Remover. It makes no API call.
 func NewRemover(c Cloud) *Remover {
 	return &Remover{cloud: c, applier: &apply.Applier{Cloud: c, Inventory: inventory.New(c)}}
 }
 
-// Apply applies one step of a job and returns when it is done: for a load
-// balancer, when Octavia has finished. It returns nil for an object that is
-// deleted already, and an error for one that is in use since it was read.
+// Apply applies one step of a job, and waits until Octavia has finished any change to a load balancer. It returns nil if
+// the resource is already deleted, and an error if somebody has started to use the resource since it was read.
 func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 	if _, ok := s.(plan.DeleteFloatingIP); ok {
-		job.BalancerID = "" // an earlier step has deleted it
+		job.BalancerID = "" // An earlier step has already deleted the load balancer.
 	}
 	return r.applier.CleanUp(ctx, job.BalancerID, func(b *tree.Balancer) (step.Step, error) {
 		now, err := r.recheck(ctx, job, s, b)
@@ -98,7 +97,7 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 		}
 	case plan.SetPortGroups:
 		return onCurrentPort(ctx, r.cloud, s)
-	case DeleteStrayPort: // no plan of a Service has it, so the applier does not know it
+	case DeleteStrayPort: // The applier does not support this step, because reconciling a Service never needs it.
 		return nil, cloud.IgnoreNotFound(deleteStray(ctx, r.cloud, s))
 	}
 	update, _ := s.(plan.UpdateLoadBalancer)
@@ -112,8 +111,8 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	return s, nil
 }
 
-// checkUnattached returns nil if the floating IP is on no port, or still on that of the
-// deleted load balancer: somebody may have attached it elsewhere since it was read.
+// checkUnattached returns an error if somebody has attached the floating IP to another port or marked it as retained
+// since it was read. The floating IP may still be on vipPortID, the port of the deleted load balancer.
 func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	all, err := c.FloatingIPs(ctx, "")
 	if err != nil {
@@ -128,7 +127,8 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	return nil
 }
 
-// unlessRemarked returns the step; nil if the floating IP is gone, and an error if it is another cluster's by now.
+// recheckFloatingIPOwner returns the step if it can still be applied. It returns nil if the floating IP is deleted, and
+// an error if the floating IP now belongs to another cluster.
 func unlessRemarked(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (step.Step, error) {
 	all, err := c.FloatingIPs(ctx, "")
 	f := lists.First(all, func(f tree.FloatingIP) bool { return f.ID == s.ID })
@@ -141,9 +141,11 @@ func unlessRemarked(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (st
 	return s, nil
 }
 
-// onCurrentPort returns the step for the port as it is now; nil if the port or its groups are gone.
+// refreshPortStep updates the step with the port's current security groups and revision. It returns nil if the port is
+// deleted, or no longer has any of the groups to remove.
 func onCurrentPort(ctx context.Context, c Cloud, s plan.SetPortGroups) (step.Step, error) {
-	ports, err := c.Ports(ctx, time.Hour) // reflects every write; a port that changed is read again
+	// An old list is enough: the cache reflects this process's writes, and a port that has changed is read again.
+	ports, err := c.Ports(ctx, time.Hour)
 	if err != nil {
 		return nil, err
 	}

@@ -9,22 +9,21 @@ import (
 	"underlay/internal/lists"
 )
 
-// Cluster is one cluster that has something in a project.
+// Cluster summarizes the resources that one cluster has in a project.
 type Cluster struct {
-	// UID is "" for a cluster whose objects have only its name.
+	// UID is empty if the cluster's resources have only its name.
 	UID string
-	// Names are the --cluster-name values in its objects; usually one.
+	// Names are the --cluster-name values found on the cluster's resources. There is usually one.
 	Names                          []string
 	Balancers, FloatingIPs, Groups int
 }
 
-// Selector selects the cluster: by its ID, else by its name.
+// Selector returns a selector for the cluster's UID or, if it has none, for its name.
 func (c Cluster) Selector() Selector {
 	return Selector{UID: c.UID, Name: cmp.Or(c.Names...)}.Key()
 }
 
-// Clusters lists the clusters that have something in the project: those with an
-// identity first, each by name.
+// Clusters returns the clusters that have resources in the project, sorted by name. Clusters with a UID come first.
 func Clusters(p Project) []Cluster {
 	found, adopters := map[Selector]Cluster{}, findAdopters(p.Balancers)
 	note := func(m mark, count func(*Cluster)) {
@@ -54,7 +53,7 @@ func Clusters(p Project) []Cluster {
 	})
 }
 
-// clusters are those that the mark names: by their identities where it has any.
+// clusters returns a selector for each cluster UID on the resource or, if there is none, for its cluster name.
 func (m mark) clusters() []Selector {
 	if len(m.uids) == 0 && m.name != "" {
 		return []Selector{{Name: m.name}}

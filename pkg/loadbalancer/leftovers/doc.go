@@ -1,10 +1,11 @@
-// Package leftovers finds what a cluster left in a project, load balancers and
-// what belongs to them, and removes it: when the cluster is gone, nobody else does.
+// Package leftovers finds and removes the load balancers and related resources that a deleted cluster has left in a
+// project. For a running cluster, it finds the orphans: resources whose Service no longer exists.
 //
-// Of a cluster that still runs it finds the orphans: objects whose Service is gone.
+// By default, the package selects only resources that have the cluster's UID in their tags or description. Resources that
+// have only the cluster's name, such as those of kubernetes/cloud-provider-openstack, are selected on request. Resources
+// with another cluster's UID are never selected.
 //
-// By default it finds only objects that carry the cluster's identity. Objects that carry only its name, as those of
-// kubernetes/cloud-provider-openstack do, are found on request. Objects with another cluster's identity are never
-// selected. A name is not unique, so what serves a living server is spared unless that server is proven to be the
-// cluster's. What a remaining load balancer needs stays with it, and a floating IP that is kept is marked so.
+// Cluster names are not unique. A resource that matches only by name is therefore not deleted while it serves an existing
+// server, unless that server is proven to belong to the cluster. Resources that a remaining load balancer needs are not
+// deleted either. A retained floating IP gets a marker in its description.
 package leftovers

@@ -14,8 +14,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Project has the objects of a project. Listeners and Pools are those of all
-// load balancers; Balancers come without their parts.
+// Project holds the resources of an OpenStack project. Balancers have no child resources; the listeners and pools of all
+// load balancers are in Listeners and Pools.
 type Project struct {
 	Balancers   []tree.Balancer
 	Listeners   []tree.Listener
@@ -24,24 +24,27 @@ type Project struct {
 	Groups      []tree.SecurityGroup
 	Ports       []tree.Port
 
-	// ReadProject leaves the following empty, and the members of Pools nil.
+	// ReadProject does not fill in the following fields, or the members of Pools.
 
-	// Servers has the name of each living server by its ID. A server lives until it is deleted.
+	// Servers maps the ID of each existing server, whether or not it is running, to its name.
 	Servers map[string]string
 	// Stopped has the IDs of the servers that are shut off or shelved.
 	Stopped []string
-	// Created has the creation times of objects, members and servers; CIDRs has the prefixes of subnets. Both are by ID.
+	// Created has the creation times of resources, including members and servers. CIDRs has the prefixes of subnets. Both
+	// are keyed by ID.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
-	// Unread is why Created lacks a server, or CIDRs a subnet. A member may then seem to lead to a stranger's server.
+	// Unread is the read error that left a server out of Created or a subnet out of CIDRs. If it is set, a member may be
+	// wrongly matched to a server of another cluster.
 	Unread error
-	// Spared has the reason for each object that stays even if it is selected, by ID. See Spare.
+	// Spared maps the ID of each resource that must not be deleted, even if it is selected, to the reason. See Spare.
 	Spared map[string]string
-	// Keep has the reason for each floating IP that is marked as kept if it is selected, by ID. See Keep.
+	// Keep maps the ID of each floating IP that is marked as retained, instead of being deleted, to the reason. See the
+	// function Keep.
 	Keep map[string]string
 }
 
-// balancersWithParts returns the load balancers by name, each with its listeners and all its pools.
+// balancersWithChildren returns the load balancers with their listeners and all their pools, sorted by name.
 func (p Project) balancersWithParts() []tree.Balancer {
 	listeners, pools := map[string][]tree.Listener{}, map[string][]tree.Pool{}
 	for _, l := range p.Listeners {
@@ -62,47 +65,50 @@ func (p Project) balancersWithParts() []tree.Balancer {
 
 // Job is a chain of steps. If one fails, the rest of the job is skipped and other jobs continue.
 type Job struct {
-	// BalancerID is the load balancer that the steps change or delete, "" for none;
-	// Tags are those that it had, VIPPortID is its port.
+	// BalancerID is the load balancer that the steps change or delete, or "". VIPPortID is its VIP port, and Tags are the
+	// tags that it had when the project was read.
 	BalancerID, VIPPortID string
 	Tags                  []string
 	Steps                 []step.Step
 }
 
-// Kept is something that may belong to the cluster and is not removed; Left is true if it is nevertheless a leftover.
+// Kept describes a resource that may belong to the cluster but is not removed. Left is true if the resource still counts
+// as a leftover, which means that the cleanup is incomplete.
 type Kept struct {
 	What, Why string
 	Left      bool
-	// FloatingIP is true if it is a floating IP.
+	// FloatingIP is true if the resource is a floating IP.
 	FloatingIP bool
 }
 
-// Found is what is to be done, and what is left alone. The jobs of one kind are
-// independent; each kind is to wait for those before it.
+// Found has the cleanup jobs, and the resources that are not removed. The jobs in one field are independent of each
+// other, but must not start until the jobs in the preceding fields have finished.
 type Found struct {
-	// Shared change what stays. They remove orphans from load balancers, of whose owner a group may be the only
-	// evidence, and mark floating IPs as kept.
+	// Shared are the jobs that change resources which remain: they remove orphaned listeners from load balancers, and
+	// mark floating IPs as retained. They run first, because a security group may be the only evidence of who owns the
+	// listeners.
 	Shared []Job
-	// Ports remove groups from ports, with one write per port; Groups delete the groups. The load balancers may be the
-	// only evidence of who owns them.
+	// Ports are the jobs that remove security groups from ports, with one write per port. Groups are the jobs that delete
+	// the security groups. Both run before Balancers, because a load balancer may be the only evidence of who owns a
+	// group.
 	Ports, Groups        []Job
 	Balancers, Addresses []Job
 	Kept                 []Kept
 }
 
-// Phases returns the jobs by kind, in order.
+// Phases returns the jobs grouped into phases, in the order in which the phases must run.
 func (f Found) Phases() [][]Job {
 	return [][]Job{f.Shared, f.Ports, f.Groups, f.Balancers, f.Addresses}
 }
 
-// finder collects what is found.
+// finder collects the cleanup jobs for the selected cluster.
 type finder struct {
 	Project
 	selector     Selector
 	found        Found
-	deletedPorts map[string]bool // ports that are deleted with their load balancer
+	deletedPorts map[string]bool // IDs of the VIP ports that are deleted with their load balancers
 	adopters     adopters
-	// clusterNames are the --cluster-names of the cluster that is known by its identity.
+	// clusterNames are the --cluster-name values on the load balancers that have the selected cluster's UID.
 	clusterNames []string
 }
 
@@ -116,8 +122,8 @@ func newFinder(project Project, selector Selector) *finder {
 	return f
 }
 
-// Find lists what that cluster left. It is pure and sorted: the same project
-// gives the same list.
+// Find returns the jobs that remove the leftovers of the selected cluster. It makes no API calls, and the same input
+// always gives the same result in the same order.
 func Find(project Project, selector Selector) Found {
 	f, balancers := newFinder(project, selector), project.balancersWithParts()
 	for i := range balancers {
@@ -129,7 +135,7 @@ func Find(project Project, selector Selector) Found {
 	return f.found
 }
 
-// balancer decides about one load balancer.
+// planBalancer decides whether to delete a load balancer, remove only the cluster's listeners from it, or leave it alone.
 func (f *finder) balancer(b *tree.Balancer) {
 	m, parts := markOfBalancer(b), f.partsOf(b)
 	switch {
@@ -146,8 +152,8 @@ func (f *finder) balancer(b *tree.Balancer) {
 	case f.whySpared(b) != "":
 		f.removeFromShared(b, parts)
 	default:
-		// One without identity on a load balancer that has it was created by openstack-cloud-controller-manager, for
-		// the same Service.
+		// If the load balancer has a cluster UID and its floating IP has only the cluster name,
+		// openstack-cloud-controller-manager created the floating IP for the same Service.
 		f.delete(b, func(a *tree.FloatingIP) bool {
 			of := f.adopters.withAdopter(markOfFloatingIP(a))
 			return of.belongsTo(f.selector) || len(of.uids) == 0 && of.name != "" && of.name == m.name
@@ -155,14 +161,15 @@ func (f *finder) balancer(b *tree.Balancer) {
 	}
 }
 
-// generated reports whether a cluster created the load balancer, as opposed to a user who shared it with a Service.
+// createdByCluster reports whether any cluster created the load balancer, as opposed to a user who shared it with a
+// Service.
 func generated(b *tree.Balancer) bool {
 	named := strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || owner.IsTrialName(b.Name)
 	return named || describedMark(b.Description).name != ""
 }
 
-// delete removes a whole load balancer, then those of its floating IPs that are selected, so that a refused deletion
-// loses no address.
+// planBalancerDeletion adds a job that deletes a load balancer and then its selected floating IPs. In this order, no
+// address is lost if Octavia rejects the deletion.
 func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
 	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
 		plan.DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true},
@@ -175,7 +182,8 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 		if f.markKept(&address) {
 			continue
 		}
-		// Without a mark it cannot be identified after an interruption.
+		// Write the cluster UID into the description first, so that the floating IP is still found if the job is
+		// interrupted.
 		if m := markOfFloatingIP(&address); len(m.uids) == 0 && len(markOfBalancer(b).uids) > 0 {
 			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
@@ -187,13 +195,13 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
-// floatingIPs deletes the selected floating IPs that are attached to nothing.
+// planFloatingIPs adds the jobs that delete or retain the selected floating IPs. An attached floating IP is not deleted.
 func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
 		switch {
 		case !selected(&address):
-		case address.PortID != "" && f.deletedPorts[address.PortID]: // delete has decided
+		case address.PortID != "" && f.deletedPorts[address.PortID]: // planBalancerDeletion has handled this floating IP.
 		case f.markKept(&address):
 		case address.PortID == "":
 			if f.keepAddress(address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
@@ -206,7 +214,7 @@ func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
 	}
 }
 
-// groups removes the selected security groups from the ports that carry them, and deletes them.
+// planSecurityGroups adds the jobs that remove the selected security groups from their ports and delete them.
 func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {

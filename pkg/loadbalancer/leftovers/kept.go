@@ -13,7 +13,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// keep records a leftover that stays, and reports true, if there is a reason.
+// skipIfReason records that a leftover is not deleted, and returns true. If why is empty, it only returns false.
 func (f *finder) keep(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
@@ -21,7 +21,8 @@ func (f *finder) keep(what, why string) bool {
 	return why != ""
 }
 
-// keepAddress is keep for a floating IP.
+// skipFloatingIPIfReason records that a floating IP is not deleted, and returns true. If why is empty, it only returns
+// false.
 func (f *finder) keepAddress(address, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
@@ -29,7 +30,7 @@ func (f *finder) keepAddress(address, why string) bool {
 	return why != ""
 }
 
-// whySpared returns why a load balancer may not be deleted whole, or "".
+// protectionReason returns why a load balancer or one of its pools must not be deleted, or "".
 func (f *finder) whySpared(b *tree.Balancer) string {
 	why := f.Spared[b.ID]
 	for _, pool := range b.Pools {
@@ -38,8 +39,8 @@ func (f *finder) whySpared(b *tree.Balancer) string {
 	return why
 }
 
-// withoutSpared returns the parts without the Services that are spared, and why the first of those is. A spared pool
-// that names no Service keeps the Service for which the load balancer was created.
+// withoutProtected removes the Services that are protected from deletion (see Project.Spared) from p. It also returns the
+// reason for the first such Service. A protected pool that identifies no Service protects the load balancer's owner.
 func (f *finder) withoutSpared(b *tree.Balancer, p parts) (_ parts, why string) {
 	reasons := map[string]string{b.Name: f.Spared[b.ID]}
 	for _, pool := range b.Pools {
@@ -57,7 +58,7 @@ func (f *finder) withoutSpared(b *tree.Balancer, p parts) (_ parts, why string) 
 	return groupParts(b, func(service string) bool { return slices.Contains(p.services, service) && reasons[service] == "" }), why
 }
 
-// deleted returns the IDs of the load balancers, listeners and pools that have a step of deletion.
+// deletedIDs returns the IDs of the load balancers, listeners and pools that the jobs delete.
 func (f Found) deleted() sets.Set[string] {
 	ids := sets.New[string]()
 	for _, job := range slices.Concat(f.Shared, f.Balancers) {
@@ -81,16 +82,17 @@ func (f Found) KeptListeners(p Project) []tree.Listener {
 	return lists.Filter(p.Listeners, func(l tree.Listener) bool { return !deleted.HasAny(l.ID, l.BalancerID) })
 }
 
-// ListenerWith returns a listener that has the certificate, or nil. Octavia cannot repair a load balancer that refers to
-// a deleted certificate. Only IDs are compared: the host in a reference depends on the endpoint that was asked.
+// ListenerWith returns a listener that uses the certificate, or nil. Such a certificate must stay, because Octavia cannot
+// repair a load balancer that refers to a deleted certificate. Only IDs are compared, because the host in a reference
+// depends on the endpoint that returned it.
 func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener {
 	return lists.First(listeners, func(l tree.Listener) bool {
 		return slices.Contains(lists.Map(l.Settings.Refs(), path.Base), path.Base(certificate))
 	})
 }
 
-// neededGroups returns why security groups have to stay, by ID: a load balancer that stays has them on its port, or is
-// admitted to its members by them.
+// neededGroups maps the ID of each security group that has to stay to the reason. A group has to stay if a remaining load
+// balancer has it on its VIP port, or needs its rules to reach the members.
 func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
 	needed, deleted, index := map[string]string{}, f.found.deleted(), indexServers(f.Project)
 	for _, b := range lists.Pointers(f.balancersWithParts()) {
@@ -118,8 +120,8 @@ func isPoolOf(pool *tree.Pool, service owner.Service) bool {
 	return slices.ContainsFunc(servicesOf(pool.Tags, pool.Name), service.MatchesBalancerName)
 }
 
-// whyAwaited returns why a detached floating IP has to stay, or "": the load balancer of its Service was handed over
-// without an address.
+// handoverReason returns a reason not to delete an unattached floating IP if its Service's load balancer was handed over
+// to another cluster without a floating IP. Otherwise it returns "".
 func (f *finder) whyAwaited(address *tree.FloatingIP) string {
 	service, cluster := serviceOf(markOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
 	for _, b := range lists.Pointers(f.Balancers) {

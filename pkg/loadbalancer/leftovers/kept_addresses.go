@@ -10,8 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Keep returns the value for Project.Keep: the floating IPs that another cluster asks for and, with a reason for all,
-// every other one too. It is pure.
+// Keep returns the value for Project.Keep: the floating IPs to retain because another cluster requests them. If
+// reasonForAll is not empty, all other floating IPs are retained with that reason. Keep makes no API calls.
 func Keep(p Project, owners Owners, all string) map[string]string {
 	reasons := map[string]string{}
 	for _, address := range p.FloatingIPs {
@@ -24,8 +24,9 @@ func Keep(p Project, owners Owners, all string) map[string]string {
 	return reasons
 }
 
-// markKept adds the job that marks a selected floating IP as kept, and reports true, if it is to be kept. One that has
-// only the cluster's name is marked only where it would otherwise be deleted: it may be another cluster's.
+// planRetention adds a job that marks a floating IP as retained if it is in Project.Keep, and reports whether it added
+// the job. A floating IP that matches only by cluster name may belong to another cluster, so it is marked only if it
+// would otherwise be deleted.
 func (f *finder) markKept(address *tree.FloatingIP) bool {
 	m := markOfFloatingIP(address)
 	identified := len(f.adopters.withAdopter(m).uids) > 0
@@ -43,13 +44,13 @@ func (f *finder) markKept(address *tree.FloatingIP) bool {
 	return true
 }
 
-// noteKept lists the cluster's floating IPs that are marked as kept.
+// reportRetained adds the cluster's floating IPs that are already marked as retained to Found.Kept.
 func (f *finder) noteKept() {
 	for _, address := range f.FloatingIPs {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !describedMark(owner.AsCreated(address.Description)).belongsTo(f.selector) {
 			continue
 		}
-		// The description does not record why the address was kept.
+		// The description does not record why the floating IP was retained, so the message cannot say.
 		why := "it is marked as kept for Service " + owner.ServiceOfDescription(address.Description)
 		if owner.WasReplaced(address.Description) {
 			why = "kept by the handover that replaced it"
@@ -60,7 +61,7 @@ func (f *finder) noteKept() {
 			why += ", and " + needed
 		case f.selector.UID != "" && owner.DescribedCluster(address.Description) == f.selector.UID:
 			why += ". If you no longer need it, run: openstack floating ip delete " + address.Address
-		default: // another cluster may have the same name
+		default: // Do not suggest deletion, because the floating IP may belong to another cluster with the same name.
 			why += ". To look up its owner, run: openstack floating ip show " + address.Address
 		}
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: why})

@@ -13,17 +13,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Running is a cluster that still runs, with all its Services. They must be read after the project.
+// Running describes a running cluster with all its Services. The Services must be read after the project's resources.
 type Running struct {
-	// Cluster may lack its name.
+	// Cluster identifies the cluster. Its Name may be empty.
 	owner.Cluster
 	Services []*v1.Service
-	// ByName: no other cluster of the project has that name.
+	// ByName is true if no other cluster in the project has the same name, so resources may be selected by name alone.
 	ByName bool
 }
 
-// FindOrphans returns the orphans of a running cluster, and the jobs that remove those other than certificates. Beyond
-// assign.Orphans it sees what the cluster adopted without marking it. It is pure.
+// FindOrphans returns the orphans of a running cluster, and the jobs that remove all of them except certificates. Unlike
+// assign.Orphans, it also finds resources that the cluster has adopted without tagging them. It makes no API calls.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
 	f := newFinder(project, Selector{UID: r.UID})
 	if names := lists.Unique(f.clusterNames); len(names) == 1 {
@@ -33,7 +33,8 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 		f.selector.Name = r.Name
 	}
 	orphans := assign.Orphans(r.Cluster, r.Services, f.marked(r, certificates))
-	is := map[[2]string]bool{} // by kind and ID; listeners by ID and tag
+	// The keys are {kind, ID} or, for listeners, {load balancer ID, Service tag}.
+	is := map[[2]string]bool{}
 	for _, o := range orphans {
 		is[[2]string{o.Kind, o.ID}], is[[2]string{o.ID, o.Name}] = true, true
 	}
@@ -62,7 +63,7 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	return slices.DeleteFunc(orphans, inUse), f.found
 }
 
-// removeOrphanedParts removes the parts of vanished Services from a load balancer that stays.
+// removeOrphanedChildren adds a job that removes the listeners, pools and tags of deleted Services from a load balancer.
 func (f *finder) removeOrphanedParts(b *tree.Balancer, p parts) {
 	p, spared := f.withoutSpared(b, p)
 	f.keep("a listener on load balancer "+b.Label(), spared)
@@ -71,7 +72,8 @@ func (f *finder) removeOrphanedParts(b *tree.Balancer, p parts) {
 	}
 }
 
-// marked returns the objects of the project, with the cluster's mark on those that are its own by adoption or by name.
+// objectsWithClusterTag returns copies of the project's resources for assign.Orphans. It adds the cluster UID to the tags
+// or description of each resource that belongs to the cluster by adoption or by name.
 func (f *finder) marked(r Running, certificates []tree.Certificate) assign.Objects {
 	in := assign.Objects{Balancers: f.balancersWithParts(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {

@@ -14,35 +14,41 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// Witness is what Kubernetes tells of the selected cluster or of another one. Any field may be empty.
+// Witness is the evidence from the Kubernetes API of the selected cluster or of another cluster. Any field may be empty.
 type Witness struct {
-	// Nodes are the servers of the selected cluster.
+	// Nodes are the server IDs of the selected cluster's nodes.
 	Nodes sets.Set[string]
-	// OtherNodes and OtherServices are those of a cluster that is to stay.
+	// OtherNodes and OtherServices belong to another cluster, whose resources must not be deleted.
 	OtherNodes    sets.Set[string]
 	OtherServices []*v1.Service
-	// OtherNodesErr and OtherServicesErr are why those could not be read. Any may then exist.
+	// OtherNodesErr and OtherServicesErr are the errors from reading OtherNodes and OtherServices. After an error, the
+	// other cluster must be assumed to have any node or Service.
 	OtherNodesErr, OtherServicesErr error
 }
 
-// Owners tells the living servers of the selected cluster from those of others.
+// Owners says which existing servers belong to the selected cluster, and which to other clusters.
 type Owners struct {
-	// Own are proven to be the cluster's, and Others to be another cluster's. A server may be in neither set.
+	// Own has the servers that are proven to belong to the selected cluster, and Others has the servers of other
+	// clusters. A server may be in neither set.
 	Own, Others sets.Set[string]
-	// Twins: the name selects load balancers of two clusters, and the living one could pass for the selected one.
+	// Twins is true if the cluster name matches the load balancers of two clusters, so that a running cluster could be
+	// mistaken for the selected one.
 	Twins bool
-	// Unread is a read that has failed, and could have shown any server to be another cluster's. Only nodes are Own then.
+	// Unread is the error of a failed read that might have shown a server to belong to another cluster. If it is set, Own
+	// has only the servers in Witness.Nodes.
 	Unread error
 
 	witness Witness
 }
 
-// Foreign reports whether a living server counts as a stranger's. It does until it is proven to be the cluster's.
+// Foreign reports whether a server is treated as belonging to another cluster. That is true of every server that is not
+// proven to belong to the selected cluster.
 func (o Owners) Foreign(server string) bool { return !o.Own.Has(server) }
 
 var errMembersUnread = errors.New("the members of a pool could not be read")
 
-// FindOwners sorts the living servers. Nodes weigh more than security groups, and those more than members. It is pure.
+// FindOwners determines which cluster each existing server belongs to. Being a node is the strongest evidence, followed
+// by having a cluster's security group, and then by being a pool member. FindOwners makes no API calls.
 func FindOwners(p Project, selector Selector, w Witness) Owners {
 	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, witness: w}
 	if selector == (Selector{}) {
@@ -50,7 +56,8 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	}
 	lives := Lives(p)
 	names := sets.New(newFinder(p, selector).clusterNames...).Insert(selector.Name)
-	var identified, named Life // of other clusters
+	// These collect the servers of the other clusters, with and without a cluster UID.
+	var identified, named Life
 	for cluster, life := range lives {
 		switch {
 		case cluster.UID != "" && cluster.UID != selector.UID:
@@ -63,14 +70,15 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || identified.Unread || named.Unread {
 		o.Unread = cmp.Or(o.Unread, errMembersUnread)
 	}
-	// A port can outlive its server with the cluster's groups on it, so an heir is no proof.
+	// A port can outlive its server and keep the cluster's security groups. The groups therefore prove nothing about a
+	// newer server that has reused a member's address.
 	traced := life.Members.Difference(identified.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
 	if o.Unread != nil {
 		traced = nil
 	}
 	if selector.UID == "" {
 		if life.Servers().Intersection(nodes).Len() == 0 {
-			nodes = nil // the witness is an unrelated cluster
+			nodes = nil // The nodes were read from an unrelated cluster.
 		}
 		if nodes.Len() > 0 || !p.namedAfter(traced, selector.Name) {
 			traced = nil
@@ -83,7 +91,8 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	return o
 }
 
-// whyAskedFor names the Service of the cluster that stays which asks for an address, or returns "".
+// describeRequester returns a message that says which Service of the other cluster requests an address, or "" if none
+// does.
 func (o Owners) whyAskedFor(address string) string {
 	user := lists.Find(o.witness.OtherServices, func(service *v1.Service) bool {
 		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address)
@@ -94,7 +103,8 @@ func (o Owners) whyAskedFor(address string) string {
 	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
 }
 
-// whyMayBeUsed returns why any Service of the cluster that stays may use an object, or "".
+// unknownUsageReason returns a reason not to delete resources if the Services of the other cluster could not be read.
+// Otherwise it returns "".
 func (o Owners) whyMayBeUsed() string {
 	if o.witness.OtherServicesErr == nil {
 		return ""
@@ -102,13 +112,15 @@ func (o Owners) whyMayBeUsed() string {
 	return "a Service of the cluster in your kubeconfig may use it: " + o.witness.OtherServicesErr.Error()
 }
 
-// namedAfter reports whether each server has the cluster's name in its own. The default name is evidence of nothing.
+// serversNamedAfter reports whether the name of every server contains the cluster name. It returns false for the default
+// cluster name, which proves nothing.
 func (p Project) namedAfter(servers sets.Set[string], cluster string) bool {
 	lacksName := func(server string) bool { return !strings.Contains(server, cluster) }
 	return cluster != "kubernetes" && !slices.ContainsFunc(p.ServerNames(servers), lacksName)
 }
 
-// hasTwins reports whether two pools with the cluster's name have members, but no living server in common.
+// nameMatchesTwoClusters reports whether two clusters appear to use the selected name: two pools with that cluster name
+// have members, but no existing server in common.
 func (p Project) hasTwins(cluster Selector) bool {
 	var pools []sets.Set[string]
 	var largest sets.Set[string]
@@ -128,14 +140,14 @@ func (p Project) hasTwins(cluster Selector) bool {
 	return slices.ContainsFunc(pools, func(servers sets.Set[string]) bool { return servers.Intersection(largest).Len() == 0 })
 }
 
-// ServerNames returns the names of living servers, sorted.
+// ServerNames returns the sorted names of the servers with these IDs.
 func (p Project) ServerNames(servers sets.Set[string]) []string {
 	names := lists.Map(servers.UnsortedList(), func(id string) string { return p.Servers[id] })
 	slices.Sort(names)
 	return names
 }
 
-// DescribeServers is "5 servers: a, b, c, and 2 more".
+// DescribeServers returns a summary such as "5 servers: a, b, c, and 2 more".
 func (p Project) DescribeServers(servers sets.Set[string]) string {
 	return step.Count(servers.Len(), "server") + ": " + strings.Join(lists.Abridged(p.ServerNames(servers), 3), ", ")
 }

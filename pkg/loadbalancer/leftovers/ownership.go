@@ -12,13 +12,13 @@ import (
 
 // Selector selects a cluster. Either field may be empty, not both.
 type Selector struct {
-	// UID is the identity: the UID of the kube-system namespace.
+	// UID identifies the cluster. It is the UID of the kube-system namespace.
 	UID string
-	// Name also selects objects without an identity that are named after this --cluster-name.
+	// Name additionally selects the resources that have no cluster UID but have this --cluster-name.
 	Name string
 }
 
-// Key returns the selector by which Lives knows the cluster: the ID alone, if there is one.
+// Key returns the cluster's key in the map that Lives returns: the UID alone if there is one, or else the name.
 func (s Selector) Key() Selector {
 	if s.UID != "" {
 		s.Name = ""
@@ -26,14 +26,14 @@ func (s Selector) Key() Selector {
 	return s
 }
 
-// mark is the owner of an object by its tags, name and description: cluster UIDs, the
-// cluster's name, and the Service as namespace/name.
+// ownerInfo is the owner of a resource according to its tags, name and description: the cluster UIDs, the cluster name,
+// and the Service as namespace/name.
 type mark struct {
 	uids          []string
 	name, service string
 }
 
-// belongsTo reports whether the object is that cluster's.
+// belongsTo reports whether the resource belongs to the cluster. The name is compared only if the resource has no UID.
 func (m mark) belongsTo(cluster Selector) bool {
 	if len(m.uids) > 0 {
 		return cluster.UID != "" && slices.Contains(m.uids, cluster.UID)
@@ -41,7 +41,7 @@ func (m mark) belongsTo(cluster Selector) bool {
 	return cluster.Name != "" && m.name == cluster.Name
 }
 
-// identities are the clusters in tags, else in the description.
+// clusterUIDs returns the cluster UIDs in the tags or, if there are none, the UID in the description.
 func identities(tags []string, description string) []string {
 	uids := lists.Map(tags, func(tag string) string { return owner.TaggedCluster([]string{tag}) })
 	uids = lists.Filter(uids, func(uid string) bool { return uid != "" })
@@ -55,7 +55,7 @@ func markOfBalancer(b *tree.Balancer) mark {
 	return mark{uids: identities(b.Tags, b.Description), name: cmp.Or(owner.ClusterOfBalancerName(b.Name), describedMark(b.Description).name)}
 }
 
-// describedMark returns the mark in a description.
+// ownerFromDescription parses the owner of a resource from its description.
 func describedMark(description string) mark {
 	name, service := owner.ParseDescription(description)
 	return mark{uids: identities(nil, description), name: name, service: service}
@@ -75,14 +75,15 @@ func markOfGroup(g *tree.SecurityGroup) mark {
 	return describedMark(g.Description)
 }
 
-// servicesOf is owner.ServicesOfPart without legacy names, which name no cluster.
+// servicesOf returns the generated Service names in the tags or name of a resource. It omits legacy names, which contain
+// no cluster name.
 func servicesOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
 }
 
-// adopters are the clusters that adopted load balancers, by Service name; a name that two load balancers or two
-// clusters have maps to none. The related objects that kubernetes/cloud-provider-openstack created carry no identity,
-// and belong to the adopter.
+// adopters maps the generated name of a Service to the UID of the cluster that has adopted its load balancer. A name that
+// occurs on two load balancers or in two clusters maps to nil. The floating IPs and security groups that
+// kubernetes/cloud-provider-openstack created have no cluster UID, and belong to the adopting cluster.
 type adopters map[string][]string
 
 func findAdopters(balancers []tree.Balancer) adopters {
@@ -103,7 +104,7 @@ func findAdopters(balancers []tree.Balancer) adopters {
 	return h
 }
 
-// withAdopter adds to a mark without identity the identity of the cluster that owns the Service's load balancer.
+// withAdopter fills in a missing cluster UID with the UID of the cluster that owns the Service's load balancer.
 func (a adopters) withAdopter(m mark) mark {
 	if len(m.uids) == 0 && m.name != "" && m.service != "" {
 		m.uids = a[owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))]

@@ -14,24 +14,28 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Life is what objects show of a cluster's age and of its living servers. The sets hold server IDs.
+// Life is the evidence of whether a cluster still exists: the age of its resources, and the existing servers that they
+// refer to. The sets hold server IDs.
 type Life struct {
-	// Created is when the oldest object was created; zero if the cloud does not tell.
+	// Created is when the oldest resource was created, or zero if the cloud does not report it.
 	Created time.Time
-	// Members are the servers to which members lead. Carriers have a security group of the cluster on a port.
+	// Members are the servers behind the cluster's pool members. Carriers are the servers that have one of the cluster's
+	// security groups on a port.
 	Members, Carriers sets.Set[string]
-	// Heirs are younger than the member that leads to them: they got the address of a deleted server.
+	// Heirs are the servers that have a member's address but are newer than the member. They have reused the address of a
+	// deleted server.
 	Heirs sets.Set[string]
-	// HadServers: there is a member or a security group, so no living server is a sign of death.
+	// HadServers is true if the cluster has a member or a security group. Finding no server then suggests that the
+	// cluster was deleted.
 	HadServers bool
-	// Unread: the members of a pool could not be read.
+	// Unread is true if the members of a pool could not be read.
 	Unread bool
 }
 
-// Servers returns the cluster's living servers.
+// Servers returns the IDs of the cluster's existing servers.
 func (l Life) Servers() sets.Set[string] { return l.Members.Union(l.Carriers) }
 
-// served returns the servers that get traffic.
+// backendServers returns the servers that receive traffic from the load balancers.
 func (l Life) served() sets.Set[string] { return l.Members.Union(l.Heirs) }
 
 func (l Life) plus(other Life) Life {
@@ -47,7 +51,8 @@ func (l Life) plus(other Life) Life {
 	return l
 }
 
-// Lives returns the Life of each cluster, by Cluster.Selector.
+// Lives returns, for each cluster in the project, the evidence of whether it still exists. The keys are the values of
+// Cluster.Selector.
 func Lives(p Project) map[Selector]Life {
 	lives, adopters, index := map[Selector]Life{}, findAdopters(p.Balancers), indexServers(p)
 	add := func(m mark, life Life) {
@@ -71,8 +76,8 @@ func Lives(p Project) map[Selector]Life {
 	return lives
 }
 
-// markOfPool is the mark of the load balancer, unless the pool is of a Service that only shares the load balancer. Such
-// a pool has no more than a cluster's name.
+// ownerOfPool returns the owner of the pool's load balancer, unless the pool belongs to a guest Service. For a guest's
+// pool, only the cluster name is known.
 func markOfPool(b *tree.Balancer, pool *tree.Pool) mark {
 	services := servicesOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
@@ -81,14 +86,14 @@ func markOfPool(b *tree.Balancer, pool *tree.Pool) mark {
 	return mark{name: owner.ClusterOfBalancerName(services[0])}
 }
 
-// serverIndex finds the living servers behind members and security groups.
+// serverIndex finds the existing servers that are pool members or have a security group.
 type serverIndex struct {
 	created   map[string]time.Time
 	cidrs     map[string]netip.Prefix
 	byAddress map[string][]*tree.Port
 	byPair    map[netip.Prefix][]*tree.Port
-	networkOf map[string]string           // by subnet
-	carriers  map[string]sets.Set[string] // by security group
+	networkOf map[string]string           // subnet ID to network ID
+	carriers  map[string]sets.Set[string] // security group ID to server IDs
 }
 
 func indexServers(p Project) *serverIndex {
@@ -139,10 +144,11 @@ func (x *serverIndex) ofPool(b *tree.Balancer, pool *tree.Pool) Life {
 	return life
 }
 
-// portsOf returns the ports that have a member's address, or else a pod CIDR with it. Networks may overlap, so the
-// member's subnet decides, unless the address lies outside and is reached through a router.
+// portsOf returns the server ports that have a member's address as a fixed IP or, failing that, in an allowed address
+// pair such as a pod CIDR. Networks may overlap, so only ports in the member's network count, unless the address is
+// outside the member's subnet and is reached through a router.
 func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
-	address, _ := netip.ParseAddr(member) // no prefix contains an invalid one
+	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]
 	if len(ports) == 0 {
 		for prefix, allowing := range x.byPair {

@@ -12,16 +12,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// parts are the parts of a load balancer, grouped by owner.
+// selectedChildren has the listeners and pools of the Services that are selected for removal from a load balancer.
 type parts struct {
 	listeners []tree.Listener
 	pools     []tree.Pool
-	services  []string // ours, by the names of their load balancers
-	others    []string // Services of other clusters
+	services  []string // generated names of the selected Services
+	others    []string // generated names of all other Services on the load balancer
 }
 
-// partsOf returns the Services on a load balancer, with their listeners and pools. Their names contain only the
-// cluster's name; if the selector has none, it is taken from a load balancer that the cluster owns.
+// childrenOfCluster returns the selected cluster's Services on a load balancer, with their listeners and pools. They are
+// matched by cluster name, because their tags contain no UID. If the selector has no name, the name is taken from the
+// load balancer, provided that the cluster owns it.
 func (f *finder) partsOf(b *tree.Balancer) parts {
 	names, own := f.names(b), markOfBalancer(b).belongsTo(f.selector)
 	var repeated []string
@@ -33,7 +34,8 @@ func (f *finder) partsOf(b *tree.Balancer) parts {
 	})
 }
 
-// groupParts sorts the parts of a load balancer by whether all their Services are ours.
+// selectChildren splits the Services on a load balancer by isSelected, and collects the listeners and pools that only
+// selected Services use.
 func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
 	var p parts
 	note := func(names []string) (all bool) {
@@ -62,7 +64,7 @@ func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
 	return p
 }
 
-// names are the cluster names that mean the cluster on this load balancer.
+// clusterNamesOn returns the cluster names that identify the selected cluster on this load balancer.
 func (f *finder) names(b *tree.Balancer) []string {
 	m := markOfBalancer(b)
 	var names []string
@@ -75,7 +77,7 @@ func (f *finder) names(b *tree.Balancer) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
-// soleName is the cluster name that all Services in the tags have, or "".
+// commonClusterName returns the cluster name that all Service tags have in common, or "".
 func soleName(tags []string) string {
 	if names := lists.Unique(lists.Map(servicesOf(tags, ""), owner.ClusterOfBalancerName)); len(names) == 1 {
 		return names[0]
@@ -83,8 +85,8 @@ func soleName(tags []string) string {
 	return ""
 }
 
-// removeFromShared removes the cluster's listeners, pools and tags from a load balancer
-// that others use, too. One that the cluster created is still a leftover.
+// removeFromShared adds a job that removes the cluster's listeners, pools and tags from a shared load balancer. If the
+// cluster created the load balancer, it is still reported as a leftover.
 func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
 	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
 	if len(p.others) > 0 {
@@ -103,7 +105,8 @@ func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
 	}
 }
 
-// removal returns the job that removes our parts, then the tags of their Services and moreTags.
+// removalJob returns a job that deletes the selected listeners and pools, and then removes their Services' tags and
+// moreTags from the load balancer.
 func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 	job := Job{BalancerID: b.ID, Tags: b.Tags}
 	for _, l := range p.listeners {
@@ -119,8 +122,8 @@ func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 	return job
 }
 
-// sharedClusterName returns the cluster name if the load balancer is user-created and serves Services of a cluster with
-// that name. Nothing on it identifies the cluster.
+// sharedClusterName returns a name of the selected cluster if a load balancer without a cluster UID has Services with
+// that cluster name. Otherwise it returns "". The name alone does not prove that the Services belong to the cluster.
 func (f *finder) sharedClusterName(m mark, p parts) string {
 	if len(m.uids) > 0 {
 		return ""

@@ -13,8 +13,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Spare returns the value for Project.Spared: the objects without a cluster's ID that others may need, and the floating
-// IPs that another cluster asks for, or may ask for. It is pure.
+// Spare returns the value for Project.Spared: the resources that are protected from deletion. These are the resources
+// without a cluster UID that another cluster may need, and the floating IPs that another cluster requests or may request.
+// Spare makes no API calls.
 func Spare(p Project, owners Owners) map[string]string {
 	s := &sparing{
 		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
@@ -32,16 +33,18 @@ func Spare(p Project, owners Owners) map[string]string {
 	return s.reasons
 }
 
+// protectionSearch collects the resources that must not be deleted because another cluster may need them.
 type sparing struct {
 	Project
 	owners  Owners
 	index   *serverIndex
 	reasons map[string]string
-	// sharedNames are the cluster names of what is spared.
+	// sharedNames are the cluster names on protected resources. Another cluster may be using these names.
 	sharedNames sets.Set[string]
-	// kept and free are the Services that have something spared and something not, by the names of their load balancers.
+	// protected has the generated names of the Services with a protected resource, and deletable has the names of the
+	// Services with an unprotected resource. A Service can be in both sets.
 	kept, free sets.Set[string]
-	// unread are the Services whose members could not be read.
+	// unreadable has the Services whose members could not be read.
 	unread sets.Set[string]
 }
 
@@ -72,7 +75,8 @@ func (s *sparing) balancer(b *tree.Balancer) {
 	s.note(b.ID, why, m.name, b.Name)
 }
 
-// note records why an object of some Services is spared; "" if it is not.
+// record stores why a resource of the given Services is protected from deletion. An empty reason means that the resource
+// may be deleted.
 func (s *sparing) note(id, why, cluster string, services ...string) {
 	if why == "" {
 		s.free.Insert(services...)
@@ -83,8 +87,8 @@ func (s *sparing) note(id, why, cluster string, services ...string) {
 	s.kept.Insert(services...)
 }
 
-// poolReason returns why a pool without a cluster's ID is spared, or "". On a load balancer that has an ID, a server
-// that only inherited a member's address is no reason.
+// poolProtectionReason returns why a pool without a cluster UID must not be deleted, or "". If the load balancer has a
+// cluster UID, newer servers that have only reused a member's address are ignored.
 func (s *sparing) poolReason(b *tree.Balancer, life Life) string {
 	if life.Unread {
 		return onlyByName + "its members could not be read"
@@ -103,7 +107,8 @@ func (s *sparing) serves(strangers sets.Set[string]) string {
 	return onlyByName + "it serves " + s.DescribeServers(strangers) + ". They may belong to another cluster"
 }
 
-// group spares a group on the servers of others, unless the load balancer of its Service is free to go.
+// checkSecurityGroup protects a security group that is used by servers which may belong to another cluster, unless the
+// load balancer of its Service may be deleted.
 func (s *sparing) group(group *tree.SecurityGroup) {
 	m := markOfGroup(group)
 	if len(m.uids) > 0 || m.name == "" {
@@ -129,8 +134,8 @@ func (s *sparing) floatingIP(address *tree.FloatingIP) {
 	}
 }
 
-// userOf returns the Service that names a load balancer or shows its floating IP, or nil. Without members to tell whose
-// the load balancer is, a Service of its name counts too.
+// serviceUsing returns the Service that refers to a load balancer or has its floating IP in the status, or nil. If the
+// load balancer has no members that could identify its cluster, a Service with a matching name also counts.
 func (p Project) userOf(b *tree.Balancer, services []*v1.Service) *v1.Service {
 	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
 	public := lists.First(p.FloatingIPs, b.Behind)
@@ -141,8 +146,8 @@ func (p Project) userOf(b *tree.Balancer, services []*v1.Service) *v1.Service {
 	})
 }
 
-// NamesOnly reports whether a cluster name selects load balancers, and all are of the cluster with these nodes and
-// Services.
+// NamesOnly reports whether a cluster name is unambiguous: it matches at least one load balancer, and all matching load
+// balancers belong to the cluster that has these nodes and Services.
 func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
 	index, found := indexServers(p), false
 	for _, b := range lists.Pointers(p.balancersWithParts()) {

@@ -12,15 +12,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// vipDevice is the prefix of a VIP port's device id; the id of its load balancer follows.
+// vipDevicePrefix is the prefix of a VIP port's device ID. The load balancer's ID follows it.
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip.
 const vipDevice = "lb-"
 
-// strayAge is the minimum age of a stray port: Octavia creates the port before its load balancer is visible.
+// minStrayPortAge is how old a VIP port without a load balancer must be before it is deleted. Octavia creates the port
+// before its load balancer becomes visible.
 const strayAge = 10 * time.Minute
 
-// DeleteStrayPort deletes a VIP port whose load balancer was never created: Octavia leaves one behind for each creation
-// that it refuses, and the port keeps its subnet from being deleted. It carries no owner but the project.
+// DeleteStrayPort deletes a VIP port whose load balancer was never created. Octavia leaves such a port behind whenever it
+// rejects a creation, and the port prevents the deletion of its subnet. Nothing on the port identifies a cluster.
 type DeleteStrayPort struct{ PortID, NetworkID, Address, BalancerID string }
 
 func (s DeleteStrayPort) String() string {
@@ -45,8 +46,9 @@ func StrayPorts(p Project) []DeleteStrayPort {
 	return strays
 }
 
-// createdByOctavia reports whether a provider has marked the port as its own. ovn does so in its newer releases
-// (ovn_octavia_provider/helper.py, create_vip_port); the name tells its ports from a port that a user has supplied.
+// createdByOctavia reports whether an Octavia provider created the port, based on its device owner. Newer releases of ovn
+// set the device owner too (ovn_octavia_provider/helper.py, create_vip_port); there, the name distinguishes the
+// provider's ports from user-created ports.
 func createdByOctavia(port tree.Port) bool {
 	if port.DeviceOwner == "ovn-lb:vip" {
 		return strings.HasPrefix(port.Name, tree.OVNPort)
@@ -54,14 +56,16 @@ func createdByOctavia(port tree.Port) bool {
 	return port.DeviceOwner == "Octavia"
 }
 
-// MayBeOf reports whether the port may come from that cluster: no other cluster has a load balancer on its network.
+// MayBeOf reports whether the port may have been created for the cluster, which is assumed if no other cluster has a load
+// balancer on the port's network.
 func (s DeleteStrayPort) MayBeOf(p Project, cluster Selector) bool {
 	return cluster != Selector{} && !slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool {
 		return b.VIP.NetworkID == s.NetworkID && generated(&b) && !markOfBalancer(&b).belongsTo(cluster)
 	})
 }
 
-// deleteStray checks again first, since the load balancer may not be fully created yet.
+// deleteStrayPort deletes the port after checking that it is old enough and still has no load balancer, because Octavia
+// may still have been creating the load balancer when the port was listed.
 func deleteStray(ctx context.Context, c Cloud, s DeleteStrayPort) error {
 	age, err := c.PortAge(ctx, s.PortID)
 	if err != nil {

@@ -1,62 +1,64 @@
-// Package address decides what becomes of an address: a floating IP, a VIP of either family, or a user's port. It is pure.
+// Package address decides whether an address is attached, detached, retained or released. An address is a floating IP, a
+// VIP of either IP family, or a user-created port. The package makes no API calls.
 //
-// Addresses are held by groups. A group is the Services of one load balancer, and a lone Service is a group of one.
-// Package assign ranks the claims of all Services, the table here gives each address its fate, and package plan turns
-// fates into steps.
+// An address belongs jointly to all Services that share a load balancer. Package assign ranks the claims of all Services,
+// this package selects an action for each address, and package plan turns the actions into API calls.
 package address
 
-// Place is where an address leads, as one group sees it.
+// Attachment says what an address is attached to, from the point of view of one Service.
 type Place int
 
 const (
-	// Idle leads nowhere.
+	// Unattached means that the address is not in use.
 	Idle Place = iota
-	// Attached leads to the group's load balancer.
+	// Attached means that the address is attached to the Service's load balancer.
 	Attached
-	// Vacated leads to a load balancer or a port that its last Service is leaving.
+	// Vacated means that the address is attached to a load balancer or port that its last Service is leaving.
 	Vacated
-	// Elsewhere leads to anything else.
+	// Elsewhere means that the address is attached to any other port.
 	Elsewhere
 )
 
-// Facts are all that the fate of an address depends on.
+// Facts are the inputs from which ActionFor selects the action for an address.
 type Facts struct {
 	Place Place
-	// Denied: another group has a better claim, or cloud.conf forbids the address.
+	// Denied is true if a Service on another load balancer has a better claim, or cloud.conf forbids the address.
 	Denied bool
-	// Chosen: the group is to be reached at the address. Early: its load balancer is not ready for that.
+	// Chosen is true if the address is selected for the load balancer. NotReady is true if the load balancer is not ready
+	// for the selected address yet.
 	Chosen, Early bool
-	// Needed: the Service asks for the address, or the group has no replacement for it.
+	// Needed is true if the Service requests the address, or the load balancer has no replacement for it yet.
 	Needed bool
-	// Contested: another Service asks for the address, or waits to get it back.
+	// Contested is true if another Service requests the address, or waits to get it back.
 	Contested bool
-	// Created: this cluster created the address for the group.
+	// Created is true if this cluster created the address for one of the Services on the load balancer.
 	Created bool
-	// Kept: the user wants the address to stay in the project.
+	// Retained is true if the user wants the address to stay in the project.
 	Kept bool
-	// Leaving: the Service no longer wants a load balancer.
+	// CleaningUp is true if the Service no longer needs a load balancer.
 	Leaving bool
 }
 
-// Action is what becomes of an address.
+// Action says what the controller does with an address.
 type Action string
 
 const (
 	// Ignore never attaches, detaches or releases the address.
 	Ignore Action = "ignore"
-	// Attach leads the address to the group's load balancer. A VIP or a port is attached by creating the load balancer.
+	// Attach attaches the address to the Service's load balancer. A VIP or port is attached by creating the load balancer
+	// with it.
 	Attach Action = "attach"
 	// Hold leaves the address where it is.
 	Hold Action = "hold"
-	// Detach detaches the address.
+	// Detach detaches the address, and leaves it in the project.
 	Detach Action = "return"
-	// Keep detaches the address, and marks it so that no Service releases it.
+	// Keep detaches the address, and marks it as retained in its description so that no Service releases it.
 	Keep Action = "keep"
-	// Release deletes the address. No other fate is beyond repair.
+	// Release deletes the address. It is the only action that cannot be undone.
 	Release Action = "release"
 )
 
-// ActionFor returns the fate in the first row that matches. docs/developing/design-of-load-balancers.md has the same rows.
+// ActionFor returns the action for an address. The cases match the table in docs/developing/design-of-load-balancers.md.
 func ActionFor(f Facts) Action {
 	switch {
 	case f.Place == Elsewhere, f.Denied:
@@ -76,5 +78,5 @@ func ActionFor(f Facts) Action {
 	}
 }
 
-// GivesUp reports whether the address is to stop leading to the group's load balancer.
+// RemovesAddress reports whether the action takes the address away from the load balancer.
 func (f Action) GivesUp() bool { return f == Detach || f == Keep || f == Release }

@@ -10,32 +10,34 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// choice is the floating IP at which a group is to be reached. Each pointer may be nil.
+// choice describes the floating IP selected for the Services that share a load balancer. Each pointer may be nil.
 type choice struct {
-	// current is at the VIP now, and asked has the address that the Service names.
+	// current is attached to the VIP now, requested has the address that the Service specifies, and chosen is the
+	// selected floating IP.
 	current, asked, chosen *tree.FloatingIP
-	// create: a new floating IP is chosen.
+	// create is true if a new floating IP has to be created.
 	create bool
-	// asAsked: the choice has the address that the Service names, and replaces any other.
+	// replacesOthers is true if the selected floating IP has the requested address, and replaces any other on the VIP.
 	asAsked bool
-	// early: the load balancer is not ready for the choice.
+	// notReady is true if the load balancer is not ready for the selected floating IP yet.
 	early bool
 }
 
-// serves reports whether the group will have a floating IP.
+// providesFloatingIP reports whether the load balancer will have a floating IP after this choice is applied.
 func (c choice) serves() bool {
 	attaches := c.chosen != nil && !c.early
 	return attaches || c.create
 }
 
-// choose takes the first floating IP that the group can have:
+// choose selects the floating IP for the load balancer. It takes the first of these that is available:
 //
-//	the one that the Service asks for, unless that would change the address of other Services
-//	the one at the VIP
-//	the one by which the group is known
-//	where any will do, an idle one of the Service, or a new one
+//	the floating IP that the Service requests, unless that would change the address of other Services
+//	the floating IP that is attached to the VIP
+//	the floating IP that is published in the status of the Service or its guests
+//	if no address is requested, an unattached floating IP of the Service, or a new one
 //
-// A guest attaches no other than the known one, which would make the ports of other Services public.
+// A guest Service attaches only the published floating IP, because any other would make the ports of other Services
+// public.
 func (g *Group) choose() choice {
 	all, want := g.floatingIPs(), g.Desired.FloatingIP
 	attached := lists.Filter(all, func(f *tree.FloatingIP) bool { return g.place(f) == Attached })
@@ -54,7 +56,8 @@ func (g *Group) choose() choice {
 	return g.chooseFirst(c)
 }
 
-// chooseReplacement is choose for a VIP that has a floating IP.
+// chooseReplacement decides whether the floating IP on the VIP stays, or is replaced by the one that the Service
+// requests.
 func (g *Group) chooseReplacement(c choice) choice {
 	mayReplace := g.Desired.FloatingIP.Address != "" && g.alone()
 	switch {
@@ -70,14 +73,14 @@ func (g *Group) chooseReplacement(c choice) choice {
 	return c
 }
 
-// chooseFirst is choose for a VIP without a floating IP.
+// chooseInitial selects a floating IP for a VIP that has none.
 func (g *Group) chooseFirst(c choice) choice {
 	want := g.Desired.FloatingIP
 	usable := lists.Filter(g.floatingIPs(), func(f *tree.FloatingIP) bool {
 		return g.available(f) && !slices.Contains(want.Unreachable, f.NetworkID)
 	})
 	known := lists.Find(usable, g.known)
-	// An address that Neutron has refused is tried again only if the group has no other.
+	// A requested address that Neutron has rejected is tried again only if there is no published address to fall back on.
 	worthTrying := known == nil || slices.Contains(usable, c.asked)
 	switch {
 	case !g.owns() && !g.Actual.Claims.Leads:
@@ -96,7 +99,7 @@ func (g *Group) chooseFirst(c choice) choice {
 	return c
 }
 
-// available reports whether the table lets the group choose a floating IP; false for nil.
+// available reports whether ActionFor would allow a floating IP to be attached. It returns false if f is nil.
 func (g *Group) available(f *tree.FloatingIP) bool {
 	return f != nil && ActionFor(Facts{Place: g.place(f), Denied: g.claim(f).Denied != "", Chosen: true}) == Attach
 }
@@ -105,10 +108,11 @@ func (g *Group) canCreate() bool {
 	return g.Desired.FloatingIP.NetworkID != "" && g.Desired.FloatingIP.BlockedReason == ""
 }
 
-// onReplaced reports whether a floating IP leads to a load balancer that is recreated.
+// onReplacedBalancer reports whether a floating IP is attached to a load balancer that is being deleted and recreated.
 func (g *Group) onReplaced(f *tree.FloatingIP) bool { return g.Ends && g.Actual.Balancer.Behind(*f) }
 
-// reusable reports whether a floating IP is the Service's, and from where a new one would come.
+// reusable reports whether a floating IP belongs to the Service, and is in the network and subnet from which a new
+// floating IP would be allocated.
 func (g *Group) reusable(f *tree.FloatingIP) bool {
 	want := g.Desired.FloatingIP
 	inNetwork := want.NetworkID == "" || f.NetworkID == "" || want.NetworkID == f.NetworkID
@@ -119,7 +123,8 @@ func (g *Group) reusable(f *tree.FloatingIP) bool {
 	return fits && g.describesService(f)
 }
 
-// tooEarlyToMove reports whether a floating IP leads to a load balancer that works, while the next one does not yet.
+// tooEarlyToMove reports whether a floating IP is attached to a previous load balancer that still works, while the new
+// load balancer is not ready.
 func (g *Group) tooEarlyToMove(f *tree.FloatingIP) bool {
 	if f == nil || g.place(f) != Vacated {
 		return false
@@ -128,14 +133,15 @@ func (g *Group) tooEarlyToMove(f *tree.FloatingIP) bool {
 	if from == nil || !from.Listens {
 		return false
 	}
-	// Some providers never report a load balancer as ONLINE.
+	// Some providers never report a load balancer as ONLINE, so a published address also counts as a sign that it works.
 	inUse := f.Address == g.Desired.KnownAddress && from.Provisioning != tree.Failed
 	works := inUse || from.Serves()
 	ready := to != nil && to.Provisioning == tree.Active && !g.Actual.Unresponsive
 	return works && !ready
 }
 
-// problem is Decision.Problem.
+// problem returns an error that explains why a floating IP cannot be attached or detached as the Service requests, or
+// nil.
 func (g *Group) problem(c choice) error {
 	want := g.Desired.FloatingIP
 	switch {
@@ -163,7 +169,7 @@ func (g *Group) problem(c choice) error {
 	return g.unavailable(c)
 }
 
-// unavailable returns why a Service that may choose its floating IP does not get its choice.
+// checkAvailable returns an error that explains why the requested or selected floating IP cannot be used now, or nil.
 func (g *Group) unavailable(c choice) error {
 	want, wanted := g.Desired.FloatingIP, c.chosen
 	if want.Address != "" {
@@ -194,7 +200,8 @@ func (g *Group) whyNotAlone() string {
 	return "the load balancer also serves other Services: " + strings.Join(g.Others, ", ")
 }
 
-// addressError says why a floating IP ("": any) is not attached, or not removed.
+// addressError returns an error that explains why a floating IP is not attached or not removed. address is empty if the
+// Service requests no particular address.
 func addressError(address, why string) error {
 	return fmt.Errorf("%s: %s", strings.TrimSpace("floating IP "+address), why)
 }

@@ -7,43 +7,45 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Group is a Service with those that share its load balancer, and what becomes of its load balancers.
+// Input is the state from which Decide selects actions: the desired and actual state of one Service, the other Services
+// on its load balancer, and the load balancers that are going to be deleted.
 type Group struct {
 	Desired *tree.Desired
-	// Actual has its floating IPs sorted.
+	// Actual is the observed state. Its floating IPs must be sorted.
 	Actual *tree.Actual
-	// Others are the names of the other Services on Actual.Balancer.
+	// OtherServices are the names of the other Services on Actual.Balancer.
 	Others []string
-	// Ends: Actual.Balancer is being deleted, or is to be.
+	// DeletesBalancer is true if Actual.Balancer is being deleted, or is going to be deleted.
 	Ends bool
-	// Abandoned are the former load balancers that end.
+	// Abandoned are the Service's previous load balancers that are going to be deleted.
 	Abandoned []Abandoned
 }
 
-// Abandoned is a load balancer that ends because its last Service has moved to another.
+// Abandoned is a load balancer that is going to be deleted because its last Service has moved to another load balancer.
 type Abandoned struct {
 	*tree.Balancer
-	// Owned: it was created for that Service. Listens: it has a listener of that Service.
+	// Owned is true if the load balancer was created for the Service that has moved. HasListener is true if it still has
+	// a listener of that Service.
 	Owned, Listens bool
 }
 
-// FloatingIPState is a floating IP as it was observed, with its fate.
+// FloatingIPState is an observed floating IP with the action that was selected for it.
 type FloatingIPState struct {
 	*tree.FloatingIP
 	Facts
 	Action Action
-	// From is the abandoned load balancer that has the floating IP, or nil.
+	// PreviousBalancer is the abandoned load balancer to which the floating IP is still attached, or nil.
 	From *Abandoned
-	// Mark is the description that the floating IP is to get; "" if it keeps its own.
+	// NewDescription is the description to set on the floating IP, or "" to leave it unchanged.
 	Mark string
 }
 
-// Decision has the fates of a group's floating IPs.
+// Decision has the actions for all floating IPs of a Service.
 type Decision struct {
 	Addresses []*FloatingIPState
-	// Create: the group is to get a new floating IP.
+	// Create is true if a new floating IP has to be created.
 	Create bool
-	// Problem is why the group does not get what the Service asks for.
+	// Problem explains why the Service's request cannot be satisfied, or is nil.
 	Problem error
 }
 
@@ -52,12 +54,12 @@ func (d Decision) Find(address string) *FloatingIPState {
 	return lists.Find(d.Addresses, func(a *FloatingIPState) bool { return a.Address == address })
 }
 
-// Chosen returns the floating IP at which the group is to be reached, or nil.
+// Chosen returns the floating IP that is selected for the load balancer, or nil.
 func (d Decision) Chosen() *FloatingIPState {
 	return lists.Find(d.Addresses, func(a *FloatingIPState) bool { return a.Chosen })
 }
 
-// Decide gives each floating IP in Actual its fate.
+// Decide selects an action for each floating IP in Input.Actual.
 func Decide(g Group) Decision {
 	c := g.choose()
 	d := Decision{Create: c.create, Problem: g.problem(c)}
@@ -72,7 +74,8 @@ func Decide(g Group) Decision {
 
 func (g *Group) facts(f *tree.FloatingIP, c choice) Facts {
 	kept := g.Desired.KeepFloatingIP || g.pins(f)
-	// Whoever gets the address next must find it marked as kept.
+	// The floating IP must be marked as retained before another Service gets it, even if that Service has the better
+	// claim.
 	bequeathed := g.Desired.Gone && kept && g.createdForService(f)
 	return Facts{
 		Place:     g.place(f),
@@ -87,7 +90,7 @@ func (g *Group) facts(f *tree.FloatingIP, c choice) Facts {
 	}
 }
 
-// pins reports whether the Service keeps a floating IP by naming its address.
+// isPinned reports whether a floating IP is retained because the Service explicitly requests its address.
 func (g *Group) pins(f *tree.FloatingIP) bool {
 	return f.Address != "" && f.Address == g.Desired.PinnedAddress
 }
@@ -96,7 +99,7 @@ func (g *Group) floatingIPs() []*tree.FloatingIP { return lists.Pointers(g.Actua
 
 func (g *Group) claim(f *tree.FloatingIP) tree.Claim { return g.Actual.Claims.To[f.Address] }
 
-// balancer returns the load balancer that stays, or nil.
+// balancer returns the Service's load balancer, or nil if there is none or it is going to be deleted.
 func (g *Group) balancer() *tree.Balancer {
 	if g.Ends {
 		return nil
@@ -104,10 +107,11 @@ func (g *Group) balancer() *tree.Balancer {
 	return g.Actual.Balancer
 }
 
-// owns reports whether the load balancer is the Service's own, or will be.
+// ownsBalancer reports whether the Service owns its load balancer, or is going to create its own.
 func (g *Group) owns() bool { return g.Actual.Owned || g.balancer() == nil }
 
-// alone reports whether the Service may take a floating IP off the load balancer.
+// isSoleUser reports whether the Service owns the load balancer and shares it with no other Service. Only then may it
+// detach a floating IP.
 func (g *Group) alone() bool { return g.owns() && len(g.Others) == 0 }
 
 func (g *Group) place(f *tree.FloatingIP) Place {
@@ -123,7 +127,8 @@ func (g *Group) place(f *tree.FloatingIP) Place {
 	}
 }
 
-// atVIP reports whether a floating IP leads to the load balancer that serves the Service, or will when that is created.
+// attachedToVIP reports whether a floating IP is attached to the Service's load balancer, or to the port on which that
+// load balancer is going to be created.
 func (g *Group) atVIP(f *tree.FloatingIP) bool {
 	switch {
 	case g.Desired.Gone:
@@ -135,7 +140,7 @@ func (g *Group) atVIP(f *tree.FloatingIP) bool {
 	}
 }
 
-// vacates reports whether no Service will be left behind a floating IP.
+// isVacated reports whether a floating IP is attached to a load balancer or port that its last Service is leaving.
 func (g *Group) vacates(f *tree.FloatingIP) bool {
 	if onPortOf(g.Actual.Balancer, f) {
 		lastOnHandMade := g.Desired.Gone && len(g.Others) == 0 && g.createdForService(f)
@@ -145,7 +150,8 @@ func (g *Group) vacates(f *tree.FloatingIP) bool {
 	return leavesPort || g.abandonedWith(f) != nil
 }
 
-// onUsersPort reports whether a floating IP is on the port that the Service names, and serves no other Service there.
+// onRequestedPort reports whether a floating IP is attached to the VIP port that the Service specifies, and no other
+// Service uses it there.
 func (g *Group) onUsersPort(f *tree.FloatingIP) bool {
 	onFormer := slices.ContainsFunc(g.Actual.Former, func(b tree.Balancer) bool { return onPortOf(&b, f) })
 	servesOthers := onFormer && g.abandonedWith(f) == nil
@@ -160,7 +166,8 @@ func onPortOf(b *tree.Balancer, f *tree.FloatingIP) bool {
 	return b != nil && f.PortID != "" && f.PortID == b.Public().PortID
 }
 
-// needs is Facts.Needed.
+// isNeeded reports whether a floating IP has to stay where it is even if it is not selected, because the Service requests
+// it, other Services use it, or it has no replacement yet.
 func (g *Group) needs(f *tree.FloatingIP, c choice) bool {
 	attached := g.place(f) == Attached
 	switch {
@@ -171,7 +178,7 @@ func (g *Group) needs(f *tree.FloatingIP, c choice) bool {
 	case f == c.asked:
 		return true
 	case attached:
-		// Neutron allows one floating IP of each external network. A further one that the user attached stays.
+		// Neutron allows one floating IP per external network on a VIP. An additional one that the user attached stays.
 		ours := f == c.current || g.describesService(f) || f.Address == g.Desired.KnownAddress
 		return !c.asAsked || !ours
 	default:
@@ -180,8 +187,8 @@ func (g *Group) needs(f *tree.FloatingIP, c choice) bool {
 	}
 }
 
-// replacedByHand reports whether the Service still shows a floating IP in whose place somebody has attached another. If
-// both were created for the Service, one is a duplicate.
+// replacedManually reports whether f is still in the Service's status although somebody has attached another floating IP
+// in its place. If the other floating IP was created for the Service, it is a duplicate and not a manual replacement.
 func (g *Group) replacedByHand(f *tree.FloatingIP, c choice) bool {
 	if c.current == nil || g.Desired.FloatingIP == nil || g.Desired.FloatingIP.Address != "" {
 		return false
@@ -189,8 +196,8 @@ func (g *Group) replacedByHand(f *tree.FloatingIP, c choice) bool {
 	return g.place(f) == Idle && g.known(f) && !g.createdForService(c.current)
 }
 
-// replacedByHandover reports whether an arriving load balancer replaces a floating IP. The handover has marked the
-// floating IP as kept, but the list may be older than that mark.
+// replacedByHandover reports whether f is obsolete because another cluster is handing over a load balancer to which f is
+// not attached. The handover has marked f as retained, but the cached list may not show that yet.
 func (g *Group) replacedByHandover(f *tree.FloatingIP) bool {
 	b := g.Actual.Balancer
 	return b != nil && g.Desired.Cluster.Awaits(b.Tags) && !b.Behind(*f)

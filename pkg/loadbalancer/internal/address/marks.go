@@ -7,11 +7,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// marked reports whether the description of a floating IP has the mark of this cluster.
+// hasClusterMarker reports whether the description of a floating IP has the marker of this cluster.
 func (g *Group) marked(f *tree.FloatingIP) bool { return g.Desired.Cluster.Marked(nil, f.Description) }
 
-// describesService reports whether this cluster created or kept a floating IP for the Service, or for one in whose
-// place the Service holds it.
+// belongsToService reports whether this cluster created or retained a floating IP for the Service, or for another Service
+// from which this Service has taken it over.
 func (g *Group) describesService(f *tree.FloatingIP) bool {
 	cluster, service := g.Desired.Cluster, g.Desired.Service
 	switch g.claim(f).Title {
@@ -24,19 +24,21 @@ func (g *Group) describesService(f *tree.FloatingIP) bool {
 	}
 }
 
-// createdForService is describesService without the kept floating IPs.
+// createdForService reports whether a floating IP belongs to the Service and is not marked as retained.
 func (g *Group) createdForService(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && g.describesService(f)
 }
 
-// known reports whether the group is known by a floating IP, and its description does not contradict.
+// isPublished reports whether a floating IP is in the status of the Service or its guests, and its description does not
+// assign it to an unrelated Service or another cluster.
 func (g *Group) known(f *tree.FloatingIP) bool {
 	foreign := g.claim(f).Title == tree.NoTitle && g.Desired.Cluster.IsForeignFloatingIP(g.Desired.Service, f.Description)
 	return f.Address != "" && f.Address == g.Desired.KnownAddress && !foreign
 }
 
-// created is Facts.Created. A floating IP that was created for another Service, or by the previous controller, counts
-// only where its place or the Service's status ties it to the group.
+// createdByCluster reports whether this cluster created a floating IP for a Service on the load balancer. A floating IP
+// that was created for another Service, or by openstack-cloud-controller-manager, counts only if its port or the
+// Service's status links it to the load balancer.
 func (g *Group) created(f *tree.FloatingIP) bool {
 	from := g.abandonedWith(f)
 	switch {
@@ -47,7 +49,8 @@ func (g *Group) created(f *tree.FloatingIP) bool {
 	case g.Desired.Gone && g.known(f), g.Desired.FloatingIP == nil && g.claim(f).Title == tree.Holder:
 		return true
 	case g.place(f) == Attached:
-		return g.Desired.FloatingIP == nil // after a change of the address, clients may still use the old one
+		// If the Service only changes its address, clients may still use the old floating IP, so it must not be released.
+		return g.Desired.FloatingIP == nil
 	case from != nil:
 		return !from.Owned
 	case g.Actual.Balancer == nil:
@@ -57,8 +60,8 @@ func (g *Group) created(f *tree.FloatingIP) bool {
 	}
 }
 
-// ofCluster reports whether the description of a floating IP names no other cluster. Without a UID, the cluster name
-// must be empty, current, or one under which the load balancer was created.
+// mayBelongToCluster reports whether the description of a floating IP refers to no other cluster. If it has no cluster
+// UID, its cluster name must be empty, the current name, or the name under which the load balancer was created.
 func (g *Group) ofCluster(f *tree.FloatingIP) bool {
 	if uid := owner.DescribedCluster(f.Description); uid != "" {
 		return uid == g.Desired.Cluster.UID
@@ -78,14 +81,14 @@ func (g *Group) ofCluster(f *tree.FloatingIP) bool {
 	return name == described || name == owner.ClusterOfBalancerName(b.Name)
 }
 
-// mark is Address.Mark.
+// newDescription returns the description to set on a floating IP, or "" to leave it unchanged.
 func (g *Group) mark(a *FloatingIPState) string {
 	cluster, service := g.Desired.Cluster, g.Desired.Service
 	inherits := g.claim(a.FloatingIP).Title == tree.Heir && a.Action != Release
-	// Once its load balancer is gone, nothing else ties a floating IP to the Service.
+	// Once the load balancer is deleted, only the description links a floating IP to the Service.
 	releasedFirst := a.From != nil && a.Action == Release
 	outlivesBalancer := a.Place == Vacated && !releasedFirst
-	// Without the mark, the last guest would release the address.
+	// If the departing owner did not mark the floating IP as retained, the last guest Service would release it.
 	leftToGuests := g.Desired.Gone && g.Actual.Owned && a.Place == Elsewhere && onPortOf(g.Actual.Balancer, a.FloatingIP)
 	switch {
 	case leftToGuests && a.Created && g.pins(a.FloatingIP):
