@@ -1,57 +1,62 @@
-// Package loadbalancer serves Services of type LoadBalancer with Octavia.
+// Package loadbalancer implements Services of type LoadBalancer with Octavia.
 //
 // # From a new Service to Octavia
 //
-//  1. The framework, which is the service controller of k8s.io/cloud-provider, gives the Service its finalizer and calls
-//     EnsureLoadBalancer (framework.go). The call makes a request: the wish that one Service be looked at. Changes of pods
-//     and Secrets (handlers.go) and a timer (resync.go) make requests too.
-//  2. The queue (queue.go) merges the requests for one Service, and starts them by priority. A task (task.go) answers
-//     one request. It cleans up after an earlier Service of the name, if there is one, and then serves the present one.
-//     Each of the two is a reconcile (reconcile.go), which repeats one round until nothing is left to do.
-//  3. A round (serve.go; remove.go for a Service that has ended) begins with a query: the Service, its nodes and pods, and
-//     the other Services. Package inventory lists what the cloud has. Package assign returns the grant: those objects that
-//     this Service may use, since several Services can claim one address or share one load balancer.
-//  4. Package spec reads the annotations and cloud.conf into the intent, and resolves that against the cloud's networks
-//     into the desired state. The query, the grant, and the actual and desired states make up the observation (observe.go).
-//  5. Package plan compares the two states, and returns steps, each of which is one call of the cloud. For a new Service
-//     the first creates the load balancer.
-//  6. The steps become the reconcile's job, which package apply carries out. While Octavia works, the reconcile returns a
-//     wait (wait.go) to the queue, and holds no worker. Services that share a load balancer take turns (turns.go).
-//  7. The next round observes again, and so verifies the writes. A round without steps is the last, and becomes the
-//     Service's status, condition, events and metrics (report.go). EnsureLoadBalancer then returns.
+//  1. The service controller of k8s.io/cloud-provider adds the Service's finalizer and calls EnsureLoadBalancer
+//     (service_controller.go), which enqueues the Service and waits for the result. Informer handlers (handlers.go) and a
+//     periodic resync (resync.go) enqueue Services too.
+//  2. The work queue (queue.go) merges the requests for one Service, and starts them by priority. A worker first cleans up
+//     after a deleted Service of the same name, if there is one, and then reconciles the current one (queue_task.go).
+//     Both repeat steps 3 to 6 until the plan is empty (reconcile.go).
+//  3. Observe (observe.go): package inventory lists the project's resources. Package assign selects the resources that this
+//     Service may use, because several Services can request the same address or share a load balancer.
+//  4. Package spec parses the annotations and cloud.conf, and resolves them against the cloud's networks into the desired state.
+//  5. Plan: package plan compares the desired and the actual state, and returns one step for each API call that is needed.
+//  6. Apply: package apply makes the calls. While the load balancer is in a PENDING state, the reconcile releases its worker
+//     (reconcile_wait.go). A lock serializes the Services that share a load balancer (reconcile_lock.go).
+//  7. The last iteration finds nothing to change, which verifies the writes. The controller updates the Service's status,
+//     conditions, events and metrics (status_report.go), and EnsureLoadBalancer returns.
 //
-// Between tasks, the process keeps a record of each Service (records.go): what has failed, and what was reported. What
-// has to outlast a restart is in the Service's annotations and conditions, and in the tags and descriptions of the cloud's objects.
+// Backoffs and reported events are kept in memory (service_state.go). State that must survive a restart is stored in the
+// Service's annotations and conditions, and in the tags and descriptions of OpenStack resources.
 //
-// # Beside that way
+// When Services share a load balancer, the Service that it was created for is its owner, and the others are guests.
 //
-//	guard.go                         the one way in which an address is taken, moved or released
-//	balancer_id.go                   when the annotation load-balancer-id is written, and when a user's value stays
-//	ending.go                        whether a Service has ended, without which nothing of it is removed
-//	repair.go                        the evidence on a load balancer that is broken, or is to be replaced on request
-//	blueprint.go, rehearsal.go       what its replacement would be, with the old or with the current settings
-//	replace.go, candidate.go         how the replacement is built, checked and put in place
-//	builds.go, build_limiter.go      when a Service may try to build one
-//	stopped_nodes.go                 the wait for an amphora that may have stopped together with a node
+// # Files
 //
-// # The packages below
+//	queue*.go          the work queue
+//	reconcile*.go      the reconcile loop; start with reconcile_ensure.go and reconcile_cleanup.go
+//	observe*.go        reading the actual state, and building the desired state
+//	status_*.go        writes to the Service's status and annotations
+//	events*.go         Kubernetes events
+//	replace*.go        failover and replacement; replace_assess.go decides, and replace.go carries out the decision
+//	address_guard.go   the lock and the final check before an address is attached, detached or released
+//	adoption.go        tagging the load balancers that kubernetes/cloud-provider-openstack created
+//	stopped_nodes.go   delaying member updates while an amphora may be down together with a node
+//	tls_rollback.go    reverting TLS settings that HAProxy rejects
+//	preview.go         plans without writes, for the CLI
 //
-//	inventory       what the cloud has
-//	assign          what belongs to whom (pure)
-//	internal/address   what becomes of each address (pure)
-//	internal/repair whether a load balancer is kept, failed over or replaced (pure)
-//	internal/health what Octavia does not report about a load balancer
-//	internal/stored the format of the annotation load-balancer-settings (pure)
-//	spec            what a Service wants (pure)
-//	plan            the steps from the one to the other (pure)
-//	apply           one API call for each step
-//	retry           when something that failed is tried again
-//	certificates    TLS Secrets in Barbican
-//	readiness       the readiness gates of pods
-//	leftovers       what a deleted cluster left behind
-//	identity        the mark of this cluster
-//	signals         events and metrics
-//	tree, cloudapi  the values, and the calls of the cloud
+// # Packages
 //
-// docs/explanation/load-balancers.md has the promises that they keep.
+// The packages marked as pure make no API calls.
+//
+//	inventory          cached lists of the project's resources
+//	assign             which resources belong to which Service (pure)
+//	spec               the desired state of a Service (pure)
+//	plan               the steps from the actual to the desired state (pure)
+//	apply              the API call for each step
+//	retry              backoff for failed steps
+//	certificates       TLS Secrets in Barbican
+//	readiness          pod readiness gates
+//	leftovers          the resources of deleted clusters and Services, for underlay cleanup
+//	identity           the cluster ID
+//	signals            the definitions of events and metrics
+//	tree               the data types of Octavia and Neutron resources
+//	cloudapi           the interface to OpenStack
+//	internal/address   whether a floating IP is attached, detached, retained or released (pure)
+//	internal/repair    whether a load balancer is kept, failed over or replaced (pure)
+//	internal/health    detection of load balancers that are unresponsive or have no traffic
+//	internal/stored    the format of the state that is stored on a Service (pure)
+//
+// docs/explanation/load-balancers.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases.
 package loadbalancer
