@@ -7,9 +7,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Adopted reports whether another controller created what the Service has on a load balancer, which may be nil. shared:
-// the Service does not own the load balancer. That decides when notes are taken, and which parts keep their names and
-// addresses. It decides no setting.
+// Adopted reports whether another controller created the Service's resources on load balancer b, which may be nil.
+// shared is true if the Service does not own b. The result determines whether manual settings are saved, and whether
+// existing members keep their names and addresses. It does not select the value of any setting.
 func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	switch {
 	case b == nil:
@@ -27,12 +27,13 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	})
 }
 
-// isOwnName reports whether a load balancer's name is the Service's, under any --cluster-name.
+// isOwnBalancerName reports whether a load balancer's name is the Service's, under any --cluster-name.
 func (intent *Intent) isOwnName(name string) bool {
 	return intent.service.MatchesBalancerName(name) || name == intent.cluster.BalancerName(intent.service) || name == owner.LegacyBalancerName(intent.service)
 }
 
-// ownsPart reports whether a listener or a pool is marked as the Service's or, without any mark, leads to its NodePorts.
+// ownsChildResource reports whether a listener or pool belongs to the Service according to its tags or name. If these
+// identify no Service, the pool must have a legacy name or forward to the Service's NodePorts.
 func (intent *Intent) ownsPart(tags []string, name string, pool *tree.Pool) bool {
 	if services := owner.ServicesOfPart(tags, name); len(services) > 0 {
 		return slices.ContainsFunc(services, intent.isOwnName)
@@ -40,7 +41,7 @@ func (intent *Intent) ownsPart(tags []string, name string, pool *tree.Pool) bool
 	return pool != nil && (owner.IsLegacyPoolName(pool.Name) || intent.leadsToNodePorts(pool))
 }
 
-// leadsToNodePorts reports whether a pool has members, and only such at NodePorts of the Service.
+// targetsOwnNodePorts reports whether the pool has members and all of them use NodePorts of the Service.
 func (intent *Intent) leadsToNodePorts(pool *tree.Pool) bool {
 	for _, m := range pool.Members {
 		if !slices.ContainsFunc(intent.ports, func(p portIntent) bool { return int(p.port.NodePort) == m.Port }) {

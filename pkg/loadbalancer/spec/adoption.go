@@ -16,19 +16,21 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Adoption is the moment at which Underlay first sees a load balancer of another controller. Each port is then compared
-// with what its Service would get, and a difference in a setting that nothing names is noted: see stored.Notes. From then on
-// the load balancer is served like any other, except for its allowed CIDRs: see manualRanges.
+// Underlay adopts a load balancer of another controller when it first observes it. It compares each listener with the
+// desired state of its port. If they differ in a setting that neither the Service nor cloud.conf specifies, the actual
+// value is saved as a manual setting (see stored.Notes) and preserved. After that, the load balancer is reconciled like
+// any other, except for its allowed CIDRs (see manualRanges).
 
-// The names of settings in the Service's spec. 0.3.0 stores them as entries, like every annotation that was named.
+// These names identify settings that come from the Service's spec and so have no annotation name. Release 0.3.0 stored
+// them in the settings annotation, together with every annotation that was set.
 const (
 	rangesEntry        = stored.SourceRanges
 	affinityEntry      = "session-affinity"
 	affinityLimitEntry = "session-affinity-timeout"
 )
 
-// withNotes returns the intent with the notes for the load balancer, of whose facts it needs only the version, Shared
-// and Exposed.
+// withManualSettings returns a copy of the intent with the current manual settings of the load balancer. It captures
+// them at adoption, and refreshes them afterwards. It uses only Version, Balancer, Shared and Exposed of f.
 func (intent Intent) withNotes(f Facts) Intent {
 	adopts := intent.adopts(f.Balancer, f.Shared)
 	upToDate := !adopts && (intent.notes == nil || intent.notesCurrent)
@@ -55,13 +57,15 @@ func (intent Intent) withNotes(f Facts) Intent {
 	return intent
 }
 
-// withNotesOf is withNotes where the version of the API is not known.
+// withManualSettingsFromActual calls withManualSettings for callers that do not know the Octavia API version. It
+// assumes the newest version.
 func (intent Intent) withNotesOf(actual tree.Actual) Intent {
 	return intent.withNotes(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
 }
 
-// adopts reports whether this is the moment of adoption. A load balancer with another id and the cluster's mark is a
-// replacement, which was built from the notes, unless it is being handed over.
+// needsAdoption reports whether b comes from another controller and its manual settings have yet to be captured. A load
+// balancer with a new ID and this cluster's tag needs no adoption, because it is a replacement that was created from
+// the saved settings. The exception is a load balancer that is being handed over to this cluster.
 func (intent *Intent) adopts(b *tree.Balancer, shared bool) bool {
 	switch {
 	case intent.adopting, len(intent.ports) == 0, !intent.Adopted(b, shared):
@@ -82,14 +86,16 @@ func (k *keeper) takeNotes() {
 	k.dropEndedNotes()
 }
 
-// note notes a value, unless the setting is named, or was at the last reconcile.
+// saveManualSetting saves a value as a manual setting of the port. It does nothing if the Service or cloud.conf
+// specifies the setting, or if the last reconcile applied it from an annotation.
 func (k *keeper) note(p *portIntent, name, value string) {
 	if !k.names(p, name) && !slices.ContainsFunc(decidedBy(name), p.annotations.wasApplied) {
 		k.notes[stored.NoteKey{Name: name, Port: p.key.String()}] = value
 	}
 }
 
-// notePort notes the protocols and the kind of health check first: the other settings depend on them.
+// capturePortSettings saves the settings in which the port's actual listener, pool and monitor differ from the desired
+// state. It saves the protocols and the monitor type first, because the other settings depend on them.
 func (k *keeper) notePort(p *portIntent) {
 	own, plain := k.byKey[p.key], k.listener(*p)
 	if plain == nil {
@@ -148,7 +154,8 @@ func (k *keeper) notePool(p *portIntent, own, plain *tree.Pool) {
 	}
 }
 
-// noteCheck notes a health monitor that the Service would not get, or of another kind.
+// captureMonitorSettings saves the pool's health monitor as a manual setting if the Service would otherwise get no
+// monitor, or a monitor with another type or port.
 func (k *keeper) noteCheck(p *portIntent, own *tree.Pool) {
 	if own.Monitor == nil || k.probesFormerPort(p, own) {
 		return
@@ -174,7 +181,8 @@ func (k *keeper) noteCheck(p *portIntent, own *tree.Pool) {
 	}
 }
 
-// noteService notes what kubernetes/cloud-provider-openstack does in another way for the whole Service.
+// captureUpstreamBehavior saves the Service-wide behavior in which kubernetes/cloud-provider-openstack differs from
+// Underlay, so that adoption does not change it.
 func (k *keeper) noteService() {
 	note := func(is bool, name, value string) {
 		if is {
@@ -183,7 +191,7 @@ func (k *keeper) noteService() {
 	}
 	unwatched := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
 	note(slices.ContainsFunc(k.existing, unwatched), stored.UnwatchedPorts, "true")
-	// Clients in the cluster have bypassed TLS so far.
+	// With IP mode VIP, clients in the cluster bypass the load balancer's TLS termination. They may depend on that.
 	namedMode, _ := k.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
 	bypassed := k.shownMode() == "vip" && namedMode == ""
 	note(bypassed && slices.ContainsFunc(k.existing, terminates), ipMode, "vip")
@@ -193,8 +201,9 @@ func (k *keeper) noteService() {
 	note(true, stored.PaddedKeys, strings.Join(k.padded, ","))
 }
 
-// followsCloud reports whether a note has the value that the listener has now: certificates are renewed by hand, and
-// Octavia's defaults cannot be told from manual values.
+// isRefreshedFromCloud reports whether a saved manual setting is updated from the listener's current value. This
+// applies to certificates, which operators renew in Octavia, to settings whose Octavia default cannot be distinguished
+// from a manual value, and to values that are saved only as the placeholder stored.InCloud.
 func followsCloud(name, value string) bool {
 	isCertificate := name == tlsContainer || name == sniContainers
 	return isCertificate || declared[name].Default == octaviasDefault || value == stored.InCloud
@@ -209,7 +218,8 @@ func anyFollowsCloud(all stored.Notes) bool {
 	return false
 }
 
-// refreshNotes takes the values that follow the cloud from the listeners that have them.
+// refreshManualSettings updates the manual settings that isRefreshedFromCloud selects with the current values of the
+// listeners.
 func (k *keeper) refreshNotes() {
 	k.notes = maps.Clone(k.notes)
 	rows := append(slices.Clone(portSettings()),
@@ -228,7 +238,8 @@ func (k *keeper) refreshNotes() {
 	}
 }
 
-// ManualSettings describes the noted settings of the ports, such as "connection-limit=77 (TCP/80)"; "" for none.
+// ManualSettings describes the port settings that were made manually in Octavia and are preserved, for example
+// "connection-limit=77 (TCP/80)". It returns "" if there are none.
 func (intent Intent) ManualSettings() string {
 	var all []string
 	for _, group := range intent.notes.Grouped() {
@@ -239,7 +250,8 @@ func (intent Intent) ManualSettings() string {
 	return strings.Join(all, "; ")
 }
 
-// noticeManualSettings advises to name the noted settings that decide whether a client gets through.
+// noticeManualSettings advises the user to move manually set allowed CIDRs and PROXY protocol settings into the
+// Service, because they determine whether clients can connect.
 func (r *resolver) noticeManualSettings() {
 	for _, group := range r.notes.Grouped() {
 		ports := strings.Join(lists.Abridged(group.Ports, 5), ", ")
@@ -255,7 +267,8 @@ func (r *resolver) noticeManualSettings() {
 	}
 }
 
-// NotedClients returns the allowed CIDRs that were set by hand on a port of an adopted Service; nil if there are none.
+// NotedClients returns the allowed CIDRs that were set manually in Octavia on a port of an adopted Service, as saved in
+// its settings annotation. It returns nil if there are none.
 func NotedClients(service *v1.Service, port tree.Key) []string {
 	last := Input{Service: service}.lastApplied()
 	if allowed, found := last.Notes(service.Namespace+"/"+service.Name).Of(port, rangesEntry); found {

@@ -8,7 +8,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// allowed returns the allowed source ranges of a listener, nil if the listener cannot enforce them: see checkRanges.
+// desiredAllowedCIDRs returns the allowed CIDRs for the Service's listeners. It returns nil if Octavia does not support
+// them; checkRanges reports that case to the user.
 func (r *resolver) allowed() []string {
 	switch {
 	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs), r.openWithoutCIDRs(r.ranges):
@@ -23,8 +24,9 @@ func (r *resolver) allowed() []string {
 	return nil
 }
 
-// openWithoutCIDRs reports whether the ranges allow every client, and this Octavia may refuse to be told so in two
-// families. A listener that has an IPv4 and an IPv6 range shows that it does not, and is not rewritten.
+// needsEmptyAllowedCIDRs reports whether a dual-stack load balancer must allow all clients with an empty list, because
+// this Octavia version may reject a list with both IPv4 and IPv6 CIDRs. If an existing listener already has CIDRs of
+// both families, Octavia evidently accepts them, and the result is false so that the listener is not rewritten.
 func (r *resolver) openWithoutCIDRs(ranges rangesIntent) bool {
 	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
 	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.restricted(r.vipFamilies...) {

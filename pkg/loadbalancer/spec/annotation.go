@@ -13,13 +13,13 @@ const (
 	LoadBalancerSettings = Prefix + "load-balancer-settings"
 )
 
-// PortID is the annotation that names a user's VIP port.
+// PortID is the key of the annotation that specifies an existing Neutron port as the VIP port.
 var PortID = Prefix + portID
 
 // Kind is the type of an annotation's value.
 type Kind string
 
-// The kinds of annotation, in the words of the reference page.
+// These are the kinds of annotation values. The strings appear in the generated annotation reference.
 const (
 	Text      Kind = "text"
 	Bool      Kind = "`true` or `false`"
@@ -40,34 +40,34 @@ const (
 // Annotation declares one annotation of a Service. The reader enforces these declarations, and the reference page is
 // generated from them.
 type Annotation struct {
-	// Name is the key after Prefix, or the whole key with FullKey.
+	// Name is the key without Prefix, or the whole key if FullKey is true.
 	Name    string
 	FullKey bool
 	Kind    Kind
-	// Values are what Enum and List accept, in canonical spelling; case is ignored unless Exact is set, for values
-	// where another case means something else to openstack-cloud-controller-manager.
+	// Values are the values that an Enum or List accepts, in canonical spelling. Case is ignored unless Exact is true.
+	// Exact is for annotations that openstack-cloud-controller-manager interprets differently depending on case.
 	Values []string
 	Exact  bool
-	// Min and Max bound an Int; Max 0 is no bound.
+	// Min and Max are the bounds of an Int. A Max of 0 means no upper bound.
 	Min, Max int
-	// MaxLength is the number of characters that the cloud accepts; 0 is no bound.
+	// MaxLength is the maximum number of characters that the cloud accepts, or 0 for no limit.
 	MaxLength int
-	// Default describes what applies without the annotation: a value, or where it comes from, such as "`lb-method`" for
-	// the key of cloud.conf.
+	// Default documents the value that applies if the annotation is absent. It is either the value itself or its
+	// source, such as "`lb-method`" for that key of cloud.conf.
 	Default string
 	Meaning string
-	// Upstream: kubernetes/cloud-provider-openstack has it too, with this meaning.
+	// Upstream is true if kubernetes/cloud-provider-openstack has the same annotation with the same meaning.
 	Upstream bool
-	// PerPort: may be written for one port, as port.PORT.NAME, and that wins.
-	// OnlyPort: cannot be written otherwise.
+	// PerPort is true if the annotation can be set for a single port as port.PORT.NAME, which overrides the
+	// Service-wide value. OnlyPort is true if it can only be set that way.
 	PerPort, OnlyPort bool
-	// Written by the controller, and not read here.
+	// Written is true if the controller writes the annotation, so that it is not parsed as a user setting.
 	Written bool
-	// Needs names the API version or provider that it depends on.
+	// Needs describes the Octavia API version or provider that the annotation requires.
 	Needs string
 }
 
-// Key is the annotation's key for a whole Service.
+// Key returns the Service-wide key of the annotation.
 func (a Annotation) Key() string {
 	if a.FullKey {
 		return a.Name
@@ -75,7 +75,7 @@ func (a Annotation) Key() string {
 	return Prefix + a.Name
 }
 
-// Group is a part of the reference page.
+// Group is a section of the generated annotation reference.
 type Group struct {
 	Title       string
 	Annotations []Annotation
@@ -89,12 +89,12 @@ var (
 	poolGroup     = &Group{Title: "Pools and members"}
 	monitorGroup  = &Group{Title: "Health monitors"}
 
-	// Groups are the annotations by what they are about, in reference order.
+	// Groups lists the annotations by topic, in the order of the annotation reference.
 	Groups = []*Group{addressGroup, balancerGroup, listenerGroup, tlsGroup, poolGroup, monitorGroup}
-	// Annotations are those of all groups.
+	// Annotations lists the annotations of all groups.
 	Annotations []Annotation
 	declared    = map[string]Annotation{}
-	// plainSettings are the rows of declarePlain.
+	// listenerFieldSettings are the settings that map directly to one listener field. See declareListenerField.
 	plainSettings []portSetting
 )
 
@@ -106,8 +106,8 @@ func (g *Group) declare(a Annotation) string {
 
 const portPrefix = Prefix + "port."
 
-// splitPort splits the key of a port's annotation into the port, as written, and the annotation's name. Neither a
-// port's name nor its number has a dot.
+// splitPortKey splits the key of a per-port annotation into the port's name or number and the annotation's name. It can
+// split at the first dot, because port names and numbers contain none.
 func splitPort(key string) (token, name string, ok bool) {
 	rest, ok := strings.CutPrefix(key, portPrefix)
 	if !ok {
@@ -117,7 +117,7 @@ func splitPort(key string) (token, name string, ok bool) {
 	return token, name, true
 }
 
-// nameOf returns the name of the annotation at a key, for the Service or for a port; "" for a key without Prefix.
+// annotationName returns the annotation name in a Service-wide or per-port key, or "" if the key lacks Prefix.
 func nameOf(key string) string {
 	if _, name, ok := splitPort(key); ok {
 		return name

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// meantKey returns the key of ours that a key stands for whose prefix is missing or wrong; else "". The prefixes of
-// other programs are not wrong: external-dns has a hostname too.
+// intendedKey returns the correct key for an annotation whose prefix is missing or wrong, and "" for any other key. It
+// ignores the prefixes of other programs: external-dns, for example, also has an annotation named hostname.
 func meantKey(key string) string {
 	prefix, name := path.Split(key)
 	mayBeOurs := prefix == "" || strings.Contains(prefix, "openstack") || prefix == "service.beta.kubernetes.io/"

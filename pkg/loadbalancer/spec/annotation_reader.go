@@ -21,40 +21,42 @@ import (
 )
 
 const (
-	// maxText is the length of names, descriptions and references in Octavia and Neutron.
+	// maxTextLength is the maximum length of names, descriptions and references in Octavia and Neutron.
 	// Source: octavia/api/v2/types; neutron_lib/db/constants.py.
 	maxText = 255
-	// maxRecorded bounds the annotations that LoadBalancerSettings repeats, in bytes. Kubernetes allows 256 KiB for all
-	// annotations of an object.
+	// maxRecordedBytes limits the total size of the annotations that are copied into the LoadBalancerSettings
+	// annotation. Kubernetes allows 256 KiB for all annotations of an object.
 	maxRecorded = 96 << 10
 )
 
-// reader reads the annotations of one Service and collects what is wrong with them.
+// reader parses the annotations of one Service and collects the validation problems.
 type reader struct {
 	problems
 	texts map[string]string
 	ports portIndex
-	// lastApplied is what the last reconcile has stored.
+	// lastApplied holds the settings that the last reconcile stored in the settings annotation.
 	lastApplied stored.Settings
-	// served: the Service shows an address.
+	// hasIngress is true if the Service has a load balancer ingress in its status.
 	served bool
-	// held are not among the texts. refused are keys whose problems hold back the whole Service.
+	// deferred holds the invalid annotations that were removed from rawValues, so that the rest of the Service can be
+	// applied. blockingKeys lists the annotations that make the whole Service invalid if they have a problem.
 	held    heldBack
 	refused []string
-	// exemptions are the values that restrict does not refuse.
+	// exemptions are the values that the Service already uses, and may keep despite the restrict option of cloud.conf.
 	exemptions exemptions
-	// oversized: the Service exceeds a limit of checkSize.
+	// oversized is true if the Service exceeds a size limit. See checkSize.
 	oversized bool
 }
 
-// refuse is reject for a value that can be read, and must neither be applied nor be left out.
+// rejectBlocking records a problem that makes the whole Service invalid. It is for well-formed values that must be
+// neither applied nor ignored.
 func (r *reader) refuse(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	r.refused = append(r.refused, key)
 }
 
-// rejectMismatch is reject for a value that does not fit the other settings. A new Service is refused: it has no state
-// that could stay.
+// rejectMismatch records a problem for a value that conflicts with other settings. If the Service has no address yet,
+// the problem makes the whole Service invalid, because there is no previous value to keep.
 func (r *reader) rejectMismatch(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	if !r.served {
@@ -62,26 +64,27 @@ func (r *reader) rejectMismatch(key, value, message, advice string) {
 	}
 }
 
-// scope is where a setting is looked for: the ports' tokens, the most specific
-// first, then the Service as a whole. Without tokens it is the whole Service.
+// annotationScope looks up annotations for one port or for the whole Service. It tries the per-port key for each of
+// portRefs (the port's name, then its number), and then the Service-wide key. Without portRefs it tries only the
+// latter.
 type scope struct {
 	*reader
 	tokens []string
 }
 
-// setting is a value and where it comes from.
+// setting is a parsed value together with the annotation that set it.
 type setting[T any] struct {
 	value T
-	// key is the annotation that sets the value, or ""; own: it is set for this specific port.
+	// key is the annotation that sets the value, or "" for a default. perPort is true if that is a per-port annotation.
 	key string
 	own bool
 }
 
 func (r *reader) service() scope { return scope{reader: r} }
 
-// screen trims the annotations, and rejects those that are too long for the cloud or for LoadBalancerSettings, or that
-// cloud.conf forbids. They count as unset from here on: not even the members of an existing load balancer may follow
-// them.
+// sanitizeAnnotations trims the annotation values. It rejects values that cloud.conf forbids, or that are too long for
+// the cloud or for the LoadBalancerSettings annotation. Rejected annotations count as unset afterwards, so that they
+// cannot influence the member updates that an invalid Service still gets.
 func (r *reader) screen(in Input) {
 	texts, room := make(map[string]string, len(r.texts)), maxRecorded
 	for _, key := range slices.Sorted(maps.Keys(r.texts)) {
@@ -106,14 +109,14 @@ func (r *reader) screen(in Input) {
 	r.texts = texts
 }
 
-// has reports whether an annotation is set at a key. An empty bool or number counts as unset: charts write such values,
-// and kubernetes/cloud-provider-openstack uses the default for them.
+// isSet reports whether the annotation is set under the key. An empty bool or number counts as unset, because Helm
+// charts write such values and kubernetes/cloud-provider-openstack uses the default for them.
 func (r *reader) has(a Annotation, key string) bool {
 	text, ok := r.texts[key]
 	return ok && (text != "" || a.Kind != Bool && a.Kind != Int)
 }
 
-// text reads free text; an empty value counts as set, and means none.
+// text returns the unparsed value of an annotation. An empty text value counts as set, and so overrides the default.
 func (s scope) text(name, defaultValue string) setting[string] {
 	a := declared[name]
 	for _, token := range s.tokens {
@@ -127,7 +130,8 @@ func (s scope) text(name, defaultValue string) setting[string] {
 	return setting[string]{value: defaultValue}
 }
 
-// read converts an annotation if it is set; convert returns advice for an invalid value.
+// parseAnnotation parses an annotation with convert, and returns the default if it is unset or invalid. convert signals
+// an invalid value by returning advice for the user, which is recorded in a Problem.
 func read[T any](s scope, name string, defaultValue T, convert func(text string) (T, string)) setting[T] {
 	found := s.text(name, "")
 	if found.key == "" {
@@ -142,7 +146,7 @@ func read[T any](s scope, name string, defaultValue T, convert func(text string)
 	return setting[T]{got, found.key, found.own}
 }
 
-// expected describes a valid value in messages, where the name of its kind does not.
+// kindDescriptions has the wording for error messages of the kinds whose own name is unsuitable there.
 var expected = map[Kind]string{
 	Bool: "bool", Int: "valid number for this annotation", Enum: "valid value for this annotation", List: "valid value for this annotation",
 }
@@ -170,7 +174,7 @@ func (s scope) integer(name string, defaultValue int) setting[int] {
 	})
 }
 
-// enum gives one of the declared values in their own spelling; an empty text is the same as no annotation at all.
+// enum parses an annotation as one of its declared values, in canonical spelling. An empty value yields the default.
 func (s scope) enum(name, defaultValue string) setting[string] {
 	return read(s, name, defaultValue, func(text string) (string, string) {
 		if got, ok := declared[name].value(text); ok || text == "" {
@@ -180,7 +184,7 @@ func (s scope) enum(name, defaultValue string) setting[string] {
 	})
 }
 
-// value returns the declared value that a text means. An annotation that declares none takes any.
+// canonicalValue returns the declared value that matches text. An annotation without declared values accepts any text.
 func (a Annotation) value(text string) (string, bool) {
 	if got := lists.First(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
 		return *got, true
@@ -188,7 +192,7 @@ func (a Annotation) value(text string) (string, bool) {
 	return text, len(a.Values) == 0
 }
 
-// list splits a text at its commas. Where values are declared, each must be one.
+// list parses a comma-separated annotation. If the annotation declares values, each item must be one of them.
 func (s scope) list(name string) setting[[]string] {
 	return read(s, name, nil, func(text string) ([]string, string) {
 		if items, ok := parseList(text, declared[name].value); ok {
@@ -198,7 +202,7 @@ func (s scope) list(name string) setting[[]string] {
 	})
 }
 
-// parseList splits a text, and returns the canonical form of each item; false if one has none.
+// parseList splits text at commas and parses each item. It returns false if an item is invalid.
 func parseList(text string, parse func(string) (string, bool)) (items []string, ok bool) {
 	items = split(text)
 	for i := range items {
@@ -209,12 +213,12 @@ func parseList(text string, parse func(string) (string, bool)) (items []string, 
 	return items, true
 }
 
-// split splits at commas and drops empty items; the result is never nil.
+// splitCommas splits text at commas, trims the items and drops empty ones. The result is never nil.
 func split(text string) []string {
 	return lists.Filter(lists.Map(strings.Split(text, ","), strings.TrimSpace), func(item string) bool { return item != "" })
 }
 
-// uuid is an OpenStack id; an empty text is the same as no annotation at all.
+// uuid parses an annotation as an OpenStack ID. An empty value yields the default.
 func (s scope) uuid(name, defaultValue string) setting[string] {
 	return read(s, name, defaultValue, func(text string) (string, string) {
 		if id, ok := config.ParseUUID(text); ok || text == "" {
@@ -233,7 +237,8 @@ func (s scope) uuids(name string) setting[[]string] {
 	})
 }
 
-// cidrs are canonical and sorted. White space separates them too, as in kubernetes/cloud-provider-openstack.
+// cidrs parses an annotation as a list of CIDRs, and returns them masked and sorted. Commas and white space both
+// separate items, as in kubernetes/cloud-provider-openstack.
 func (s scope) cidrs(name string) setting[[]netip.Prefix] {
 	return read(s, name, nil, func(text string) ([]netip.Prefix, string) {
 		got, err := parsePrefixes(strings.Fields(strings.ReplaceAll(text, ",", " ")))
@@ -261,7 +266,7 @@ func sortPrefixes(all []netip.Prefix) []netip.Prefix {
 	return slices.Compact(all)
 }
 
-// pattern is what selects subnets by name, checked as cloud.conf's is.
+// pattern parses an annotation as a glob or regular expression for subnet names, with the same rules as cloud.conf.
 func (s scope) pattern(name string) setting[string] {
 	return read(s, name, "", func(text string) (string, string) {
 		pattern, isExpression := strings.CutPrefix(strings.TrimPrefix(text, "!"), "~")
@@ -275,7 +280,7 @@ func (s scope) pattern(name string) setting[string] {
 	})
 }
 
-// labels are names of labels with a value, or with "" for any.
+// labels parses an annotation as a map from label names to values. An empty value matches any value of the label.
 func (s scope) labels(name, defaultValue string) setting[map[string]string] {
 	fallback, _ := parseLabels(defaultValue)
 	return read(s, name, fallback, func(text string) (map[string]string, string) {

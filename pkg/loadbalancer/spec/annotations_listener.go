@@ -2,7 +2,8 @@ package spec
 
 import "underlay/pkg/loadbalancer/tree"
 
-// The annotations on listeners, TLS, pools and monitors. Most of them may be written for one port.
+// This file declares the annotations for listeners, TLS, pools and health monitors. Most of them can be set per port.
+// Each variable holds the name of its annotation.
 
 // maxTimeout is the longest timeout that Octavia accepts, in milliseconds: 24 days.
 // Source: octavia/common/constants.py, MAX_TIMEOUT.

@@ -8,17 +8,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Checks are the lists of Facts by which Resolve checks a Service, beside subnets and external networks. Unlike those
-// of Needs, they may be missing.
+// Checks selects the optional Facts that Resolve uses to validate a Service, in addition to subnets and external
+// networks. Unlike the facts that Needs selects, they may be omitted if they cannot be read.
 type Checks struct {
 	UsableNetworks, Ports bool
-	// Filters: the rules of security groups decide who reaches the Service.
+	// Filters is true if security group rules determine which clients can reach the Service.
 	Filters bool
-	// GroupAPI: it matters whether the cloud has security groups.
+	// GroupAPI is true if Resolve needs to know whether Neutron has the security group API.
 	GroupAPI bool
 }
 
-// Checks returns the lists that are worth reading. f has those of Needs, and the subnets if they can be read.
+// Checks returns the optional facts that the caller should read for this Service. f must contain the facts that Needs
+// selects, and the subnets if they can be read.
 func (intent Intent) Checks(f Facts) Checks {
 	r := intent.resolver(f)
 	r.balancer()
@@ -38,8 +39,8 @@ func (intent Intent) Checks(f Facts) Checks {
 	}
 }
 
-// membersMayBeElsewhere reports whether a node is outside the chosen subnet, where that matters: see memberSubnet and
-// misplaced.
+// needsPortsForMemberSubnets reports whether the configured member subnet may be wrong for some nodes, so that their
+// Neutron ports are needed to find the right subnet. See memberSubnet and isWrongMemberSubnet.
 func (r *resolver) membersMayBeElsewhere() bool {
 	public := r.facts.external(r.chosenSubnet()) || r.facts.sharedPublic(r.chosenSubnet())
 	chosen := r.facts.subnet(r.chosenSubnet())

@@ -15,28 +15,32 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Claim is what a Service asks for, or has had, of the things that other Services may want as well.
+// Claim lists the resources that a Service requests or already uses and that other Services may compete for: addresses,
+// a VIP port, listener ports and a shared load balancer.
 type Claim struct {
-	// Valid: Read finds no problem.
+	// Valid is true if Read returns no error for the Service.
 	Valid    bool
 	Internal bool
-	// Keys are those of its ports.
+	// Keys are the transport protocols and numbers of the Service's ports.
 	Keys []tree.Key
-	// FloatingIP is the address of the one that it asks for, VIP the internal IPv4 address, PortID the port; or "".
+	// FloatingIP, VIP and PortID are the requested floating IP address, internal IPv4 address and VIP port. Each is ""
+	// if the Service does not request it.
 	FloatingIP, VIP, PortID string
-	// VIP6 is the IPv6 address that it asks for, or "".
+	// VIP6 is the requested IPv6 address, or "".
 	VIP6 string
-	// Ignored: FloatingIP has no effect, because the Service was taken over with another.
+	// Ignored is true if FloatingIP has no effect, because the Service had another floating IP when it was adopted.
 	Ignored bool
-	// HadPortID is the port that it named, or whose floating IP it had inherited, at its last reconcile; or "".
+	// HadPortID is the VIP port that the Service specified at its last reconcile, or the VIP port of a shared load
+	// balancer whose floating IP it had inherited. It is "" if there is neither.
 	HadPortID string
-	// Shown is the first of ShownAddresses, or "".
+	// Shown is the Service's first published address (see ShownAddresses), or "".
 	Shown string
-	// Recorded: the controller's annotation has an address that the Service shows.
+	// Recorded is true if the LoadBalancerAddress annotation matches a published address of the Service.
 	Recorded bool
-	// SharedWith is the name of the load balancer that it shared at its last reconcile, or "".
+	// SharedWith is the name of the load balancer that the Service used as a guest at its last reconcile, or "".
 	SharedWith string
-	// Replaces is the id of a load balancer that it shared and has recreated as its own, or "".
+	// Replaces is the ID of a deleted load balancer that the Service used as a guest and has recreated as its own, or
+	// "".
 	Replaces string
 }
 
@@ -59,7 +63,7 @@ func ClaimOf(in Input) Claim {
 		SharedWith: intent.lastApplied.SharedWith.Value(),
 		Replaces:   intent.lastApplied.Replaces.Value(),
 	}
-	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // a copy has the annotations, too
+	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // without a status, the annotations may be copied from another Service
 		recorded := in.Service.Annotations[LoadBalancerAddress]
 		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())
 		c.Recorded = recorded == c.Shown || slices.Contains(shown, recorded)
@@ -70,15 +74,16 @@ func ClaimOf(in Input) Claim {
 	return c
 }
 
-// Mentions is what an index needs to know of a Service. It is much cheaper than a Claim, and may name more.
+// Mentions holds the keys under which a Service is indexed, so that competing Services can be found. It is much cheaper
+// to compute than a Claim, and may include values that the Claim omits.
 type Mentions struct {
-	// Addresses are those that the Service shows or asks for, and the id of the port that it names.
+	// Addresses contains the Service's published and requested addresses, and the ID of its requested VIP port.
 	Addresses []string
-	// SharedWith is as in Claim.
+	// SharedWith has the same meaning as Claim.SharedWith.
 	SharedWith string
 }
 
-// MentionsOf reads the mentions of a Service.
+// MentionsOf returns the addresses, VIP port and shared load balancer that a Service refers to.
 func MentionsOf(service *v1.Service) Mentions {
 	m := Mentions{Addresses: ShownAddresses(service)}
 	for _, text := range split(AskedAddress(service)) {
@@ -92,22 +97,23 @@ func MentionsOf(service *v1.Service) Mentions {
 	return m
 }
 
-// ShownAddresses are the addresses by which a Service is known: at most one of each family, IPv4 first.
+// ShownAddresses returns the published addresses of a Service, at most one per IP family and IPv4 first.
 func ShownAddresses(service *v1.Service) []string {
 	known := knownAddresses(service)
 	return slices.DeleteFunc([]string{known[v1.IPv4Protocol], known[v1.IPv6Protocol]}, func(address string) bool { return address == "" })
 }
 
-// ShownAddress is the IPv4 address by which a Service is known, or "".
+// ShownAddress returns the published IPv4 address of a Service, or "".
 func ShownAddress(service *v1.Service) string { return knownAddresses(service)[v1.IPv4Protocol] }
 
-// AskedAddress is the text by which a Service asks for addresses, or "".
+// AskedAddress returns the unparsed address request of a Service: its load-balancer-ip annotation if that is set, and
+// otherwise spec.loadBalancerIP.
 func AskedAddress(service *v1.Service) string {
 	return cmp.Or(strings.TrimSpace(service.Annotations[Prefix+balancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
 }
 
-// PinnedAddress is the IPv4 address that a Service asks for, and that is therefore not released. It is "" if there is
-// none, or if keep-floatingip is explicitly false.
+// PinnedAddress returns the IPv4 address that a Service requests, which the controller therefore does not release. It
+// returns "" if there is none, or if keep-floatingip is explicitly false.
 func PinnedAddress(service *v1.Service) string {
 	if DeclinesToKeep(service) {
 		return ""
@@ -126,15 +132,17 @@ func DeclinesToKeep(service *v1.Service) bool {
 	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == "false"
 }
 
-// WithoutKnownAddresses returns the intent of a Service whose status shows addresses that are another's now.
+// WithoutKnownAddresses returns a copy of the intent that disregards the given published addresses. It is used when the
+// Service's status still lists addresses that now belong to another Service.
 func (intent Intent) WithoutKnownAddresses(lost []string) Intent {
 	intent.knownAddresses = maps.Clone(intent.knownAddresses)
 	maps.DeleteFunc(intent.knownAddresses, func(_ v1.IPFamily, address string) bool { return slices.Contains(lost, address) })
 	return intent
 }
 
-// BalancerID is the id of the load balancer that the Service names, or of the replacement that its status records, as
-// the APIs write ids; a value that is not an id is returned unchanged, and "" where there is none.
+// BalancerID returns the ID in the Service's load-balancer-id annotation, in canonical form. If the Service's status
+// records a replacement for that load balancer, it returns the replacement's ID. A value that is not a UUID is returned
+// unchanged.
 func BalancerID(service *v1.Service) string {
 	text := strings.TrimSpace(service.Annotations[LoadBalancerID])
 	id, _ := config.ParseUUID(text)
@@ -147,7 +155,8 @@ func Internal(service *v1.Service, conf config.LoadBalancer) bool {
 	return Input{Service: service, Config: conf}.internal()
 }
 
-// Differs reports whether two versions of a Service ask for different things.
+// Differs reports whether two versions of a Service differ in UID, deletion state, spec or annotations. It ignores the
+// address and settings annotations, which the controller writes.
 func Differs(a, b *v1.Service) bool {
 	asked := func(s *v1.Service) map[string]string {
 		all := map[string]string{}

@@ -1,9 +1,10 @@
 // Package spec computes the desired state of a Service of type LoadBalancer.
 //
-// Read turns the Service, its annotations and the configuration into an Intent, and reports all invalid values at once.
-// Intent.Resolve adds the few facts of the cloud that an intent depends on, and returns the desired tree. Both are
-// pure: the same input gives the same result, whatever the order of the nodes and of the lists.
+// Read parses the Service, its annotations and the configuration into an Intent, and reports all invalid values at
+// once. Intent.Resolve combines the intent with Facts about the cloud, such as its subnets, and returns the desired
+// load balancer with its child resources. Both are pure functions, and do not depend on the order of the nodes or of
+// other lists.
 //
-// A Service that asks for nothing beyond what kubernetes/cloud-provider-openstack supports gets the names, settings and
-// defaults that it would get there, so that load balancers can be taken over without changing them.
+// A Service that uses only features of kubernetes/cloud-provider-openstack gets the same names, settings and defaults
+// as with that controller, so that its load balancer can be adopted without changes.
 package spec

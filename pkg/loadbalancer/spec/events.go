@@ -2,18 +2,19 @@ package spec
 
 import "underlay/internal/telemetry"
 
-// Events are those about the settings of a Service.
+// Events lists the Kubernetes events that report on the settings of a Service.
 var Events []telemetry.Event
 
-// warning declares an event, and returns its reason.
+// declareWarning adds a Warning event to Events, and returns its reason.
 func warning(e telemetry.Event) string {
 	e.Type, e.Object = "Warning", "Service"
 	Events = append(Events, e)
 	return e.Reason
 }
 
-// NotAsAsked reports whether clients feel what the notice says, or the Service lacks something that it demands. Advice,
-// tuning without effect, preferences and later defaults of cloud.conf are neither.
+// NotAsAsked reports whether the notice means that the Service does not work as requested: clients are affected, or a
+// required feature is missing. It is false for advice, ineffective tuning, unmet preferences, and cloud.conf defaults
+// that changed after the load balancer was created.
 func (n Notice) NotAsAsked() bool {
 	switch n.Reason {
 	case UnknownAnnotation, UnwatchedTraffic, SubnetNotFound, SecurityGroupStays, AddressAdmitsNobody:
@@ -23,7 +24,7 @@ func (n Notice) NotAsAsked() bool {
 	}
 }
 
-// The reasons of notices.
+// These are the event reasons that a Notice can have.
 var (
 	UnknownAnnotation = warning(telemetry.Event{Reason: "UnknownAnnotation",
 		Meaning: "An annotation is ignored because its name or prefix is wrong, or because it tunes a port that the Service does not have.",

@@ -17,39 +17,43 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A Service keeps a value that would be refused today if its load balancer has that value. The cloud shows that, except
-// while a lost or replaced load balancer is recreated. So such values are also stored in a condition of the Service:
-// unlike its annotations, its status cannot be written by those who may only edit it.
+// A Service may keep a value that would now be rejected, for example by the restrict option of cloud.conf, if its load
+// balancer already uses that value. Such a value is an exemption. Exemptions cannot be read from the cloud while the
+// load balancer is being recreated, so they are also stored in a status condition. An annotation would not be safe,
+// because anyone who may edit the Service can write it.
 
-// ConditionExempt is the type of the condition whose message lists those values, as a JSON array. Only a Service with
-// such a value has it.
+// ConditionExempt is the type of the Service condition that lists the values that the Service may keep only because it
+// already uses them. The message is a JSON array. A Service without such values does not have the condition.
 const ConditionExempt = "LoadBalancerExemptions"
 
-// maxConditionMessage is the API server's limit, in bytes.
+// maxConditionMessage is the API server's limit on the length of a condition message, in bytes.
 const maxConditionMessage = 32 << 10
 
-// exemption is one value of a setting. Name is that of an annotation, or one of the constants below.
+// exemption is a setting value that a Service may keep if it already uses it. Name is an annotation name,
+// exemptCertificate or exemptFloatingIP.
 type exemption struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
 const (
-	// exemptCertificate is a reference, whether of the default certificate or of one for SNI.
+	// exemptCertificate is the exemption name for references to both default and SNI certificates.
 	exemptCertificate = "certificate"
 	exemptFloatingIP  = "floating-ip"
 )
 
-// exemptions are the values that a Service has, or had until its load balancer was deleted.
+// exemptions holds the values that the Service's load balancer uses, or used until it was deleted. The Service may keep
+// them even if they would now be rejected.
 type exemptions struct {
 	stored sets.Set[exemption]
-	// inUse returns what the cloud shows. It is only called for a value that would be refused.
+	// inUse returns the values that the load balancer currently uses. It is called only when a value would be rejected.
 	inUse func() sets.Set[exemption]
-	// hasFloatingIP: one leads to the Service's load balancer.
+	// hasFloatingIP is true if a floating IP is attached to the Service's load balancer.
 	hasFloatingIP bool
 }
 
-// Using returns the input of a Service that has these objects in the cloud. Read refuses no value that they have.
+// Using returns a copy of the input with the Service's existing cloud resources. Read exempts the values that these
+// resources already use from the restrict option of cloud.conf.
 func (in Input) Using(actual tree.Actual) Input {
 	in.actual = actual
 	return in
@@ -84,15 +88,15 @@ func storedExemptions(service *v1.Service) sets.Set[exemption] {
 	return sets.New(all...)
 }
 
-// HadAddress reports whether the status of a Service proves that an address has led to it. The annotation
-// LoadBalancerAddress proves nothing.
+// HadAddress reports whether the status of a Service proves that the Service has used the address. It ignores the
+// LoadBalancerAddress annotation, which users can write.
 func HadAddress(service *v1.Service, address string) bool {
 	shown := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && canonicalIP(i.IP) == address }
 	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, shown) || storedExemptions(service).Has(exemption{exemptFloatingIP, address})
 }
 
-// valuesInUse returns those of the Service's load balancer and of its own listeners there. A load balancer that it only
-// asks to share has none.
+// valuesInUse returns the setting values of the Service's load balancer and of the Service's listeners on it. The
+// result is empty for a guest Service that has no listener on the load balancer yet.
 func (in Input) valuesInUse() sets.Set[exemption] {
 	all, b := sets.New[exemption](), in.actual.Balancer
 	if b == nil {
@@ -138,8 +142,8 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 	return all
 }
 
-// Exemptions returns the condition ConditionExempt as it is to be; nil for none. floatingIPs are those that the Service
-// may have only because it has them already.
+// Exemptions returns the desired ConditionExempt condition, or nil if the Service needs none. floatingIPs are the
+// addresses that the Service may use only because it already has them.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all := lists.Map(floatingIPs, func(address string) exemption { return exemption{exemptFloatingIP, address} })
 	all = append(all, lists.Filter(slices.Concat(intent.restrictedValues(), intent.invalidNotedValues()), intent.exemptions.has)...)
@@ -150,7 +154,7 @@ func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all = slices.Compact(all)
 	message, _ := json.Marshal(all) // strings always marshal
 	for len(message) > maxConditionMessage {
-		all = all[len(all)/8+1:] // certificates come first; the cloud still shows them
+		all = all[len(all)/8+1:] // drops certificates first, which can still be read from the listeners
 		message, _ = json.Marshal(all)
 	}
 	return &metav1.Condition{Type: ConditionExempt, Status: metav1.ConditionTrue, Reason: "AlreadyInUse", Message: string(message)}

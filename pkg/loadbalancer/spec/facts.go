@@ -11,35 +11,37 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Facts are what Resolve has to know of the cloud. Lists may be in any order.
+// Facts is the cloud state that Resolve depends on. The lists may be in any order.
 type Facts struct {
-	// Version is the API's.
+	// Version is the Octavia API version.
 	Version tree.Version
-	// Balancer is the load balancer that serves the Service now; nil if it is yet to be created. If it exists, its
-	// immutable settings (provider, flavor, zone, addresses, subnets) and the names of the Service's parts are left
-	// unchanged.
+	// Balancer is the Service's current load balancer, or nil if it has yet to be created. Resolve keeps its immutable
+	// settings (provider, flavor, zone, addresses, subnets) and the names of the Service's child resources.
 	Balancer *tree.Balancer
-	// Shared: the Service uses Balancer but does not own it.
+	// Shared is true if the Service uses Balancer but does not own it.
 	Shared bool
-	// Exposed: the Service is internal behind a floating IP, so its ranges are those of Intent.Confined.
+	// Exposed is true if the Service is internal but its load balancer has a floating IP. Its source ranges then come
+	// from Intent.Confined.
 	Exposed bool
-	// The lists are needed as Needs says. Otherwise they may be nil, and settings are then believed.
+	// Intent.Needs says which of the following lists are required. The others may be nil, in which case settings are
+	// not validated against them.
 	ExternalNetworks []tree.Network
 	UsableNetworks   []string
 	Subnets          []tree.Subnet
 	Ports            []tree.Port
-	// PortIndex is that of Ports, shared by all Services; nil: Resolve builds it.
+	// PortIndex is an index of Ports that all Services share. If it is nil, Resolve builds the index.
 	PortIndex *neutron.PortIndex
-	// Filters are those of Ports, if Checks asks for them and they can be read.
+	// Filters holds the security group rules that apply to Ports. It is nil unless Checks requests the rules and they
+	// can be read.
 	Filters *tree.Filters
-	// NoSecurityGroups: Neutron has no such API, and filters nothing.
+	// NoSecurityGroups is true if Neutron has no security group API, and so filters no traffic.
 	NoSecurityGroups bool
 	// Groups are the Service's managed security groups.
 	Groups []tree.SecurityGroup
-	// Services are all of the cluster.
+	// Services lists all Services of the cluster.
 	Services []*v1.Service
-	// Certificates are those of Intent.Secrets, by Secret; StoredCertificates are all that the controller has
-	// stored for the Service.
+	// Certificates has the certificate of each Secret in Intent.Secrets, by Secret name. StoredCertificates lists all
+	// certificates that the controller has stored in Barbican for the Service.
 	Certificates       map[string]Certificate
 	StoredCertificates []tree.Certificate
 	// Gateways are the external networks that are reachable from FloatingSubnet.
@@ -53,10 +55,10 @@ type Gateways struct {
 	Refused []string
 }
 
-// Needs are the lists of Facts that an Intent depends on.
+// Needs selects the lists in Facts that are required to resolve an Intent.
 type Needs struct {
 	ExternalNetworks, UsableNetworks, Subnets, Ports bool
-	// Port is a port that the list of ports must include, or "".
+	// Port is the ID of a Neutron port that Facts.Ports must include, or "".
 	Port string
 }
 
@@ -84,12 +86,12 @@ func (intent Intent) needsPorts() bool {
 	return !intent.subnetChosen() || !placed || intent.config.ManageSecurityGroups || intent.choosesSubnets() || intent.vip.port.value != ""
 }
 
-// subnetChosen reports whether the members' subnet is configured.
+// hasConfiguredMemberSubnet reports whether the members' subnet is configured.
 func (intent Intent) subnetChosen() bool {
 	return intent.vip.memberSubnet != "" || intent.vip.subnet.value != ""
 }
 
-// choosesSubnets reports whether a subnet of some family has to be found in the VIP's network.
+// needsVIPSubnetSearch reports whether the VIP's network has to be searched for a subnet of a particular IP family.
 func (intent Intent) choosesSubnets() bool {
 	if intent.vip.port.value != "" {
 		return false
@@ -98,30 +100,30 @@ func (intent Intent) choosesSubnets() bool {
 	return len(intent.families) > 1 || byNetwork && intent.families[0] == v1.IPv6Protocol
 }
 
-// choosesAddresses reports whether a node has several addresses, so that the one in the members' subnet has to be
-// found.
+// needsNodeAddressSelection reports whether a member subnet is configured and a node has several addresses, so that the
+// address in that subnet has to be selected.
 func (intent Intent) choosesAddresses() bool {
 	return intent.subnetChosen() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
 }
 
-// subnet finds a subnet by id, nil where it is not visible.
+// subnet returns the subnet with the ID, or nil if it is not visible to the project.
 func (f Facts) subnet(id string) *tree.Subnet {
 	return lists.First(f.Subnets, func(s tree.Subnet) bool { return s.ID == id })
 }
 
-// port finds a port by id, nil where it is not visible.
+// port returns the Neutron port with the ID, or nil if it is not visible to the project.
 func (f Facts) port(id string) *tree.Port {
 	return f.PortIndex.Port(id)
 }
 
-// subnetsIn returns the visible subnets of a network and family, by id.
+// subnetsIn returns the visible subnets of a network and IP family, sorted by ID.
 func (f Facts) subnetsIn(networkID string, family v1.IPFamily) []tree.Subnet {
 	all := lists.Filter(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && s.IPv6 == (family == v1.IPv6Protocol) })
 	slices.SortFunc(all, func(a, b tree.Subnet) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
-// networkOf returns the network of a VIP as far as it is known, or "".
+// networkOf returns the network ID of a VIP, or "" if it is unknown.
 func (f Facts) networkOf(vip tree.VIP) string {
 	if s := f.subnet(vip.SubnetID); s != nil {
 		return s.NetworkID
@@ -129,8 +131,8 @@ func (f Facts) networkOf(vip tree.VIP) string {
 	return vip.NetworkID
 }
 
-// floatingNetworks are the external networks that may have floating IPs, by id: those with an IPv4 subnet, then those
-// whose subnets the project may not see.
+// floatingNetworks returns the IDs of the external networks that may provide floating IPs. Networks with a visible IPv4
+// subnet come first, followed by networks whose subnets are hidden from the project.
 func (f Facts) floatingNetworks() []string {
 	var seen, unseen []string
 	for _, n := range f.ExternalNetworks {
@@ -145,8 +147,9 @@ func (f Facts) floatingNetworks() []string {
 	return append(lists.Unique(seen), lists.Unique(unseen)...)
 }
 
-// reachable returns the networks whose floating IPs can reach the load balancer, as far as is known, best first.
-// Visible routers decide; without them, every network counts that Neutron has not reported as unreachable.
+// reachable returns the networks whose floating IPs can reach the load balancer, best first. It uses the gateways of
+// the subnet's routers if they are known. Otherwise it returns every network that Neutron has not reported as
+// unreachable.
 func (g Gateways) reachable(networks []string) []string {
 	if g.Complete || len(g.NetworkIDs) > 0 {
 		return lists.Filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })
@@ -154,7 +157,7 @@ func (g Gateways) reachable(networks []string) []string {
 	return lists.Filter(networks, func(id string) bool { return !slices.Contains(g.Refused, id) })
 }
 
-// external reports whether the subnet is one of an external network, whose addresses are public.
+// isExternalSubnet reports whether the subnet belongs to an external network.
 func (f Facts) external(subnetID string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && slices.Contains(n.SubnetIDs, subnetID) })
 }

@@ -11,17 +11,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// field is one value of a listener, of its pool or of its health monitor, as an annotation would write it.
+// field reads and writes one setting of a listener, its pool or its health monitor as a string in annotation format.
 type field struct {
 	// get reports false if the listener lacks the value, or the value is not managed.
 	get func(*tree.Listener) (text string, ok bool)
-	// set never writes through a pointer of a setting, which other listeners may share.
+	// set writes the value. It replaces pointers instead of writing through them, because listeners may share them.
 	set func(*tree.Listener, string)
-	// clear leaves the value unmanaged. Only plain settings need it.
+	// clear sets the value to nil, so that the controller does not manage it. Only listenerFieldSettings need clear.
 	clear func(*tree.Listener)
 }
 
-// pointerField is a field that is nil while it is not managed. at returns nil if the listener lacks the part.
+// pointerField returns the accessors for a pointer setting, which is nil if the controller does not manage it. locate
+// returns the address of the pointer, or nil if the listener lacks the pool or monitor that has the setting.
 func pointerField[T any](at func(*tree.Listener) **T, format func(T) string, parse func(string) (T, error)) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
@@ -51,7 +52,7 @@ func textField(at func(*tree.Listener) **string) field {
 	return pointerField(at, func(text string) string { return text }, func(text string) (string, error) { return text, nil })
 }
 
-// listField is a list whose order counts.
+// listField returns the accessors for a list whose order matters.
 func listField(at func(*tree.Listener) *[]string) field {
 	return field{
 		get:   func(l *tree.Listener) (string, bool) { return strings.Join(*at(l), ","), *at(l) != nil },
@@ -60,14 +61,15 @@ func listField(at func(*tree.Listener) *[]string) field {
 	}
 }
 
-// setField is a list that is kept sorted.
+// sortedListField returns the accessors for a list that is kept sorted and free of duplicates.
 func setField(at func(*tree.Listener) *[]string) field {
 	f := listField(at)
 	f.set = func(l *tree.Listener, text string) { *at(l) = lists.Unique(split(text)) }
 	return f
 }
 
-// partField is a member of a struct that the cloud takes as a whole. at is as for pointerField.
+// structField returns the accessors for one field of a struct that Octavia updates as a whole, such as session
+// persistence. locate returns the address of the pointer to the struct, or nil if the listener cannot have it.
 func partField[S any](at func(*tree.Listener) **S, get func(*S) string, set func(*S, string)) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
@@ -85,7 +87,8 @@ func partField[S any](at func(*tree.Listener) **S, get func(*S) string, set func
 	}
 }
 
-// headerField is an inserted header; "" while it is not inserted.
+// headerField returns the accessors for one entry of insert_headers. The value "" means that the header is not
+// inserted.
 func headerField(header string) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
@@ -101,7 +104,7 @@ func headerField(header string) field {
 	}
 }
 
-// ofPool locates a setting of the listener's pool.
+// poolLocator returns a function that finds a setting in a listener's pool, or returns nil if there is no pool.
 func ofPool[T any](at func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil {
@@ -111,7 +114,8 @@ func ofPool[T any](at func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
 	}
 }
 
-// ofMonitor locates a setting of the health monitor of the listener's pool.
+// monitorLocator returns a function that finds a setting in the health monitor of a listener's pool, or returns nil if
+// there is no monitor.
 func ofMonitor[T any](at func(*tree.Monitor) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil || l.Pool.Monitor == nil {
@@ -121,7 +125,6 @@ func ofMonitor[T any](at func(*tree.Monitor) **T) func(*tree.Listener) **T {
 	}
 }
 
-// numberIn returns 0 for a text that is no number.
 func numberIn(text string) int {
 	number, _ := strconv.Atoi(text)
 	return number

@@ -15,16 +15,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// floatingIntent is the floating IP that an external Service wants.
+// floatingIntent holds the floating IP settings of an external Service.
 type floatingIntent struct {
-	// Without a network one is looked for; without an address any will do.
+	// If network is empty, Resolve searches for an external network. If address is empty, any address is acceptable.
 	network, address setting[string]
 	subnets          selector
 	portDescription  *string
 }
 
-// floating chooses network and subnets: the class comes first, then the annotations, then cloud.conf; the first that
-// has any subnet setting overrides all subnet settings of the others.
+// readFloatingIntent reads the network and subnets of the floating IP. The class takes precedence over the annotations,
+// and these over cloud.conf. All subnet settings come from the first of these sources that has any.
 func (s scope) floating(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
 	w := floatingIntent{network: s.uuid(floatNetworkID, conf.FloatingNetworkID)}
 	if class.FloatingNetworkID != "" {
@@ -40,8 +40,8 @@ func (s scope) floating(conf config.LoadBalancer, class *config.LoadBalancerClas
 	return w
 }
 
-// FloatingSubnet is the subnet of the address that the Service's floating IP will map to; "" where it wants none, or
-// where that is not known.
+// FloatingSubnet returns the subnet ID of the VIP to which the Service's floating IP will be attached. It returns "" if
+// the Service needs no floating IP, or if the subnet is unknown.
 func (intent Intent) FloatingSubnet(f Facts) string {
 	r := intent.resolver(f)
 	r.balancer()
@@ -51,13 +51,13 @@ func (intent Intent) FloatingSubnet(f Facts) string {
 	return r.floatingSubnet()
 }
 
-// public reports whether the Service wants a floating IP and has an IPv4 VIP for it.
+// wantsFloatingIP reports whether the Service is external and has an IPv4 VIP to attach a floating IP to.
 func (r *resolver) public() bool {
 	return !r.internal && slices.Contains(r.vipFamilies, v1.IPv4Protocol)
 }
 
-// needsNoFloatingIP reports whether a VIP in the subnet is on the public network that the Service wants: the one that
-// it selects, else any external one.
+// needsNoFloatingIP reports whether a VIP in the subnet is already on the public network that the Service requests. If
+// the Service requests no particular network, any external network qualifies.
 func (r *resolver) needsNoFloatingIP(subnetID string) bool {
 	return r.floating.selectsSharedPublic(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
 		wanted := cmp.Or(r.floating.network.value, n.ID) == n.ID
@@ -65,7 +65,7 @@ func (r *resolver) needsNoFloatingIP(subnetID string) bool {
 	})
 }
 
-// floatingSubnet is the subnet of the load balancer's IPv4 address, or "".
+// ipv4VIPSubnet returns the subnet ID of the load balancer's IPv4 VIP, or "".
 func (r *resolver) floatingSubnet() string {
 	if r.facts.Balancer != nil {
 		return r.facts.Balancer.Public().SubnetID
@@ -84,7 +84,7 @@ func (r *resolver) floatingSubnet() string {
 	return ""
 }
 
-// floatingIP sets the desired floating IP if there is an IPv4 VIP for it.
+// resolveFloatingIP sets the desired floating IP if there is an IPv4 VIP for it.
 func (r *resolver) floatingIP() {
 	if r.internal {
 		return
@@ -132,8 +132,8 @@ func (r *resolver) inVIPNetwork(address string) bool {
 	return own != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == own.NetworkID && s.Contains(address) })
 }
 
-// floatingNetwork is the network that the floating IP comes from: the configured one, else the one that has the wanted
-// address or the chosen subnet, else the first to which a router leads from the load balancer.
+// floatingNetwork returns the network to allocate the floating IP from. In order of preference, that is the configured
+// network, the network of the requested address or subnet, or the first network that a router connects to the VIP.
 func (r *resolver) floatingNetwork(networks []string) string {
 	if r.floating.network.value != "" {
 		return r.floating.network.value
@@ -151,8 +151,8 @@ func (r *resolver) floatingNetwork(networks []string) string {
 	return cmp.Or(reachable...)
 }
 
-// floatingIPIsUnusable reports whether no floating IP can lead to the load balancer: it is on an external
-// network itself, or on a port where its provider ignores them.
+// floatingIPIsUnusable reports whether a floating IP cannot work for the load balancer, and marks it as unusable if so.
+// That is the case if the VIP is itself on the floating network, or on a user-created port with the ovn provider.
 func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
 	named := r.floating.network
@@ -186,7 +186,7 @@ func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
 	return true
 }
 
-// floatingSubnets chooses the subnets of the network that the floating IP may come from.
+// resolveFloatingSubnets chooses the subnets of the network that the floating IP may come from.
 func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
 	choice, network := r.floating.subnets, intent.NetworkID
 	switch {
@@ -207,8 +207,8 @@ func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
 	}
 }
 
-// rejectSubnetChoice is rejectFloatingIP for a choice that matches no subnet. If the annotated network is not external,
-// that is the mistake.
+// rejectSubnetChoice records that the floating subnet settings match no subnet. If the annotated network is not
+// external, it reports that instead, because it is the real cause.
 func (r *resolver) rejectSubnetChoice(intent *tree.DesiredFloatingIP, p Problem) {
 	if named := r.floating.network; named.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.externalNetwork(intent.NetworkID) {
 		p = Problem{named.key, intent.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}
@@ -216,18 +216,18 @@ func (r *resolver) rejectSubnetChoice(intent *tree.DesiredFloatingIP, p Problem)
 	r.rejectFloatingIP(intent, p)
 }
 
-// rejectFloatingIP records why no floating IP can be created. That is a problem only while
-// the Service shows no address.
+// rejectFloatingIP records why no floating IP can be created. This makes the Service invalid only if it has no
+// published address yet.
 func (r *resolver) rejectFloatingIP(intent *tree.DesiredFloatingIP, p Problem) {
 	if intent.BlockedReason = p.Error(); !r.served {
 		r.problems = append(r.problems, p)
 	}
 }
 
-// selector chooses subnets: by id, else by name and tags.
+// subnetSelector selects subnets by ID or, if no ID is set, by name pattern and tags.
 type selector struct{ id, name, tags string }
 
-// from names the settings that choose the subnets.
+// settingName returns the name of the setting that selects the subnets, for use in messages.
 func (s selector) from() string {
 	switch {
 	case s.id != "":
@@ -239,7 +239,7 @@ func (s selector) from() string {
 	}
 }
 
-// String names the choice in messages.
+// String describes the name pattern and tags for use in messages.
 func (s selector) String() string {
 	var parts []string
 	if s.name != "" {
@@ -251,7 +251,7 @@ func (s selector) String() string {
 	return strings.Join(parts, " and ")
 }
 
-// match returns the ids of the subnets that match, by name.
+// match returns the IDs of the matching subnets, ordered by subnet name.
 func (s selector) match(subnets []tree.Subnet) (ids []string) {
 	slices.SortStableFunc(subnets, func(a, b tree.Subnet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, subnet := range subnets {
@@ -262,8 +262,8 @@ func (s selector) match(subnets []tree.Subnet) (ids []string) {
 	return ids
 }
 
-// matchName matches the whole name with a glob, or with a regular expression
-// after ~; ! in front negates. An empty pattern matches all.
+// matchName reports whether the whole name matches the pattern. The pattern is a glob, or a regular expression if it
+// starts with "~". A leading "!" negates it. An empty pattern matches every name.
 func matchName(pattern, name string) bool {
 	if pattern == "" {
 		return true
@@ -282,11 +282,11 @@ func matchName(pattern, name string) bool {
 	return whole != negated
 }
 
-// globToken matches a wildcard, a choice, a class or a character.
+// globToken matches one token of a glob: a wildcard, a list of alternatives, a character class or a single character.
 var globToken = regexp.MustCompile(`(?s)\*\*|\{[^}]*}|\[[^]]*]|.`)
 
-// globExpression writes a glob as a regular expression: * and ? do not match a slash, ** does; [a-z] is a class, {a,b}
-// a choice.
+// globExpression converts a glob to a regular expression. "*" and "?" do not match a slash, but "**" does. "[a-z]" is a
+// character class, and "{a,b}" is a list of alternatives.
 func globExpression(glob string) string {
 	wildcards := map[string]string{"**": ".*", "*": "[^/]*", "?": "[^/]"}
 	return globToken.ReplaceAllStringFunc(glob, func(token string) string {
@@ -305,8 +305,8 @@ func globExpression(glob string) string {
 	})
 }
 
-// matchTags matches any of the tags, all of them after &; ! in front negates. An
-// empty choice matches all.
+// matchTags reports whether tags contains any of the comma-separated tags in choice, or all of them if choice starts
+// with "&". A leading "!" negates the result. An empty choice always matches.
 func matchTags(choice string, tags []string) bool {
 	if choice == "" {
 		return true

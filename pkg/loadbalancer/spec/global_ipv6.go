@@ -12,16 +12,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A global IPv6 address needs no floating IP to be reached. So an internal Service without source ranges admits only
-// clients inside there. A Service that was open before this was enforced may have clients anywhere: it stays open, with a
-// notice.
+// A global IPv6 address is reachable without a floating IP. If an internal Service has such an address and no source
+// ranges, the controller therefore restricts it to internal clients. A Service that was unrestricted before this rule
+// existed may have clients anywhere, so it stays unrestricted and gets a notice.
 
 // GlobalIPv6 reports whether the prefix has IPv6 addresses that may be routed on the internet.
 func GlobalIPv6(p netip.Prefix) bool {
 	return p.Addr().Is6() && !neutron.Private(p) && !p.Addr().IsLinkLocalUnicast()
 }
 
-// IPv6Internet reports whether a range, such as ::/0 or 2000::/3, is too wide to be any organization's.
+// IPv6Internet reports whether a range, such as ::/0 or 2000::/3, stands for the IPv6 internet because it is too wide
+// to belong to one organization.
 func IPv6Internet(p netip.Prefix) bool { return GlobalIPv6(p) && p.Bits() < 16 }
 
 // hasGlobalVIP reports whether the load balancer has or may get a global IPv6 address.
@@ -42,8 +43,8 @@ func (r *resolver) hasGlobalVIP() bool {
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
-// internalAtGlobalVIP reports whether the Service is internal at a global address, and names no clients. The ranges
-// of a Service with a legacyConfinement do not count.
+// needsIPv6Restriction reports whether the Service is internal, has a global IPv6 VIP and specifies no source ranges.
+// It is also true despite source ranges if release 0.3.0 restricted the whole Service (see legacyIPv6Restriction).
 func (r *resolver) internalAtGlobalVIP() bool {
 	if r.hasRanges {
 		return findLegacyConfinement(r).coversService()
@@ -51,32 +52,35 @@ func (r *resolver) internalAtGlobalVIP() bool {
 	return r.internal && r.hasGlobalVIP()
 }
 
-// listenersLimit reports whether allowed CIDRs can limit the clients of each of the load balancer's families.
+// listenersCanRestrictClients reports whether allowed CIDRs can restrict clients in all IP families of the load
+// balancer.
 func (r *resolver) listenersLimit() bool {
 	inAllFamilies := len(r.vipFamilies) == 1 || r.caps.Has(tree.DualStackCIDRs)
 	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups() && inAllFamilies
 }
 
-// staysOpen reports whether the Service has admitted the IPv6 internet since before Underlay confined any. Until that is
-// recorded, the cloud shows it. It needs the backends.
+// keepsPublicIPv6Access reports whether the Service was already reachable from the IPv6 internet before Underlay began
+// to restrict internal Services. It uses the settings annotation or, if nothing is recorded there yet, the cloud's
+// state. findBackends must have run.
 func (r *resolver) staysOpen() bool {
 	listeners := r.ownListeners()
 	last := &r.lastApplied
 	neverShown := !r.served && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
-		return r.served || len(listeners) > 0 && r.isOpenInCloud() // a copy of the Service has the entry too
+		return r.served || len(listeners) > 0 && r.isOpenInCloud() // the entry alone may be copied from another Service
 	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasRanges:
 		return false
-	case len(listeners) == 0: // the load balancer is lost
+	case len(listeners) == 0: // the load balancer no longer exists
 		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
 	case neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared):
-		return false // it became internal while its load balancer was created
+		return false // the Service became internal while its load balancer was being created
 	}
 	return r.isOpenInCloud()
 }
 
-// isOpenInCloud reports whether the Service's listeners admit the IPv6 internet now.
+// currentlyAllowsIPv6Internet reports whether the existing listeners or, with ovn, the nodes' security groups allow
+// clients from the IPv6 internet.
 func (r *resolver) isOpenInCloud() bool {
 	switch {
 	case r.groupLimits():
@@ -96,18 +100,20 @@ func (r *resolver) groupAdmitsIPv6Internet(g tree.SecurityGroup) bool {
 	})
 }
 
-// admitsIPv6Internet reports whether the listener is for a port of the Service, and open at an IPv6 address.
+// listenerAllowsIPv6Internet reports whether the listener allows clients from the IPv6 internet. It is false for the
+// Prometheus listener.
 func admitsIPv6Internet(l *tree.Listener) bool {
 	return parseRanges(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 
-// confinesIPv6 reports whether the controller limits the clients of the global address.
+// restrictsIPv6 reports whether the controller restricts the Service's global IPv6 address to internal clients.
 func (r *resolver) confinesIPv6() bool {
 	can := r.listenersLimit() || r.groupLimits()
 	return can && r.internalAtGlobalVIP() && !r.staysOpen()
 }
 
-// recordGlobalIPv6 records the state of the load balancer's global IPv6 address, if it has one.
+// recordGlobalIPv6 stores whether access to the load balancer's global IPv6 address is restricted, if it has such an
+// address.
 func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
@@ -129,14 +135,14 @@ func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	}
 }
 
-// confinedRanges returns the source ranges with the clients inside in place of the IPv6 internet.
+// restrictIPv6Ranges returns the source ranges with every internet-wide IPv6 range narrowed to the internal clients.
 func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
 	inner := r.innerRanges(v1.IPv6Protocol)
 	own := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
-	inner = append(inner, cidrsOf(lists.Filter(r.facts.Subnets, own))...) // also on an external network
+	inner = append(inner, cidrsOf(lists.Filter(r.facts.Subnets, own))...) // even if they are on an external network
 	wasConfined := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.confined) > 0
 	if r.facts.UsableNetworks == nil && wasConfined {
-		inner = append(inner, r.admittedToday()...) // a list that cannot be read shuts nobody out
+		inner = append(inner, r.admittedToday()...) // a failure to list the networks must not lock out clients
 	}
 	inner = lists.Filter(inner, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
 	inner = append(inner, ofFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
@@ -156,7 +162,8 @@ func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
 	return ranges
 }
 
-// admittedToday are the visible subnets that the Service's listeners or its group name as clients.
+// currentlyAllowedSubnets returns the CIDRs of the visible subnets that the Service's existing listeners or managed
+// security groups list as allowed sources.
 func (r *resolver) admittedToday() []netip.Prefix {
 	var named []string
 	for _, l := range r.ownListeners() {
@@ -168,7 +175,8 @@ func (r *resolver) admittedToday() []netip.Prefix {
 	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(named, s.CIDR) }))
 }
 
-// globalLeak returns how the internet reaches the global address of an internal Service, after confinement.
+// globalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after the
+// controller has applied its restrictions.
 func (r *resolver) globalLeak() leak {
 	ovn := r.caps.Provider == tree.OVN
 	byUsersGroups := !r.groupLimits() && (ovn || r.hasVIPGroups())
@@ -192,7 +200,8 @@ func (r *resolver) globalLeak() leak {
 	}
 }
 
-// vipGroupsLeak looks at the groups that the user has chosen for the VIP.
+// vipGroupsLeak searches the user's security groups on the VIP port for a rule that allows IPv6 sources that isAllowed
+// rejects.
 func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
 	if r.facts.Filters == nil {
 		return leak{cause: noGroups}
@@ -209,14 +218,15 @@ func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
 	return found
 }
 
-// mayStayOpenInIPv6 reports whether an internal Service is served at a global address that the public reaches.
+// toleratesPublicIPv6 reports whether an internal Service is accepted even though its global IPv6 address is publicly
+// reachable.
 func (r *resolver) mayStayOpenInIPv6() bool {
 	hadAddress := r.facts.Balancer != nil || r.knownAddresses[v1.IPv6Protocol] != ""
 	return r.staysOpen() || r.servedAlike() && hadAddress || r.config.AllowUnenforcedRanges
 }
 
-// withoutOpenIPv6 returns the intent without IPv6, if the Service has both families and its new load balancer would
-// newly be open at a global address.
+// withoutExposedIPv6 reduces the intent of an internal dual-stack Service to IPv4 if creating its load balancer would
+// newly expose the Service at a global IPv6 address.
 func (intent Intent) withoutOpenIPv6(f Facts) Intent {
 	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
@@ -233,8 +243,8 @@ func (intent Intent) withoutOpenIPv6(f Facts) Intent {
 	return intent
 }
 
-// confineIPv6 keeps the internet from the global address of an internal Service. Where that fails, the Service has a
-// notice. It is refused if it would newly be open.
+// restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
+// possible, it adds a notice, or rejects the Service if the Service would be newly exposed.
 func (r *resolver) confineIPv6() {
 	switch found := r.globalLeak(); {
 	case found.cause == "":

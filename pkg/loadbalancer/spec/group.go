@@ -16,24 +16,25 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// securityGroup sets the desired managed group, which lets the load balancer reach the nodes' NodePorts, or pods on
-// them.
+// resolveSecurityGroup sets the desired managed security group, which lets the load balancer reach the NodePorts or the
+// pods on the nodes.
 //
-// A proxy connects from its own address in the members' subnet. Open vSwitch does not change the client's address: then
-// the group allows the source ranges, the cluster's pods, and the subnet, from which health checks come.
+// A proxying provider such as amphora connects from its own address in the member subnet, so the group allows that
+// subnet. ovn preserves the client's address, so the group allows the source ranges, the cluster's pods, and the member
+// subnet, from which health checks come.
 func (r *resolver) securityGroup() {
 	if !r.config.ManageSecurityGroups || r.facts.NoSecurityGroups {
 		return
 	}
 	intent := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(r.service), Description: r.cluster.SecurityGroupDescription(r.service)}
 	r.desired.SecurityGroup = intent
-	var families []v1.IPFamily // of all pools' members
+	var families []v1.IPFamily // the IP families of the members of all pools
 	for i := range r.ports {
 		families = lists.Unique(append(families, r.memberFamilies(&r.ports[i])...))
 	}
 	for _, family := range families {
 		if r.oversized {
-			break // its rules stay as they are
+			break // the rules of an oversized Service are not updated
 		}
 		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
 			for _, source := range sources {
@@ -67,8 +68,8 @@ func (r *resolver) securityGroup() {
 	intent.PortIDs = lists.Unique(intent.PortIDs)
 }
 
-// memberPorts are the ports of the members, nil for each that is not known; a notice names those. Pods may be on any
-// node.
+// memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a notice
+// reports such nodes. If pods are members, the ports of all nodes are included, because a pod may run on any node.
 func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	if r.servesPods() {
 		for _, n := range r.allNodes {
@@ -95,8 +96,8 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	return ports
 }
 
-// memberSubnets returns the members' subnets, which may differ from the nodes' own. Pods have none: the load balancer
-// reaches them from its own subnet or, while that is not known, from the nodes'.
+// memberSubnets returns the subnet IDs of the desired members, which may differ from the subnets of the nodes. Pod
+// members have no subnet ID. For them it returns the VIP's subnet or, while that is unknown, the nodes' subnets.
 func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 	ids, home, pods := sets.New[string](), r.vipSubnet(family), r.servesPods()
 	for _, l := range r.desired.Balancer.Listeners {
@@ -117,7 +118,7 @@ func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 	return sets.List(ids)
 }
 
-// memberCIDRs are the subnets from which a load balancer reaches the members.
+// memberCIDRs returns the CIDRs of the subnets from which the load balancer connects to the members.
 func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
 	var all []netip.Prefix
 	for _, id := range r.memberSubnets(family) {
@@ -130,7 +131,7 @@ func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
 	return sortPrefixes(all)
 }
 
-// clientCIDRs are the sources of packets that keep the client's address.
+// clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
 func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []netip.Prefix {
 	all := r.ranges.of(family)
 	if !r.ranges.restricted(family) {
@@ -144,8 +145,8 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAdmitUnasked)...))
 }
 
-// mayAdmitUnasked reports whether the Service's group may have a source that no setting names. A group that was adopted
-// with source ranges keeps such sources, and gets no new one.
+// mayAllowImplicitSource reports whether the Service's security group may allow a source that is not in the source
+// ranges, such as the pod CIDR. A group that was adopted with source ranges keeps such rules, but gets no new ones.
 func (r *resolver) mayAdmitUnasked(source netip.Prefix) bool {
 	theirs := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
 	if theirs == nil || !r.notes.Has(stored.OnlyNamedSources) {

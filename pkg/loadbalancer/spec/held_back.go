@@ -18,10 +18,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A value that cannot be read holds back only its own setting: the Service is read again without it, and the setting
-// stays as the cloud has it. The exceptions are in the lists below.
+// An invalid annotation value normally affects only its own setting, which is then deferred: the Service is parsed
+// again without the annotation, and the setting keeps its current value in the cloud until the user corrects it. The
+// lists in this file contain the settings for which an invalid value blocks more.
 
-// SettingHeldBack is the reason of the notice about such a value.
+// SettingHeldBack is the reason of the notice that a setting is left unchanged because its annotation is invalid.
 var SettingHeldBack = warning(telemetry.Event{Reason: "SettingHeldBack",
 	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
 	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})
@@ -29,35 +30,40 @@ var SettingHeldBack = warning(telemetry.Event{Reason: "SettingHeldBack",
 const addressField = "spec.loadBalancerIP"
 
 var (
-	// decideExposure say who can connect, or whether traffic is encrypted. They hold back the whole Service.
+	// exposureSettings control who can connect and whether traffic is encrypted. An invalid value makes the whole
+	// Service invalid.
 	decideExposure = []string{internalLB, sourceRanges, vipGroups, class, balancerID, protocol, tlsContainer, sniContainers, tlsSecrets}
-	// chooseAddress hold back a new floating IP, and a new load balancer.
+	// addressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
 	chooseAddress = []string{addressField, balancerIP, floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}
-	// choosePlace hold back a new load balancer: a guess could not be undone, or would send clients to the wrong nodes.
+	// placementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
+	// load balancer, because a wrong guess could not be undone, or would send clients to the wrong nodes.
 	choosePlace = []string{subnetID, networkID, additionalID, portID, memberSubnetID, provider, flavorID, zone, nodeSelector}
-	// protectTLS hold back a new port that cannot take them from another.
+	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a new port, unless the port can
+	// copy the setting from an existing port.
 	protectTLS = []string{tlsVersions, tlsCiphers, tlsToMembers}
 )
 
-// heldBack are the problems of the values that are held back, by key.
+// deferredSettings maps the keys of invalid annotations to their problems. These settings keep their current values
+// while the rest of the Service is applied.
 type heldBack map[string]Problem
 
-// HeldBack joins a Problem for each value that is held back; nil if there is none.
+// HeldBack returns an error that joins a Problem for each setting that is left unchanged because its value is invalid.
+// It returns nil if there is none.
 func (intent Intent) HeldBack() error {
 	all := problems(slices.Collect(maps.Values(intent.annotations.held)))
 	return all.join()
 }
 
-// has reports whether a setting of the whole Service is held back.
+// has reports whether a setting is deferred. name is the name of a Service-wide annotation, or a full key.
 func (h heldBack) has(name string) bool { return h[Prefix+name].Key != "" || h[name].Key != "" }
 
-// among returns the problems of these settings of the whole Service.
+// problemsFor returns the problems of the given Service-wide settings, skipping settings that are not deferred.
 func (h heldBack) among(names []string) []Problem {
 	return lists.Map(lists.Filter(names, h.has), func(name string) Problem { return cmp.Or(h[Prefix+name], h[name]) })
 }
 
-// removeFrom returns the Service without the values. The two ways to ask for an address go together: the field must not
-// take effect in place of the annotation.
+// removeFrom returns a copy of the Service without the invalid values. If the load-balancer-ip annotation is invalid,
+// it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
 func (h heldBack) removeFrom(original *v1.Service) *v1.Service {
 	service := original.DeepCopy()
 	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return h.has(key) })
@@ -65,12 +71,13 @@ func (h heldBack) removeFrom(original *v1.Service) *v1.Service {
 		service.Spec.LoadBalancerIP = ""
 	}
 	if h.has(nodeSelector) {
-		service.Annotations[Prefix+nodeSelector] = "" // holdBackNodes chooses among all
+		service.Annotations[Prefix+nodeSelector] = "" // selects all nodes; skipNewNodesIfSelectorInvalid filters them
 	}
 	return service
 }
 
-// heldKey returns the key of the value that is held back and would decide a setting here, or "".
+// deferredKey returns the key of the invalid annotation that would otherwise determine the setting in this scope, or
+// "".
 func (s scope) heldKey(name string) string {
 	if len(s.held) == 0 {
 		return ""
@@ -87,7 +94,7 @@ func (s scope) heldKey(name string) string {
 	return s.held[Prefix+name].Key
 }
 
-// mayHold reports whether the problem at a key holds back only its own setting.
+// canDefer reports whether an invalid value at the key can be skipped while the rest of the Service is applied.
 func (r *reader) mayHold(in Input, key string) bool {
 	_, annotated := in.Service.Annotations[key]
 	name := cmp.Or(nameOf(key), key)
@@ -95,9 +102,9 @@ func (r *reader) mayHold(in Input, key string) bool {
 	case !annotated && key != addressField, slices.Contains(r.refused, key):
 		return false
 	case name == internalLB:
-		return in.Config.InternalLB // which overrides it
+		return in.Config.InternalLB // internal-lb in cloud.conf overrides the annotation
 	case name == sourceRanges:
-		return len(in.Service.Spec.LoadBalancerSourceRanges) > 0 // likewise
+		return len(in.Service.Spec.LoadBalancerSourceRanges) > 0 // the field overrides the annotation
 	case name == subnetID, name == memberSubnetID:
 		return r.served && !slices.ContainsFunc(in.Nodes, ambiguous)
 	case slices.Contains(slices.Concat(chooseAddress, choosePlace, protectTLS), name):
@@ -107,8 +114,8 @@ func (r *reader) mayHold(in Input, key string) bool {
 	}
 }
 
-// holdBack adds a notice for each value that is held back, and keeps the settings whose present state the Service
-// itself shows. For those of ports, see keeper.
+// preserveDeferredSettings adds a notice for each invalid annotation, and restores the previous values of Service-wide
+// settings from the Service's status and settings annotation. listenerBuilder preserves the settings of ports.
 func (intent *Intent) holdBack(held heldBack) {
 	kept := map[stored.AnnotationKey]string{}
 	for key, p := range held {
@@ -122,10 +129,10 @@ func (intent *Intent) holdBack(held heldBack) {
 		intent.keepFloatingIP = true
 	}
 	if held.has(tags) {
-		intent.creation.tags = nil // none is added, and obsoleteTags removes none
+		intent.creation.tags = nil // no tag is added, and obsoleteTags removes none
 	}
 	for _, name := range lists.Filter(tagLists, held.has) {
-		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an entry that was tampered with adds none
+		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
 	}
 	if held.has(memberSubnetID) {
 		intent.vip.memberSetting.value = intent.lastApplied.MemberSubnetID.Value()
@@ -154,19 +161,20 @@ func heldEffect(key string) string {
 	}
 }
 
-// shownMode is the IP mode in the Service's status as a value of the annotation, or "".
+// publishedIPMode returns the IP mode in the Service's status, spelled as in the ip-mode annotation, or "".
 func (intent *Intent) shownMode() string {
 	return strings.ToLower(string(ptr.Deref(intent.shownIngress.IPMode, "")))
 }
 
-// holdBackCreation refuses to create a load balancer or a floating IP while it is not known where.
+// blockCreationIfDeferred prevents the creation of a load balancer or floating IP while an annotation that selects its
+// address or placement is invalid.
 func (r *resolver) holdBackCreation() {
 	held, b := r.annotations.held, r.facts.Balancer
 	ofAddress := held.among(chooseAddress)
 	switch {
 	case b == nil || b.Provisioning == tree.PendingDelete:
 		r.problems = slices.Concat(r.problems, ofAddress, held.among(choosePlace))
-	case b.Provisioning == tree.Failed: // a replacement takes all else from the load balancer
+	case b.Provisioning == tree.Failed: // a replacement copies the other settings from the failed load balancer
 		r.problems = append(r.problems, held.among([]string{portID})...)
 	}
 	if ip := r.desired.FloatingIP; ip != nil && len(ofAddress) > 0 {
@@ -174,7 +182,7 @@ func (r *resolver) holdBackCreation() {
 	}
 }
 
-// holdBackNodes keeps only the backends that are members now, while the node selector is held back.
+// skipNewNodesIfSelectorInvalid drops the backends that are not yet members if the node-selector annotation is invalid.
 func (k *keeper) holdBackNodes() {
 	if !k.annotations.held.has(nodeSelector) {
 		return
@@ -188,11 +196,13 @@ func (k *keeper) holdBackNodes() {
 	k.backends = lists.Filter(k.backends, func(b backend) bool { return members.Has(b.address) })
 }
 
-// paddingMatters are the switches that kubernetes/cloud-provider-openstack ignores with white space around them.
+// whitespaceSensitiveKeys are the on/off annotations that kubernetes/cloud-provider-openstack ignores if their value
+// has leading or trailing white space.
 var paddingMatters = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
 
-// ignoredPadding reports whether an annotation is such a switch, and has had no effect since before the adoption. To apply
-// it in the move would change the Service's protocol or take its public address.
+// isIgnoredForWhitespace reports whether kubernetes/cloud-provider-openstack ignored the annotation because of white
+// space around its value, and Underlay has not applied it since. Applying it at adoption would change the Service's
+// protocol or remove its public address.
 func ignoredPadding(in Input, key string) bool {
 	text := in.Service.Annotations[key]
 	trimmed := strings.TrimSpace(text)
@@ -211,7 +221,8 @@ func isPublic(text string) bool {
 	return err == nil && !address.IsPrivate()
 }
 
-// publicNotice says that a Service is public, if it is and its internal annotation cannot be read.
+// invalidInternalNotice returns a notice if the annotation that makes the Service internal is invalid and the Service
+// currently has a public address.
 func (intent *Intent) publicNotice(actual tree.Actual) []Notice {
 	unread := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
 	if unread == nil || actual.Balancer == nil {

@@ -12,16 +12,18 @@ import (
 
 // httpCheck is the request by which a health monitor checks the members of a port.
 type httpCheck struct {
-	// key is an annotation that asks for it, protocol the type of the monitor.
+	// key is one of the annotations that request the check. protocol is the monitor type, HTTP or HTTPS.
 	key, protocol       string
 	method, path, codes string
 }
 
 var (
-	// checkPath is what reaches HAProxy unchanged. Octavia accepts more, but escapes its configuration as HTML, and
-	// HAProxy reads # as a comment (octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py).
+	// monitorPathPattern matches the URL paths that reach HAProxy unchanged. Octavia accepts more, but it HTML-escapes
+	// the HAProxy configuration, and HAProxy treats # as a comment
+	// (octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py).
 	checkPath = regexp.MustCompile(`^/(?:[\w.~!$()*+,;=:@?%-][\w.~!$()*+,;=:@?%/-]*)?$`)
-	// checkCodes is what Octavia accepts (octavia/api/v2/types/health_monitor.py), within the codes of HTTP.
+	// monitorCodesPattern matches the expected_codes that Octavia accepts (octavia/api/v2/types/health_monitor.py),
+	// limited to the status codes 100 to 599.
 	checkCodes = regexp.MustCompile(`^[1-5]\d\d(?:(?:,[1-5]\d\d)*|-[1-5]\d\d)$`)
 )
 
@@ -40,8 +42,8 @@ func parseCheckCodes(text string) (codes, advice string) {
 	return codes, ""
 }
 
-// readHTTPCheck reads the check by HTTP of a port whose protocols are chosen. An annotation for the whole Service is
-// for its TCP ports.
+// readHTTPCheck reads the annotations for the port's HTTP health check. Service-wide annotations apply only to TCP
+// ports. chooseProtocols must have run.
 func (p *portIntent) readHTTPCheck(s scope) {
 	path, codes := read(s, monitorPath, "", parseCheckPath), read(s, monitorCodes, "", parseCheckCodes)
 	method, protocol := s.enum(monitorMethod, ""), s.enum(monitorProtocol, "")
@@ -68,7 +70,7 @@ func (p *portIntent) readHTTPCheck(s scope) {
 	}
 }
 
-// memberProtocol is what the members of a port are taken to speak: http or https.
+// memberProtocol returns the protocol that the port's members are assumed to use, "http" or "https".
 func (p *portIntent) memberProtocol() string {
 	app := strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))
 	passesTLS := p.listener == tree.TCP && (appProtocols[app] == tree.HTTPS || app == "" && p.port.Port == 443)
@@ -78,7 +80,7 @@ func (p *portIntent) memberProtocol() string {
 	return "http"
 }
 
-// noticeHTTPCheck adds a notice if the port's monitor is not the check by HTTP that was asked for.
+// noticeHTTPCheck adds a notice if the port's monitor cannot perform the requested HTTP health check.
 func (r *resolver) noticeHTTPCheck(p *portIntent, monitor *tree.Monitor) {
 	switch check := p.monitor.http; {
 	case check == nil || monitor == nil:

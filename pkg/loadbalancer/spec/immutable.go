@@ -22,7 +22,7 @@ type immutableSetting struct {
 func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	b, subnet, network := actual.Balancer, intent.vip.subnet, intent.vip.network
 	if subnet.key == "" && intent.vip.port.value != "" {
-		subnet.value = "" // the port decides
+		subnet.value = "" // the VIP port determines the subnet
 	}
 	if network.key == "" && (intent.vip.port.value != "" || intent.vip.subnet.value != "") {
 		network.value = ""
@@ -39,7 +39,8 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	return all
 }
 
-// entry returns the entry that has the setting's value if that was requested; nil for the provider, which has none.
+// storedEntry returns the entry of the settings annotation that records the requested value of this setting. It returns
+// nil for the provider, which is not recorded.
 func (p immutableSetting) entry(s *stored.Settings) *stored.Entry[string] {
 	return map[string]*stored.Entry[string]{
 		flavorID: &s.FlavorID, zone: &s.AvailabilityZone, subnetID: &s.SubnetID, networkID: &s.NetworkID, portID: &s.PortID,
@@ -47,7 +48,7 @@ func (p immutableSetting) entry(s *stored.Settings) *stored.Entry[string] {
 	}[p.name]
 }
 
-// wasRequested reports whether the last reconcile has stored the setting's actual value as requested.
+// wasRequested reports whether the settings annotation records that the setting's actual value was once requested.
 func (intent *Intent) wasRequested(p immutableSetting) bool {
 	entry := p.entry(&intent.lastApplied)
 	return entry != nil && entry.Is(p.actual)
@@ -55,7 +56,7 @@ func (intent *Intent) wasRequested(p immutableSetting) bool {
 
 const adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
 
-// from names the place where a setting is written.
+// describeSource returns the annotation or cloud.conf key that the setting comes from, for use in messages.
 func (s setting[T]) from(name string) string {
 	if s.key != "" {
 		return "annotation " + s.key
@@ -63,8 +64,9 @@ func (s setting[T]) from(name string) string {
 	return name + " in cloud.conf"
 }
 
-// noticeIgnored adds a notice if the load balancer differs from an immutable setting that is or was requested. Only an
-// annotation is a demand: cloud.conf has the defaults for new load balancers.
+// noticeImmutableMismatch adds a notice if an immutable setting was changed or removed after the load balancer was
+// created. The notice is only advice unless an annotation requests the value, because cloud.conf merely has the
+// defaults for new load balancers.
 func (r *resolver) noticeIgnored(p immutableSetting) {
 	sameProvider := p.name == provider && p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == provider && p.actual == ""
@@ -75,7 +77,7 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 	switch {
 	case unsupported: // a new load balancer would ignore it too
 		r.ignoreUnsupported(p.name, p.wanted.key)
-	case r.replacementApplies(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the controller reports on that
+	case r.replacementApplies(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the pending replacement is reported instead
 	case p.wanted.value != "":
 		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
 			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
@@ -84,8 +86,8 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 	}
 }
 
-// replacementApplies reports whether a replacement would apply a setting and keep the published addresses. The controller
-// checks the rest on request.
+// replacementCanApply reports whether replacing the load balancer would apply the setting and keep the published
+// addresses. The controller checks the other preconditions when the user requests the replacement.
 func (r *resolver) replacementApplies(name string) bool {
 	ofNetwork := name == subnetID || name == networkID
 	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.knownAddresses)), r.facts.Balancer.HasVIP)

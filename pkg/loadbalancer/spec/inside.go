@@ -24,13 +24,14 @@ func (f Facts) externalNetwork(id string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == id })
 }
 
-// outerRanges are those of the external networks.
+// externalRanges returns the CIDRs of the subnets of external networks.
 func (f Facts) outerRanges() []netip.Prefix {
 	return cidrsOf(lists.Filter(f.Subnets, func(s tree.Subnet) bool { return f.externalNetwork(s.NetworkID) }))
 }
 
-// innerRanges are those of the clients within the project. The subnets of other projects, which an administrator sees
-// too, count only where the load balancer or its members are.
+// internalClientRanges returns the CIDRs of the clients within the project: its non-external subnets and the pods.
+// Subnets of other projects, which admin credentials also list, count only if the load balancer or its members use
+// them.
 func (r *resolver) innerRanges(family v1.IPFamily) []netip.Prefix {
 	networks := sets.New(r.facts.UsableNetworks...)
 	if b := r.facts.Balancer; b != nil {
@@ -41,7 +42,8 @@ func (r *resolver) innerRanges(family v1.IPFamily) []netip.Prefix {
 		return used && !r.facts.externalNetwork(s.NetworkID)
 	}))
 	inner = append(inner, r.clusterRanges()...)
-	// Pods keep their addresses where those are routed. With ovn each range would use up the project's quota of rules.
+	// Pods connect from their own addresses if these are routed. The per-node ranges are omitted with ovn, where each
+	// range would count against the project's quota of security group rules.
 	routed := r.podRoutes || family == v1.IPv6Protocol
 	if routed && r.caps.Provider != tree.OVN {
 		inner = append(inner, r.strayPodRanges()...)
@@ -49,7 +51,7 @@ func (r *resolver) innerRanges(family v1.IPFamily) []netip.Prefix {
 	return ofFamily(inner, family)
 }
 
-// clusterRanges are the cluster CIDRs, except those that would let the internet in.
+// clusterRanges returns the cluster CIDRs, except CIDRs that cover the internet or overlap a public external subnet.
 func (r *resolver) clusterRanges() []netip.Prefix {
 	return lists.Filter(lists.Map(r.clusterCIDRs, netip.Prefix.Masked), func(p netip.Prefix) bool {
 		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.outerRanges(), p.Overlaps)
@@ -57,7 +59,8 @@ func (r *resolver) clusterRanges() []netip.Prefix {
 	})
 }
 
-// strayPodRanges are the nodes' pod CIDRs that --cluster-cidr lacks, with neighbors merged.
+// podRangesOutsideClusterCIDR returns the nodes' pod CIDRs that --cluster-cidr does not cover, with adjacent CIDRs
+// merged.
 func (r *resolver) strayPodRanges() []netip.Prefix {
 	known := r.clusterRanges()
 	var stray, merged []netip.Prefix
@@ -82,7 +85,7 @@ func (r *resolver) strayPodRanges() []netip.Prefix {
 	return merged
 }
 
-// inside returns the addresses of the cluster itself. It needs the backends.
+// clusterAddresses returns the address ranges of the cluster's nodes and pods. findBackends must have run.
 func (r *resolver) inside() *neutron.Inside {
 	in := &neutron.Inside{ClusterCIDRs: r.clusterRanges(), Pods: r.strayPodRanges(), CloudSubnets: cidrsOf(r.facts.Subnets)}
 	subnets := sets.New[string]()
@@ -96,7 +99,7 @@ func (r *resolver) inside() *neutron.Inside {
 	return in
 }
 
-// intersect returns the parts of a range that are in the others.
+// intersect returns the intersections of prefix with each of the other prefixes.
 func intersect(asked netip.Prefix, others []netip.Prefix) (parts []netip.Prefix) {
 	for _, p := range lists.Filter(others, asked.Overlaps) {
 		if p.Bits() < asked.Bits() {

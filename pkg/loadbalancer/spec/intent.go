@@ -23,25 +23,26 @@ import (
 // Input is everything that Read depends on. It is not modified.
 type Input struct {
 	Service *v1.Service
-	// Nodes are the cluster's, in any order, those that are Excluded too.
+	// Nodes lists all nodes of the cluster in any order, including nodes that are excluded from load balancers.
 	Nodes        []*v1.Node
 	Config       config.LoadBalancer
 	Classes      map[string]*config.LoadBalancerClass
 	Cluster      owner.Cluster
 	ClusterCIDRs []netip.Prefix
-	// Endpoints are the Service's, needed where UsesPodMembers. With externalTrafficPolicy=Local they are optional, and
-	// show which of the nodes that are Draining have no pod left.
+	// Endpoints are the Service's EndpointSlices. They are required if UsesPodMembers is true. With
+	// externalTrafficPolicy=Local they are optional, and show which draining nodes have no pod left.
 	Endpoints []*discovery.EndpointSlice
-	// Settings is what Intent.Settings gave last, for a Service that has lost the annotation, or got an older one.
+	// Settings is the last result of Intent.Settings. It is needed if the Service's settings annotation was removed or
+	// overwritten with an older value.
 	Settings string
-	// PodRoutes: pods are reached from outside the cluster by their own addresses.
+	// PodRoutes is true if pod addresses are routable from outside the cluster.
 	PodRoutes bool
 
-	// actual is what Using was given.
+	// actual holds the Service's existing cloud resources. Using sets it.
 	actual tree.Actual
 }
 
-// Intent is a parsed Service: everything that can be known without the cloud.
+// Intent holds the parsed settings of a Service, as far as they can be determined without reading the cloud.
 type Intent struct {
 	cluster      owner.Cluster
 	service      owner.Service
@@ -50,25 +51,27 @@ type Intent struct {
 	podRoutes    bool
 
 	internal, keepFloatingIP bool
-	// pinnedAddress is the result of PinnedAddress.
+	// pinnedAddress is the requested IPv4 address, which must not be released. See PinnedAddress.
 	pinnedAddress string
-	// families are the Service's, the preferred one first; never empty.
+	// families lists the Service's IP families, the preferred family first. It is never empty.
 	families []v1.IPFamily
-	// prefersFamilies: the second family is welcome, and not required.
+	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
 	prefersFamilies bool
-	// hasRanges: the Service names source ranges. exposed: ranges are those of Confined.
+	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if Confined has
+	// narrowed the ranges because the Service is internal but its load balancer has a floating IP.
 	hasRanges, exposed bool
-	// internetRanges are the Service's source ranges for which IPv6Internet is true, separated by commas.
+	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
 	internetRanges string
 	hostname       string
-	// served: the Service shows an address already. knownAddresses are those in its status, by family.
+	// hasIngress is true if the Service has a load balancer ingress in its status. publishedAddresses holds the
+	// published address of each IP family.
 	served         bool
 	knownAddresses map[v1.IPFamily]string
-	// ipMode is the configured mode, or "".
+	// ipMode is the value of the ip-mode annotation, or "".
 	ipMode string
-	// shownIngress is the first entry of the Service's status, if it has one.
+	// publishedIngress is the first load balancer ingress in the Service's status, if there is one.
 	shownIngress v1.LoadBalancerIngress
-	// annotations are those of the whole Service, as they were read. class is never nil.
+	// annotations looks up the Service-wide annotations. class is the Service's load balancer class, and is never nil.
 	annotations scope
 	class       *config.LoadBalancerClass
 
@@ -79,35 +82,38 @@ type Intent struct {
 	ranges     rangesIntent
 	ports      []portIntent
 	prometheus prometheusIntent
-	// poolKeys are the ports by the generated names of their pools.
+	// poolKeys maps each generated pool name to the key of its port.
 	poolKeys map[string]tree.Key
-	// nodes are the future members; allNodes are used to locate the cluster's subnets.
+	// nodes are the nodes that become members. allNodes also has the nodes that the node selector does not match, and
+	// is used to find the cluster's subnets.
 	nodes, allNodes []node
-	// If nodes is empty, whyNoNodes is the cause, and anyNodeInitialized counts the excluded nodes too.
+	// These fields are set only if nodes is empty. noNodesReason explains why it is empty. anyNodeInitialized is true
+	// if any node of the cluster is initialized, even an excluded node.
 	whyNoNodes         string
 	anyNodeInitialized bool
-	// unroutedPods include those that restrict leaves out.
+	// unroutedPods lists the pods that no pod route reaches, including pods that restrict=members omits from the pools.
 	unroutedPods []unroutedPod
-	// affinitySeconds is 0 without session affinity.
+	// affinitySeconds is the session affinity timeout, or 0 without session affinity.
 	affinitySeconds int
-	// lastApplied is what the last reconcile has stored, and applied what this one is going to store.
+	// lastApplied is the content of the settings annotation from the last reconcile, and applied is the content that
+	// this reconcile will store. manualSettings are the preserved settings that were made manually in Octavia.
 	lastApplied, applied stored.Settings
 	notes                stored.Notes
-	// adopting: the notes were just taken, and lastApplied lacks them.
+	// adopting is true if the manual settings were just captured, and are not yet in lastApplied.
 	adopting bool
-	// notesCurrent: the notes have been compared with the load balancer.
+	// manualSettingsCurrent is true if the manual settings have been updated from the load balancer.
 	notesCurrent bool
-	// padded are the keys with ignoredPadding.
+	// whitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
 	padded []string
-	// exemptions and oversized are those of the reader.
+	// exemptions and oversized are copied from the reader fields of the same names.
 	exemptions exemptions
 	oversized  bool
 
 	notices []Notice
 }
 
-// reservedPrefix begins the tags that the controller itself writes. A Service that is served keeps such a tag of its
-// own if its load balancer has it, and gets no new one.
+// reservedTagPrefix is the prefix of the tags that the controller itself writes. A user's tag with this prefix is kept
+// if the load balancer already has it, but is never added.
 const reservedPrefix = "underlay_"
 
 // creationIntent has the settings that are fixed when a load balancer is created, and its tags.
@@ -115,16 +121,17 @@ type creationIntent struct {
 	provider, flavor, zone setting[string]
 	tags                   []string // sorted
 	vipGroups              setting[[]string]
-	// reservedTags are those of the annotation that begin with reservedPrefix.
+	// reservedTags are the tags in the tags annotation that begin with reservedTagPrefix.
 	reservedTags []string
 }
 
-// Read parses a Service. Most invalid values are held back, with a notice. The error joins a Problem for each of the
-// others, which the Intent treats as unset. After an error only the steps of plan.Essentials may be applied.
+// Read parses a Service. Most invalid values only cause a notice, and leave their setting unchanged. The error joins a
+// Problem for each of the other invalid values, which the Intent treats as unset. After an error, the caller may only
+// restrict access and update members (see plan.Essentials).
 func Read(in Input) (Intent, error) {
 	held, exempt := heldBack{}, in.exemptions()
 	padded := lists.Filter(paddingMatters, func(key string) bool { return ignoredPadding(in, key) })
-	for { // each round removes a value, on which others may depend
+	for { // parse again after removing invalid values, because other settings may depend on them
 		r := &reader{texts: in.Service.Annotations, lastApplied: in.lastApplied(), held: held, served: len(in.Service.Status.LoadBalancer.Ingress) > 0}
 		r.exemptions = exempt
 		intent := r.intent(in)
@@ -133,7 +140,7 @@ func Read(in Input) (Intent, error) {
 			intent.padded = padded
 			intent.readNotes()
 			intent.holdBack(held)
-			if !r.served && len(r.problems) > 0 { // a new Service that is refused gets no notices
+			if !r.served && len(r.problems) > 0 { // a rejected new Service gets no notices, so report everything in the error
 				r.problems = slices.AppendSeq(r.problems, maps.Values(held))
 			}
 			return intent, r.join()
@@ -145,7 +152,7 @@ func Read(in Input) (Intent, error) {
 	}
 }
 
-// intent reads the Service once.
+// parseIntent makes one parsing pass over the Service, and collects the problems in r.
 func (r *reader) intent(in Input) Intent {
 	r.screen(in)
 	r.checkSize(&in)
@@ -190,18 +197,18 @@ func (r *reader) intent(in Input) Intent {
 	return w
 }
 
-// internal reports whether the annotation or internal-lb makes the Service internal.
+// isInternal reports whether the Service's annotation or internal-lb in cloud.conf makes the Service internal.
 func (in Input) internal() bool {
 	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !ignoredPadding(in, internalLB)
 	return annotated || in.Config.InternalLB
 }
 
-// ServiceOf returns the fields of a Service that names and marks are built from.
+// ServiceOf returns the fields of a Service from which the names, tags and descriptions of its resources are built.
 func ServiceOf(service *v1.Service) owner.Service {
 	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
 }
 
-// families are the Service's IP families; the API server fills them in.
+// serviceFamilies returns the Service's IP families. The API server normally fills them in; the fallback is IPv4.
 func families(service *v1.Service) []v1.IPFamily {
 	if len(service.Spec.IPFamilies) == 0 {
 		return []v1.IPFamily{v1.IPv4Protocol}
@@ -209,9 +216,9 @@ func families(service *v1.Service) []v1.IPFamily {
 	return service.Spec.IPFamilies
 }
 
-// knownAddresses are the addresses by which the Service is known, the first of each family. Where the status shows a
-// host name, the annotation has the address; the annotation alone proves nothing, since a copy of the Service has it
-// too.
+// publishedAddresses returns the first address of each IP family in the Service's status. If the status has a hostname
+// instead, the address comes from the LoadBalancerAddress annotation. The annotation is ignored if the status is empty,
+// because it may have been copied from another Service.
 func knownAddresses(service *v1.Service) map[v1.IPFamily]string {
 	all := map[v1.IPFamily]string{}
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
@@ -223,7 +230,7 @@ func knownAddresses(service *v1.Service) map[v1.IPFamily]string {
 	return all
 }
 
-// class finds the class that the Service names; never nil.
+// readClass returns the load balancer class that the Service specifies, or an empty class. It never returns nil.
 func (r *reader) class(in Input) *config.LoadBalancerClass {
 	name := r.service().text(class, "")
 	if name.value == "" {
@@ -250,7 +257,7 @@ func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClas
 	}
 	k.provider.value = cmp.Or(k.provider.value, class.LBProvider, conf.LBProvider)
 	if f := s.text(flavorID, ""); f.key != "" && f.value == "" {
-		k.flavor.value = "" // none, whatever cloud.conf says
+		k.flavor.value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
 	if k.vipGroups.key == "" && s.wasApplied(vipGroups) {
 		k.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
@@ -271,13 +278,14 @@ func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClas
 	return k
 }
 
-// isOwnershipTag reports whether a tag names a Service or a cluster.
+// isOwnershipTag reports whether a tag identifies a Service or a cluster.
 func isOwnershipTag(tag string) bool {
 	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
 }
 
-// unknown reports unknown keys with our prefix, and our names without it: they would otherwise go unnoticed. For a whole
-// Service that is a notice, since other programs may use the prefix; for a port it is a problem.
+// checkUnknownAnnotations reports unknown annotations that have Prefix, and known annotation names with a wrong prefix.
+// An unknown Service-wide key causes only a notice, because other programs may use the prefix. An unknown per-port key
+// makes the Service invalid.
 func (r *reader) unknown(service *v1.Service, w *Intent) {
 	var names, perPort []string
 	for _, a := range Annotations {
@@ -309,12 +317,12 @@ func suggest(name string, names []string) string {
 	return "remove it, or see the annotation reference"
 }
 
-// notice adds a notice about something that clients feel, or that the Service demands and lacks.
+// notice adds a notice that clients are affected, or that a feature that the Service requires is missing.
 func (intent *Intent) notice(reason, format string, args ...any) {
 	intent.noticeOrAdvise(true, reason, format, args...)
 }
 
-// advise adds a notice that is only advice.
+// advise adds an informational notice, for a Service that still works as requested.
 func (intent *Intent) advise(reason, format string, args ...any) {
 	intent.noticeOrAdvise(false, reason, format, args...)
 }

@@ -12,20 +12,22 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// keeper puts the settings that stay as they are into the desired state, so that a part which is replaced keeps them too.
+// listenerBuilder builds the desired listeners with their pools and monitors. It copies the settings that must not
+// change into the desired state, so that they also survive when a child resource is recreated:
 //
-//	the setting is    a port that exists has   a new port gets
-//	held back         what it has              what the other ports have
-//	noted             the noted value          the default; for allowed CIDRs, see manualRanges
-//	anything else     what is asked            what is asked
+//	setting              existing port         new port
+//	invalid annotation   its current value     the value of a similar port
+//	manual setting       the saved value       the default (for allowed CIDRs, see manualRanges)
+//	any other            the requested value   the requested value
 type keeper struct {
 	*resolver
 	adopted bool
-	// existing are the Service's listeners, each with its pool if that is the Service's too; byKey indexes them.
+	// existing lists the Service's current listeners. A listener's pool is omitted if it does not belong to the
+	// Service. existingByKey indexes the list.
 	existing []*tree.Listener
 	byKey    map[tree.Key]*tree.Listener
 	portAt   map[tree.Key]*portIntent
-	// idle are the Service's pools without a listener, by the port of their members.
+	// unattachedPools holds the Service's pools that have no listener, by the port number of their members.
 	idle map[int][]*tree.Pool
 }
 
@@ -59,19 +61,21 @@ func (r *resolver) keeper() *keeper {
 	return k
 }
 
-// markAdopted keeps the origin of the load balancer visible where the description has to carry the cluster's mark.
+// setAdoptedDescription records in the description that the load balancer was adopted, if Octavia does not support
+// tags. The cluster's marker then overwrites the original description, which would otherwise show the origin.
 func (k *keeper) markAdopted() {
 	if k.adopted && !k.caps.Has(tree.Tags) {
 		k.desired.Balancer.Description = k.cluster.AdoptedBalancerDescription(k.service)
 	}
 }
 
-// holds reports whether one of the settings is held back for the port.
+// isDeferred reports whether any of the settings must stay unchanged for the port because its annotation is invalid.
 func (p *portIntent) holds(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.heldKey(name) != "" })
 }
 
-// source returns the listener from which a port takes a setting that is held back; nil if it is not.
+// fallbackListener returns the existing listener from which a port copies a setting whose annotation is invalid. That
+// is the port's own listener or, for a new port, a similar listener. It returns nil if the annotation is not invalid.
 func (k *keeper) source(p *portIntent, name string) *tree.Listener {
 	switch own := k.byKey[p.key]; {
 	case !p.holds(name):
@@ -83,7 +87,8 @@ func (k *keeper) source(p *portIntent, name string) *tree.Listener {
 	}
 }
 
-// sourcePool is source for a setting of the pool or its monitor.
+// fallbackPool returns the existing pool from which a port copies a pool or monitor setting whose annotation is
+// invalid, or nil.
 func (k *keeper) sourcePool(p *portIntent, name string) *tree.Pool {
 	from := k.source(p, name)
 	if from != nil && from.Pool == nil {
@@ -92,7 +97,8 @@ func (k *keeper) sourcePool(p *portIntent, name string) *tree.Pool {
 	return ptr.Deref(from, tree.Listener{}).Pool
 }
 
-// keepSettings gives a listener, with its pool and monitor, the values in portSettings that stay.
+// preserveSettings copies two kinds of values into a desired listener, its pool and its monitor: manual settings, and
+// the current values of settings whose annotation is invalid.
 func (k *keeper) keepSettings(p *portIntent, l *tree.Listener) {
 	if len(k.notes) == 0 && len(k.annotations.held) == 0 {
 		return
@@ -105,7 +111,8 @@ func (k *keeper) keepSettings(p *portIntent, l *tree.Listener) {
 	}
 }
 
-// staying returns the value that a setting keeps, although the Service does not ask for it.
+// preservedValue returns the value that a setting keeps although the Service does not request it. That is the current
+// value if the annotation is invalid, and otherwise the saved manual setting.
 func (k *keeper) staying(p *portIntent, row *portSetting) (text string, stays bool) {
 	if from := k.source(p, row.name); from != nil && (terminates(from) || !row.onlyTLS) {
 		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: k.sourcePool(p, row.name)}); ok {
@@ -115,7 +122,7 @@ func (k *keeper) staying(p *portIntent, row *portSetting) (text string, stays bo
 	return k.notes.Of(p.key, row.name)
 }
 
-// fits reports whether a value that stays works with the rest of a desired listener.
+// isCompatible reports whether a preserved value works with the other settings of the desired listener.
 func (k *keeper) fits(p *portIntent, l *tree.Listener, name, text string) bool {
 	switch name {
 	case monitorCodes:
@@ -129,7 +136,8 @@ func (k *keeper) fits(p *portIntent, l *tree.Listener, name, text string) bool {
 	}
 }
 
-// hasCookies reports whether a pool, which may be nil, has the protocol, and persistence by cookies.
+// hasCookiePersistence reports whether the pool, which may be nil, has the protocol and uses cookie-based session
+// persistence.
 func hasCookies(pool *tree.Pool, protocol tree.Protocol) bool {
 	if pool == nil || pool.Protocol != protocol {
 		return false
@@ -137,7 +145,8 @@ func hasCookies(pool *tree.Pool, protocol tree.Protocol) bool {
 	return strings.HasSuffix(ptr.Deref(pool.Settings.Persistence, tree.Persistence{}).Type, "COOKIE")
 }
 
-// ownPool is the pool that serves the port or, while its listener is being replaced, waits for it; or nil.
+// existingPool returns the pool of the port's listener, or nil. While the listener is being recreated, it returns the
+// unattached pool whose members use the port's NodePort.
 func (k *keeper) ownPool(p *portIntent) *tree.Pool {
 	if l := k.byKey[p.key]; l != nil {
 		return l.Pool
@@ -145,8 +154,9 @@ func (k *keeper) ownPool(p *portIntent) *tree.Pool {
 	return lists.Find(k.idle[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.pool })
 }
 
-// sibling returns a listener that the same held-back value stands for, if possible one of the port's protocol; or nil.
-// The listener of a port that is gone counts: the port may have got another number.
+// similarListener returns an existing listener to which the same invalid annotation applies as to p, or nil. It prefers
+// a listener with the protocol of p. Listeners of removed ports qualify too, because p may be such a port with a new
+// number.
 func (k *keeper) sibling(p *portIntent, name string) *tree.Listener {
 	key := p.annotations.heldKey(name)
 	alike := lists.Filter(k.existing, func(l *tree.Listener) bool {
@@ -159,8 +169,8 @@ func (k *keeper) sibling(p *portIntent, name string) *tree.Listener {
 	return cmp.Or(lists.Find(alike, func(l *tree.Listener) bool { return l.Protocol == p.listener }), cmp.Or(alike...))
 }
 
-// asServed returns the intent with what the status depends on and the keeper has decided: the protocols, and the noted
-// IP mode.
+// withEffectiveProtocols returns a copy of the intent with the protocols of the desired listeners and the IP mode that
+// was preserved at adoption. The Service's status depends on these, and they can differ from the annotations.
 func (intent Intent) asServed(desired tree.Desired, actual tree.Actual) Intent {
 	intent = intent.withNotesOf(actual)
 	intent.ports = slices.Clone(intent.ports)

@@ -11,7 +11,7 @@ func isProxy(p tree.Protocol) bool { return p == tree.Proxy || p == tree.ProxyV2
 
 func parsesHTTP(p tree.Protocol) bool { return p == tree.HTTP || p == tree.TerminatedHTTPS }
 
-// plainPool is the protocol of a listener's pool without the PROXY protocol.
+// defaultPoolProtocol returns the pool protocol for a listener protocol if the PROXY protocol is not used.
 func plainPool(listener tree.Protocol) tree.Protocol {
 	if parsesHTTP(listener) {
 		return tree.HTTP
@@ -19,7 +19,8 @@ func plainPool(listener tree.Protocol) tree.Protocol {
 	return listener
 }
 
-// keepProtocols gives a TCP port the protocols that stay. p is the caller's copy.
+// preserveProtocols keeps the listener and pool protocols of a TCP port if they were set manually or their annotation
+// is invalid. It modifies p, so the caller must pass a copy.
 func (k *keeper) keepProtocols(p *portIntent) {
 	if p.key.Transport != tree.TCP {
 		return
@@ -42,8 +43,9 @@ func (k *keeper) keepProtocols(p *portIntent) {
 	k.checkHeldTLS(p)
 }
 
-// keepTLSToMembers applies tls-to-members to the pool that the port has in the end. It needs HTTP, so a value that
-// may ask for HTTP is a problem rather than let a new port go without TLS.
+// resolveTLSToMembers applies tls-to-members once the port's pool protocol is final. The setting requires an HTTP pool.
+// If an annotation that could select HTTP is invalid, a new port is rejected, so that it does not send unencrypted
+// traffic to the members.
 func (k *keeper) keepTLSToMembers(p *portIntent) {
 	asked := p.annotations.text(tlsToMembers, "").value == "true"
 	if p.pool == tree.HTTP {
@@ -58,13 +60,13 @@ func (k *keeper) keepTLSToMembers(p *portIntent) {
 	}
 }
 
-// refuseHeld makes a problem of a setting that is held back for the port.
+// rejectDeferred turns the port's invalid annotation, which would otherwise only be skipped, into an error of Resolve.
 func (k *keeper) refuseHeld(p *portIntent, name string) {
 	k.problems = append(k.problems, k.annotations.held[p.annotations.heldKey(name)])
 }
 
-// protocolSource returns the listener whose protocol the port keeps or takes, or nil. A value that is held back never
-// decides whether TLS is terminated.
+// protocolSource returns the listener whose protocol overrides the port's parsed protocol, or nil. The override comes
+// from a manual setting or an invalid annotation. An invalid annotation never turns TLS termination on or off.
 func (k *keeper) protocolSource(p *portIntent) *tree.Listener {
 	own, from := k.byKey[p.key], k.notedProtocol(p)
 	switch {
@@ -90,7 +92,7 @@ func (k *keeper) protocolSource(p *portIntent) *tree.Listener {
 	return from
 }
 
-// notedProtocol returns a listener with the noted protocol and certificate of a port, or nil.
+// manualProtocolListener returns a listener with the protocol and certificate from the port's manual settings, or nil.
 func (k *keeper) notedProtocol(p *portIntent) *tree.Listener {
 	if ref, found := k.notes.Of(p.key, tlsContainer); found {
 		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
@@ -103,7 +105,8 @@ func (k *keeper) notedProtocol(p *portIntent) *tree.Listener {
 
 func terminates(l *tree.Listener) bool { return l != nil && l.Protocol == tree.TerminatedHTTPS }
 
-// speak gives the port the protocol of a listener, with the certificates that this needs.
+// copyProtocolFrom gives the port the protocol of l and, if l terminates TLS, its default certificate and HSTS
+// settings.
 func (p *portIntent) speak(l *tree.Listener) {
 	p.listener = l.Protocol
 	if !isProxy(p.pool) {
@@ -120,8 +123,8 @@ func (p *portIntent) speak(l *tree.Listener) {
 	}
 }
 
-// checkHeldTLS makes a problem of a held-back TLS setting where there is nothing to keep: the port is to begin or to
-// stop using TLS, and might be less protected than its Service asks.
+// checkDeferredTLS rejects an invalid TLS annotation if the port is about to start or stop using TLS. There is then no
+// current value to keep, and the port might be less secure than the Service requests.
 func (k *keeper) checkHeldTLS(p *portIntent) {
 	for _, name := range protectTLS {
 		if !p.holds(name) {
@@ -139,7 +142,8 @@ func (k *keeper) checkHeldTLS(p *portIntent) {
 	}
 }
 
-// keepAllowedCIDRs gives a listener its noted allowed CIDRs. A port that was limited by hand is never served without them.
+// preserveAllowedCIDRs gives a desired listener its manually set allowed CIDRs, or the IPv6 restriction from release
+// 0.3.0. It rejects a manually restricted port if the provider cannot enforce allowed CIDRs.
 func (k *keeper) keepAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isNoted := k.notes.Of(p.key, rangesEntry)
 	if k.hasVIPGroups() {
@@ -164,7 +168,8 @@ func (k *keeper) keepAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	}
 }
 
-// keepOpenListener spares a write to a listener that admits everybody by an empty list.
+// preserveEmptyAllowedCIDRs keeps a listener's empty list of allowed CIDRs if the Service allows all clients. This
+// avoids an update that would have no effect.
 func (k *keeper) keepOpenListener(p *portIntent, l *tree.Listener) {
 	own := k.byKey[p.key]
 	if own == nil || own.Settings.AllowedCIDRs == nil || l.Settings.AllowedCIDRs == nil {
@@ -175,7 +180,8 @@ func (k *keeper) keepOpenListener(p *portIntent, l *tree.Listener) {
 	}
 }
 
-// keptMetrics returns the listener for Prometheus as it is, while its port is held back. It yields to a port of the Service.
+// preservedMetricsListeners returns the existing Prometheus listener while the prometheus-port annotation is invalid.
+// It omits the listener if a port of the Service needs the same port number.
 func (k *keeper) keptMetrics() (kept []tree.Listener) {
 	if !k.annotations.held.has(promPort) {
 		return nil

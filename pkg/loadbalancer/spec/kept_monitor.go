@@ -12,11 +12,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// httpCheckNames are the annotations that choose the type of a monitor, and turn it on.
+// httpCheckAnnotations are the annotations that select the type of the health monitor and implicitly enable it.
 var httpCheckNames = []string{monitorProtocol, monitorPath, monitorCodes, monitorMethod}
 
-// chooseMonitor returns the port's health monitor, or nil. memberPort is where the members are checked, if that stays.
-// p is the caller's copy.
+// chooseMonitor returns the port's desired health monitor, or nil. memberPort is the monitor port that the members must
+// keep, or nil if none is preserved. It modifies p, so the caller must pass a copy.
 func (k *keeper) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
 	if pool := k.sourcePool(p, enableMonitor); pool != nil {
 		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.heldKey(enableMonitor)}
@@ -41,13 +41,15 @@ func (k *keeper) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort
 	return k.notedCheck(p, monitor)
 }
 
-// mustAskKubeProxy reports whether a monitor is asked for with externalTrafficPolicy=Local, so that no other kind of check
-// stays. With provider-requires-serial-api-calls, kubernetes/cloud-provider-openstack checks the NodePorts instead.
+// mustProbeKubeProxy reports whether a monitor is requested with externalTrafficPolicy=Local. It must then probe
+// kube-proxy, and no other type of check is preserved. The exception is provider-requires-serial-api-calls, with which
+// kubernetes/cloud-provider-openstack checks the NodePorts instead.
 func (k *keeper) mustAskKubeProxy(p *portIntent) bool {
 	return p.checkPort != 0 && p.monitor.enabled.value && !k.config.ProviderRequiresSerialAPICalls
 }
 
-// notedCheck returns a monitor with the noted type, and the noted port of its members or nil.
+// applyManualMonitorSettings returns the requested monitor, or a monitor of the manually set type if there is one.
+// memberPort is the manually set monitor port of the members, or nil.
 func (k *keeper) notedCheck(p *portIntent, asked *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
 	monitor = asked
 	if kind, noted := k.notes.Of(p.key, monitorProtocol); noted {
@@ -62,7 +64,8 @@ func (k *keeper) notedCheck(p *portIntent, asked *tree.Monitor) (monitor *tree.M
 	return monitor, memberPort
 }
 
-// checkSource returns the pool whose kind of check the port keeps or takes while that is held back, or nil.
+// fallbackMonitorPool returns the existing pool whose monitor type the port copies while one of httpCheckAnnotations is
+// invalid, or nil.
 func (k *keeper) checkSource(p *portIntent) *tree.Pool {
 	decided := p.checkPort != 0 || p.annotations.annotation(monitorProtocol).key != ""
 	if decided || k.probesFormerPort(p, k.ownPool(p)) {
@@ -71,7 +74,7 @@ func (k *keeper) checkSource(p *portIntent) *tree.Pool {
 	return cmp.Or(lists.Map(httpCheckNames, func(name string) *tree.Pool { return k.sourcePool(p, name) })...)
 }
 
-// monitorPortOf is the monitor port of a pool's members; nil if none shows it.
+// monitorPortOf returns the monitor port of the pool's first member, or nil if the pool has no members.
 func monitorPortOf(pool *tree.Pool) *int {
 	if len(pool.Members) == 0 {
 		return nil
@@ -83,8 +86,8 @@ func asksKubeProxyPath(pool *tree.Pool) bool {
 	return pool != nil && pool.Monitor != nil && ptr.Deref(pool.Monitor.URLPath, "") == kubeProxyPath
 }
 
-// probedPort is the port at which a pool, which may be nil, checks its members by HTTP; 0 for their own port, and for
-// any other check.
+// probedPort returns the members' monitor port if the pool has an HTTP monitor. It returns 0 if the pool is nil, has no
+// such monitor, or checks its members at their protocol port.
 func probedPort(pool *tree.Pool) int {
 	if pool == nil || pool.Monitor == nil || len(pool.Members) == 0 {
 		return 0
@@ -95,10 +98,10 @@ func probedPort(pool *tree.Pool) int {
 	return ptr.Deref(pool.Members[0].MonitorPort, 0)
 }
 
-// probesFormerPort reports whether a pool checks a healthCheckNodePort that the Service no longer has, so that every
-// member would fail.
+// probesStaleHealthCheckPort reports whether a pool checks a healthCheckNodePort that the Service no longer has, so
+// that every member would fail.
 func (k *keeper) probesFormerPort(p *portIntent, pool *tree.Pool) bool {
-	if asksKubeProxyPath(pool) && len(pool.Members) == 0 { // no member shows the port
+	if asksKubeProxyPath(pool) && len(pool.Members) == 0 { // without members, the monitor port is unknown
 		return p.checkPort == 0 && k.lastApplied.HealthCheckNodePort.HasValue()
 	}
 	port := probedPort(pool)
@@ -109,9 +112,10 @@ func (k *keeper) probesFormerPort(p *portIntent, pool *tree.Pool) bool {
 	return byController || k.lastApplied.HealthCheckNodePort.Is(stored.NumberOf(port))
 }
 
-// monitorsUnasked reports whether a port with externalTrafficPolicy=Local has a monitor although nothing asks for one.
-// Unless one works already, it might fail every member: the nodes may admit a load balancer that was adopted without
-// one only at the NodePorts, and the drivers of VMware NSX and A10 ignore the members' monitor port.
+// getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor although no setting
+// requests it. An existing monitor is kept. None is added in two cases where it might fail every member. If the load
+// balancer was adopted without monitors, the nodes may allow it to reach only the NodePorts. And third-party drivers,
+// such as VMware NSX and A10, ignore the members' monitor port.
 func (k *keeper) monitorsUnasked(p *portIntent) bool {
 	own := k.ownPool(p)
 	switch {
@@ -127,7 +131,8 @@ func (k *keeper) monitorsUnasked(p *portIntent) bool {
 	return k.byKey[p.key] == nil && slices.ContainsFunc(k.existing, func(l *tree.Listener) bool { return probedPort(l.Pool) == p.checkPort })
 }
 
-// checkLike returns a monitor of the same type as another. It makes the same request, unless annotations name one.
+// monitorLike returns a monitor for the port with the type of other. It also copies the HTTP method, path and expected
+// codes, unless annotations configure the HTTP check.
 func (p *portIntent) checkLike(other *tree.Monitor) *tree.Monitor {
 	m := p.timedMonitor(other.Type)
 	m.HTTPMethod, m.URLPath, m.ExpectedCodes = other.HTTPMethod, other.URLPath, other.ExpectedCodes

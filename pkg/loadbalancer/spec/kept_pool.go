@@ -11,7 +11,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// keepMethod gives the port the method that stays, as if an annotation named it. p is the caller's copy.
+// preserveMethod keeps the port's load balancing algorithm if it was set manually or its annotation is invalid. The
+// value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
 func (k *keeper) keepMethod(p *portIntent) {
 	kept, stays := k.notes.Of(p.key, method)
 	if pool := k.sourcePool(p, method); pool != nil && pool.Settings.Method != nil {
@@ -22,15 +23,17 @@ func (k *keeper) keepMethod(p *portIntent) {
 	}
 }
 
-// claimPool keeps an adopted pool that somebody has renamed, or has made for the Service's listener, from being replaced.
+// reuseAdoptedPool gives the desired pool the ID of the existing pool on an adopted load balancer. Otherwise a pool
+// that was renamed or created manually would be replaced.
 func (k *keeper) claimPool(p *portIntent, desired *tree.Pool) {
 	if own := k.ownPool(p); k.adopted && own != nil && len(own.ListenerIDs) == 1 {
 		desired.ID = own.ID
 	}
 }
 
-// keepMembers gives members what no Service can name. A disabled member stays so on any load balancer. A member is known by
-// its address, so that it keeps its state at another NodePort. monitorPort is where members are checked, if that stays.
+// preserveMemberSettings copies settings that a Service cannot specify, such as weights, from the existing members to
+// the desired members. A disabled member stays disabled even if the load balancer was not adopted. Members are matched
+// by address, so that the settings survive a NodePort change. monitorPort is the monitor port to preserve, or nil.
 func (k *keeper) keepMembers(p *portIntent, members []tree.Member, monitorPort *int) {
 	existing := ptr.Deref(k.ownPool(p), tree.Pool{}).Members
 	_, tuned := k.notes.Of(p.key, stored.TunedMembers)
@@ -62,8 +65,8 @@ func (k *keeper) keepMembers(p *portIntent, members []tree.Member, monitorPort *
 	}
 }
 
-// setWeight gives a member a weight or, while its node is drained, records the weight for afterwards. Without that, a
-// Service that loses its record would take the weight 0 for one that was set by hand.
+// setWeight sets a member's weight. If the member is draining, it saves the weight in DrainedFrom instead. Otherwise,
+// if the settings annotation were lost, the draining weight 0 would be mistaken for a manual setting.
 func setWeight(m *tree.Member, weight int) {
 	if *m.Weight > 0 {
 		m.Weight = &weight
@@ -72,7 +75,7 @@ func setWeight(m *tree.Member, weight int) {
 	}
 }
 
-// weightOf is the weight of an existing member while its node is not drained.
+// undrainedWeight returns the weight of an existing member or, if it is draining, the weight that it had before.
 func (k *keeper) weightOf(m *tree.Member) int {
 	weight := cmp.Or(ptr.Deref(m.Weight, 1), m.DrainedFrom)
 	drainedByOlderRelease := weight == 0 && k.lastApplied.PredatesAdoptedEntry()

@@ -14,9 +14,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// KeepingAddress returns the intent without a late spec.loadBalancerIP. openstack-cloud-controller-manager reads that
-// field only while the VIP has no floating IP, so clients use another address than the Service names. The value stays
-// without effect until it changes, or until the Service has lost its floating IP.
+// KeepingAddress returns a copy of the intent that ignores spec.loadBalancerIP if the Service was adopted with a
+// different floating IP. openstack-cloud-controller-manager ignores that field once the VIP has a floating IP, so
+// applying it now would change the address that clients use. The field stays without effect until its value changes or
+// the Service loses its floating IP.
 func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 	asked, held := intent.floating.address, intent.heldFloatingIP(actual)
 	differs := intent.asksByField() && held != nil && held.Address != asked.value
@@ -32,18 +33,20 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 	return intent
 }
 
-// asksByField reports whether the Service names its floating IP in spec.loadBalancerIP, and not in our annotation.
+// requestsAddressInSpec reports whether the Service requests its floating IP in spec.loadBalancerIP rather than in the
+// load-balancer-ip annotation.
 func (intent *Intent) asksByField() bool {
 	return intent.floating.address.value != "" && intent.floating.address.key != Prefix+balancerIP
 }
 
-// ignoredBefore reports whether the last reconcile has ignored the floating IP that the Service asks for.
+// addressRequestWasIgnored reports whether the last reconcile ignored the current value of spec.loadBalancerIP.
 func (intent *Intent) ignoredBefore() bool {
 	return intent.asksByField() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
 }
 
-// cameWithRequest reports whether the Service has asked for its floating IP since before the takeover. Without a record
-// the cloud's objects tell, also after the tag of adoption.
+// addressRequestPredatesAdoption reports whether spec.loadBalancerIP had its current value before the adoption. Without
+// a settings annotation, it assumes so if another controller created the floating IP or the load balancer, even if the
+// load balancer has this cluster's tag by now.
 func (intent *Intent) cameWithRequest(actual tree.Actual, held *tree.FloatingIP) bool {
 	if intent.lastApplied.Exists() {
 		return intent.ignoredBefore()
@@ -52,7 +55,7 @@ func (intent *Intent) cameWithRequest(actual tree.Actual, held *tree.FloatingIP)
 	return unmarkedAddress || intent.Adopted(actual.Balancer, !actual.Owned)
 }
 
-// heldFloatingIP returns the floating IP that clients use for the Service, or nil.
+// currentFloatingIP returns the floating IP that clients use for the Service, or nil.
 func (intent *Intent) heldFloatingIP(actual tree.Actual) *tree.FloatingIP {
 	if !intent.served && !actual.Owned {
 		return nil
@@ -65,8 +68,9 @@ func (intent *Intent) heldFloatingIP(actual tree.Actual) *tree.FloatingIP {
 	return lists.First(actual.FloatingIPs, func(f tree.FloatingIP) bool { return shown(f) && f.PortID == "" })
 }
 
-// StaysPrivate returns a notice if a floating IP would be new to an external Service that was taken over; else nil.
-// openstack-cloud-controller-manager gives none to a Service that prefers IPv6, even if the VIP is an IPv4 address.
+// StaysPrivate returns a notice if an external Service was adopted without a floating IP and must not get one, and nil
+// otherwise. openstack-cloud-controller-manager creates no floating IP for a Service that prefers IPv6, even if the VIP
+// is an IPv4 address.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
 	noted := b != nil && actual.Owned && intent.withNotesOf(actual).notes.Has(stored.WithoutFloatingIP)

@@ -14,9 +14,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// legacyConfinement lists the ports of an internal Service that 0.3.0 closed to the IPv6 internet, and that the current
-// rules would open. That release read ::/0 as "clients inside the project", and confined the ports that were added to an
-// open Service. These ports stay confined until the Service's internetRanges change.
+// legacyIPv6Restriction lists the ports of an internal Service that release 0.3.0 restricted to internal IPv6 clients,
+// and that the current rules would expose. That release interpreted ::/0 as "clients inside the project", and
+// restricted ports that were added to an unrestricted Service. These ports stay restricted until the user changes the
+// internet-wide IPv6 source ranges.
 type legacyConfinement []string
 
 func (c legacyConfinement) coversService() bool { return slices.Contains(c, stored.EveryPort) }
@@ -25,7 +26,8 @@ func (c legacyConfinement) covers(port tree.Key) bool {
 	return c.coversService() || slices.Contains(c, port.String())
 }
 
-// findLegacyConfinement reads the confinement from the stored settings or, at the upgrade, from the cloud.
+// findLegacyIPv6Restriction returns the ports that release 0.3.0 restricted. It reads them from the settings annotation
+// or, on the first reconcile after the upgrade, derives them from the cloud's state.
 func findLegacyConfinement(r *resolver) legacyConfinement {
 	if !r.internal || r.hasRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
 		return nil
@@ -50,7 +52,7 @@ func findLegacyConfinement(r *resolver) legacyConfinement {
 	return lists.Map(lists.Filter(r.ownListeners(), looksConfined), func(l *tree.Listener) string { return l.Key().String() })
 }
 
-// record stores the confinement, if there is one.
+// record stores the restricted ports, if there are any, together with the current internet-wide source ranges.
 func (c legacyConfinement) record(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
 		applied.ConfinedPorts.Set(stored.ListOf(c))
@@ -58,7 +60,7 @@ func (c legacyConfinement) record(applied *stored.Settings, internetRanges strin
 	}
 }
 
-// advise adds the notice that says how to open the ports.
+// advise adds a notice that explains how to lift the restriction.
 func (c legacyConfinement) advise(intent *Intent) {
 	if len(c) == 0 {
 		return
@@ -75,7 +77,8 @@ func (c legacyConfinement) advise(intent *Intent) {
 		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
 }
 
-// looksConfined reports whether a listener allows all private IPv6 addresses and not the internet, as after confinedRanges.
+// hasInternalIPv6Restriction reports whether a listener allows all private IPv6 ranges but not the IPv6 internet, which
+// is the result of restrictIPv6Ranges.
 func looksConfined(l *tree.Listener) bool {
 	allowed := parseRanges(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
@@ -83,8 +86,8 @@ func looksConfined(l *tree.Listener) bool {
 	return allowsPrivate && !allowed.allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 
-// StaysConfined reports whether the controller keeps ports of a Service closed to the IPv6 internet because release
-// 0.3.0 did, whatever the source ranges allow.
+// StaysConfined reports whether the controller blocks the IPv6 internet on some ports of a Service, regardless of the
+// source ranges, because release 0.3.0 did so.
 func StaysConfined(service *v1.Service) bool {
 	return Input{Service: service}.lastApplied().ConfinedPorts.HasValue()
 }

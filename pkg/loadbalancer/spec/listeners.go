@@ -11,7 +11,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// listeners gives each port its listener, pool, members and monitor.
+// resolveListeners sets the desired listener, pool, members and monitor of each port.
 func (r *resolver) listeners() {
 	k := r.keeper()
 	k.markAdopted()
@@ -35,14 +35,15 @@ func (r *resolver) listeners() {
 	}
 }
 
-// listener returns what a port is to have; nil while it waits for a certificate.
+// buildListener returns the desired listener of a port, with its pool. It returns nil if the listener cannot be created
+// yet, because its certificate is missing or the Service is too large.
 func (k *keeper) listener(port portIntent) *tree.Listener {
 	p := &port
 	if k.oversized {
 		return k.unchangedListener(p)
 	}
 	k.keepProtocols(p)
-	if !k.supported(p) { // the Service is refused, and the port's members still follow the nodes
+	if !k.supported(p) { // the Service is rejected, but the port's members must still be updated
 		p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
 	}
 	if len(p.secrets) > 0 && !k.setCertificates(p) {
@@ -59,7 +60,7 @@ func (k *keeper) listener(port portIntent) *tree.Listener {
 	return l
 }
 
-// actualListener is the existing listener at a key, or nil.
+// actualListener returns the existing listener with the given transport protocol and port, or nil.
 func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	if r.facts.Balancer == nil {
 		return nil
@@ -67,9 +68,10 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	return r.facts.Balancer.Listener(key)
 }
 
-// keepNames keeps the existing names of the Service's parts, and leaves an untagged pool untagged: the names carry the
-// same information, and each change would be a call that blocks other changes in Octavia. A pool that neither its name
-// nor a tag identifies is not adopted, so its replacement needs both.
+// preserveNames keeps the existing names of the Service's listener and pool, and leaves an untagged pool untagged. The
+// old names identify the Service just as well, and each update would block other changes in Octavia. If neither its
+// name nor a tag identifies the existing pool, the desired pool keeps its generated name and tag, which a replacement
+// needs.
 func (r *resolver) keepNames(l *tree.Listener) {
 	actual := r.actualListener(l.Key())
 	if actual == nil || !slices.Contains(actual.Tags, r.name) && !strings.HasSuffix(actual.Name, "_"+r.name) {
@@ -84,7 +86,7 @@ func (r *resolver) keepNames(l *tree.Listener) {
 	if untagged && !r.namesService(pool.Name) {
 		return
 	}
-	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // no two pools of a tree have one name
+	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // pool names must be unique within the load balancer
 		l.Pool.Name = pool.Name
 	}
 	if untagged && pool.Protocol == l.Pool.Protocol {
@@ -92,13 +94,14 @@ func (r *resolver) keepNames(l *tree.Listener) {
 	}
 }
 
-// namesService reports whether the name of a pool shows it to be the Service's.
+// isOwnPoolName reports whether a pool name identifies the pool as belonging to the Service.
 func (r *resolver) namesService(name string) bool {
 	whose := owner.BalancerOfPartName(name)
 	return whose == r.name || whose == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
 }
 
-// supported rejects a port whose protocols are not supported.
+// checkProtocolSupport reports whether Octavia and the provider support the port's protocols, and records a problem if
+// not.
 func (r *resolver) supported(p *portIntent) bool {
 	before := len(r.problems)
 	where := "port " + cmp.Or(p.port.Name, p.key.String())
@@ -120,7 +123,8 @@ func (r *resolver) supported(p *portIntent) bool {
 	return len(r.problems) == before
 }
 
-// settings returns those of a port that this API version and provider support.
+// listenerSettings returns the port's listener settings that the API version and provider support. It adds a notice or
+// a problem for each requested setting that is unsupported.
 func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 	l := &tree.Listener{Settings: p.settings}
 	for _, row := range plainSettings {

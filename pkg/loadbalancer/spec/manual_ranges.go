@@ -13,18 +13,19 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// manualRanges updates the noted allowed CIDRs of an adopted Service that sets no source ranges. The operator maintains
-// these lists in the cloud, so a restriction found on a listener replaces the note. A listener that allows all clients
-// does not: it gets the noted list back.
+// manualRanges tracks the manually set allowed CIDRs of an adopted Service that specifies no source ranges. The
+// operator maintains these lists in Octavia, so a restriction found on a listener replaces the saved list. If a
+// listener allows all clients, however, the saved list is restored.
 type manualRanges struct {
 	keeper *keeper
-	// allowed has the restricted ports, including those that were just removed from the Service.
+	// allowed maps each restricted port to its comma-separated CIDRs. It includes ports just removed from the Service.
 	allowed map[string]string
-	// previous and current have the NodePort of each port before and after the latest edit; 0 if there is none.
+	// previous and current map each port to its NodePort (or 0), before and after the latest edit of the Service.
 	previous, current map[string]int
 }
 
-// updateManualRanges replaces the keeper's notes with a copy that has the current allowed CIDRs.
+// updateManualRanges replaces the builder's manual settings with a copy that has the current manually set allowed
+// CIDRs.
 func updateManualRanges(k *keeper) {
 	m := manualRanges{keeper: k, allowed: map[string]string{}, previous: k.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(k.ports)}
 	if !k.adopting {
@@ -47,7 +48,7 @@ func updateManualRanges(k *keeper) {
 	}
 }
 
-// readListeners adds the existing ports and their manual restrictions.
+// readListeners records the NodePort and the manually set allowed CIDRs of each existing listener.
 func (m manualRanges) readListeners() {
 	for _, l := range m.keeper.existing {
 		if l.Protocol == tree.Prometheus {
@@ -72,7 +73,8 @@ func (m manualRanges) controllerSetRanges() bool {
 	return k.facts.Exposed || k.lastApplied.ControllerSetRanges(k.listenersLimit())
 }
 
-// controllerConfined reports whether a listener's allowed CIDRs are the result of confinedRanges.
+// controllerRestrictedIPv6 reports whether a listener's allowed CIDRs come from restrictIPv6Ranges, not from a manual
+// edit.
 func (m manualRanges) controllerConfined(l *tree.Listener) bool {
 	noted, actual := parseRanges(split(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
 	needsConfinement := m.keeper.lastApplied.GlobalIPv6.Is(stored.Confined) && noted.allowsIPv6Internet()
@@ -81,8 +83,8 @@ func (m manualRanges) controllerConfined(l *tree.Listener) bool {
 	return needsConfinement && looksConfined(l) && !editedIPv4
 }
 
-// inherited returns the allowed CIDRs that a port without a listener takes from another port, or "". These are, in
-// order: those of the port that had its NodePort, those of a port that it replaces, and those that all ports have.
+// inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". It first
+// looks for a port that had the same NodePort, then for a removed port, and finally for a list that all ports share.
 func (m manualRanges) inherited(p *portIntent) string {
 	port := p.key.String()
 	if renumbered := findByNodePort(m.previous, port, m.current[port]); renumbered != "" {
@@ -122,7 +124,8 @@ func nodePortsOf(ports []portIntent) map[string]int {
 	return all
 }
 
-// recordPorts stores the ports with their NodePorts while allowed CIDRs are noted.
+// recordPorts stores the NodePort of each port if the Service has manually set allowed CIDRs. A later reconcile uses
+// them to recognize a renumbered port.
 func (intent *Intent) recordPorts(applied *stored.Settings) {
 	if len(intent.notes.Ranges()) == 0 {
 		applied.NotedPorts.Remove()
@@ -133,8 +136,9 @@ func (intent *Intent) recordPorts(applied *stored.Settings) {
 	})))
 }
 
-// lastAppliedWithRanges returns lastApplied with the intent's noted allowed CIDRs, and with whether the controller is
-// about to write ranges of its own. It removes nothing, because the Service may be invalid.
+// lastAppliedWithRanges returns a copy of lastApplied that also records the current manually set allowed CIDRs, and
+// whether the controller is about to write allowed CIDRs itself. It removes no entry, because the Service may be
+// invalid.
 func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 	next := intent.lastApplied
 	notes := next.Notes(intent.namespacedName())

@@ -12,16 +12,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// backend is a node's address as a member.
+// backend is a node address that becomes a pool member.
 type backend struct {
 	*node
 	address string
 	family  v1.IPFamily
-	// subnet is "" where none is known.
+	// subnet is the member's subnet ID, or "" if it is unknown.
 	subnet string
-	// port is the node's port that has the address, nil where it is not visible.
+	// port is the node's Neutron port that has the address, or nil if it is not visible.
 	port *tree.Port
-	// weight is 0 while it is drained.
+	// weight is 0 while the member is draining, and 1 otherwise.
 	weight int
 }
 
@@ -35,7 +35,7 @@ func (r *resolver) findBackends() {
 	if len(r.backends) == 0 && !early && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.servedByPods }) {
 		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.whyNoNodes, "no node has an address of its IP families"))
 	}
-	// Existing members move only if the Service itself names their subnet, or another one was chosen before.
+	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation or that setting changed.
 	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSetting.key == "" && !r.memberSubnetChanged() {
 		r.keptSubnets = map[tree.Target]*string{}
 		for _, l := range b.Listeners {
@@ -46,8 +46,8 @@ func (r *resolver) findBackends() {
 	}
 }
 
-// withWeights lets the backends with the best state get new connections. Nodes that are being removed keep getting them
-// while no other node is ready.
+// withWeights gives weight 1 to the backends with the best node state, so that only they get new connections. Nodes
+// that are being removed keep weight 1 while no other node is ready.
 func withWeights(backends []backend) []backend {
 	best := nodeDown
 	for _, m := range backends {
@@ -65,7 +65,8 @@ func withWeights(backends []backend) []backend {
 	return backends
 }
 
-// backendsOf finds the addresses of one family; of nodes with the same address the first that is not leaving is used.
+// backendsOf returns a backend for each node that has an address of the IP family. If several nodes have the same
+// address, it prefers the first node that is not being removed or down.
 func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	chosen := r.facts.subnet(r.chosenSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
@@ -96,8 +97,8 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	return all
 }
 
-// adoptedAddresses are those of the members of an adopted load balancer. A node with several addresses stays a member at
-// the address that the other controller chose, until member-subnet-id changes.
+// adoptedAddresses returns the member addresses of an adopted load balancer. A node with several addresses keeps the
+// member address that the previous controller chose, until member-subnet-id changes.
 func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 	if r.memberSubnetChanged() || !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 		return nil
@@ -111,9 +112,10 @@ func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 	return all
 }
 
-// misplaced reports whether a member in the subnet may not work, because the node's port (nil: unknown) is on another
-// network. As a rule no route leads there from an external network. The provider ovn looks for the port of a monitored
-// member in the subnet's network (ovn_octavia_provider/helper.py, _get_member_lsp).
+// isWrongMemberSubnet reports whether a member in the subnet may not work because the node's port, which may be nil, is
+// on another network. There are two cases. An external network usually has no route to the node's network. And the ovn
+// provider looks for the port of a monitored member in the subnet's network (ovn_octavia_provider/helper.py,
+// _get_member_lsp).
 func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
 	if !outsideSubnet(port, subnetID) {
 		return false
@@ -125,8 +127,8 @@ func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
 }
 
-// mayBeUnrouted reports whether a member in the subnet would be misplaced if that is as public as its addresses are. The
-// subnet of the node's port works in either case.
+// mayBeUnrouted reports whether the subnet is a shared subnet with public addresses that does not contain the node's
+// port. Like an external subnet, it may have no route to the node, whereas the port's own subnet always works.
 func (r *resolver) mayBeUnrouted(subnetID string, port *tree.Port) bool {
 	return outsideSubnet(port, subnetID) && r.facts.sharedPublic(subnetID) && !r.facts.externalNetwork(port.NetworkID)
 }
@@ -136,9 +138,10 @@ func outsideSubnet(port *tree.Port, subnetID string) bool {
 	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// correctsSubnet reports whether misplaced new members get the subnet of their node's port. member-subnet-id is obeyed.
-// So is the subnet of a proxy's existing members: with a port in the nodes' subnet, the proxy would connect to all
-// members from another address.
+// mayOverrideMemberSubnet reports whether new members may use the subnet of their node's port if the configured subnet
+// is unsuitable. An explicit member-subnet-id is never overridden. Neither is a subnet that existing members of a
+// proxying provider use: the proxy would get a port in the nodes' subnet, and connect to all members from a different
+// address.
 func (r *resolver) correctsSubnet(configured string) bool {
 	if configured == "" || r.vip.memberSetting.value != "" {
 		return false
@@ -148,7 +151,7 @@ func (r *resolver) correctsSubnet(configured string) bool {
 	})
 }
 
-// existingMembers are those of the Service's listeners.
+// existingMembers returns the members of the pools of the Service's existing listeners.
 func (r *resolver) existingMembers() (all []*tree.Member) {
 	for _, l := range r.ownListeners() {
 		if l.Pool != nil {
@@ -158,7 +161,8 @@ func (r *resolver) existingMembers() (all []*tree.Member) {
 	return all
 }
 
-// noticeMisplacedMembers adds a notice for the first member that stays misplaced. It needs the listeners.
+// checkMemberSubnets warns about the first desired member whose subnet may not reach its node. resolveListeners must
+// have run.
 func (r *resolver) noticeMisplacedMembers() {
 	for _, l := range r.desired.Balancer.Listeners {
 		if l.Pool == nil || (r.caps.Provider == tree.OVN && l.Pool.Monitor == nil) {
@@ -177,8 +181,9 @@ func (r *resolver) noticeMisplacedMembers() {
 	}
 }
 
-// noticeMemberSubnet adds the notice unless the health checks show that members get traffic. If the subnet is only
-// guessed to be unrouted, it needs failed health checks, and is advice.
+// noticeWrongMemberSubnet warns that a member may be unreachable from its subnet. Except with ovn, the warning is
+// omitted if any member is ONLINE. If the subnet is only suspected to be wrong, the warning is merely advice, and is
+// given only when health checks fail.
 func (r *resolver) noticeMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
 	answers := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
@@ -197,8 +202,8 @@ func (r *resolver) noticeMemberSubnet(b *backend, subnetID string) {
 	}
 }
 
-// memberSubnet is the chosen subnet where it fits the family; a subnet that is not visible is assumed to be of the
-// preferred family.
+// memberSubnet returns the configured member subnet if it has the IP family, and "" otherwise. A subnet that is not
+// visible is assumed to have the Service's preferred family.
 func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
 		return r.chosenSubnet()
@@ -206,8 +211,8 @@ func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string 
 	return ""
 }
 
-// chosenSubnet returns the members' subnet if one is configured, for them or for the VIP. An existing load balancer
-// keeps its subnet.
+// configuredMemberSubnet returns the subnet that is configured for the members or else for the VIP, or "". In the
+// second case, the actual VIP subnet of an existing load balancer takes precedence.
 func (r *resolver) chosenSubnet() string {
 	if r.vip.memberSubnet != "" || r.vip.subnet.value == "" {
 		return r.vip.memberSubnet
@@ -215,7 +220,7 @@ func (r *resolver) chosenSubnet() string {
 	return cmp.Or(r.desired.Balancer.VIP.SubnetID, r.vip.subnet.value)
 }
 
-// vipSubnet is the subnet of the VIP of a family, or "".
+// vipSubnet returns the subnet ID of the desired VIP of the IP family, or "".
 func (r *resolver) vipSubnet(family v1.IPFamily) string {
 	for i, vip := range r.desired.Balancer.VIPs() {
 		own := familyOfText(vip.Address)
@@ -229,7 +234,7 @@ func (r *resolver) vipSubnet(family v1.IPFamily) string {
 	return ""
 }
 
-// members returns those of a port, sorted; never nil.
+// desiredMembers returns the sorted members of the port's pool. The result is never nil.
 func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	var monitorPort *int
 	if r.caps.Has(tree.MonitorPort) {
@@ -258,9 +263,8 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	return members
 }
 
-// memberFamilies are the families of a pool's members. A proxy reaches members
-// of one family from clients of both; LVS, which carries UDP and SCTP, and Open
-// vSwitch need members of the client's own family.
+// memberFamilies returns the IP families of a pool's members. A TCP proxy can forward clients of both families to
+// members of one family. LVS, which carries UDP and SCTP, and ovn need members of the client's own family.
 func (r *resolver) memberFamilies(p *portIntent) []v1.IPFamily {
 	served := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
 	if p.servedByPods && len(served) == 1 {

@@ -13,11 +13,11 @@ import (
 
 // monitorIntent is the health check of one port's members.
 type monitorIntent struct {
-	// enabled is the annotation, else create-monitor.
+	// enabled comes from the enable-health-monitor annotation, or else from create-monitor in cloud.conf.
 	enabled setting[bool]
-	// The times are in seconds.
+	// delay and timeout are in seconds.
 	delay, timeout, retries, retriesDown int
-	// http is nil unless annotations ask for a check by HTTP.
+	// http is nil unless annotations request an HTTP health check.
 	http *httpCheck
 }
 
@@ -31,7 +31,7 @@ func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
 	}
 }
 
-// kubeProxyPath is what a monitor asks for at healthCheckNodePort.
+// kubeProxyPath is the URL path that a monitor requests from kube-proxy at healthCheckNodePort.
 const kubeProxyPath = "/healthz"
 
 // canProbeKubeProxy reports whether the monitor can probe kube-proxy, by HTTP on a separate port.
@@ -39,9 +39,9 @@ func canProbeKubeProxy(transport tree.Protocol, can tree.Capabilities) bool {
 	return can.Has(tree.MonitorPort) && can.Has(tree.Layer7) && (transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor))
 }
 
-// healthMonitor returns the health monitor, or nil. A Service with externalTrafficPolicy=Local is checked if
-// kube-proxy can be probed, since nodes without one of its pods drop its traffic, unless an annotation disables the
-// monitor. Open vSwitch monitors TCP and UDP only.
+// healthMonitor returns the port's health monitor, or nil. With externalTrafficPolicy=Local, nodes without a pod drop
+// the traffic, so the port gets a monitor by default if kube-proxy can be probed. An annotation can disable it. The ovn
+// provider monitors only TCP and UDP.
 // Source: ovn_octavia_provider/driver.py, _validate_hm_support.
 func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
 	local := p.checkPort > 0 && canProbeKubeProxy(p.key.Transport, can)
@@ -63,14 +63,15 @@ func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
 	return desired
 }
 
-// timedMonitor returns a monitor of a type with the port's name and times.
+// newMonitor returns a monitor of the given type with the port's monitor name, delay, timeout and retry counts.
 func (p *portIntent) timedMonitor(kind string) *tree.Monitor {
 	m := p.monitor
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
 }
 
-// markUnwatched tags an adopted load balancer whose pool goes without the monitor that older releases would add after a
-// rollback. With managed security groups they add it in any case.
+// tagIfUnmonitored tags an adopted load balancer if a port with externalTrafficPolicy=Local has no monitor. The tag
+// stops older releases from adding a monitor after a rollback. With managed security groups they add it regardless of
+// the tag.
 func (k *keeper) markUnwatched(p *portIntent, monitor *tree.Monitor) {
 	unwatched := p.checkPort != 0 && monitor == nil && p.monitor.enabled.key == ""
 	heeded := k.caps.Has(tree.Tags) && !k.config.ManageSecurityGroups
@@ -79,8 +80,8 @@ func (k *keeper) markUnwatched(p *portIntent, monitor *tree.Monitor) {
 	}
 }
 
-// noticeMonitor adds a notice where no monitor is possible, and where traffic to nodes
-// without a pod is lost.
+// noticeMonitor adds a notice if the requested monitor is unsupported, or if traffic may be lost because no monitor
+// detects the nodes without a pod.
 func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
 		r.advise(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
@@ -108,8 +109,9 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }
 
-// noticeNodePortCheck is noticeMonitor where a monitor can only check the NodePort. A node without a pod drops the probe,
-// which fails a TCP check. A UDP check counts no answer as success.
+// noticeNodePortCheck warns about lost traffic with externalTrafficPolicy=Local if the provider cannot probe
+// kube-proxy. A TCP monitor on the NodePort is sufficient, because a node without a pod drops the probe and fails the
+// check. A UDP monitor is not, because it treats a missing reply as success.
 func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
 	remedy := "use externalTrafficPolicy: Cluster"
 	if p.key.Transport == tree.TCP {

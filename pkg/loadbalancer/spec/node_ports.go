@@ -8,14 +8,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// addressPort is a port that has an address, and the subnet that this is in.
+// portAndSubnet holds the Neutron port and the subnet ID of a node address.
 type addressPort struct {
 	port   *tree.Port
 	subnet string
 }
 
-// portOf returns the port of the node's server that has the address. Where the server is not
-// known, it is the only port of any server with the address, and none where several have it.
+// portOf returns the Neutron port of the node's server that has the address. If the server is unknown, it returns a
+// port only if exactly one server port has the address.
 func (f *Facts) portOf(n node, address string) addressPort {
 	server := n.identity.Server(f.PortIndex.HasDevice)
 	var found addressPort
@@ -31,7 +31,7 @@ func (f *Facts) portOf(n node, address string) addressPort {
 	return found
 }
 
-// NodeSubnets are the subnets of the nodes' addresses, as far as the nodes' ports are seen.
+// NodeSubnets maps each node address to its subnet IDs. It omits addresses whose Neutron port is not in ports.
 func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
 	nodes := lists.Map(all, newNode)
 	seen := Facts{PortIndex: neutron.IndexPorts(ports)}

@@ -18,22 +18,21 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// node is a future member.
+// node holds the properties of a Kubernetes node that are needed to make it a pool member.
 type node struct {
 	name     string
 	identity nodeidentity.Identity
-	// addresses are canonical, the internal ones first.
+	// addresses lists the node's IP addresses in canonical form, InternalIP addresses first.
 	addresses []string
 	podCIDRs  []string
-	// leaving: the node is being removed, or is down.
+	// drainingOrDown is true if the node is being removed, is shut off or is out of service.
 	leaving     bool
 	state       nodeState
 	initialized bool
 	notReady    bool
 }
 
-// nodeState ranks the nodes of one Service, the best first. New connections go to the nodes with the best state that any
-// of them has.
+// nodeState ranks the nodes of a Service; lower is better. New connections go only to the best-ranked nodes.
 type nodeState int
 
 const (
@@ -42,19 +41,19 @@ const (
 	nodeDown
 )
 
-// ErrNoNodes is the Problem of a Service whose load balancer belongs in the subnet of a node, while no node is
-// initialized. No setting is at fault.
+// ErrNoNodes is the Problem that Resolve returns if it must derive the VIP subnet from a node, but no node is
+// initialized yet. It does not indicate an invalid setting.
 var ErrNoNodes error = noNodes
 
 var noNodes = Problem{Key: "nodes", Message: "none is initialized yet", Advice: "the load balancer is created in the subnet of the first node"}
 
-// initialized reports whether the cloud provider is done with a node. The framework removes the taint first, and writes
-// the addresses afterwards.
+// isInitialized reports whether the cloud provider has initialized a node. It also checks the addresses, because the
+// cloud node controller removes the taint first and writes the addresses afterwards.
 func initialized(n *v1.Node) bool {
 	return !nodestate.Uninitialized(n) && slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP })
 }
 
-// awaitsNodes reports whether the cluster's first nodes that could be members are still to come.
+// awaitsNodes reports whether the cluster is still waiting for its first eligible node to be initialized.
 func (intent *Intent) awaitsNodes() bool {
 	if len(intent.allNodes) == 0 {
 		return !intent.anyNodeInitialized
@@ -62,8 +61,8 @@ func (intent *Intent) awaitsNodes() bool {
 	return !slices.ContainsFunc(intent.allNodes, func(n node) bool { return n.initialized })
 }
 
-// readNodes finds the future members and all nodes, by name. An excluded node counts only where pods are members: a pod
-// may run on any node.
+// readNodes sets intent.nodes and intent.allNodes, sorted by name. Nodes that are excluded from load balancers are
+// added to allNodes only if pods are members, because a pod may run on any node.
 func (intent *Intent) readNodes(s scope, in Input) {
 	selector, usesPods := s.labels(nodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
 	withPods := nodesWithPods(in)
@@ -91,8 +90,8 @@ func (intent *Intent) readNodes(s scope, in Input) {
 }
 
 // servesLocalPods reports whether a node that is being removed may still have pods of a Service with
-// externalTrafficPolicy=Local. No other node forwards to these, and autoscalers taint a node long before they evict.
-// The health monitor, or the Service's endpoints where they are known, tell when the pods are gone.
+// externalTrafficPolicy=Local. Such a node must not be drained yet: no other node forwards to its pods, and autoscalers
+// taint a node long before they evict them. The health monitor or the EndpointSlices show when the pods are gone.
 // Source: KEP-3836, which drains nodes only for externalTrafficPolicy=Cluster.
 func servesLocalPods(in Input, n *v1.Node, withPods map[string]bool) bool {
 	if in.Service.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
@@ -101,7 +100,7 @@ func servesLocalPods(in Input, n *v1.Node, withPods map[string]bool) bool {
 	return len(in.Endpoints) == 0 || withPods[n.Name]
 }
 
-// nodesWithPods are the names of the nodes on which a pod serves.
+// nodesWithPods returns the names of the nodes that have a serving endpoint of the Service.
 func nodesWithPods(in Input) map[string]bool {
 	found := map[string]bool{}
 	for _, s := range in.Endpoints {
@@ -114,7 +113,7 @@ func nodesWithPods(in Input) map[string]bool {
 	return found
 }
 
-// whyNoNodes names the cause for which none of the nodes is a member.
+// explainNoNodes returns a message that explains why no node qualifies as a member.
 func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
 	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.from(nodeSelector))
 	switch {
@@ -162,7 +161,8 @@ func (n node) addressesOf(family v1.IPFamily) []string {
 	return lists.Filter(n.addresses, func(address string) bool { return familyOfText(address) == family })
 }
 
-// addressIn is the node's in a family: one within the subnet (nil: none) if there is one, else the first; or "".
+// addressIn returns the node's first address of the IP family, or "". If subnet is not nil, it prefers an address in
+// it.
 func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
 	if len(all) > 1 && subnet != nil {
@@ -177,22 +177,23 @@ func Draining(n *v1.Node) bool {
 	return nodestate.MarkedForRemoval(n) || nodestate.BeingReplaced(n) || Down(n)
 }
 
-// Down reports whether a node's server is shut off, or the node is OutOfService. Its own pods get no connections either.
+// Down reports whether a node's server is shut off or the node has the out-of-service taint. Such a node is drained
+// even if it has pods of a Service with externalTrafficPolicy=Local.
 func Down(n *v1.Node) bool { return nodestate.ShutDown(n) || OutOfService(n) }
 
 // OutOfService reports whether a node has the out-of-service taint.
 func OutOfService(n *v1.Node) bool { return nodestate.OutOfService(n) }
 
-// Excluded reports whether a label keeps the node out of all load balancers, as
-// the framework reads it (cloud-provider, controllers/service,
-// nodeIncludedPredicate): "false" does not.
+// Excluded reports whether the node has the label that excludes it from all load balancers. The value "false" does not
+// exclude it, as in the service controller (k8s.io/cloud-provider, controllers/service, nodeIncludedPredicate).
 func Excluded(n *v1.Node) bool {
 	value, labelled := n.Labels[v1.LabelNodeExcludeBalancers]
 	excluded, err := strconv.ParseBool(value)
 	return labelled && (err != nil || excluded)
 }
 
-// NodeAddresses are the addresses of nodes, canonical: all, or those of some kinds.
+// NodeAddresses returns the nodes' IP addresses in canonical form. If kinds are given, it returns only these address
+// types.
 func NodeAddresses(nodes []*v1.Node, kinds ...v1.NodeAddressType) map[string]bool {
 	addresses := map[string]bool{}
 	for _, node := range nodes {

@@ -11,10 +11,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Whoever may edit a Service can write its notes. So a noted value has to be one that the setting's annotation accepts,
-// unless the load balancer has it.
+// Manual settings are saved in an annotation, so anyone who may edit the Service can forge them. A saved value must
+// therefore pass the same validation as the setting's own annotation, unless the load balancer already uses it.
 
-// validNote reports whether the annotation of that name would accept the value.
+// isValidManualValue reports whether the annotation of that name would accept the value.
 func (intent *Intent) validNote(name, value string) bool {
 	switch name {
 	case tlsContainer, sniContainers:
@@ -31,14 +31,14 @@ func (intent *Intent) validNote(name, value string) bool {
 	}
 	isRow := slices.ContainsFunc(portSettings(), func(row portSetting) bool { return row.name == name })
 	if a := declared[name]; !isRow || a.Kind == Bool {
-		return true // Octavia accepts only a few values
+		return true // these settings have few valid values, and Octavia validates them
 	}
 	r := &reader{texts: map[string]string{Prefix + name: value}}
 	r.service().canonical(name)
 	return len(r.problems) == 0
 }
 
-// invalidValues returns those of a note that validNote refuses.
+// invalidValues returns the items of a saved manual setting that fail validation.
 func (intent *Intent) invalidValues(name, value string) []exemption {
 	if value == "" || value == stored.InCloud {
 		return nil
@@ -46,7 +46,7 @@ func (intent *Intent) invalidValues(name, value string) []exemption {
 	return lists.Filter(valuesOf(name, value), func(v exemption) bool { return !intent.validNote(name, v.Value) })
 }
 
-// invalidNotedValues returns the invalid values of all notes.
+// invalidManualValues returns the invalid values of all saved manual settings.
 func (intent *Intent) invalidNotedValues() (all []exemption) {
 	for _, group := range intent.notes.Grouped() {
 		all = append(all, intent.invalidValues(group.Name, group.Value)...)
@@ -54,8 +54,8 @@ func (intent *Intent) invalidNotedValues() (all []exemption) {
 	return all
 }
 
-// checkNotes drops the notes with an invalid value that the load balancer does not have, and adds a notice for each. A
-// port that is to terminate TLS is refused instead: it must not be served without.
+// checkManualSettings drops each saved manual setting that is invalid and not in use on the load balancer, and adds a
+// notice. An invalid default certificate is an error instead, because dropping it would turn off TLS on the port.
 func (r *resolver) checkNotes() {
 	groups := lists.Filter(r.notes.Grouped(), func(group stored.NoteGroup) bool {
 		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))

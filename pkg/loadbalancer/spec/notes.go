@@ -8,18 +8,19 @@ import (
 	"underlay/pkg/loadbalancer/internal/stored"
 )
 
-// readNotes takes the notes that still hold from lastApplied.
+// loadManualSettings loads the manual settings from the settings annotation, and drops obsolete entries.
 func (intent *Intent) readNotes() {
 	intent.notes = intent.lastApplied.Notes(intent.namespacedName())
 	intent.dropEndedNotes()
 }
 
-// namespacedName identifies the Service in its stored notes.
+// namespacedName returns "namespace/name", which ties the saved manual settings to this Service.
 func (intent *Intent) namespacedName() string {
 	return intent.service.Namespace + "/" + intent.service.Name
 }
 
-// dropEndedNotes removes the notes about what is named now, or gone.
+// dropObsoleteManualSettings removes the manual settings that the Service or cloud.conf now specifies, that belong to a
+// removed port, or that no longer apply.
 func (intent *Intent) dropEndedNotes() {
 	if len(intent.notes) == 0 {
 		return
@@ -36,7 +37,8 @@ func (intent *Intent) dropEndedNotes() {
 	})
 }
 
-// serviceNoteHolds reports whether a note about the whole Service still has its subject.
+// upstreamBehaviorStillApplies reports whether a Service-wide behavior that was saved at adoption is still relevant to
+// the Service's current settings. See captureUpstreamBehavior.
 func (intent *Intent) serviceNoteHolds(name string) bool {
 	switch name {
 	case stored.UnwatchedPorts:
@@ -54,7 +56,7 @@ func (intent *Intent) serviceNoteHolds(name string) bool {
 	}
 }
 
-// decidedBy returns all that decides a setting.
+// controllingSettings returns the names of all settings that can determine the value of the given setting.
 func decidedBy(name string) []string {
 	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
 	switch name {
@@ -75,14 +77,15 @@ func decidedBy(name string) []string {
 	}
 }
 
-// names reports whether the Service or cloud.conf decides a setting of the port.
+// specifies reports whether the Service or cloud.conf explicitly determines a setting of the port.
 func (intent *Intent) names(p *portIntent, name string) bool {
 	return slices.ContainsFunc(decidedBy(name), func(name string) bool {
 		return p.annotations.annotation(name).key != "" || intent.namesElsewhere(name)
 	})
 }
 
-// annotation returns the annotation that names a setting; its key is "" if there is none.
+// annotation returns the annotation that specifies a setting. The key of the result is "" if the annotation is unset,
+// or is an enum with an empty value.
 func (s scope) annotation(name string) setting[string] {
 	found := s.text(name, "")
 	if found.value == "" && declared[name].Kind == Enum {
@@ -91,7 +94,8 @@ func (s scope) annotation(name string) setting[string] {
 	return found
 }
 
-// namesElsewhere reports whether cloud.conf, the class or the Service's spec names a setting for all ports.
+// specifiesWithoutAnnotation reports whether cloud.conf, the class or the Service's spec specifies a setting for all
+// ports.
 func (intent *Intent) namesElsewhere(name string) bool {
 	switch conf := &intent.config; name {
 	case method:

@@ -13,7 +13,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// pod is one that serves a port which has no NodePort.
+// pod is an endpoint that becomes a pool member directly, because its Service port has no NodePort.
 type pod struct {
 	tree.Target
 	name   string
@@ -22,8 +22,8 @@ type pod struct {
 	weight int
 }
 
-// UsesPodMembers reports whether a port of the Service is served by its pods alone: no
-// node takes connections for it, as allocateLoadBalancerNodePorts: false asks.
+// UsesPodMembers reports whether the Service has a port without a NodePort, as with allocateLoadBalancerNodePorts:
+// false. The members of such a port are pods instead of nodes.
 // Source: https://kubernetes.io/docs/concepts/services-networking/service/#load-balancer-nodeport-allocation
 func UsesPodMembers(service *v1.Service) bool {
 	return service.Spec.Type == v1.ServiceTypeLoadBalancer &&
@@ -32,7 +32,7 @@ func UsesPodMembers(service *v1.Service) bool {
 
 func byNode(port v1.ServicePort) bool { return port.NodePort != 0 }
 
-// podsByPort returns the pods that serve, by the name of the Service's port.
+// podsByPort returns the serving pods, by the name of the Service port.
 func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
 	found := map[string][]pod{}
 	for _, s := range all {
@@ -51,9 +51,10 @@ func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
 	return found
 }
 
-// distinctPods returns the pods of a port, each once, by their addresses.
+// distinctPods sorts the pods of a port by address and removes duplicates. If all pods are terminating, it gives them
+// weight 1.
 func distinctPods(pods []pod) []pod {
-	// A pod may be in two slices for a while, of which one is old.
+	// A pod may briefly be in two EndpointSlices, one of which is stale.
 	pods = slices.SortedFunc(slices.Values(pods), func(a, b pod) int { return cmp.Or(a.Compare(b.Target), b.weight-a.weight) })
 	pods = slices.CompactFunc(pods, func(a, b pod) bool { return a.Target == b.Target })
 	if !slices.ContainsFunc(pods, func(p pod) bool { return p.weight > 0 }) {
@@ -64,8 +65,8 @@ func distinctPods(pods []pod) []pod {
 	return pods
 }
 
-// newPod reads one endpoint; it is used if it is ready, or terminating and still serving. Of its addresses only the
-// first counts.
+// newPod converts an endpoint to a pod, using only its first address. It returns false unless the endpoint is ready, or
+// terminating and still serving.
 // Source: https://kubernetes.io/docs/reference/kubernetes-api/service-resources/endpoint-slice-v1/
 func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 	ready := ptr.Deref(e.Conditions.Ready, true)
@@ -83,8 +84,8 @@ func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 	return p, p.Address != ""
 }
 
-// podMembers are the pods as members. A load balancer reaches them from its own subnet through the router, which has a
-// route to each node's pods.
+// podMembers returns a member for each pod of the port. The load balancer reaches the pods from its own subnet through
+// the router, which has a route to each node's pod CIDR.
 func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 	members, families := []tree.Member{}, r.memberFamilies(p)
 	if !r.reachesPods() {
@@ -103,8 +104,8 @@ func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 	return members
 }
 
-// reachesPods reports whether load balancers reach pods by their own addresses. Open vSwitch preserves the client's
-// address, so replies take another path.
+// canReachPods reports whether the load balancer can send traffic directly to pod addresses. ovn cannot, because it
+// preserves the client's address, so replies would take another path.
 func (r *resolver) reachesPods() bool { return r.podRoutes && r.caps.Provider != tree.OVN }
 
 // targetPorts returns the ports at which the load balancer connects to nodes for a Service port: the NodePort, or the
@@ -126,17 +127,17 @@ func (r *resolver) targetPorts(p *portIntent) []int {
 	return lists.Unique(all)
 }
 
-// servesPods reports whether the members of any port are pods.
+// hasPodMembers reports whether the members of any port are pods.
 func (r *resolver) servesPods() bool {
 	return r.reachesPods() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.servedByPods })
 }
 
 // PodPort is a port of a Service whose members are pods.
 type PodPort struct {
-	// Targets has, by pod, the targets of which one has to be a member: one for each IP family. Terminating pods are
-	// omitted.
+	// Targets maps each pod name to the pod's targets, one per IP family. At least one target of each pod has to be a
+	// member. Terminating pods are omitted.
 	Targets map[string][]tree.Target
-	// NeedsSecret: the port gets no listener and no pool until a Secret has a certificate.
+	// NeedsSecret is true if the port gets no listener or pool until one of its TLS Secrets has a certificate.
 	NeedsSecret bool
 	// Detection is how long a health monitor of the port takes to fail a member that never answers.
 	Detection time.Duration
@@ -144,7 +145,7 @@ type PodPort struct {
 
 // PodPorts returns the ports that pods serve directly. It uses the input's Service, Config and Endpoints.
 func PodPorts(in Input) []PodPort {
-	intent, _ := Read(in) // the pods are members in spite of an invalid setting
+	intent, _ := Read(in) // members are updated even if a setting is invalid
 	var all []PodPort
 	for _, p := range lists.Pointers(intent.ports) {
 		if !p.servedByPods {

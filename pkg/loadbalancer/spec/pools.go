@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// sourceIP is both a type of session persistence and a method.
+	// sourceIP is the name of both a session persistence type and a load balancing algorithm.
 	sourceIP = "SOURCE_IP"
-	// defaultAffinity is what the API server fills in, so it is not taken for a request.
+	// defaultAffinitySeconds is the timeout that the API server fills in, so it does not count as a user's request.
 	defaultAffinity = int(v1.DefaultClientIPServiceAffinitySeconds)
 	affinityKey     = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
 )
 
-// pool returns the pool of a port, with its monitor and members. p is the caller's copy.
+// buildPool returns the desired pool of a port, with its monitor and members. It modifies p, so the caller must pass a
+// copy.
 func (k *keeper) pool(p *portIntent) *tree.Pool {
 	k.keepMethod(p)
 	monitor, monitorPort := k.chooseMonitor(p)
@@ -43,14 +44,14 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 	return s
 }
 
-// method returns the requested algorithm, or one that the provider supports: a Service may use another provider than
-// cloud.conf, and a load balancer one that was configured earlier.
+// resolveMethod returns the requested algorithm, or a substitute if the provider does not support it. The default in
+// cloud.conf may not fit, because the Service or its existing load balancer may use another provider than cloud.conf.
 func (r *resolver) method(p *portIntent) string {
 	const ovns, usual = "SOURCE_IP_PORT", "ROUND_ROBIN"
 	chosen, why := p.method.value, ""
 	others := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
-	case r.caps.Provider == tree.OVN && r.hasPoolWith(chosen): // releases after 2026.1 have SOURCE_IP, which no API version shows
+	case r.caps.Provider == tree.OVN && r.hasPoolWith(chosen): // ovn supports SOURCE_IP after 2026.1, but the API version does not show it
 	case r.caps.Provider == tree.OVN && chosen != ovns:
 		chosen, why = ovns, "the provider ovn supports only SOURCE_IP_PORT"
 	case others && r.class.LBMethod == "":
@@ -64,14 +65,14 @@ func (r *resolver) method(p *portIntent) string {
 	return chosen
 }
 
-// hasPoolWith reports whether a pool of the load balancer has the method, so that its provider supports it.
+// hasPoolWithMethod reports whether an existing pool uses the algorithm, which proves that the provider supports it.
 func (r *resolver) hasPoolWith(method string) bool {
 	return r.facts.Balancer != nil && slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Pool != nil && ptr.Deref(l.Pool.Settings.Method, "") == method
 	})
 }
 
-// affinitySeconds is how long a client is to keep its member; 0 without session affinity.
+// affinitySeconds returns the Service's session affinity timeout, or 0 without session affinity.
 func affinitySeconds(service *v1.Service) int {
 	if service.Spec.SessionAffinity != v1.ServiceAffinityClientIP {
 		return 0
@@ -82,7 +83,7 @@ func affinitySeconds(service *v1.Service) int {
 	return defaultAffinity
 }
 
-// affinity applies session affinity to the settings of a pool.
+// applyAffinity applies session affinity to the settings of a pool.
 func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 	if r.affinitySeconds == 0 {
 		return
@@ -92,7 +93,7 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 		r.notice(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
 		return
 	}
-	var sticky *tree.PoolSettings // of an existing pool that has affinity already
+	var sticky *tree.PoolSettings // the existing pool's settings, if it already has session affinity
 	if l := r.actualListener(p.key); l != nil && l.Pool != nil && l.Pool.Settings.Persistence != nil && l.Pool.Settings.Persistence.Type == sourceIP {
 		sticky = &l.Pool.Settings
 	}
@@ -108,9 +109,9 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 	}
 }
 
-// affinityMethod is the method of a TCP pool of an amphora. HAProxy forgets its table of clients at every reload, and a
-// hash of the client's address finds the same member again. It replaces the default method, except in a pool that has
-// affinity already: the change would move its clients.
+// affinityMethod returns the algorithm for an amphora TCP pool with session affinity. HAProxy loses its stick table at
+// every reload, but SOURCE_IP hashes a client to the same member again, so it replaces the default algorithm. A pool
+// that already has affinity keeps its algorithm, because the change would move its clients to other members.
 func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
 	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
@@ -121,9 +122,9 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 	return chosen
 }
 
-// affinityTimeout is the timeout of a UDP or SCTP pool of an amphora; 0 is Octavia's 360 seconds. An update cannot take
-// a timeout away. So a pool that has affinity without one gets none: older releases want none, and could not take the
-// pool back.
+// affinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of 360
+// seconds. An update cannot remove a timeout. None is therefore added to a pool that already has affinity without it:
+// after a rollback, an older release would expect no timeout and could not reconcile the pool.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
 func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
 	switch {

@@ -9,31 +9,34 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// portSetting is a row of the table of a port's settings. The row is all that is needed to hold the setting back, to note
-// it at adoption, and to give it to a replacement.
+// portSetting describes one setting of a port's listener, pool or monitor. Generic code uses it to preserve the value
+// while the annotation is invalid, to save it at adoption, and to copy it to a recreated resource.
 type portSetting struct {
-	// name is that of the annotation, if there is one.
+	// name identifies the setting. If the setting has an annotation, it is the annotation's name.
 	name string
 	field
-	// onlyTLS: only a listener that terminates TLS has the setting.
+	// onlyTLS is true if the setting applies only to listeners that terminate TLS.
 	onlyTLS bool
-	// needs is the feature without which the setting is left out, with a notice. With protects, the Service is refused.
+	// requiredFeature is the Octavia feature that the setting needs. If it is unsupported, the setting is omitted with
+	// a notice or, if securityCritical is true, the Service is rejected.
 	needs    tree.Feature
 	protects bool
 }
 
-// octaviasDefault is the Default of an annotation whose setting is not managed while it is absent.
+// octaviasDefault is the Annotation.Default of settings that the controller leaves to Octavia if the annotation is
+// absent.
 const octaviasDefault = "Octavia's"
 
-// declarePlain declares an annotation that sets one field of a listener, and nothing else. Its Default is a value, or
-// octaviasDefault.
+// declareListenerField declares an annotation that maps directly to one listener field. Its Default must be a literal
+// value or octaviasDefault.
 func (g *Group) declarePlain(row portSetting, a Annotation) string {
 	row.name = a.Name
 	plainSettings = append(plainSettings, row)
 	return g.declare(a)
 }
 
-// readPlain reads the plain settings of any listener, or those of one that terminates TLS.
+// readListenerFields reads the annotations that map directly to a listener field. If onlyTLS is true, it reads the TLS
+// settings, and otherwise the settings that apply to every listener.
 func (p *portIntent) readPlain(s scope, onlyTLS bool) {
 	l := &tree.Listener{Settings: p.settings}
 	for _, row := range plainSettings {
@@ -48,13 +51,14 @@ func (p *portIntent) readPlain(s scope, onlyTLS bool) {
 		case byDefault != octaviasDefault:
 			row.set(l, byDefault)
 		case s.wasApplied(row.name):
-			row.set(l, "") // Octavia's own
+			row.set(l, "") // the annotation was removed, so reset the field to Octavia's default
 		}
 	}
 	p.settings = l.Settings
 }
 
-// canonical reads an annotation as its field would show it; "" if it is absent or invalid.
+// canonicalText validates an annotation, and returns its value in the format of field.get. The value is "" if the
+// annotation is absent, and the default or zero value if it is invalid.
 func (s scope) canonical(name string) setting[string] {
 	found := s.text(name, "")
 	if found.key == "" {
@@ -74,7 +78,7 @@ func (s scope) canonical(name string) setting[string] {
 	return found
 }
 
-// ofAnyProtocol returns the plain settings that a listener of any protocol has.
+// protocolIndependentSettings returns only the settings that apply to listeners of every protocol, such as timeouts.
 func ofAnyProtocol(all tree.ListenerSettings) tree.ListenerSettings {
 	from, to := &tree.Listener{Settings: all}, &tree.Listener{}
 	for _, row := range plainSettings {
@@ -85,17 +89,20 @@ func ofAnyProtocol(all tree.ListenerSettings) tree.ListenerSettings {
 	return to.Settings
 }
 
-// affinityGranularity is the netmask of clients that share a member. It has no annotation.
+// affinityGranularity is the name of the setting for Octavia's persistence_granularity, the netmask of the clients that
+// share a member. It has no annotation.
 const affinityGranularity = "session-affinity-granularity"
 
-// sslHeaders have no annotations.
+// sslHeaders are the client certificate headers that a listener can insert. They have no annotations, and can only be
+// set manually.
 // Source: octavia/common/constants.py, SUPPORTED_SSL_HEADERS.
 var sslHeaders = []string{
 	"X-SSL-Client-Verify", "X-SSL-Client-Has-Cert", "X-SSL-Client-DN", "X-SSL-Client-CN", "X-SSL-Issuer",
 	"X-SSL-Client-SHA1", "X-SSL-Client-Not-Before", "X-SSL-Client-Not-After",
 }
 
-// portSettings is the whole table: the plain settings, and those whose values are computed.
+// portSettings returns the table of all port settings: listenerFieldSettings, and the settings that have their own
+// parsing code or no annotation.
 var portSettings = sync.OnceValue(func() []portSetting {
 	hsts := func(l *tree.Listener) **tree.HSTS { return &l.Settings.HSTS }
 	persistence := ofPool(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
@@ -148,13 +155,13 @@ func (row *portSetting) appliesTo(l *tree.Listener, can tree.Capabilities) bool 
 	return managed
 }
 
-// resetsOnRemoval reports whether an annotation has no default. The cloud keeps its value until another is written, so
-// it is recorded in lastApplied, and reset when the annotation is removed.
+// resetsOnRemoval reports whether the setting must be reset explicitly when its annotation is removed. Such a setting
+// has no default that would overwrite the old value, so the settings annotation records that it was applied.
 func resetsOnRemoval(name string) bool {
 	return declared[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
 }
 
-// tlsNames are the annotations that apply only to a listener that terminates TLS.
+// tlsOnlyAnnotations returns the names of the annotations that apply only to listeners that terminate TLS.
 var tlsNames = sync.OnceValue(func() (names []string) {
 	for _, row := range portSettings() {
 		if row.onlyTLS && declared[row.name].PerPort {

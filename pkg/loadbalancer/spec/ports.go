@@ -17,8 +17,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// portIntent is what one port of the Service wants: everything that Octavia could do for it. Resolve removes what this
-// cloud does not support.
+// portIntent holds the requested settings of one Service port. Resolve removes the settings that the cloud does not
+// support.
 type portIntent struct {
 	port           v1.ServicePort
 	key            tree.Key
@@ -27,21 +27,23 @@ type portIntent struct {
 	poolName       string
 	monitorName    string
 	settings       tree.ListenerSettings
-	// secrets are the Secrets with the certificates, the default one first; none where settings have the references.
+	// secrets lists the names of the TLS Secrets, starting with the default certificate. It is empty if the port uses
+	// Barbican references instead.
 	secrets      []string
 	method       setting[string]
 	tlsToMembers *bool
 	monitor      monitorIntent
-	// servedByPods: the port has no NodePort, and pods are its members.
+	// usesPodMembers is true if the port has no NodePort, so that its members are pods.
 	servedByPods bool
 	pods         []pod
-	// checkPort is where kube-proxy reports whether a node has a pod; 0 where that does not matter.
+	// healthCheckNodePort is the port at which kube-proxy reports whether a node has a pod. It is 0 unless
+	// externalTrafficPolicy is Local and the members are nodes.
 	checkPort int
 	// requestedBy maps each explicitly requested setting to the key that requests it.
 	requestedBy map[string]string
-	// annotations are those that apply to the port.
+	// annotations looks up the per-port and Service-wide annotations that apply to the port.
 	annotations scope
-	// chosen: the protocol annotation or appProtocol decides the listener's protocol.
+	// hasExplicitProtocol is true if the protocol annotation or appProtocol determines the listener's protocol.
 	chosen bool
 }
 
@@ -83,7 +85,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 // portIndex has the names and numbers of a Service's ports, as annotations spell them.
 type portIndex struct {
 	names, numbers, tcpNumbers sets.Set[string]
-	// advice lists some of them.
+	// advice returns a hint for error messages that lists valid port names and numbers.
 	advice func() string
 }
 
@@ -107,8 +109,8 @@ func indexPorts(service *v1.Service) portIndex {
 
 func isTCP(port v1.ServicePort) bool { return port.Protocol == v1.ProtocolTCP || port.Protocol == "" }
 
-// tokens are how annotations may name a port: its name, and its number unless
-// another port has that for a name.
+// refsFor returns the strings by which a per-port annotation can refer to the port: its name and its number. The number
+// is omitted if it is also the name of a port.
 func (i portIndex) tokens(port v1.ServicePort) []string {
 	var all []string
 	if port.Name != "" {
@@ -120,8 +122,8 @@ func (i portIndex) tokens(port v1.ServicePort) []string {
 	return all
 }
 
-// withoutTCP returns the scope in which a port looks up TCP-only settings. A number that a TCP port also has refers to
-// the TCP port: HTTP/3 uses the same number as HTTPS.
+// scopeForTCPSettings returns the scope in which a port looks up TCP-only settings. If a UDP or SCTP port has the same
+// number as a TCP port, as HTTP/3 and HTTPS do, annotations with that number apply only to the TCP port.
 func (s scope) withoutTCP(port v1.ServicePort) scope {
 	number := strconv.Itoa(int(port.Port))
 	if isTCP(port) || !s.ports.tcpNumbers.Has(number) {
@@ -130,8 +132,9 @@ func (s scope) withoutTCP(port v1.ServicePort) scope {
 	return scope{s.reader, lists.Filter(s.tokens, func(token string) bool { return token != number || token == port.Name })}
 }
 
-// checkToken reports an annotation for a port that the Service does not have. A Gateway controller may add the port
-// later, but a mistyped port must not leave the intended one without its TLS or protocol settings.
+// checkPortRef reports an annotation for a port that the Service does not have. A tuning annotation causes only a
+// notice, because a Gateway controller may add the port later. Any other annotation makes the Service invalid, because
+// a typo must not leave the intended port without its TLS or protocol settings.
 func (r *reader) checkToken(intent *Intent, key, token string) {
 	switch x := r.ports; {
 	case x.names.Has(token), x.numbers.Has(token), len(x.numbers) == 0:

@@ -13,18 +13,18 @@ import (
 	"underlay/internal/text"
 )
 
-// Problem is an invalid or unsupported setting of a Service or of the configuration. While Read or Resolve
-// returns one, the Service gets no load balancer, and an existing one only follows the nodes.
+// Problem is an invalid or unsupported setting of a Service or of the configuration. While Read or Resolve returns a
+// Problem, no load balancer is created, and an existing load balancer gets only access restrictions and member updates.
 type Problem struct {
 	// Key is the annotation, the field of the Service or the key of cloud.conf.
 	Key string
 	// Value is the setting's value; "" if it is not relevant.
 	Value string
-	// Message says what is wrong, Advice what to write instead.
+	// Message describes the mistake, and Advice tells the user how to correct it.
 	Message, Advice string
 }
 
-// Error is key, value, message and advice on one line.
+// Error formats the key, value, message and advice on one line.
 func (p Problem) Error() string {
 	if p.Value == "" {
 		return fmt.Sprintf("%s: %s; %s", p.Key, p.Message, p.Advice)
@@ -36,7 +36,8 @@ func (p Problem) Error() string {
 // should know.
 type Notice struct {
 	Reason, Message string
-	// Advice: clients feel nothing, and the Service has all that it demands. See NotAsAsked.
+	// Advice is true if the notice is only informational: clients are not affected, and no required feature is missing.
+	// See NotAsAsked.
 	Advice bool
 }
 
@@ -52,27 +53,29 @@ func Problems(err error) (all []Problem) {
 	return all
 }
 
-// MembersUndetermined reports whether an error of Read leaves open which nodes serve the Service,
-// or at which of several addresses.
+// MembersUndetermined reports whether an error of Read makes it impossible to tell which nodes, or which of their
+// addresses, should be members.
 func MembersUndetermined(in Input, err error) bool {
 	subnetUnknown := concerns(err, Prefix+class, Prefix+subnetID, Prefix+memberSubnetID)
 	return slices.ContainsFunc(in.Service.Spec.Ports, byNode) && (concerns(err, Prefix+nodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, ambiguous))
 }
 
-// RangesUndetermined reports whether an error of Read or Resolve leaves open who may reach the Service and its members.
+// RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources may reach
+// the Service and its members.
 func RangesUndetermined(err error) bool {
 	return concerns(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
 }
 
-// concerns reports whether an error has a problem with one of these keys.
+// hasProblemWithKey reports whether an error has a problem with one of these keys.
 func concerns(err error, keys ...string) bool {
 	return slices.ContainsFunc(Problems(err), func(p Problem) bool { return slices.Contains(keys, p.Key) })
 }
 
-// ambiguous reports whether the members' subnet decides at which address a node is a member.
+// hasAmbiguousAddress reports whether an eligible node has several addresses, so that its member address depends on the
+// member subnet.
 func ambiguous(n *v1.Node) bool { return !Excluded(n) && manyAddresses(n) }
 
-// manyAddresses reports whether a node has several internal addresses of one family.
+// hasMultipleInternalIPs reports whether a node has several internal addresses of one family.
 func manyAddresses(n *v1.Node) bool {
 	count := map[v1.IPFamily]int{}
 	for _, a := range n.Status.Addresses {
@@ -83,14 +86,14 @@ func manyAddresses(n *v1.Node) bool {
 	return count[v1.IPv4Protocol] > 1 || count[v1.IPv6Protocol] > 1
 }
 
-// problems are those found so far.
+// problems collects validation problems.
 type problems []Problem
 
 func (all *problems) reject(key, value, message, advice string) {
 	*all = append(*all, Problem{key, value, message, advice})
 }
 
-// join makes one error of them: sorted, each once.
+// join returns the problems as one error, sorted and without duplicates.
 func (all *problems) join() error {
 	slices.SortFunc(*all, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Message, b.Message)) })
 	return cloud.Join(lists.Map(slices.Compact(*all), func(p Problem) error { return p })...)

@@ -11,9 +11,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// prometheusIntent is the listener that serves the load balancer's metrics.
+// prometheusIntent holds the settings of the listener that serves the load balancer's metrics.
 type prometheusIntent struct {
-	port   setting[int] // 0: none
+	port   setting[int] // 0 if no listener is requested
 	ranges setting[[]netip.Prefix]
 }
 
@@ -33,7 +33,7 @@ func (s scope) prometheus(service *v1.Service) prometheusIntent {
 	return w
 }
 
-// metricsListener serves the load balancer's metrics.
+// metricsListener returns the desired Prometheus listener, or nil if it is not requested or not supported.
 func (r *resolver) metricsListener() []tree.Listener {
 	if r.prometheus.port.value == 0 {
 		return nil

@@ -11,34 +11,34 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// protocolOf returns the listener protocol that a value of the annotation means.
+// protocolOf converts a value of the protocol annotation to an Octavia listener protocol.
 func protocolOf(value string) tree.Protocol {
 	return tree.Protocol(strings.ToUpper(strings.ReplaceAll(value, "-", "_")))
 }
 
-// headers are the annotations that insert a header.
+// headerAnnotations lists the annotations that insert an HTTP header, each with its header.
 var headers = []struct{ name, header string }{
 	{forwardedFor, "X-Forwarded-For"}, {forwardedPort, "X-Forwarded-Port"}, {forwardedProto, "X-Forwarded-Proto"},
 }
 
-// layer7 is what the annotations ask of a listener beyond passing bytes on.
+// layer7Settings holds the annotations that determine the listener and pool protocols of a TCP port.
 type layer7 struct {
 	explicit setting[string]
 	cert     setting[string]
 	proxy    setting[string]
-	headers  []setting[string] // the value is the header
+	headers  []setting[string] // each value is the name of a header to insert
 }
 
-// chooseProtocols settles the protocols of listener and pool.
+// chooseProtocols sets the port's listener and pool protocols. For a TCP port, the first matching row applies:
 //
-//	the port's own protocol annotation        → that
-//	its own certificate, its own headers      → TERMINATED_HTTPS, HTTP
-//	appProtocol, where it is to be heard      → as appProtocols says
-//	a certificate for the Service             → TERMINATED_HTTPS
-//	headers for the Service                   → HTTP
-//	nothing                                   → the port's own
+//	per-port protocol annotation            → the annotated protocol
+//	per-port certificate or headers         → TERMINATED_HTTPS or HTTP
+//	appProtocol, with use-app-protocol      → see appProtocols
+//	Service-wide certificate                → TERMINATED_HTTPS
+//	Service-wide headers                    → HTTP
+//	none of these                           → TCP
 //
-// UDP and SCTP ports are always what they are.
+// UDP and SCTP ports always use their transport protocol.
 func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
 	transport := cmp.Or(tree.Protocol(p.port.Protocol), tree.TCP)
 	var app tree.Protocol
@@ -47,7 +47,7 @@ func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
 	}
 	ask := s.layer7(conf)
 	if ask.cert.value != "" {
-		s.refused = append(s.refused, Prefix+useAppProtocol) // it decides which ports terminate TLS
+		s.refused = append(s.refused, Prefix+useAppProtocol) // it selects the TLS ports, so an invalid value must not be skipped
 	}
 	if ask.explicit.value != "" && protocolOf(ask.explicit.value).Transport() != transport {
 		s.reject(ask.explicit.key, ask.explicit.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
@@ -117,13 +117,13 @@ var appProtocols = map[string]tree.Protocol{
 	"tcp": tree.TCP, "tls": tree.TCP, "ssl": tree.TCP, "grpc": tree.TCP, "grpcs": tree.TCP, "kubernetes.io/h2c": tree.TCP,
 }
 
-// insertHeaders sets the headers of a listener that reads requests.
+// insertHeaders sets the headers that an HTTP or TERMINATED_HTTPS listener inserts.
 func (p *portIntent) insertHeaders(s scope, ask layer7) {
 	p.settings.InsertHeaders = map[string]string{}
 	for _, h := range ask.headers {
 		p.settings.InsertHeaders[h.value] = "true"
 		p.requestedBy[forwardedFor] = h.key
-		if ask.proxy.value != "false" { // which of the two is meant is not known
+		if ask.proxy.value != "false" { // the two settings conflict, and it is unknown which one the user intends
 			const advice = "turn one of them off, for the port or for the Service"
 			s.rejectMismatch(h.key, "true", "cannot be used together with "+ask.proxy.key, advice)
 			if s.served {
@@ -133,7 +133,8 @@ func (p *portIntent) insertHeaders(s scope, ask layer7) {
 	}
 }
 
-// rejectLayer7 rejects settings for this specific port that it cannot support.
+// rejectLayer7 rejects the header, certificate and PROXY settings that per-port annotations request. It ignores
+// Service-wide annotations, which may be meant for other ports.
 func (s scope) rejectLayer7(ask layer7, message string) {
 	const advice = "remove it, or set it for another port"
 	for _, h := range ask.headers {
@@ -149,7 +150,7 @@ func (s scope) rejectLayer7(ask layer7, message string) {
 	}
 }
 
-// tlsToPool enables TLS between the load balancer and the members.
+// readTLSToMembers reads the annotation that enables TLS between the load balancer and the members.
 func (p *portIntent) tlsToPool(s scope) {
 	on := s.boolean(tlsToMembers, false)
 	if p.pool == tree.HTTP {

@@ -14,10 +14,11 @@ import (
 // without a floating IP. Such a network can also be behind a router that the project cannot see, so a floating IP is
 // still requested first.
 //
-// That such a network is public is only a guess. It may cause a warning or choose the safer of two actions. It must not
-// fail the condition of a Service, hide an error, or change an address that is published.
+// The controller can only guess that such a network is public. The guess may cause a warning or select the safer of two
+// actions. It must not fail the condition of a Service, hide an error, or change a published address.
 
-// sharedPublic reports whether a subnet is shared with the project and has public addresses, but is not external.
+// isSharedPublicSubnet reports whether a subnet is shared with the project and has public addresses, but is not
+// external.
 func (f Facts) sharedPublic(subnetID string) bool {
 	s := f.subnet(subnetID)
 	return s != nil && s.SharedPublic && !f.externalNetwork(s.NetworkID)
@@ -34,7 +35,8 @@ func (f Facts) publicNetworks() []tree.Network {
 	return all
 }
 
-// selectsSharedPublic reports whether the requested address or network is that of a shared public subnet's network.
+// selectsSharedPublic reports whether the subnet is a shared subnet with public addresses, and the Service requests the
+// subnet's network or an address in that network.
 func (w floatingIntent) selectsSharedPublic(f Facts, subnetID string) bool {
 	if !f.sharedPublic(subnetID) {
 		return false
@@ -43,8 +45,8 @@ func (w floatingIntent) selectsSharedPublic(f Facts, subnetID string) bool {
 	return w.network.value == network || slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == network && s.Contains(w.address.value) })
 }
 
-// vipMayBePublic reports whether the IPv4 VIP is on a shared subnet with public addresses. While the subnets cannot be
-// read, its address decides.
+// vipMayBePublic reports whether the IPv4 VIP is on a shared subnet with public addresses. If the subnets cannot be
+// read, it reports whether the VIP itself is a public address.
 func (r *resolver) vipMayBePublic() bool {
 	if b := r.facts.Balancer; b != nil && len(r.facts.Subnets) == 0 {
 		return neutron.PublicIPv4(tree.ParseRange(b.Public().Address))
@@ -52,23 +54,25 @@ func (r *resolver) vipMayBePublic() bool {
 	return r.facts.sharedPublic(r.floatingSubnet())
 }
 
-// keepsPublishedVIP reports whether an external Service shows a VIP that may be public, and has not asked for a floating
-// IP since. Clients use that address, so the Service gets no floating IP even if Neutron would now give it one.
+// keepsPublishedVIP reports whether an external Service has a possibly public VIP in its status, and has not requested
+// a floating IP since. Clients use that address, so the Service gets no floating IP even if Neutron could now provide
+// one.
 func (r *resolver) keepsPublishedVIP() bool {
 	shown := r.knownAddresses[v1.IPv4Protocol]
 	showsVIP := r.inVIPNetwork(shown) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(shown)
 	return shown != "" && showsVIP && r.vipMayBePublic() && !r.asksForFloatingIP()
 }
 
-// asksForFloatingIP reports whether the Service names an address, or since it was last served has stopped being internal
-// or has named another network. Releases up to 0.5.0 do not store the last request.
+// explicitlyRequestsFloatingIP reports whether the Service requests a specific address, or has become external or
+// requested another floating network since the last reconcile. Releases up to 0.5.0 did not store the previous request.
 func (r *resolver) asksForFloatingIP() bool {
 	last, now := r.lastApplied.FloatingIPRequest, r.floatingIPRequest()
 	namesOtherNetwork := last.HasValue() && !last.Is(now) && now != stored.AnyNetwork
 	return r.floating.address.value != "" || last.Is(stored.NoFloatingIP) || namesOtherNetwork
 }
 
-// floatingIPRequest ignores the network in cloud.conf, which is a default for new floating IPs.
+// floatingIPRequest returns whether the Service requests no floating IP, a floating IP from a specific network, or any
+// floating IP. It ignores the network in cloud.conf, which is only a default for new floating IPs.
 func (intent *Intent) floatingIPRequest() stored.FloatingIPRequest {
 	switch network := intent.floating.network; {
 	case intent.internal:
@@ -80,14 +84,16 @@ func (intent *Intent) floatingIPRequest() stored.FloatingIPRequest {
 	}
 }
 
-// recordFloatingIPRequest stores the request where asksForFloatingIP will need it.
+// recordFloatingIPRequest stores the floating IP request if the VIP may be public, so that explicitlyRequestsFloatingIP
+// can detect a later change.
 func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 	if r.vipMayBePublic() {
 		applied.FloatingIPRequest.Set(r.floatingIPRequest())
 	}
 }
 
-// adviseOnSharedNetwork warns an internal Service that does not limit its clients.
+// adviseOnSharedNetwork warns that an internal Service is on a shared network with public addresses, unless source
+// ranges or VIP security groups restrict its clients.
 func (r *resolver) adviseOnSharedNetwork(network string) {
 	if !r.hasRanges && !r.hasVIPGroups() {
 		r.advise(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+

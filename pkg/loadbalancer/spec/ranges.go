@@ -11,12 +11,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// rangesIntent has the allowed source ranges, sorted; none: everywhere.
+// rangesIntent holds the sorted source ranges of a Service. An empty list allows all clients.
 type rangesIntent setting[[]netip.Prefix]
 
 const sourceRangesField = "spec.loadBalancerSourceRanges"
 
-// ranges reads the field, or the annotation while the field is empty.
+// readSourceRanges reads spec.loadBalancerSourceRanges or, if that is empty, the source ranges annotation.
 func (s scope) ranges(service *v1.Service) rangesIntent {
 	own := s.cidrs(sourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
@@ -43,14 +43,15 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 	v1.IPv6Protocol: netip.MustParsePrefix("::/0"),
 }
 
-// restricted reports whether some addresses of these families are not allowed. A range of all addresses of one family
-// allows nothing in another.
+// restricted reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone blocks
+// all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
 func (i rangesIntent) restricted(families ...v1.IPFamily) bool {
 	return slices.ContainsFunc(families, func(family v1.IPFamily) bool { return !slices.Contains(i.of(family), anyAddressPrefix[family]) })
 }
 
-// of returns the prefixes of these families, or all addresses if no range is requested. It returns none if the user
-// names only prefixes of other families: that allows no client, and must never be mistaken for allowing all.
+// forFamilies returns the source ranges of the given IP families, or their /0 prefixes if the Service has no ranges.
+// The result is empty if all ranges belong to another family. That allows no client, and must never be treated as
+// allowing all.
 func (i rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
 	all := i.value
 	if len(all) == 0 {
@@ -59,9 +60,10 @@ func (i rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
 	return lists.Filter(all, func(p netip.Prefix) bool { return slices.Contains(families, familyOf(p.Addr())) })
 }
 
-// Confined returns the intent of an internal Service whose load balancer has a floating IP: it allows only clients in
-// the project's inner subnets and the cluster's pods or, if it has source ranges, those of them that are private. ok is
-// false where the cloud does not enforce that. f must have the subnets and both lists of networks.
+// Confined returns a copy of the intent that is restricted to internal clients, for an internal Service whose load
+// balancer has a floating IP. Private source ranges are kept. Other IPv4 ranges, including the default of all
+// addresses, are narrowed to the project's internal subnets and the cluster's pods. ok is false if the cloud cannot
+// enforce the restriction. f must contain Subnets, ExternalNetworks and UsableNetworks.
 func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	r := intent.resolver(f)
 	r.balancer()
@@ -83,7 +85,7 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	if len(allowed) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // no range at all would allow every client
 	}
-	allowed = append(allowed, intent.ranges.of(v1.IPv6Protocol)...) // a floating IP does not lead there
+	allowed = append(allowed, intent.ranges.of(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
 	intent.ranges.value = sortPrefixes(allowed)
 	intent.exposed = true
 	if byListeners {

@@ -15,7 +15,8 @@ import (
 // Replace is the annotation that requests a replacement of the load balancer.
 var Replace = Prefix + replace
 
-// Request returns the digest of the annotation Replace; "" without one.
+// Request returns the digest of the Replace annotation's value, which identifies a replacement request. It returns ""
+// if the annotation is unset.
 func (in Input) Request() string { return requestDigest(in.Service.Annotations[Replace]) }
 
 const digestBytes = 8
@@ -28,14 +29,14 @@ func requestDigest(value string) string {
 	return hex.EncodeToString(sum[:digestBytes])
 }
 
-// HasOpenRequest reports whether the annotation Replace has a value that no load balancer of the Service has fulfilled. b is
-// the present one.
+// HasOpenRequest reports whether the Replace annotation requests a replacement that has not been carried out yet. b is
+// the Service's current load balancer.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
 	request := requestDigest(intent.annotations.annotation(replace).value)
 	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
 }
 
-// FulfilledRequests is FulfilledRequest with the earlier requests, the oldest first.
+// FulfilledRequests returns the digests of all recorded replacement requests that have been carried out, oldest first.
 func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	origin, last := b.Origin(), &intent.lastApplied
 	all := slices.Concat(last.EarlierRequests.Value().Items(), origin.EarlierRequests.Items(), []string{last.FulfilledRequest.Value(), origin.Request})
@@ -48,13 +49,13 @@ func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	})
 }
 
-// FulfilledRequest returns the digest of the last request that a load balancer of the Service has fulfilled, or "". The
-// load balancer and the Service both record it, because either can lose its record.
+// FulfilledRequest returns the digest of the last replacement request that was carried out, or "". The digest is
+// recorded on both the load balancer and the Service, because either record can be lost.
 func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 	return cmp.Or(b.Origin().Request, intent.lastApplied.FulfilledRequest.Value())
 }
 
-// Like returns the intent whose next load balancer gets the provider, flavor and availability zone of b.
+// Like returns a copy of the intent that creates a load balancer with the provider, flavor and availability zone of b.
 func (intent Intent) Like(b *tree.Balancer) Intent {
 	intent.creation.provider.value = b.Provider
 	intent.creation.flavor.value = b.FlavorID

@@ -15,7 +15,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// resolver brings an intent and the facts together.
+// resolver computes the desired state of a Service from its parsed settings (Intent) and the cloud's state (Facts).
 type resolver struct {
 	Intent
 	problems
@@ -24,21 +24,21 @@ type resolver struct {
 	name  string
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
-	// backends are sorted by address. keptSubnets are those of the existing members that stay where they are.
+	// backends is sorted by address. preservedMemberSubnets has the subnet IDs that existing members keep.
 	backends    []backend
 	keptSubnets map[tree.Target]*string
-	// confined is set by confineIPv6.
+	// legacyRestriction lists the ports that keep the IPv6 restriction of release 0.3.0. restrictIPv6Access sets it.
 	confined legacyConfinement
-	// allowedCIDRs is the result of allowed, which all listeners share.
+	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
 	allowedCIDRs []string
 	desired      tree.Desired
 }
 
 // Resolve returns the Service's desired state in this cloud. Each notice should become a warning event. The error joins
-// a Problem for each setting that can be neither applied nor omitted; then only the steps of plan.Essentials may be
-// applied.
+// a Problem for each setting that can be neither applied nor omitted. After an error, the caller may only restrict
+// access and update members (see plan.Essentials).
 //
-// Shared is the controller's to set.
+// Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r := intent.withNotes(f).withoutOpenIPv6(f).resolver(f)
 	r.checkNotes()
@@ -60,7 +60,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.checkRestrictions()
 	r.securityGroup()
 	if slices.Contains(r.problems, noNodes) {
-		r.notices = nil // they would be about a subnet that is not known yet
+		r.notices = nil // the notices are unreliable while the VIP's subnet is unknown
 	}
 	slices.SortFunc(r.notices, func(a, b Notice) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
@@ -85,7 +85,7 @@ func DesiredForDeletion(in Input) tree.Desired {
 	}
 }
 
-// resolver returns a resolver for the facts, with an empty desired state.
+// newResolver returns a resolver for the facts, with an empty desired state.
 func (intent Intent) resolver(f Facts) *resolver {
 	r := &resolver{Intent: intent, facts: f, name: intent.cluster.BalancerName(intent.service)}
 	r.notices = slices.Clone(intent.notices)
@@ -106,7 +106,7 @@ func (intent Intent) resolver(f Facts) *resolver {
 	return r
 }
 
-// balancer sets all of the load balancer but its listeners.
+// resolveBalancer sets the desired load balancer, except for its listeners.
 func (r *resolver) balancer() {
 	b := &r.desired.Balancer
 	b.Name, b.Description = r.name, r.cluster.BalancerDescription(r.service)
@@ -120,7 +120,7 @@ func (r *resolver) balancer() {
 		r.keepExisting(r.facts.Balancer)
 		return
 	}
-	if r.notes != nil && r.lastApplied.Adopted.HasValue() { // so that lost notes can be taken again
+	if r.notes != nil && r.lastApplied.Adopted.HasValue() { // lets the manual settings be captured again if the annotation is lost
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}
 	b.Provider = r.creation.provider.value
@@ -144,8 +144,9 @@ func (r *resolver) ignoresTag(tag string) bool {
 	return true
 }
 
-// vipSecurityGroups sets the user's own groups on the VIP port. Without the annotation, or on a load balancer that the
-// Service does not own, existing groups stay; Octavia then refuses allowed_cidrs too.
+// resolveVIPSecurityGroups sets the user-defined security groups of the VIP port. Existing groups are kept if the
+// annotation is absent or the Service does not own the load balancer. Source ranges are rejected whenever the port has
+// such groups, because Octavia does not accept allowed_cidrs together with them.
 func (r *resolver) vipSecurityGroups() {
 	groups := r.creation.vipGroups
 	if r.facts.Shared {
@@ -174,7 +175,8 @@ func (r *resolver) hasVIPGroups() bool {
 	return r.facts.Balancer != nil && len(r.facts.Balancer.VIPSecurityGroupIDs) > 0
 }
 
-// keepExisting takes over what can only be chosen when a load balancer is created.
+// copyImmutableSettings copies the settings that are fixed at creation from the existing load balancer to the desired
+// state.
 func (r *resolver) keepExisting(actual *tree.Balancer) {
 	b := &r.desired.Balancer
 	if actual.Name == owner.LegacyBalancerName(r.service) {
@@ -206,7 +208,8 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 	}
 }
 
-// noticeFixedSettings adds a notice for each setting that the Service's own load balancer cannot follow.
+// noticeImmutableSettings adds a notice for each requested setting that cannot be changed on the existing load
+// balancer. For a guest Service, it checks only the addresses.
 func (r *resolver) noticeFixedSettings() {
 	actual := r.facts.Balancer
 	if actual == nil {
@@ -238,7 +241,8 @@ func (r *resolver) noticeFixedAddresses(actual *tree.Balancer) {
 	}
 }
 
-// ignoreUnsupported adds a notice for a setting that the Service works without.
+// ignoreUnsupported adds a notice that an optional setting is unsupported and has no effect. It does nothing if key is
+// "".
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
 		r.advise(SettingNotSupported, "%s", r.noEffect(name, key))
@@ -254,7 +258,7 @@ func (r *resolver) rejectUnsupported(name, key string) {
 	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", needs(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
 }
 
-// needs describes the API version or provider that an annotation depends on.
+// describeRequirement describes the API version or provider that an annotation depends on.
 func needs(name string) string {
 	return strings.NewReplacer("`", "", ", not `ovn`", " and a provider other than ovn", "not `ovn`", "a provider other than ovn").Replace(declared[name].Needs)
 }

@@ -17,8 +17,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Restriction returns the value of restrict that refuses the annotation, or "". load-balancer-id has none: the
-// controller writes it too.
+// Restriction returns the value of the cloud.conf option restrict that forbids the annotation, or "". load-balancer-id
+// is never forbidden, because the controller writes it too.
 func (a Annotation) Restriction() config.Restriction {
 	switch {
 	case a.Name == tlsContainer, a.Name == sniContainers:
@@ -29,7 +29,7 @@ func (a Annotation) Restriction() config.Restriction {
 	return ""
 }
 
-// restrictionAdvice says what to write in place of an annotation that restrict refuses.
+// restrictionAdvice tells users the alternative to an annotation that the restrict option of cloud.conf forbids.
 var restrictionAdvice = map[config.Restriction]string{
 	config.RestrictCertificates: "specify a Secret with tls-secrets",
 	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
@@ -39,10 +39,12 @@ func notAllowed(by config.Restriction) string {
 	return "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)"
 }
 
-// floatingSelectors choose the subnet of a new floating IP. They are no obstacle to a Service that needs none.
+// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option tolerates them on a Service
+// that already has a floating IP.
 var floatingSelectors = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
-// valuesOf returns the values in the text of an annotation or a note, as the cloud would show them.
+// exemptionValues splits the value of an annotation or manual setting into items, and normalizes them for comparison
+// with the values in the cloud.
 func valuesOf(name, value string) []exemption {
 	items := []string{strings.TrimSpace(value)}
 	if name == sniContainers || name == vipGroups {
@@ -57,22 +59,23 @@ func valuesOf(name, value string) []exemption {
 	})
 }
 
-// restrictedIn returns the values in the text of an annotation or a note that restrict does not let a Service choose.
+// valuesNeedingExemption returns the items of an annotation or manual setting that the restrict option of cloud.conf
+// forbids unless the Service already uses them.
 func restrictedIn(conf *config.LoadBalancer, name, value string) []exemption {
 	by := declared[name].Restriction()
-	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value names nothing
+	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
 	return valuesOf(name, value)
 }
 
-// allows reports whether restrict lets the Service have a value, wherever that comes from.
+// allows reports whether the Service may use a value, because the restrict option does not forbid it or it is exempt.
 func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
 	return e.hasAll(restrictedIn(conf, name, value))
 }
 
-// restrictedValues returns all that the Service asks for, by an annotation or by its stored settings, and may only have as
-// an exemption.
+// restrictedValues returns the values in the Service's annotations and stored settings that the restrict option forbids
+// unless they are exempt.
 func (intent *Intent) restrictedValues() (all []exemption) {
 	for key, value := range intent.annotations.texts {
 		all = append(all, restrictedIn(&intent.config, nameOf(key), value)...)
@@ -80,14 +83,14 @@ func (intent *Intent) restrictedValues() (all []exemption) {
 	for _, group := range intent.notes.Grouped() {
 		all = append(all, restrictedIn(&intent.config, group.Name, group.Value)...)
 	}
-	if former := intent.lastApplied.SubnetID.Value(); former != intent.vip.subnet.value { // see formerSubnet
+	if former := intent.lastApplied.SubnetID.Value(); former != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet
 		all = append(all, restrictedIn(&intent.config, subnetID, former)...)
 	}
 	return all
 }
 
-// checkRestrictions checks the desired state against restrict, and takes out what is not allowed. Annotations have
-// passed the same test in screen, so that a refused one has no effect on the members either.
+// checkRestrictions removes or blocks the parts of the desired state that the restrict option of cloud.conf forbids.
+// sanitizeAnnotations has already checked the annotations, so that a forbidden annotation cannot affect the members.
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
 		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {
@@ -107,7 +110,8 @@ func (r *resolver) checkRestrictions() {
 	}
 }
 
-// forbidsCertificate reports whether restrict refuses a reference. It allows those of the Service's Secrets and of cloud.conf.
+// forbidsCertificate reports whether the restrict option forbids a certificate reference. Certificates from the
+// Service's Secrets and from cloud.conf are always allowed.
 func (r *resolver) forbidsCertificate(ref string) bool {
 	if ref == r.config.DefaultTLSContainerRef || tree.IsPendingRef(ref) {
 		return false
@@ -116,8 +120,8 @@ func (r *resolver) forbidsCertificate(ref string) bool {
 	return !r.exemptions.allows(&r.config, tlsContainer, ref) && !slices.ContainsFunc(slices.Collect(maps.Values(r.facts.Certificates)), isOfSecret)
 }
 
-// endpoints returns the Service's endpoints. With restrict=members, those whose address is neither in a pod CIDR nor
-// that of a node are left out, with a notice.
+// allowedEndpoints returns the Service's EndpointSlices. With restrict=members in cloud.conf, it omits endpoints whose
+// address is neither in a pod CIDR nor a node address, and adds a notice.
 func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 	if !in.Config.Restricts(config.RestrictMembers) || !UsesPodMembers(in.Service) {
 		return in.Endpoints
@@ -143,7 +147,8 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 	return all
 }
 
-// insideCluster returns the test for a canonical address. The pod CIDRs are --cluster-cidr and those of the nodes.
+// clusterAddressMatcher returns a function that reports whether a canonical address belongs to a node, to a node's pod
+// CIDR or to --cluster-cidr.
 func insideCluster(in Input) func(address string) bool {
 	ofNodes, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
 	for _, n := range in.Nodes {

@@ -10,13 +10,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The annotation LoadBalancerSettings has the applied settings that cannot be recognized as requested on the load
-// balancer itself. The controller writes it after each reconcile. A stored setting that is no longer requested is reset
-// to its default; manual changes of such a setting are not stored, and stay. Without the annotation nothing is reset, so
-// it is written even if it has no entries. Package stored has its format.
+// After each reconcile, the controller writes the LoadBalancerSettings annotation (the settings annotation). It records
+// applied settings that could not otherwise be distinguished from manual changes in Octavia. A recorded setting that
+// the Service no longer requests is reset to its default, whereas an unrecorded manual value is kept. Nothing is reset
+// if the annotation is missing, so it is written even if it has no entries. Package stored defines its format.
 
-// lastApplied merges the Service's annotation with the value that was written last, which wins. So a manifest without
-// the annotation, or a saved copy with an older one, hides nothing that has been applied since.
+// lastApplied merges the Service's settings annotation with the value that the controller last wrote, which takes
+// precedence. No applied setting is therefore forgotten if a user applies a manifest with a missing or outdated
+// annotation.
 func (in Input) lastApplied() stored.Settings {
 	shown := in.Service.Annotations[LoadBalancerSettings]
 	if in.Settings == "" || in.Settings == shown {
@@ -25,7 +26,7 @@ func (in Input) lastApplied() stored.Settings {
 	return stored.Parse(shown).Merge(stored.Parse(in.Settings))
 }
 
-// storedKey returns the key of the entry that is named after an annotation.
+// storedKey converts an annotation key to the key under which the settings annotation records its value.
 func storedKey(key string) stored.AnnotationKey {
 	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
 }
@@ -33,7 +34,7 @@ func storedKey(key string) stored.AnnotationKey {
 // wasApplied reports whether the last reconcile applied the annotation, so that its absence resets the setting.
 func (s scope) wasApplied(name string) bool { return s.recorded(name) && s.heldKey(name) == "" }
 
-// recorded reports whether lastApplied has the annotation.
+// isRecorded reports whether lastApplied has the annotation.
 func (s scope) recorded(name string) bool {
 	has := func(token string) bool {
 		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: token, Name: name})
@@ -42,7 +43,7 @@ func (s scope) recorded(name string) bool {
 	return has("") || slices.ContainsFunc(s.tokens, has)
 }
 
-// asked are the settings that can be known without the cloud.
+// settingsToRecord returns the entries of the settings annotation that do not depend on the cloud's state.
 func (intent *Intent) asked(annotations map[string]string) (all stored.Settings) {
 	resettable := map[stored.AnnotationKey]string{}
 	for key, text := range annotations {
@@ -64,11 +65,11 @@ func (intent *Intent) asked(annotations map[string]string) (all stored.Settings)
 	return all
 }
 
-// manageGroups is the key of cloud.conf that enables managed security groups.
+// manageGroupsKey is the key of cloud.conf that enables managed security groups.
 const manageGroups = "manage-security-groups"
 
-// noticeUnmanagedGroup adds a notice that the group stays, if groups were managed at the last reconcile and no longer
-// are.
+// noticeUnmanagedGroup warns that the Service's security group remains on the nodes, if manage-security-groups was
+// turned off since the last reconcile.
 func (intent *Intent) noticeUnmanagedGroup() {
 	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
 		intent.notice(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
@@ -76,13 +77,13 @@ func (intent *Intent) noticeUnmanagedGroup() {
 	}
 }
 
-// memberSubnetChanged reports whether the last reconcile is known to have had another member-subnet-id.
+// memberSubnetChanged reports whether member-subnet-id is known to have changed since the last reconcile.
 func (intent *Intent) memberSubnetChanged() bool {
 	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSetting.value)
 }
 
-// Recording returns the intent whose Settings record what the load balancer shows: the notes of an adoption, and how open
-// the Service is.
+// Recording returns a copy of the intent whose Settings method also records state that depends on the existing load
+// balancer: its manual settings, how access to it is restricted, and the floating IP request.
 func (intent Intent) Recording(f Facts) Intent {
 	if f.Balancer == nil {
 		return intent
@@ -96,15 +97,15 @@ func (intent Intent) Recording(f Facts) Intent {
 	return intent
 }
 
-// Settings is what the annotation LoadBalancerSettings is to say after a reconcile. Unless that was complete, the
-// settings that are still to be reset stay in it.
+// Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. If the reconcile was
+// not complete, the previous entries are kept, because their settings may still have to be reset.
 func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	intent = intent.withNotesOf(actual)
 	all := intent.applied
 	if !complete {
 		all = all.Merge(intent.lastApplied)
 	}
-	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) { // the Service shows its VIP even if something else has failed
+	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) { // the VIP is published even after an incomplete reconcile
 		all.FloatingIPRequest.Set(stored.NoFloatingIP)
 	}
 	if intent.Adopted(actual.Balancer, !actual.Owned) {
@@ -128,7 +129,8 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	return all.String()
 }
 
-// recordOwnBalancer stores why and with which settings the Service's own load balancer was created.
+// recordOwnBalancer stores how the load balancer that the Service owns was created: the shared load balancer that it
+// replaces, the replacement requests that it fulfills, and the requested immutable settings.
 func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Actual) {
 	if last := &intent.lastApplied; last.Replaces.HasValue() {
 		applied.Replaces = last.Replaces
@@ -149,9 +151,10 @@ func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Ac
 	}
 }
 
-// SettingsAhead is what the annotation LoadBalancerSettings has to say before an adopted load balancer is written; "" if
-// it can stay. Otherwise a setting that is applied and then removed would pass for one made by hand, and a manual
-// restriction would be lost with its listener.
+// SettingsAhead returns the value to write to the LoadBalancerSettings annotation before an adopted load balancer is
+// modified, or "" if no write is needed. Without that write, a setting that is applied and then removed from the
+// Service could be mistaken for a manual setting, and manually set allowed CIDRs would be lost when their listener is
+// deleted.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
 	if intent = intent.withNotesOf(actual); intent.adopting {
 		return intent.Settings(actual, false)

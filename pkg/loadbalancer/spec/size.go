@@ -11,25 +11,26 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The limits of one Service, which keep it from using up the memory that all Services share. Each port has its own copy
-// of the source ranges, of some other lists, and of the members. docs/explanation/load-balancer-limits.md states them.
+// These limits prevent one Service from exhausting the controller's memory. Each port has its own copy of the members,
+// the source ranges and some other lists. docs/explanation/load-balancer-limits.md documents the limits.
 const (
 	maxPorts   = 10_000
 	maxEntries = 250_000
 	maxMembers = 500_000
 )
 
-// copiedLists are the annotations, beside the source ranges, whose items each port gets.
+// listsCopiedPerPort are the list annotations, other than the source ranges, whose items are copied to every port.
 var copiedLists = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
 
-// rejectSize adds the problem of a Service that exceeds a limit. Resolve then only computes the members of its
-// existing ports.
+// rejectSize records that the Service exceeds a size limit. Resolve then computes only the members of its existing
+// ports.
 func (r *reader) rejectSize(advice, format string, args ...any) {
 	r.oversized = true
 	r.reject("spec.ports", "", "the Service is too large: "+fmt.Sprintf(format, args...), advice)
 }
 
-// checkSize comes before anything is read for each port. It shortens what exceeds a limit, so that the rest can be read.
+// checkSize rejects a Service with too many ports, endpoints or list items. It truncates oversized lists so that the
+// rest of the Service can be parsed, and so must run before the ports are read.
 func (r *reader) checkSize(in *Input) {
 	ports := len(in.Service.Spec.Ports)
 	if ports > maxPorts {
@@ -55,7 +56,7 @@ func (r *reader) checkSize(in *Input) {
 	}
 }
 
-// checkNodeCount is checkSize for the nodes that become members.
+// checkNodeCount rejects a Service whose ports and nodes would result in too many members.
 func (r *reader) checkNodeCount(intent *Intent) {
 	ports := 0
 	for i := range intent.ports {
@@ -69,7 +70,8 @@ func (r *reader) checkNodeCount(intent *Intent) {
 	}
 }
 
-// countPodMembers returns the number of distinct ports in the EndpointSlices, and that of their endpoints at all ports.
+// countPodMembers returns the number of distinct ports in the EndpointSlices, and the number of members that they
+// require.
 func countPodMembers(in *Input) (targets, members int) {
 	type target struct {
 		name   string
@@ -85,8 +87,8 @@ func countPodMembers(in *Input) (targets, members int) {
 	return len(all), members
 }
 
-// entriesPerPort returns the most list items that one port can get from the Service as a whole. A new port may inherit
-// the noted list of another.
+// entriesPerPort returns the maximum number of list items that one port can get from Service-wide settings. It includes
+// manual settings, because a new port may inherit them from another port.
 func (r *reader) entriesPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
@@ -97,7 +99,7 @@ func (r *reader) entriesPerPort(service *v1.Service) int {
 	}
 	longest := map[string]int{}
 	for _, group := range r.lastApplied.Notes(ServiceOf(service).String()).Grouped() {
-		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value is no list
+		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value does not count as a list
 	}
 	for _, items := range longest {
 		entries += items
@@ -110,8 +112,8 @@ func countItems(list string) int {
 	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxText)
 }
 
-// unchangedListener returns a port of an oversized Service as it is, with the members that it should have; nil if it has no
-// listener.
+// unchangedListener returns the desired listener for a port of an oversized Service: a copy of the existing listener
+// with updated members. It returns nil if the port has no listener.
 func (k *keeper) unchangedListener(p *portIntent) *tree.Listener {
 	own := k.byKey[p.key]
 	if own == nil {

@@ -12,9 +12,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Status is what the Service shows: the addresses at which it can be reached, in the order of its IP families. It is
-// empty while the Service has no address that it wants to show; in particular an external Service does not show the
-// private address that a floating IP will map to.
+// Status returns the load balancer status of the Service, with its addresses in the order of its IP families. The
+// status is empty while there is no address to publish. In particular, an external Service does not publish its private
+// VIP while it waits for a floating IP.
 func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBalancerStatus {
 	if actual.Balancer != nil && intent.hostname != "" {
 		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.hostname}}}
@@ -27,13 +27,13 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 	return status
 }
 
-// Address is the first address at which the Service can be reached, whatever name
-// its status shows in its place; "" while there is none.
+// Address returns the first IP address of the Service, even if its status has a hostname instead. It returns "" while
+// there is no address.
 func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
 	return cmp.Or(intent.shown(desired, actual)...)
 }
 
-// shown are the addresses: a floating IP in place of the IPv4 address it is for.
+// addressesToPublish returns the load balancer's VIPs. For an external Service, the floating IP replaces the IPv4 VIP.
 func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 	if actual.Balancer == nil {
 		return nil
@@ -52,14 +52,14 @@ func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b string) int { return intent.rank(a) - intent.rank(b) })
-	// The members of a family that the Service gave up are gone.
+	// Omit addresses of an IP family that the Service no longer has, because the members of that family are removed.
 	if wanted := slices.IndexFunc(all, func(a string) bool { return intent.rank(a) == len(intent.families) }); wanted > 0 {
 		all = all[:wanted]
 	}
 	return all
 }
 
-// rank is the place of an address's family in the Service.
+// familyRank returns the index of the address's family in the Service's IP families. Other families rank last.
 func (intent Intent) rank(address string) int {
 	if i := slices.Index(intent.families, familyOfText(address)); i >= 0 {
 		return i
@@ -67,8 +67,8 @@ func (intent Intent) rank(address string) int {
 	return len(intent.families)
 }
 
-// floatingAddress is the floating IP on the VIP port, or "". Of several it is the wanted one, or else the one
-// by which the Service is known.
+// floatingAddress returns the floating IP that is attached to the VIP port, or "". If there are several, it prefers the
+// requested address, and then the published address.
 func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	all := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
 	if desired.FloatingIP != nil && slices.Contains(all, desired.FloatingIP.Address) {
@@ -95,8 +95,8 @@ func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
 	return v1.LoadBalancerIngress{IP: address, IPMode: &mode}
 }
 
-// dnsLabel writes an address as a DNS label: IPv6 in full, with hyphens, since a DNS name has no colons and begins with
-// no hyphen.
+// dnsLabel formats an address for use in a DNS name. An IPv6 address is fully expanded and written with hyphens,
+// because a DNS label cannot contain colons or begin with a hyphen.
 func dnsLabel(text string) string {
 	address, err := netip.ParseAddr(text)
 	if err != nil || address.Is4() {

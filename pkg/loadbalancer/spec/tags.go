@@ -11,13 +11,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// tagLists are the annotations that add tags to the load balancer, its listeners and its pools.
+// tagAnnotations are the annotations that add tags to the load balancer, its listeners and its pools.
 var tagLists = []string{balancerTags, listenerTags, poolTags}
 
-// addedTags are the sorted tags of each of tagLists.
+// tagsByAnnotation maps each name in tagAnnotations to the sorted tags that it requests.
 type addedTags map[string][]string
 
-// addedTags reads the lists. White space separates tags too, as in kubernetes/cloud-provider-openstack.
+// readAddedTags parses the tagAnnotations. Commas and white space both separate tags, as in
+// kubernetes/cloud-provider-openstack.
 func (s scope) addedTags() addedTags {
 	all := addedTags{}
 	for _, name := range tagLists {
@@ -26,7 +27,8 @@ func (s scope) addedTags() addedTags {
 	return all
 }
 
-// parseTags returns advice for a list with a tag that Octavia would refuse, or that would decide whose an object is.
+// parseTags parses a list of tags. It returns advice for the user instead if a tag is too long for Octavia, or has a
+// prefix that is reserved for the controller's own tags.
 func parseTags(text string) (parsed []string, advice string) {
 	parsed = lists.Unique(strings.Fields(strings.ReplaceAll(text, ",", " ")))
 	for _, tag := range parsed {
@@ -40,7 +42,8 @@ func parseTags(text string) (parsed []string, advice string) {
 	return parsed, ""
 }
 
-// tagsEntry returns the entry of the annotation tags, or of one of tagLists.
+// tagsEntry returns the entry of the stored settings that records a tag annotation. name is "tags" or one of
+// tagAnnotations.
 func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	switch name {
 	case balancerTags:
@@ -54,7 +57,7 @@ func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	}
 }
 
-// record stores the lists, so that a tag is removed when it leaves its list.
+// record stores the applied tags, so that a later reconcile can delete a tag that was removed from its annotation.
 func (a addedTags) record(applied *stored.Settings) {
 	for name, list := range a {
 		if len(list) > 0 {
@@ -63,7 +66,7 @@ func (a addedTags) record(applied *stored.Settings) {
 	}
 }
 
-// droppedTags are those that an annotation had at the last reconcile, and that are no longer wanted.
+// droppedTags returns the tags that an annotation had at the last reconcile and that are no longer desired.
 func (intent *Intent) droppedTags(name string, wanted []string) []string {
 	if intent.annotations.held.has(name) {
 		return nil
@@ -71,14 +74,14 @@ func (intent *Intent) droppedTags(name string, wanted []string) []string {
 	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(wanted, tag) || isOwnershipTag(tag) })
 }
 
-// obsoleteTags are tags that were applied to the load balancer and are no longer requested.
+// obsoleteTags returns the tags that were applied to the load balancer and are no longer requested.
 func (intent *Intent) obsoleteTags() []string {
 	wanted := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
 	return append(intent.droppedTags(tags, wanted), intent.droppedTags(balancerTags, wanted)...)
 }
 
-// addTags adds the lists to the desired load balancer and its parts. A pool that only its name identifies gets no tag of
-// the Service with them: Adopted tells it by that.
+// addTags adds the user's tags to the desired load balancer, listeners and pools. It does not add the Service's
+// ownership tag to a pool that lacks it, because Adopted recognizes adopted pools by that missing tag.
 func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
 		for _, name := range tagLists {

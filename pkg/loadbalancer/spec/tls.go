@@ -14,7 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// tls reads the settings of a listener that terminates TLS.
+// readTLSSettings reads the settings of a listener that terminates TLS.
 func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 	from := s.certificates(conf)
 	cert := from.any()
@@ -43,8 +43,8 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 
 var cipherList = regexp.MustCompile(`^[A-Za-z0-9_+!@=.:-]+$`)
 
-// noCipher matches a list from which OpenSSL selects no cipher, so that HAProxy refuses it: every item removes or
-// reorders ciphers, or is a suite of TLS 1.3, which has a list of its own.
+// noCipherPattern matches a cipher list from which OpenSSL selects no cipher, so that HAProxy rejects it. In such a
+// list, every item removes or reorders ciphers, or is a TLS 1.3 suite, which OpenSSL configures separately.
 // Source: https://docs.openssl.org/3.0/man1/openssl-ciphers/
 var noCipher = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$))*$`)
 
@@ -56,7 +56,7 @@ func (r *resolver) checkCiphers(p *portIntent) {
 	}
 }
 
-// certificates sets the references; at least one is needed.
+// readCertificateRefs validates and sets the port's default and SNI certificate references. At least one is required.
 func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert setting[string], sni setting[[]string]) {
 	var refs []string
 	add := func(key, ref string) {
@@ -77,8 +77,8 @@ func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert settin
 	}
 }
 
-// setRefs makes the first certificate the default one, and the others those for SNI. Octavia accepts a listener with
-// SNI certificates alone, but the amphora does not turn TLS on for it.
+// setCertificateRefs uses the first reference as the default certificate, and the others for SNI. Octavia accepts a
+// listener with only SNI certificates, but the amphora does not enable TLS for it.
 // Source: octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py, _transform_listener.
 func (p *portIntent) setRefs(refs []string) {
 	if len(refs) > 0 {
@@ -107,8 +107,8 @@ func (p *portIntent) hsts(s scope) {
 	}
 }
 
-// validRef checks the reference of a certificate in Barbican: its last two parts
-// are "containers" or "secrets" and an id.
+// isValidCertificateRef reports whether a certificate reference is well-formed. A Barbican reference must end in
+// "containers/UUID" or "secrets/UUID". For other stores, only the length is checked.
 func validRef(ref string, store string) bool {
 	rest, id := path.Split(ref)
 	_, kind := path.Split(strings.TrimSuffix(rest, "/"))
@@ -116,12 +116,13 @@ func validRef(ref string, store string) bool {
 	return len(ref) <= maxText && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
 }
 
-// terminatesTLS reports whether any port does.
+// terminatesTLS reports whether any port of the Service terminates TLS.
 func (intent *Intent) terminatesTLS() bool {
 	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listener == tree.TerminatedHTTPS })
 }
 
-// checkTLSUsed rejects TLS settings if no port of the Service terminates TLS: their author expects that one does.
+// checkTLSUsed rejects Service-wide TLS settings if no port terminates TLS, because the user evidently expects
+// encryption.
 func (intent *Intent) checkTLSUsed(r *reader) {
 	if intent.terminatesTLS() {
 		return

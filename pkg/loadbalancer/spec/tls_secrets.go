@@ -15,14 +15,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// certificateSettings are where a port gets its certificates from: Secrets or, without any,
-// references of Barbican.
+// certificateSettings holds the sources of a port's certificates. The Barbican references are used only if there are no
+// Secrets.
 type certificateSettings struct {
 	ref          setting[string]
 	sni, secrets setting[[]string]
 }
 
-// certificates reads them. What is written for the port wins over what is written for the Service.
+// readCertificateSettings reads and validates the certificate annotations. Per-port annotations override Service-wide
+// ones.
 func (s scope) certificates(conf config.LoadBalancer) certificateSettings {
 	all := certificateSettings{ref: s.text(tlsContainer, conf.DefaultTLSContainerRef), sni: s.list(sniContainers), secrets: s.list(tlsSecrets)}
 	if len(all.secrets.value) == 0 {
@@ -50,7 +51,7 @@ func (s scope) certificates(conf config.LoadBalancer) certificateSettings {
 	return all
 }
 
-// any returns whichever setting gives the port a certificate.
+// effective returns the tls-secrets setting if it lists any Secret, and otherwise the default certificate reference.
 func (c certificateSettings) any() setting[string] {
 	if len(c.secrets.value) == 0 {
 		return c.ref
@@ -58,7 +59,7 @@ func (c certificateSettings) any() setting[string] {
 	return setting[string]{strings.Join(c.secrets.value, ","), c.secrets.key, c.secrets.own}
 }
 
-// Secrets are the names of all Secrets that the ports of the Service need, sorted.
+// Secrets returns the sorted names of all TLS Secrets that the Service's ports use.
 func (intent Intent) Secrets() []string {
 	var all []string
 	for i := range intent.ports {
@@ -67,19 +68,19 @@ func (intent Intent) Secrets() []string {
 	return lists.Unique(all)
 }
 
-// HasCertificates reports whether the Service names Secrets with certificates or did so at its last reconcile: some of
-// them may be in Barbican.
+// HasCertificates reports whether the Service refers to TLS Secrets, or did so at its last reconcile. If so, Barbican
+// may hold certificates for it.
 func HasCertificates(in Input) bool {
 	had := func(settings string) bool { return stored.Parse(settings).HasTLSSecrets() }
 	return len(secretsIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
 }
 
-// NamesSecret reports whether the Service asks for the certificate in a Secret of its namespace.
+// NamesSecret reports whether a tls-secrets annotation of the Service refers to the given Secret in its namespace.
 func NamesSecret(service *v1.Service, secret string) bool {
 	return slices.Contains(secretsIn(service.Annotations), secret)
 }
 
-// secretsIn returns the Secrets that annotations name.
+// secretsIn returns the Secret names in all tls-secrets annotations, including per-port annotations.
 func secretsIn(annotations map[string]string) (names []string) {
 	for key, text := range annotations {
 		if nameOf(key) == tlsSecrets {
@@ -89,24 +90,25 @@ func secretsIn(annotations map[string]string) (names []string) {
 	return names
 }
 
-// Certificate is what a Secret gives to listeners.
+// Certificate is the result of storing a TLS Secret in Barbican for use by listeners.
 type Certificate struct {
-	// Ref is the reference of its certificate: the one that the Secret has now or, where that cannot be
-	// used, the last one that it had; "" for none.
+	// Ref is the Barbican reference of the Secret's current certificate or, if that is unusable, of its previous
+	// certificate. It is "" if there is neither.
 	Ref string
-	// Problem is why the certificate that the Secret has now is not used; "" if it is.
+	// Problem explains why the Secret's current certificate is not used. It is "" if the certificate is used.
 	Problem string
 }
 
-// setCertificates gives a port the certificates of its Secrets. It reports false for a port that has to wait for
-// one. p is the caller's copy.
+// setCertificates gives a port the certificates of its Secrets. It returns false if the port's listener cannot be
+// created yet. It modifies p, so the caller must pass a copy.
 //
-//	some Secret has a certificate            → the port gets those that there are
-//	none has, a listener is there            → it stays as it is, whatever it speaks
-//	none has, no listener is there           → the port waits, and others do not
+//	some Secrets have a certificate         → the port uses the available certificates
+//	no certificate, existing listener       → the listener keeps its protocol
+//	no certificate, no listener             → the port is skipped; other ports are not affected
 //
-// While a Secret has none, certificates that were stored by others stay on a listener that terminates TLS. While the
-// first has none, the listener keeps its default certificate, or the next usable one stands in.
+// While any Secret lacks a certificate, a TLS listener keeps the SNI certificates that the controller did not store.
+// While the first Secret lacks a certificate, the listener keeps its default certificate or uses the next usable
+// Secret.
 func (r *resolver) setCertificates(p *portIntent) bool {
 	actual := r.actualListener(p.key)
 	var refs []string
@@ -134,19 +136,21 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 	return true
 }
 
-// keepsDefault reports whether a listener's default certificate stays while the port's first Secret has none. One that
-// stands in for it does not: it follows its own Secret.
+// keepsDefaultCertificate reports whether a listener keeps ref as its default certificate while the port's first Secret
+// has no certificate. It is false if ref comes from another Secret of the port, because it must be updated with that
+// Secret.
 func (r *resolver) keepsDefault(p *portIntent, ref string) bool {
 	c := r.stored(ref)
 	return ref != "" && (c == nil || !slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret }))
 }
 
-// stored returns the certificate that the controller has stored for the Service under a reference, or nil.
+// storedCertificate returns the certificate that the controller has stored for the Service under a reference, or nil.
 func (r *resolver) stored(ref string) *tree.Certificate {
 	return lists.First(r.facts.StoredCertificates, func(c tree.Certificate) bool { return c.Ref == ref })
 }
 
-// keepProtocol makes the port want the listener that is there.
+// useExistingProtocols gives the port the protocols of the existing listener and pool, and drops its protocol-specific
+// settings.
 func (p *portIntent) keepProtocol(actual *tree.Listener) {
 	p.settings = ofAnyProtocol(p.settings)
 	p.listener, p.tlsToMembers = actual.Protocol, nil

@@ -14,16 +14,16 @@ import (
 	"underlay/internal/lists"
 )
 
-// unroutedPod is a ready pod whose address is neither in a pod CIDR of its node nor one of the node's own. No pod route
-// leads to it.
+// unroutedPod is a ready pod that no pod route reaches, because its address is neither in a pod CIDR of its node nor an
+// address of the node.
 type unroutedPod struct {
 	pod
 	node *node
 }
 
-// findUnroutedPods returns those that serve a port without a NodePort, sorted by address. An endpoint without a node
-// name may be a server outside the cluster, and is not checked. Neither is one whose node is not known or has no
-// addresses yet.
+// findUnroutedPods returns the unrouted pods behind the ports without a NodePort, sorted by address. It skips endpoints
+// without a node name, which may be servers outside the cluster, and endpoints whose node is unknown or not yet
+// initialized.
 func findUnroutedPods(in Input) (all []unroutedPod) {
 	if !in.PodRoutes || !UsesPodMembers(in.Service) {
 		return nil
@@ -54,7 +54,7 @@ func servesPortWithoutNodePort(s *discovery.EndpointSlice, service *v1.Service) 
 	})
 }
 
-// receives reports whether a canonical address is the node's own, or in one of its pod CIDRs.
+// hostsAddress reports whether a canonical address is an address of the node, or is in one of its pod CIDRs.
 func (n node) receives(address string) bool {
 	ip, _ := netip.ParseAddr(address)
 	return slices.Contains(n.addresses, address) || slices.ContainsFunc(n.podCIDRs, func(text string) bool {
@@ -63,8 +63,8 @@ func (n node) receives(address string) bool {
 	})
 }
 
-// noticeUnroutedPods adds one notice for all such pods in the members' IP families. It is only advice, and the pods stay
-// members: an administrator's routes, BGP or Neutron ports of their own may make them reachable.
+// noticeUnroutedPods adds one notice for all pod members that no pod route reaches. The notice is only advice and the
+// pods remain members, because static routes, BGP or their own Neutron ports may make them reachable.
 func (r *resolver) noticeUnroutedPods() {
 	if len(r.unroutedPods) == 0 || !r.reachesPods() {
 		return

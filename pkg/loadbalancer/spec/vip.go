@@ -10,23 +10,24 @@ import (
 	"underlay/pkg/config"
 )
 
-// vipIntent is the VIP as far as it was chosen. All empty: the subnet of a node.
+// vipIntent holds the requested location and addresses of the VIPs. If nothing is set, the VIP goes in the subnet of a
+// node.
 type vipIntent struct {
 	subnet, network, port setting[string]
 	additionalSubnet      setting[string]
-	// addresses by family; missing: any.
+	// addresses holds the requested VIP of each IP family. A family without an entry may get any address.
 	addresses map[v1.IPFamily]setting[string]
-	// memberSubnet is the members' subnet if one is configured; otherwise they are in the VIP's subnet, if that is
-	// configured.
+	// memberSubnet is member-subnet-id, or else the subnet-id of cloud.conf. If it is empty, the members use the
+	// configured VIP subnet, if there is one.
 	memberSubnet string
-	// memberSetting is member-subnet-id, of the Service or of cloud.conf.
+	// memberSubnetSetting is member-subnet-id from the annotation, the class or cloud.conf.
 	memberSetting setting[string]
-	// byClass: the Service's class has a subnet or a network.
+	// placedByClass is true if the Service's class specifies a subnet or a network.
 	byClass bool
 }
 
-// vip chooses the networks: for an external Service the class comes first, else
-// the annotation; cloud.conf comes last.
+// readVIPIntent reads the network settings of the VIP and the members. Annotations override the class, which overrides
+// cloud.conf. For an external Service, however, the VIP subnet and network of the class override the annotations.
 func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
 	v := vipIntent{
 		subnet:           s.uuid(subnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
@@ -47,7 +48,8 @@ func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, ex
 	return v
 }
 
-// addresses assigns the requested addresses to the floating IP or to the VIPs.
+// readRequestedAddresses parses the requested addresses. The IPv4 address of an external Service is its floating IP,
+// and all other addresses are VIPs.
 func (r *reader) addresses(service *v1.Service, w *Intent) {
 	key, texts := "spec.loadBalancerIP", split(service.Spec.LoadBalancerIP)
 	if own := r.service().text(balancerIP, ""); own.value != "" {
@@ -83,7 +85,7 @@ func familyOf(address netip.Addr) v1.IPFamily {
 	return v1.IPv6Protocol
 }
 
-// familyOfText is the family of an IP address; "" for any other text.
+// familyOfAddress returns the family of an IP address, or "" if text is not an IP address.
 func familyOfText(text string) v1.IPFamily {
 	address, err := netip.ParseAddr(text)
 	if err != nil {
@@ -92,7 +94,7 @@ func familyOfText(text string) v1.IPFamily {
 	return familyOf(address.Unmap())
 }
 
-// canonicalIP returns an IP address as OpenStack writes it; "" for any other text.
+// canonicalIP returns an IP address in the form that OpenStack uses, or "" if text is not an IP address.
 func canonicalIP(text string) string {
 	address, err := netip.ParseAddr(text)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// newVIPs chooses the addresses of a load balancer that will be created.
+// resolveNewVIPs chooses the addresses of a load balancer that will be created.
 func (r *resolver) newVIPs() {
 	if r.vip.port.value != "" {
 		r.portVIP()
@@ -64,14 +64,14 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	}
 }
 
-// ranges lists subnets by their CIDRs.
+// formatCIDRs returns the CIDRs of the subnets as a comma-separated list.
 func ranges(subnets []tree.Subnet) string {
 	return strings.Join(lists.Unique(lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })), ", ")
 }
 
-// portVIP sets the VIP on a user-created port. A load balancer uses one of the port's addresses: the requested one; else
-// the port's only one; else, since Octavia refuses to choose, the first of the Service's preferred family. Nothing is
-// known about a port that is not visible.
+// resolveVIPOnPort places the VIP on a user-created Neutron port. The VIP is the requested address, or else the port's
+// only address. Octavia does not choose among several addresses, so the first address of the Service's preferred family
+// is then requested. If the port is not visible, it is assumed to have the preferred family.
 // Source: octavia/api/v2/controllers/load_balancer.py, _validate_port_and_fill_or_validate_subnet.
 func (r *resolver) portVIP() {
 	family := r.families[0]
@@ -86,8 +86,8 @@ func (r *resolver) portVIP() {
 	r.desired.Balancer.VIP, r.vipFamilies = vip, []v1.IPFamily{family}
 }
 
-// nodeSubnet is the subnet of the first node, by name, that has a port: of a
-// member if there is one.
+// nodeSubnet returns the subnet of the first node, by name, whose Neutron port is known. It prefers nodes that become
+// members, and records a problem if it finds no subnet.
 func (r *resolver) nodeSubnet() string {
 	for _, n := range slices.Concat(r.nodes, r.allNodes) {
 		if subnet := r.subnetOf(n); subnet != "" {
@@ -106,13 +106,13 @@ func (r *resolver) nodeSubnet() string {
 	return ""
 }
 
-// subnetOf is the subnet of a node's first address, or "".
+// subnetOf returns the subnet ID of the node's first address in the Service's preferred IP family, or "".
 func (r *resolver) subnetOf(n node) string {
 	return r.facts.portOf(n, n.addressIn(r.families[0], nil)).subnet
 }
 
-// subnetIn is a subnet of the network in the family: one that nodes are in if
-// there is one, else the first by id; "" if none is seen.
+// preferredSubnet returns the ID of a subnet with the given network and IP family, or "" if none is visible. It prefers
+// a subnet that contains servers, and then the lowest ID.
 func (r *resolver) subnetIn(networkID string, family v1.IPFamily) string {
 	all := r.facts.subnetsIn(networkID, family)
 	if len(all) == 0 {
@@ -125,7 +125,7 @@ func (r *resolver) hasNodes(subnet tree.Subnet) bool {
 	return r.facts.PortIndex.HasServersIn(subnet.ID)
 }
 
-// additionalVIP adds the address of the second family, or a notice why there is none.
+// resolveAdditionalVIP adds the VIP of the second IP family, or a notice if the network has no subnet for it.
 func (r *resolver) additionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
 	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.subnetIn(r.facts.networkOf(b.VIP), family))}
@@ -141,7 +141,7 @@ func (r *resolver) additionalVIP(family v1.IPFamily) {
 	r.vipFamilies = append(r.vipFamilies, family)
 }
 
-// canHaveAdditionalVIP reports whether this Octavia gives a second address, and adds a notice if not.
+// canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and adds a notice if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
 		r.noticeSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
@@ -149,7 +149,7 @@ func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	return r.caps.Has(tree.AdditionalVIPs)
 }
 
-// placedBy returns the annotation with which the Service chooses where its VIP is, or "".
+// placementAnnotation returns the key of the annotation that selects the VIP's port, subnet or network, or "".
 func (v *vipIntent) placedBy() string {
 	for _, s := range []setting[string]{v.port, v.subnet, v.network} {
 		if s.key != "" && s.value != "" {
@@ -162,14 +162,15 @@ func (v *vipIntent) placedBy() string {
 	return ""
 }
 
-// checksInternal reports whether the VIP could be on an external network against somebody's will. With internal-lb, the
-// place that a Service gets without asking is the operator's own choice.
+// needsInternalVIPCheck reports whether the VIP of an internal Service could unintentionally be on a public network.
+// With internal-lb in cloud.conf, the default placement needs no check, because the operator chose it.
 func (intent Intent) checksInternal() bool {
 	return intent.internal && (!intent.config.InternalLB || intent.vip.placedBy() != "" || intent.vip.additionalSubnet.value != "")
 }
 
-// checkInternal looks for a VIP of an internal Service on a public network, where it is reachable without a floating
-// IP. With internal-lb no load balancer is created on an external network. All other cases get a notice.
+// checkInternalVIP checks whether an internal Service has a VIP on a public network, where it is reachable without a
+// floating IP. With internal-lb in cloud.conf, it rejects a new load balancer on an external network. Otherwise it adds
+// a notice.
 func (r *resolver) checkInternal() {
 	if !r.checksInternal() {
 		return
@@ -183,7 +184,7 @@ func (r *resolver) checkInternal() {
 		if i > 0 && r.vip.additionalSubnet.value != "" {
 			key = r.vip.additionalSubnet.key
 		} else if i > 0 && r.config.InternalLB {
-			continue // it is in the network of the first
+			continue // the additional VIP is in the same network as the first VIP
 		}
 		switch network := r.publicNetworkOf(vip); {
 		case network == "", key == "" && r.config.InternalLB:
@@ -198,8 +199,8 @@ func (r *resolver) checkInternal() {
 	}
 }
 
-// publicNetworkOf returns the public network that a VIP is or may get in, or "". With internal-lb, the subnets that
-// the operator has chosen do not count.
+// publicNetworkOf returns the ID of the public network in which the VIP is or may be allocated, or "". With internal-lb
+// in cloud.conf, it ignores the default subnets, which the operator chose.
 func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	subnets := []string{vip.SubnetID}
 	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {
@@ -219,7 +220,7 @@ func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	return ""
 }
 
-// isOperatorsSubnet reports whether a Service without annotations may get its VIP in the subnet.
+// isDefaultVIPSubnet reports whether a Service without annotations may get its VIP in the subnet.
 func (r *resolver) isOperatorsSubnet(network, subnet string) bool {
 	if r.config.SubnetID != "" || r.config.NetworkID != "" {
 		return subnet == r.config.SubnetID || network == r.config.NetworkID
@@ -227,9 +228,9 @@ func (r *resolver) isOperatorsSubnet(network, subnet string) bool {
 	return slices.ContainsFunc(r.allNodes, func(n node) bool { return r.subnetOf(n) == subnet })
 }
 
-// noticeUnknownSubnets names an annotation whose subnet the project does not see, at a time when the subnet is about to
-// be used. Octavia's own answer names no annotation, and for the members' subnet it is a load balancer in ERROR. This
-// is no problem, because some clouds let a project use subnets that it does not see.
+// noticeUnknownSubnets warns if an annotation refers to a subnet that is about to be used but is not visible to the
+// project. Octavia's own error does not mention the annotation, and a wrong member subnet only puts the load balancer
+// in ERROR. The Service is not rejected, because some clouds let a project use subnets that it cannot see.
 func (r *resolver) noticeUnknownSubnets() {
 	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
 	check := func(named setting[string]) {

@@ -24,8 +24,8 @@ func otherFamily(family v1.IPFamily) v1.IPFamily {
 	return v1.IPv4Protocol
 }
 
-// settleNetwork handles a subnet-id that is not in the network of network-id, which Octavia refuses. The setting of the
-// Service or its class wins over the default of [LoadBalancer].
+// resolveSubnetNetworkConflict handles a subnet-id that is not in the network of network-id, which Octavia rejects. A
+// setting of the Service or its class overrides a default from the [LoadBalancer] section of cloud.conf.
 func (r *resolver) settleNetwork() {
 	subnet := r.facts.subnet(r.vip.subnet.value)
 	if subnet == nil || r.vip.network.value == "" || subnet.NetworkID == r.vip.network.value {
@@ -43,8 +43,8 @@ func (r *resolver) settleNetwork() {
 	}
 }
 
-// firstVIP returns where the first address of a new load balancer goes, and its family. The subnet decides the family,
-// if it is visible.
+// firstVIP returns the subnet or network for the primary VIP of a new load balancer, and the VIP's IP family. If the
+// subnet is visible, it determines the family.
 func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 	if former := r.formerSubnet(); former != nil {
 		return tree.VIP{SubnetID: former.ID}, familyOfSubnet(former)
@@ -79,8 +79,9 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 	return vip, actual
 }
 
-// formerSubnet returns the subnet in which a recreated load balancer keeps the Service's address, if neither the Service
-// nor its class chooses a subnet: cloud.conf or the first node may have changed. It is nil if there is none, or in doubt.
+// previousVIPSubnet returns the subnet of the Service's published VIP, so that a recreated load balancer keeps that
+// address even if cloud.conf or the first node has changed. It returns nil if the Service or its class selects a
+// placement, or if the subnet is unknown, ambiguous or the configured subnet anyway.
 func (r *resolver) formerSubnet() *tree.Subnet {
 	chooses := r.vip.placedBy() != "" || len(r.vip.addresses) > 0
 	if chooses || r.lastApplied.SharedWith.HasValue() {
@@ -102,27 +103,29 @@ func (r *resolver) hasNodeAddress(s tree.Subnet) bool {
 	return slices.ContainsFunc(r.allNodes, func(n node) bool { return slices.ContainsFunc(n.addresses, s.Contains) })
 }
 
-// translates reports whether clients of one IP family reach members of the other, at every port. Pods have no
-// subnet in which an amphora could get an address of their family.
+// canTranslateFamilies reports whether every port can forward clients of one IP family to members of the other. That
+// requires a TCP proxy with nodes as members: pods have no subnet in which an amphora could get an address of their
+// family.
 func (r *resolver) translates() bool {
 	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.servedByPods })
 }
 
-// meansFamily reports whether the Service wants, or already shows, an address of a family that is not in its
-// spec.ipFamilies.
+// publishesOrImpliesFamily reports whether the Service should get a VIP of a family that is not in its spec.ipFamilies,
+// because it already publishes only that family or its settings imply it.
 func (r *resolver) meansFamily(family v1.IPFamily) bool {
 	shown := r.knownAddresses[family] != "" && r.knownAddresses[otherFamily(family)] == ""
 	return shown || r.asksForFamily(family)
 }
 
-// asksForFamily reports whether all source ranges are of the family, or the Service has chosen a place of IPv6.
+// impliesFamily reports whether the Service's settings suggest that a VIP of the IP family is intended: all source
+// ranges have that family, or the family is IPv6 and the Service itself selected the VIP's port, subnet or network.
 func (r *resolver) asksForFamily(family v1.IPFamily) bool {
 	chosen := family == v1.IPv6Protocol && r.vip.placedBy() != ""
 	return chosen || len(r.ranges.of(otherFamily(family))) == 0
 }
 
-// noticeOtherFamily adds a notice if the load balancer has no address of a family of the Service. A guest that could
-// not be served there is refused.
+// checkVIPFamily adds a notice if the load balancer has no VIP in any IP family of the Service. It rejects a new guest
+// Service if the shared load balancer cannot forward between the families.
 func (r *resolver) noticeOtherFamily() {
 	actual := r.vipFamilies[0]
 	served := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
@@ -138,8 +141,9 @@ func (r *resolver) noticeOtherFamily() {
 	r.notice(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
 }
 
-// followsSubnet reports whether the load balancer is where subnet-id puts it: in that subnet with any address, or in its
-// network if it has no address of the subnet's family.
+// satisfiesSubnetSetting reports whether the load balancer complies with subnet-id even if its primary VIP is in
+// another subnet. That is the case if an additional VIP is in the subnet, or if the load balancer is in the subnet's
+// network and neither has nor needs an address of the subnet's IP family.
 func (r *resolver) followsSubnet(actual *tree.Balancer) bool {
 	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.value }) {
 		return true
