@@ -30,15 +30,15 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observation, 
 		}
 		defer unlock()
 	}
-	now, err := c.grantAgain(ctx, observed, s)
+	current, err := c.recomputeAssignment(ctx, observed, s)
 	if err != nil {
 		return err
 	}
-	lostSince := slices.ContainsFunc(now.Lost, func(address string) bool {
+	newlyLost := slices.ContainsFunc(current.Lost, func(address string) bool {
 		return slices.Contains(addresses, address) && !slices.Contains(observed.assigned.Lost, address)
 	})
-	takesLostVIP := lostSince && step.Is[plan.CreateLoadBalancer](s)
-	if takesLostVIP || !plan.StillRight(s, observed.desired, observed.actual, now.Actual) {
+	takesLostVIP := newlyLost && step.Is[plan.CreateLoadBalancer](s)
+	if takesLostVIP || !plan.StillRight(s, observed.desired, observed.actual, current.Actual) {
 		return apply.ErrOutdated
 	}
 	return call()
@@ -46,9 +46,9 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observation, 
 
 // guardCleanup wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
 // may still be deleted, and returns apply.ErrOutdated if they may not.
-func (c *Controller) whileEnded(observed *observation, call func() error) func() error {
+func (c *Controller) guardCleanup(observed *observation, call func() error) func() error {
 	return func() error {
-		if observed.kube.leaving && !c.hasEnded(observed.kube.Service) {
+		if observed.kube.cleaningUp && !c.mayCleanUp(observed.kube.Service) {
 			return apply.ErrOutdated
 		}
 		return call()
@@ -57,21 +57,21 @@ func (c *Controller) whileEnded(observed *observation, call func() error) func()
 
 // recomputeAssignment decides again which resources are assigned to the Service. It uses the current Services and the
 // cached lists of cloud resources, which include every write of this process.
-func (c *Controller) grantAgain(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
-	q, in := &observed.kube, *observed.assigned.Input
-	in.Services = c.services.now().all
-	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, q.since); err != nil {
+func (c *Controller) recomputeAssignment(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
+	kube, in := &observed.kube, *observed.assigned.Input
+	in.Services = c.services.current().all
+	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, kube.since); err != nil {
 		return assign.Grant{}, fmt.Errorf("list floating IPs: %w", err)
 	}
 	// Only a create claims a VIP or a port, so only a create needs the current load balancers. A floating IP step is
 	// checked against the load balancers that it was planned for.
 	if step.Is[plan.CreateLoadBalancer](s) {
-		if in.Balancers, err = c.inventory.Balancers(ctx, q.since, q.Cluster.Tag(), ""); err != nil {
+		if in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), ""); err != nil {
 			return assign.Grant{}, err
 		}
-		existing := lists.Map(assign.Candidates(&in, q.Service), func(b *tree.Balancer) string { return b.ID })
+		existing := lists.Map(assign.Candidates(&in, kube.Service), func(b *tree.Balancer) string { return b.ID })
 		in.Trees = maps.Clone(in.Trees)
 		maps.DeleteFunc(in.Trees, func(id string, _ *tree.Balancer) bool { return !slices.Contains(existing, id) })
 	}
-	return assign.Of(&in, q.Service, q.leaving), nil
+	return assign.Of(&in, kube.Service, kube.cleaningUp), nil
 }

@@ -69,19 +69,19 @@ type Controller struct {
 	replacer  *replacer
 	adoptions retry.Adoptions
 	// firstAdoption guards a one-time check for a tag update of the previous leader that is still pending.
-	firstAdoption sync.Once
-	locks         balancerLocks
-	callers       *callers
-	services      serviceLister
-	states        stateStore
-	claims        claims
-	census        certificates.Census
-	gates         *readiness.Gates
-	events        *telemetry.DedupRecorder
-	identity      *identity.Source
+	firstAdoption     sync.Once
+	locks             balancerLocks
+	serviceWorkers    *workerCounter
+	services          serviceLister
+	states            stateStore
+	claims            claimState
+	certificateCensus certificates.Census
+	gates             *readiness.Gates
+	events            *telemetry.DedupRecorder
+	identity          *identity.Source
 	// startedAt is the time of the service controller's first call. While it is nil, the service controller may not be
 	// running, so no Service is reconciled.
-	started atomic.Pointer[time.Time]
+	startedAt atomic.Pointer[time.Time]
 	// lastUpdate is when UpdateLoadBalancer last returned, or nil.
 	lastUpdate   atomic.Pointer[time.Time]
 	nodesChanged chan struct{} // holds a value while a node change is waiting to be handled
@@ -100,20 +100,20 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	signals.Register()
 	c := &Controller{
 		options: o, kubernetes: kube, listNodes: nodes, listServices: services,
-		inventory:    inventory.New(api),
-		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
-		census:       certificates.Census{Barbican: o.Certificates},
-		states:       stateStore{byKey: map[string]*serviceState{}, public: map[string]summary{}, exits: map[string]exit{}},
-		nodesChanged: make(chan struct{}, 1),
+		inventory:         inventory.New(api),
+		events:            telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
+		certificateCensus: certificates.Census{Barbican: o.Certificates},
+		states:            stateStore{byKey: map[string]*serviceState{}, summaryByKey: map[string]serviceSummary{}, removals: map[string]cacheRemoval{}},
+		nodesChanged:      make(chan struct{}, 1),
 	}
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
 	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.newTask)
 	c.replacer = &replacer{
 		inventory: c.inventory, queue: c.queue, events: c.events,
-		limiter: newBuildLimiter(func(service string) { c.queue.add(service, forService, 0) }),
+		limiter: newCreateLimiter(func(service string) { c.queue.add(service, priorityService, 0) }),
 	}
-	c.callers = newCallers(cmp.Or(o.FrameworkWorkers, workers))
+	c.serviceWorkers = newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority))
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
 		c.gates = c.newGates(api)

@@ -23,7 +23,7 @@ import (
 )
 
 // recordObservationEvents records events for the problems found in an observation, before any step acts on them.
-func (c *Controller) recordFindings(ctx context.Context, r *reconcile, observed *observation) {
+func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, observed *observation) {
 	service := observed.kube.Service
 	c.recordRestoredGroup(r.state, observed)
 	for _, n := range observed.notices {
@@ -40,11 +40,11 @@ func (c *Controller) recordFindings(ctx context.Context, r *reconcile, observed 
 	if b == nil {
 		return
 	}
-	if observed.replacesNamed() && b.Provisioning == tree.Active {
+	if observed.refersToReplacedBalancer() && b.Provisioning == tree.Active {
 		c.recordLostAddress(ctx, observed, nil) // the old address is still in the Service's status at this point
 	}
 	// Report the failure immediately, because with a dead amphora each retry takes ten minutes.
-	if observed.parts.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
+	if observed.children.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
 			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left listeners, pools or members in ERROR", b.Name, b.ID))
 	}
@@ -59,12 +59,12 @@ func (c *Controller) recordFindings(ctx context.Context, r *reconcile, observed 
 	}
 }
 
-func logOtherClusterName(ctx context.Context, reported *reported, observed *observation) {
+func logOtherClusterName(ctx context.Context, reported *reportedState, observed *observation) {
 	name := observed.actual.Balancer.Name
-	if name == observed.desired.BalancerName || name == reported.renamed {
+	if name == observed.desired.BalancerName || name == reported.loggedBalancerName {
 		return
 	}
-	reported.renamed = name
+	reported.loggedBalancerName = name
 	if cluster := owner.ClusterOfBalancerName(name); cluster != "" {
 		klog.FromContext(ctx).Info("The load balancer was created under another --cluster-name; it keeps its name, and stays the Service's",
 			"then", cluster, "now", observed.kube.Cluster.Name)
@@ -84,58 +84,58 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
 // recordOutcome records events for the changes that a reconcile has made, and updates the Service's summary.
-func (c *Controller) recordState(ctx context.Context, r *reconcile, observed *observation, failure error) {
+func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *observation, failure error) {
 	state := r.state
 	done := r.attempts.done
 	b := observed.actual.Balancer
 	if b == nil {
-		c.states.put(state, summary{service: state.service})
+		c.states.put(state, serviceSummary{service: state.service})
 		return
 	}
 	served := certificates.Served(observed.actual.Certificates, b)
-	c.states.put(state, summary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
+	c.states.put(state, serviceSummary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
 	c.recordLostAddress(ctx, observed, done)
 	c.warnOfExternalIPs(state.service, done)
 	if observed.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
-		c.recordKeptAddresses(observed)
+		c.recordRetainedFloatingIPs(observed)
 	}
-	if len(done) > 0 && !observed.parts.Failed {
-		c.recordUnaskedSteps(r, served, failure)
+	if len(done) > 0 && !observed.children.Failed {
+		c.recordRenewalOrDriftRepair(r, served, failure)
 	}
-	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.repairs
+	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.startedRepair
 	if addedMonitor && usesLocalNodes(state.service) && b.Provider != tree.OVN {
 		c.recordNotice(state.service, spec.UnwatchedTraffic,
 			"a pool has a new health monitor; for about a minute, nodes without a pod still receive requests, so some requests are slow")
 	}
 	if !r.request.changed {
-		c.recordHealth(state, b)
+		c.warnIfUnhealthy(state, b)
 	}
-	c.recordExpiries(state, served)
+	c.warnOfExpiringCertificates(state, served)
 }
 
 // resetResolvedEvents resets event deduplication for resolved problems, so that a recurring problem gets a new event.
-func (c *Controller) forgetEndedCauses(state *serviceState, observed *observation, failure error) {
+func (c *Controller) resetResolvedEvents(state *serviceState, observed *observation, failure error) {
 	warnings := lists.Map(observed.notices, func(n spec.Notice) string { return n.Reason })
-	ended := lists.Filter(state.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
+	resolved := lists.Filter(state.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
 	if failure == nil && state.reported.failed {
-		ended = append(ended, signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason)
+		resolved = append(resolved, signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason)
 	}
-	c.events.ResetAll(state.service, ended...)
+	c.events.ResetAll(state.service, resolved...)
 	state.reported.warnings = warnings
 }
 
 // recordRenewalOrDriftRepair records an event if the reconcile renewed a certificate or repaired drift. These changes
 // happen without an edit of the Service.
-func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate, failure error) {
+func (c *Controller) recordRenewalOrDriftRepair(r *reconcile, served []tree.Certificate, failure error) {
 	service := r.state.service
 	done := r.attempts.done
 	steps := plan.Describe(done)
-	renewed := slices.ContainsFunc(served, func(certificate tree.Certificate) bool { return renews(done, certificate) })
-	byFramework, _ := c.queue.awaited(keyOf(service))
+	renewed := slices.ContainsFunc(served, func(certificate tree.Certificate) bool { return renewsCertificate(done, certificate) })
+	hasWaiter, _ := c.queue.hasWaiters(keyOf(service))
 	drifted := !r.request.changed && !r.state.reported.failed && !hasStep[plan.StoreCertificate](done)
 	switch {
-	case renewed && !byFramework:
+	case renewed && !hasWaiter:
 		c.events.Event(service, signals.CertificateReplaced, steps+served[0].Digest, steps)
 	case drifted && failure == nil:
 		signals.CountRepair()
@@ -144,7 +144,7 @@ func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate,
 }
 
 // renewsCertificate reports whether the steps store the certificate and install it on an existing load balancer.
-func renews(steps []step.Step, certificate tree.Certificate) bool {
+func renewsCertificate(steps []step.Step, certificate tree.Certificate) bool {
 	var store step.Step = plan.StoreCertificate{PendingRef: certificate.PendingRef()}
 	return slices.Contains(steps, store) && slices.ContainsFunc(steps, func(s step.Step) bool {
 		return !step.Is[plan.CreateLoadBalancer](s) && slices.Contains(plan.Refs(s), certificate.Ref)
@@ -156,8 +156,8 @@ func usesLocalNodes(service *v1.Service) bool {
 	return service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(service)
 }
 
-// recordHealth records an event if the operating status has become bad.
-func (c *Controller) recordHealth(state *serviceState, b *tree.Balancer) {
+// warnIfUnhealthy records an event if the operating status has become bad.
+func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	before := state.reported.operating
 	state.reported.operating = b.Operating
 	var bad bool
@@ -176,20 +176,20 @@ func (c *Controller) recordHealth(state *serviceState, b *tree.Balancer) {
 }
 
 // expiryWarningPeriod is the longest time before a certificate's expiry at which a warning is recorded.
-const expiryWarning = 14 * 24 * time.Hour
+const expiryWarningPeriod = 14 * 24 * time.Hour
 
 // warnOfExpiringCertificates records one event when a certificate in use is about to expire, and another when it has
 // expired.
-func (c *Controller) recordExpiries(state *serviceState, served []tree.Certificate) {
+func (c *Controller) warnOfExpiringCertificates(state *serviceState, served []tree.Certificate) {
 	reported := map[string]bool{}
 	for _, certificate := range served {
-		left := time.Until(certificate.Expires)
+		remaining := time.Until(certificate.Expires)
 		// cert-manager renews when a third of the lifetime remains.
-		if left > min(expiryWarning, certificate.Expires.Sub(certificate.Issued)/5) {
+		if remaining > min(expiryWarningPeriod, certificate.Expires.Sub(certificate.Issued)/5) {
 			continue
 		}
 		verb := "expires on"
-		if left <= 0 {
+		if remaining <= 0 {
 			verb = "expired on"
 		}
 		topic := verb + certificate.Ref

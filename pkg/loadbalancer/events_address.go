@@ -23,15 +23,15 @@ import (
 func (c *Controller) recordLostAddress(ctx context.Context, observed *observation, done []step.Step) {
 	b := observed.actual.Balancer
 	for _, old := range observed.previousVIPs(done) {
-		now := lists.First(b.VIPs(), func(vip tree.VIP) bool {
+		current := lists.First(b.VIPs(), func(vip tree.VIP) bool {
 			return netutils.IPFamilyOfString(vip.Address) == netutils.IPFamilyOfString(old)
 		})
-		if now == nil || b.HasVIP(old) {
+		if current == nil || b.HasVIP(old) {
 			continue
 		}
-		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is in use", b.ID, now.Address, old)
-		if automatic, err := c.automaticAddress(ctx, b); err == nil && automatic == now.Address {
-			message = fmt.Sprintf("The recreated load balancer %s has the address %s instead of %s, because %s", b.ID, now.Address, old, assignsAutomatically)
+		message := fmt.Sprintf("The recreated load balancer %s has the address %s, because %s is in use", b.ID, current.Address, old)
+		if automatic, err := c.findSLAACAddress(ctx, b); err == nil && automatic == current.Address {
+			message = fmt.Sprintf("The recreated load balancer %s has the address %s instead of %s, because %s", b.ID, current.Address, old, slaacExplanation)
 		}
 		c.events.Event(observed.kube.Service, signals.AddressChanged, b.ID+" "+old, message)
 	}
@@ -39,27 +39,27 @@ func (c *Controller) recordLostAddress(ctx context.Context, observed *observatio
 
 // previousVIPs returns the VIPs at which clients reached the Service before its load balancer was recreated.
 func (observed *observation) previousVIPs(done []step.Step) (all []string) {
-	shown := spec.ShownAddresses(observed.kube.Service)
+	published := spec.ShownAddresses(observed.kube.Service)
 	for _, s := range done {
 		create, _ := s.(plan.CreateLoadBalancer)
 		for _, vip := range create.Desired.VIPs() {
-			usedByClients := observed.desired.FloatingIP == nil || slices.Contains(shown, vip.Address) || netutils.IsIPv6String(vip.Address)
+			usedByClients := observed.desired.FloatingIP == nil || slices.Contains(published, vip.Address) || netutils.IsIPv6String(vip.Address)
 			if vip.Kept && usedByClients {
 				all = append(all, vip.Address)
 			}
 		}
 	}
-	replaced := observed.actual.MissingID != "" || observed.replacesNamed()
+	replaced := observed.actual.MissingID != "" || observed.refersToReplacedBalancer()
 	if replaced { // another Service or a previous leader may have recreated the load balancer
-		all = append(all, lists.Filter(shown, netutils.IsIPv6String)...)
+		all = append(all, lists.Filter(published, netutils.IsIPv6String)...)
 	}
 	return lists.Unique(all)
 }
 
 // refersToReplacedBalancer reports whether the load balancer was replaced and the Service still refers to the old ID.
-func (observed *observation) replacesNamed() bool {
-	named := spec.BalancerID(observed.kube.Service)
-	return named != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == named
+func (observed *observation) refersToReplacedBalancer() bool {
+	id := spec.BalancerID(observed.kube.Service)
+	return id != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == id
 }
 
 // warnOfExternalIPs records an event if a new floating IP was allocated for a Service that sets spec.externalIPs. The
@@ -74,7 +74,7 @@ func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
 
 // recordRetainedFloatingIPs records an event for each floating IP that the Service no longer uses, and that stays in
 // the project even though keep-floatingip is not enabled. observed may be nil.
-func (c *Controller) recordKeptAddresses(observed *observation) {
+func (c *Controller) recordRetainedFloatingIPs(observed *observation) {
 	if observed == nil || observed.desired.KeepFloatingIP {
 		return
 	}
@@ -82,16 +82,16 @@ func (c *Controller) recordKeptAddresses(observed *observation) {
 		claim := observed.actual.Claims.To[f.Address]
 		attached := f.PortID != "" && f.PortID != observed.desired.Balancer.VIP.PortID
 		neededByOthers := attached || claim.Contested || claim.Denied != ""
-		if why := observed.whyKept(f); why != "" && !neededByOthers {
+		if why := observed.retentionReason(f); why != "" && !neededByOthers {
 			c.events.Event(observed.kube.Service, signals.FloatingIPKept, f.Address, fmt.Sprintf(
-				"Floating IP %s stays in the project, because %s. %s", f.Address, why, observed.adviseOnKept(f)))
+				"Floating IP %s stays in the project, because %s. %s", f.Address, why, observed.retainedFloatingIPAdvice(f)))
 		}
 	}
 }
 
 // retainedFloatingIPAdvice suggests a command to the user. It suggests deleting the floating IP only if the description
 // has this cluster's marker.
-func (observed *observation) adviseOnKept(f tree.FloatingIP) string {
+func (observed *observation) retainedFloatingIPAdvice(f tree.FloatingIP) string {
 	if observed.kube.Cluster.Marked(nil, f.Description) {
 		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))
 	}
@@ -99,12 +99,12 @@ func (observed *observation) adviseOnKept(f tree.FloatingIP) string {
 }
 
 // retentionReason explains why a floating IP was not released. It returns "" if the user has no reason to expect a release.
-func (observed *observation) whyKept(f tree.FloatingIP) string {
-	markedAsKept := strings.HasPrefix(f.Description, owner.KeptPrefix)
+func (observed *observation) retentionReason(f tree.FloatingIP) string {
+	markedAsRetained := strings.HasPrefix(f.Description, owner.KeptPrefix)
 	switch {
-	case markedAsKept && f.Address == observed.desired.PinnedAddress:
+	case markedAsRetained && f.Address == observed.desired.PinnedAddress:
 		return "the Service requests this address"
-	case markedAsKept:
+	case markedAsRetained:
 		return `it was retained earlier, and keep-floatingip: "false" does not release it`
 	case spec.DeclinesToKeep(observed.kube.Service):
 		return "this cluster did not allocate it for the Service"

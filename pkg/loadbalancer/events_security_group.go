@@ -20,28 +20,28 @@ import (
 // securityGroupTracker detects outside changes to a Service's managed security group. It remembers the rules and port
 // attachments that this process has observed and that have been desired ever since. The controller never removes these,
 // so if a step has to write one again, someone else removed it.
-type groupWatch struct {
+type securityGroupTracker struct {
 	id string
 	// ports are the sorted IDs of the ports on which the group was observed.
 	ports []string
 	rules []tree.RuleMatch
 	// rewritten holds the writes that the next observation has to confirm. A write that got no response may not have
 	// taken effect.
-	rewritten groupParts
+	rewritten securityGroupChanges
 }
 
 // securityGroupChanges describes the writes that restore a security group: recreating it, attaching it to ports, and
 // adding rules.
-type groupParts struct {
-	group bool
-	ports []string
-	rules []tree.RuleMatch
+type securityGroupChanges struct {
+	recreated bool
+	ports     []string
+	rules     []tree.RuleMatch
 }
 
 // recordJob records whether a job rewrote the tracked group, its rules or its port attachments. A write that got no
 // response is included.
-func (w *groupWatch) noteJob(observed *observation, result apply.Result) {
-	if w.id == "" {
+func (t *securityGroupTracker) recordJob(observed *observation, result apply.Result) {
+	if t.id == "" {
 		return
 	}
 	written := slices.Clone(result.Done)
@@ -51,41 +51,41 @@ func (w *groupWatch) noteJob(observed *observation, result apply.Result) {
 	for _, s := range written {
 		switch s := s.(type) {
 		case plan.CreateSecurityGroup:
-			w.rewritten.group = len(observed.actual.SecurityGroups) == 0
+			t.rewritten.recreated = len(observed.actual.SecurityGroups) == 0
 		case plan.CreateRules:
-			w.rewritten.rules = append(w.rewritten.rules, lists.Filter(s.Rules, sets.New(w.rules...).Has)...)
+			t.rewritten.rules = append(t.rewritten.rules, lists.Filter(s.Rules, sets.New(t.rules...).Has)...)
 		case plan.SetPortGroups:
-			if s.Add != nil && w.wasOn(s.PortID) {
-				w.rewritten.ports = append(w.rewritten.ports, s.PortID)
+			if s.Add != nil && t.wasOnPort(s.PortID) {
+				t.rewritten.ports = append(t.rewritten.ports, s.PortID)
 			}
 		}
 	}
 }
 
-func (w *groupWatch) wasOn(portID string) bool {
-	_, found := slices.BinarySearch(w.ports, portID)
+func (t *securityGroupTracker) wasOnPort(portID string) bool {
+	_, found := slices.BinarySearch(t.ports, portID)
 	return found
 }
 
 // observe updates the tracker from an observation, and returns the restoring writes that have taken effect.
-func (w *groupWatch) observe(observed *observation) (restored groupParts) {
+func (t *securityGroupTracker) observe(observed *observation) (restored securityGroupChanges) {
 	desired := observed.desired.SecurityGroup
 	groups := observed.actual.SecurityGroups
-	if desired == nil || observed.invalid != nil || replacesGroup(desired, groups) {
-		*w = groupWatch{} // stop tracking, because the controller itself may now remove rules or the group
+	if desired == nil || observed.invalidErr != nil || replacesGroup(desired, groups) {
+		*t = securityGroupTracker{} // stop tracking, because the controller itself may now remove rules or the group
 		return restored
 	}
 	if len(groups) == 0 {
 		return restored
 	}
 	group := &groups[0]
-	if group.ID != w.id {
-		restored.group = w.rewritten.group
-		*w = groupWatch{id: group.ID}
+	if group.ID != t.id {
+		restored.recreated = t.rewritten.recreated
+		*t = securityGroupTracker{id: group.ID}
 	}
-	restored.ports = w.observePorts(desired, observed.actual.Ports)
-	restored.rules = w.observeRules(desired, group)
-	w.rewritten = groupParts{}
+	restored.ports = t.observePorts(desired, observed.actual.Ports)
+	restored.rules = t.observeRules(desired, group)
+	t.rewritten = securityGroupChanges{}
 	return restored
 }
 
@@ -96,7 +96,7 @@ func replacesGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGro
 	return wrongKind || len(groups) > 1
 }
 
-func (w *groupWatch) observePorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
+func (t *securityGroupTracker) observePorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
 	known := make([]string, 0, len(desired.PortIDs))
 	for i := range ports {
 		port := &ports[i]
@@ -104,46 +104,46 @@ func (w *groupWatch) observePorts(desired *tree.DesiredSecurityGroup, ports []tr
 		if !wanted || !port.PortSecurity {
 			continue
 		}
-		present := slices.Contains(port.SecurityGroupIDs, w.id)
-		if present || w.wasOn(port.ID) {
+		present := slices.Contains(port.SecurityGroupIDs, t.id)
+		if present || t.wasOnPort(port.ID) {
 			known = append(known, port.ID)
 		}
-		if present && slices.Contains(w.rewritten.ports, port.ID) {
+		if present && slices.Contains(t.rewritten.ports, port.ID) {
 			restored = append(restored, port.ID)
 		}
 	}
 	slices.Sort(known)
-	w.ports = known
+	t.ports = known
 	return restored
 }
 
-func (w *groupWatch) observeRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
+func (t *securityGroupTracker) observeRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
 	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
-	w.rules = lists.Filter(desired.Rules, present.Clone().Insert(w.rules...).Has)
-	return lists.Filter(w.rewritten.rules, present.Has)
+	t.rules = lists.Filter(desired.Rules, present.Clone().Insert(t.rules...).Has)
+	return lists.Filter(t.rewritten.rules, present.Has)
 }
 
 // recordRestoredGroup records a warning after the controller has restored the Service's managed security group, its
 // rules or its port attachments.
 func (c *Controller) recordRestoredGroup(state *serviceState, observed *observation) {
-	restored := state.group.observe(observed)
+	restored := state.securityGroup.observe(observed)
 	warn := func(message string) {
 		signals.CountGroupRepair()
 		c.events.Reset(state.service, signals.GroupRestored.Reason) // bypass deduplication, so that the event counts every repair
 		c.events.Event(state.service, signals.GroupRestored, "", message)
 	}
-	if restored.group {
+	if restored.recreated {
 		warn(fmt.Sprintf("The Service's security group was deleted outside Kubernetes, and Underlay recreated it as %s. "+
-			"Likely cause: a cleanup script deletes unknown groups", state.group.id))
+			"Likely cause: a cleanup script deletes unknown groups", state.securityGroup.id))
 	}
 	if len(restored.ports) > 0 {
 		warn(fmt.Sprintf("Security group %s was removed from %s (%s), and Underlay restored it. "+
 			"Likely cause: Terraform declares security_groups on the server, or has changed security_group_ids of the port",
-			state.group.id, step.Count(len(restored.ports), "port"), strings.Join(lists.Abridged(restored.ports, 3), ", ")))
+			state.securityGroup.id, step.Count(len(restored.ports), "port"), strings.Join(lists.Abridged(restored.ports, 3), ", ")))
 	}
 	if len(restored.rules) > 0 {
 		warn(fmt.Sprintf("Underlay restored %s that had been deleted from security group %s. "+
 			"Likely cause: a user or an audit script closes ports; to restrict clients, set spec.loadBalancerSourceRanges instead",
-			step.Count(len(restored.rules), "rule"), state.group.id))
+			step.Count(len(restored.rules), "rule"), state.securityGroup.id))
 	}
 }

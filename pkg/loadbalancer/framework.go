@@ -23,9 +23,9 @@ var (
 	// errStopping ends all waits when the process stops.
 	errStopping = errors.New("the controller manager is stopping; the next leader will continue")
 	// errStillInProgress means that a call stopped waiting for its result, to free a service controller worker.
-	errUnfinished = errors.New("OpenStack is still processing the change")
+	errStillInProgress = errors.New("OpenStack is still processing the change")
 	// errNeededAgain means that the Service changed back to type LoadBalancer during its cleanup.
-	errWantedAgain = errors.New("the Service needs its load balancer again")
+	errNeededAgain = errors.New("the Service needs its load balancer again")
 )
 
 // EnsureLoadBalancer reconciles the Service and waits for the result. The error describes the settings that could not
@@ -36,11 +36,11 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 		return nil, cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_ensure")(&err)
-	c.callers.enter()
-	defer c.callers.leave()
-	result := c.await(ctx, service, request{priority: c.priorityOf(service), admitted: true}, c.callers.crowded)
+	c.serviceWorkers.markBusy()
+	defer c.serviceWorkers.markFree()
+	result := c.enqueueAndWait(ctx, service, request{priority: c.priorityOf(service), hasFinalizer: true}, c.serviceWorkers.allBusy)
 	switch {
-	case errors.Is(result.err, errUnfinished):
+	case errors.Is(result.err, errStillInProgress):
 		return nil, cloudprovider.ImplementedElsewhere
 	case result.err != nil:
 		return nil, cloud.ForEvent(fmt.Errorf("ensure load balancer of Service %s: %w", keyOf(service), result.err))
@@ -63,10 +63,10 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 			return err
 		}
 	}
-	result := c.await(ctx, service, request{priority: forAll}, nil)
+	result := c.enqueueAndWait(ctx, service, request{priority: priorityBackground}, nil)
 	c.lastUpdate.Store(new(time.Now()))
 	switch {
-	case result.reported:
+	case result.alreadyReported:
 		return cloudprovider.ImplementedElsewhere
 	case result.err != nil:
 		return cloud.ForEvent(fmt.Errorf("update load balancer of Service %s: %w", keyOf(service), result.err))
@@ -82,14 +82,14 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 		return cloudprovider.ImplementedElsewhere
 	}
 	defer signals.Measure("loadbalancer_delete")(&err)
-	c.callers.enter()
-	defer c.callers.leave()
-	result := c.await(ctx, service, request{priority: forService, leaving: service}, c.callers.crowded)
+	c.serviceWorkers.markBusy()
+	defer c.serviceWorkers.markFree()
+	result := c.enqueueAndWait(ctx, service, request{priority: priorityService, serviceToCleanUp: service}, c.serviceWorkers.allBusy)
 	switch {
-	case result.err != nil && !result.serving:
+	case result.err != nil && !result.needsBalancer:
 		return cloud.ForEvent(fmt.Errorf("delete load balancer of Service %s: %w", keyOf(service), result.err))
-	case !assign.Wants(service) && c.services.now().wants(service):
-		return errWantedAgain // on nil, the service controller would remove the finalizer and clear the status
+	case !assign.Wants(service) && c.services.current().needsBalancer(service):
+		return errNeededAgain // on nil, the service controller would remove the finalizer and clear the status
 	}
 	return nil
 }
@@ -123,65 +123,65 @@ func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 	known := c.states.summary(keyOf(service)).service
 	edited := known != nil && spec.Differs(known, service)
 	if edited || len(service.Status.LoadBalancer.Ingress) == 0 {
-		return forService
+		return priorityService
 	}
-	return forAll
+	return priorityBackground
 }
 
 // minResultWait is how long a call from the service controller waits for its result even if all workers are busy.
-const patience = 30 * time.Second
+const minResultWait = 30 * time.Second
 
 // enqueueAndWait enqueues the Service and returns the result of the next reconcile that starts. After minResultWait, a
 // signal on allBusy (which may be nil) ends the wait with errStillInProgress. The reconcile then continues in the
 // background and reports its own result.
-func (c *Controller) await(ctx context.Context, service *v1.Service, r request, crowded <-chan struct{}) result {
-	c.started.CompareAndSwap(nil, new(time.Now()))
-	done := c.queue.ask(ctx, keyOf(service), r)
-	defer c.queue.withdraw(keyOf(service), done)
-	long := time.After(patience)
-	var giveWay <-chan struct{}
+func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
+	c.startedAt.CompareAndSwap(nil, new(time.Now()))
+	done := c.queue.submit(ctx, keyOf(service), r)
+	defer c.queue.removeWaiter(keyOf(service), done)
+	minWaitOver := time.After(minResultWait)
+	var yield <-chan struct{}
 	for {
 		select {
 		case result := <-done:
 			return result
-		case <-long:
-			giveWay = crowded
-		case <-giveWay:
-			return result{err: errUnfinished}
+		case <-minWaitOver:
+			yield = allBusy
+		case <-yield:
+			return taskResult{err: errStillInProgress}
 		case <-c.queue.stopped:
-			return result{err: errStopping}
+			return taskResult{err: errStopping}
 		case <-ctx.Done():
-			return result{err: context.Cause(ctx)}
+			return taskResult{err: context.Cause(ctx)}
 		}
 	}
 }
 
 // workerCounter counts the service controller's workers that are not blocked waiting for a result. A new Service needs
 // a free worker to get its finalizer.
-type callers struct {
+type workerCounter struct {
 	// allBusy holds a value while no worker is free.
-	crowded chan struct{}
+	allBusy chan struct{}
 
 	mu   sync.Mutex
 	free int
 }
 
-func newCallers(workers int) *callers {
-	return &callers{crowded: make(chan struct{}, 1), free: workers}
+func newWorkerCounter(workers int) *workerCounter {
+	return &workerCounter{allBusy: make(chan struct{}, 1), free: workers}
 }
 
-func (c *callers) enter() { c.addFree(-1) }
-func (c *callers) leave() { c.addFree(1) }
+func (c *workerCounter) markBusy() { c.addFree(-1) }
+func (c *workerCounter) markFree() { c.addFree(1) }
 
-func (c *callers) addFree(n int) {
+func (c *workerCounter) addFree(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.free += n
 	select {
-	case <-c.crowded:
+	case <-c.allBusy:
 	default:
 	}
 	if c.free <= 0 {
-		c.crowded <- struct{}{}
+		c.allBusy <- struct{}{}
 	}
 }

@@ -22,7 +22,7 @@ const debounce = 500 * time.Millisecond
 // EndpointsChanged schedules an update of a Service's members, if they depend on its pods. It does not block.
 func (c *Controller) EndpointsChanged(namespace, name string) {
 	if service := c.states.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
-		c.queue.add(keyOf(service), forPods, debounce)
+		c.queue.add(keyOf(service), priorityPods, debounce)
 	}
 }
 
@@ -43,7 +43,7 @@ func (c *Controller) anyNodeBeingRemoved() bool {
 func (c *Controller) SecretChanged(namespace, name string) {
 	for _, s := range c.states.summaries() {
 		if s.service.Namespace == namespace && spec.NamesSecret(s.service, name) {
-			c.queue.add(keyOf(s.service), forService, debounce)
+			c.queue.add(keyOf(s.service), priorityService, debounce)
 		}
 	}
 }
@@ -54,33 +54,33 @@ func (c *Controller) SecretChanged(namespace, name string) {
 func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
 	changed := func(service *v1.Service) {
 		if c.states.summary(keyOf(service)).service != nil {
-			c.queue.add(keyOf(service), forService, debounce)
+			c.queue.add(keyOf(service), priorityService, debounce)
 		}
 	}
 	// sawDeleteEvent is false if the informer only found the Service missing when it relisted.
-	left := func(object any, watched bool) {
+	removed := func(object any, sawDeleteEvent bool) {
 		if last, ok := object.(*v1.Service); ok {
-			c.states.noteExit(last, !assign.Wants(last) || watched && canLeave(last))
+			c.states.recordCacheRemoval(last, !assign.Wants(last) || sawDeleteEvent && couldHaveBeenDeleted(last))
 			changed(last)
 		}
 	}
 	return cache.ResourceEventHandlerFuncs{
 		DeleteFunc: func(object any) {
 			if missing, ok := object.(cache.DeletedFinalStateUnknown); ok {
-				left(missing.Obj, false)
+				removed(missing.Obj, false)
 			} else {
-				left(object, true)
+				removed(object, true)
 			}
 		},
 		UpdateFunc: func(before, after any) {
-			was, ok := before.(*v1.Service)
-			is, also := after.(*v1.Service)
+			old, ok := before.(*v1.Service)
+			current, currentOK := after.(*v1.Service)
 			switch {
-			case !ok || !also:
-			case was.UID != is.UID:
-				left(was, false)
-			case statusOverwritten(was, is):
-				changed(is)
+			case !ok || !currentOK:
+			case old.UID != current.UID:
+				removed(old, false)
+			case statusOverwritten(old, current):
+				changed(current)
 			}
 		},
 	}
@@ -96,39 +96,39 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 		}
 	}
 	return cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(before, after any) {
-		was, ok := before.(*v1.Node)
-		is, also := after.(*v1.Node)
-		if ok && also && c.memberChanged(was, is) {
-			changed(is)
+		old, ok := before.(*v1.Node)
+		current, currentOK := after.(*v1.Node)
+		if ok && currentOK && c.nodeChangeAffectsMembers(old, current) {
+			changed(current)
 		}
 	}}
 }
 
 // selectionChanged reports whether a change of the node's labels changes the result of any Service's node selector.
-func (c *Controller) selectionChanged(was, is *v1.Node) bool {
-	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.states.summaries(), func(s summary) bool {
-		return spec.Selects(s.service, c.options.Config, was) != spec.Selects(s.service, c.options.Config, is)
+func (c *Controller) selectionChanged(old, current *v1.Node) bool {
+	return !maps.Equal(old.Labels, current.Labels) && slices.ContainsFunc(c.states.summaries(), func(s serviceSummary) bool {
+		return spec.Selects(s.service, c.options.Config, old) != spec.Selects(s.service, c.options.Config, current)
 	})
 }
 
 // statusOverwritten reports whether the load balancer status has changed on a Service that already had an address.
-func statusOverwritten(was, is *v1.Service) bool {
-	showed := len(was.Status.LoadBalancer.Ingress) > 0
-	return assign.Wants(is) && showed && !helpers.LoadBalancerStatusEqual(&was.Status.LoadBalancer, &is.Status.LoadBalancer)
+func statusOverwritten(old, current *v1.Service) bool {
+	hadAddress := len(old.Status.LoadBalancer.Ingress) > 0
+	return assign.Wants(current) && hadAddress && !helpers.LoadBalancerStatusEqual(&old.Status.LoadBalancer, &current.Status.LoadBalancer)
 }
 
 // nodeChangeAffectsMembers reports whether a node update may require an update of pool members.
-func (c *Controller) memberChanged(was, is *v1.Node) bool {
+func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
-		if state(was) != state(is) {
+		if state(old) != state(current) {
 			return true
 		}
 	}
-	if nodestate.NotReady(was) != nodestate.NotReady(is) && c.anyNodeBeingRemoved() {
+	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.anyNodeBeingRemoved() {
 		return true
 	}
-	sameServer := was.Spec.ProviderID == is.Spec.ProviderID && slices.Equal(was.Status.Addresses, is.Status.Addresses)
-	return !sameServer || c.selectionChanged(was, is)
+	sameServer := old.Spec.ProviderID == current.Spec.ProviderID && slices.Equal(old.Status.Addresses, current.Status.Addresses)
+	return !sameServer || c.selectionChanged(old, current)
 }
 
 // anyNodeLeft reports whether a node that could get new connections before is now deleted, excluded or draining.

@@ -28,11 +28,11 @@ type kubeState struct {
 	// endpointsErr is the error from reading the EndpointSlices of a Service whose members are pods.
 	endpointsErr error
 	// cleaningUp is true if the Service no longer needs a load balancer.
-	leaving bool
+	cleaningUp bool
 	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
 	// preloadedBalancers holds load balancers, by ID, whose child resources are known and need not be read.
-	trees map[string]*tree.Balancer
+	preloadedBalancers map[string]*tree.Balancer
 }
 
 // observation is the actual and the desired state of one Service.
@@ -42,25 +42,25 @@ type observation struct {
 	intent   spec.Intent
 	actual   tree.Actual
 	desired  tree.Desired
-	parts    retry.Parts
+	children retry.Parts
 	notices  []spec.Notice
 	// invalidErr describes the Service's invalid settings. certain says whether the desired members and source ranges are
 	// known despite that error.
-	invalid    error
+	invalidErr error
 	certain    plan.Certain
-	references references
+	references referenceChecker
 	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.
-	denied error
+	deniedErr error
 	// projectBalancers lists all load balancers of the project, without their child resources.
-	project []*tree.Balancer
+	projectBalancers []*tree.Balancer
 	// projectGroups lists all security groups of the project. It is nil if they were not read.
-	groups []*tree.SecurityGroup
-	health health.Status
-	repair assessment
+	projectGroups []*tree.SecurityGroup
+	health        health.Status
+	repair        assessment
 	// brokenErr is set if the load balancer accepts no changes. It tells the user how the controller handles that.
-	broken error
+	brokenErr error
 	// replacementProgress explains why a working load balancer is being replaced. Otherwise it is empty.
-	progress string
+	replacementProgress string
 }
 
 func (observed *observation) balancerID() string {
@@ -71,14 +71,14 @@ func (observed *observation) balancerID() string {
 }
 
 // blockingError returns the problems that no step can fix, such as invalid settings and conflicts with other Services.
-func (observed *observation) problem() error {
+func (observed *observation) blockingError() error {
 	switch {
 	case observed.desired.Gone:
-		return cloud.Join(observed.invalid, observed.assigned.Refused, plan.CheckDeletion(observed.desired, observed.actual))
-	case observed.invalid != nil:
-		return cloud.Join(observed.invalid, observed.assigned.Refused)
+		return cloud.Join(observed.invalidErr, observed.assigned.Refused, plan.CheckDeletion(observed.desired, observed.actual))
+	case observed.invalidErr != nil:
+		return cloud.Join(observed.invalidErr, observed.assigned.Refused)
 	default:
-		return cloud.Join(observed.assigned.Refused, observed.denied, observed.broken, plan.Check(observed.desired, observed.actual))
+		return cloud.Join(observed.assigned.Refused, observed.deniedErr, observed.brokenErr, plan.Check(observed.desired, observed.actual))
 	}
 }
 
@@ -98,7 +98,7 @@ func (observed *observation) steps() []step.Step {
 
 // restrictionAndMemberSteps returns the access restrictions and member updates, which run even if the full plan cannot.
 // A load balancer that is not writable is treated as being in ERROR.
-func (observed *observation) essentials() (closing, members []step.Step) {
+func (observed *observation) restrictionAndMemberSteps() (restrictions, members []step.Step) {
 	actual := observed.actual
 	if !observed.writable() {
 		actual.Balancer = new(*actual.Balancer)
@@ -107,13 +107,13 @@ func (observed *observation) essentials() (closing, members []step.Step) {
 	return plan.Essentials(observed.desired, actual, observed.certain)
 }
 
-// closesFirst reports whether steps begin with the removal of a floating IP from a Service that has become internal.
-func (observed *observation) closesFirst(steps []step.Step) bool {
+// removesFloatingIPFirst reports whether steps begin with the removal of a floating IP from a Service that has become internal.
+func (observed *observation) removesFloatingIPFirst(steps []step.Step) bool {
 	return len(steps) > 0 && plan.Closes(&observed.desired, steps[0])
 }
 
 // targetBalancerID returns the ID of the load balancer that the first step applies to, or "" if there is none.
-func (observed *observation) targetOf(steps []step.Step) (id string) {
+func (observed *observation) targetBalancerID(steps []step.Step) (id string) {
 	if len(steps) > 0 {
 		id, _ = plan.NewTargets(&observed.actual).Of(steps[0])
 	}
@@ -123,28 +123,28 @@ func (observed *observation) targetOf(steps []step.Step) (id string) {
 // observe reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
 // buildCleanupState. All three functions are read-only.
 func (c *Controller) observe(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
-	observed, err := c.readGrant(ctx, kube)
+	observed, err := c.observeAssignedResources(ctx, kube)
 	if err != nil {
 		return nil, err
 	}
-	observed.parts = state.memory.Watch(observed.actual.Balancer)
+	observed.children = state.retries.Watch(observed.actual.Balancer)
 	if b := observed.actual.Balancer; b != nil && slices.ContainsFunc(observed.assigned.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
-		c.health.Resume(b)
+		c.health.ResumeReplacement(b)
 	}
 	observed.health = c.health.Observe(observed.actual.Balancer)
-	observed.actual.NeverCreated = observed.parts.NeverCreated
+	observed.actual.NeverCreated = observed.children.NeverCreated
 	return observed, nil
 }
 
 // backends holds the nodes and EndpointSlices from which a Service's pool members are computed.
-type members struct {
+type backends struct {
 	nodes        []*v1.Node
 	endpoints    []*discovery.EndpointSlice
 	endpointsErr error
 }
 
-func (c *Controller) readMembers(ctx context.Context, service *v1.Service) members {
-	m := members{nodes: c.listNodes()}
+func (c *Controller) readBackends(ctx context.Context, service *v1.Service) backends {
+	m := backends{nodes: c.listNodes()}
 	if c.options.Endpoints == nil || !c.needsEndpoints(service) {
 		return m
 	}
@@ -156,7 +156,7 @@ func (c *Controller) readMembers(ctx context.Context, service *v1.Service) membe
 	return m
 }
 
-func (c *Controller) newKubeState(state *serviceState, cluster owner.Cluster, services serviceList, m members, since time.Time) kubeState {
+func (c *Controller) newKubeState(state *serviceState, cluster owner.Cluster, services serviceList, m backends, since time.Time) kubeState {
 	in := spec.Input{
 		Service: state.service, Settings: state.settings,
 		Nodes: m.nodes, Endpoints: m.endpoints, PodRoutes: c.options.Endpoints != nil,

@@ -21,26 +21,26 @@ import (
 )
 
 // claimState is the state used to resolve competing claims of Services. The zero value is ready to use.
-type claims struct {
+type claimState struct {
 	index assign.Index
 	// locks serializes the calls in guardAddresses. The key is an address or a port ID.
 	locks keylock.Locks
 }
 
 // observeAssignedResources returns a new observation with the cloud resources that are assigned to the Service.
-func (c *Controller) readGrant(ctx context.Context, kube kubeState) (*observation, error) {
-	in, err := c.readClaims(ctx, kube)
+func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeState) (*observation, error) {
+	in, err := c.readAssignmentInput(ctx, kube)
 	if err != nil {
 		return nil, err
 	}
-	grant := assign.Of(in, kube.Service, kube.leaving)
-	kube.Input = kube.Using(grant.Actual)
-	return &observation{kube: kube, assigned: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}, nil
+	assigned := assign.Of(in, kube.Service, kube.cleaningUp)
+	kube.Input = kube.Using(assigned.Actual)
+	return &observation{kube: kube, assigned: assigned, actual: assigned.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}, nil
 }
 
 // dropUnavailableAddresses removes the addresses that the Service cannot get from its intent. It must be called before
 // Intent.Resolve.
-func (observed *observation) narrowIntent() {
+func (observed *observation) dropUnavailableAddresses() {
 	observed.intent = observed.intent.WithoutKnownAddresses(observed.assigned.Lost).KeepingAddress(observed.actual)
 }
 
@@ -48,15 +48,15 @@ func (observed *observation) narrowIntent() {
 func (observed *observation) exposed() bool { return observed.assigned.Exposed }
 
 // relatedServices returns the Services that share a load balancer with this Service or claim the same address.
-func (observed *observation) neighbours() []*v1.Service { return observed.assigned.Neighbours }
+func (observed *observation) relatedServices() []*v1.Service { return observed.assigned.Neighbours }
 
 // setDepartingServices records in the desired state which other Services no longer need the shared load balancer.
-func (observed *observation) finishDesired() {
+func (observed *observation) setDepartingServices() {
 	observed.desired.DepartingServices = observed.assigned.Departing
 }
 
 // readAssignmentInput reads the cloud resources from which package assign selects the Service's resources.
-func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
+func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
 	in = &assign.Input{
 		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
 		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.claims.index,
@@ -72,7 +72,7 @@ func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign
 		return nil, fmt.Errorf("list floating IPs: %w", err)
 	}
 	for _, b := range assign.Candidates(in, kube.Service) {
-		if in.Trees[b.ID] = kube.trees[b.ID]; in.Trees[b.ID] != nil {
+		if in.Trees[b.ID] = kube.preloadedBalancers[b.ID]; in.Trees[b.ID] != nil {
 			continue
 		}
 		if in.Trees[b.ID], err = c.inventory.WithParts(ctx, b); err != nil {
@@ -86,7 +86,7 @@ func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign
 		}
 		in.Unlisted = append(in.Unlisted, lists.Pointers(found)...)
 	}
-	if kube.leaving || c.options.Config.ManageSecurityGroups {
+	if kube.cleaningUp || c.options.Config.ManageSecurityGroups {
 		if in.Groups, err = c.inventory.Groups.Since(ctx, kube.since); err != nil {
 			return nil, fmt.Errorf("list security groups: %w", err)
 		}
@@ -104,15 +104,15 @@ func (c *Controller) readClaims(ctx context.Context, kube kubeState) (in *assign
 
 // canPlanFully reports whether the Service is valid and is not waiting for a shared load balancer to be recreated.
 // Otherwise only access restrictions and member updates are applied.
-func (observed *observation) plannable() bool {
-	valid := observed.invalid == nil || observed.desired.Gone
+func (observed *observation) canPlanFully() bool {
+	valid := observed.invalidErr == nil || observed.desired.Gone
 	waits := observed.assigned.Role != assign.Member && observed.actual.Balancer == nil
 	return valid && !waits
 }
 
 // limitToAssignedResources removes the addresses and ports that the Service may not use from the desired state.
 // internalOnly is true if the Service's listeners are restricted to internal clients.
-func (observed *observation) restrict(confined bool) {
+func (observed *observation) limitToAssignedResources(internalOnly bool) {
 	g, b, want := &observed.assigned, observed.actual.Balancer, &observed.desired.Balancer
 	observed.desired.KnownAddress = cmp.Or(observed.desired.KnownAddress, g.Known)
 	if notice := observed.intent.StaysPrivate(observed.actual); notice != nil && observed.desired.FloatingIP != nil {
@@ -124,15 +124,15 @@ func (observed *observation) restrict(confined bool) {
 	}
 	for i := range want.Listeners {
 		if port := want.Listeners[i].Key(); g.Reserved[port] != "" {
-			observed.deny(&plan.ConflictError{Key: port, Balancer: b.Name, Holders: []string{g.Reserved[port]}})
+			observed.addDenial(&plan.ConflictError{Key: port, Balancer: b.Name, Holders: []string{g.Reserved[port]}})
 		}
 	}
 	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool { return g.Reserved[l.Key()] != "" })
 	if g.Role == assign.Follower {
-		observed.deny(fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
+		observed.addDenial(fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
 	}
 	if g.Exposed {
-		observed.restrictExposed(confined)
+		observed.handleExposedService(internalOnly)
 	}
 	if g.Outside {
 		observed.notices = append(observed.notices, spec.Notice{Reason: spec.SettingNotSupported, Advice: true, Message: fmt.Sprintf(
@@ -142,24 +142,26 @@ func (observed *observation) restrict(confined bool) {
 
 // handleExposedService adds a warning for an internal Service whose shared load balancer has a floating IP. If external
 // clients cannot be blocked and the Service has not published the VIP yet, it removes the desired listeners instead.
-func (observed *observation) restrictExposed(confined bool) {
+func (observed *observation) handleExposedService(internalOnly bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)
-	inError := b.Provisioning == tree.Failed || observed.parts.Failed
+	inError := b.Provisioning == tree.Failed || observed.children.Failed
 	var effect string
 	switch {
-	case confined && inError:
+	case internalOnly && inError:
 		effect = "It may be reachable from outside while the load balancer or one of its listeners, pools or members is in ERROR"
-	case confined:
+	case internalOnly:
 		effect = "Only clients in the project's own subnets, or in private source ranges, can connect"
 	case b.HasVIP(observed.assigned.Known):
 		effect = "It is reachable from outside, because this load balancer cannot restrict its clients"
 	default:
 		observed.desired.Balancer.Listeners = []tree.Listener{}
-		observed.deny(errors.New(cause + " and cannot restrict its clients; the Service is not served until the other Services stop using it"))
+		observed.addDenial(errors.New(cause + " and cannot restrict its clients; the Service is not served until the other Services stop using it"))
 		return
 	}
-	observed.notices = append(observed.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect, Advice: confined && !inError})
+	observed.notices = append(observed.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect, Advice: internalOnly && !inError})
 }
 
-func (observed *observation) deny(why error) { observed.denied = cloud.Join(observed.denied, why) }
+func (observed *observation) addDenial(why error) {
+	observed.deniedErr = cloud.Join(observed.deniedErr, why)
+}

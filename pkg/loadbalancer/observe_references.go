@@ -18,18 +18,18 @@ import (
 // objectKind is a kind of cloud object that an annotation can refer to.
 type objectKind struct {
 	noun string
-	// list is the command that shows the valid values.
-	list text.Command
+	// listCommand is the command that shows the valid values.
+	listCommand text.Command
 	// notFoundMessage is Octavia's error text for an unknown object. It is set only if that text omits the ID.
-	refusal string
+	notFoundMessage string
 }
 
 var (
-	externalNetworkKind = objectKind{noun: "an external network", list: "openstack network list --external"}
-	networkKind         = objectKind{noun: "a network", list: "openstack network list"}
-	subnetKind          = objectKind{noun: "a subnet", list: "openstack subnet list"}
-	portKind            = objectKind{noun: "a port", list: "openstack port list"}
-	certificateKind     = objectKind{noun: "a certificate", list: "openstack secret list"}
+	externalNetworkKind = objectKind{noun: "an external network", listCommand: "openstack network list --external"}
+	networkKind         = objectKind{noun: "a network", listCommand: "openstack network list"}
+	subnetKind          = objectKind{noun: "a subnet", listCommand: "openstack subnet list"}
+	portKind            = objectKind{noun: "a port", listCommand: "openstack port list"}
+	certificateKind     = objectKind{noun: "a certificate", listCommand: "openstack secret list"}
 )
 
 // referenceKinds maps the name of an annotation to the kind of cloud object that it refers to. load-balancer-id is
@@ -44,25 +44,25 @@ var referenceKinds = map[string]objectKind{
 	"port-id":                   portKind,
 	"default-tls-container-ref": certificateKind,
 	"sni-container-refs":        certificateKind,
-	"vip-security-group-ids":    {noun: "a security group", list: "openstack security group list"},
-	"flavor-id":                 {noun: "a load balancer flavor", list: "openstack loadbalancer flavor list", refusal: "Invalid flavor_id"},
-	"availability-zone":         {noun: "a load balancer availability zone", list: "openstack loadbalancer availabilityzone list", refusal: "Invalid availability zone"},
+	"vip-security-group-ids":    {noun: "a security group", listCommand: "openstack security group list"},
+	"flavor-id":                 {noun: "a load balancer flavor", listCommand: "openstack loadbalancer flavor list", notFoundMessage: "Invalid flavor_id"},
+	"availability-zone":         {noun: "a load balancer availability zone", listCommand: "openstack loadbalancer availabilityzone list", notFoundMessage: "Invalid availability zone"},
 }
 
 // referenceChecker finds the annotation that caused the cloud to reject a request; the cloud's error mentions only the
 // object. References are not validated in advance, because some clouds let a project use objects that it cannot list.
-type references struct {
+type referenceChecker struct {
 	annotations map[string]string
 	// facts holds the networks, subnets and ports that were listed for the Service. Any list may be missing.
 	facts spec.Facts
 }
 
 // explain prepends to failure an error for each annotation that caused it, with advice on how to fix the annotation.
-func (r references) explain(failure error) error {
+func (r referenceChecker) explain(failure error) error {
 	var causes []error
-	for _, refusal := range cloud.Refusals(failure) {
+	for _, rejection := range cloud.Refusals(failure) {
 		for _, key := range slices.Sorted(maps.Keys(r.annotations)) {
-			if cause := r.check(key, refusal); cause != nil && !slices.Contains(causes, cause) {
+			if cause := r.check(key, rejection); cause != nil && !slices.Contains(causes, cause) {
 				causes = append(causes, cause)
 			}
 		}
@@ -71,40 +71,40 @@ func (r references) explain(failure error) error {
 }
 
 // check returns an error that describes the mistake in the annotation key, or nil if it did not cause the rejection.
-func (r references) check(key string, refusal *cloud.Error) error {
+func (r referenceChecker) check(key string, rejection *cloud.Error) error {
 	name, ours := strings.CutPrefix(key, spec.Prefix)
 	kind, refers := referenceKinds[name[strings.LastIndex(name, ".")+1:]] // strip the prefix of per-port annotations (port.PORT.NAME)
 	if !ours || !refers {
 		return nil
 	}
 	for value := range strings.SplitSeq(r.annotations[key], ",") {
-		if value = strings.TrimSpace(value); value == "" || !kind.isNamedIn(refusal, value) {
+		if value = strings.TrimSpace(value); value == "" || !kind.isMentionedIn(rejection, value) {
 			continue
 		}
-		if message, advice := r.mistake(kind, strings.ToLower(value), refusal); message != "" {
+		if message, advice := r.diagnose(kind, strings.ToLower(value), rejection); message != "" {
 			return spec.Problem{Key: key, Value: value, Message: message, Advice: advice}
 		}
 	}
 	return nil
 }
 
-func (k objectKind) isNamedIn(refusal *cloud.Error, value string) bool {
-	if k.refusal != "" {
-		return strings.Contains(refusal.Message, k.refusal)
+func (k objectKind) isMentionedIn(rejection *cloud.Error, value string) bool {
+	if k.notFoundMessage != "" {
+		return strings.Contains(rejection.Message, k.notFoundMessage)
 	}
-	return strings.Contains(strings.ToLower(refusal.Message), strings.ToLower(value))
+	return strings.Contains(strings.ToLower(rejection.Message), strings.ToLower(value))
 }
 
 // diagnose describes what is wrong with an ID and how to fix it. Both results are empty if the object exists and is of
 // the right kind, which means that the request was rejected for another reason.
-func (r references) mistake(kind objectKind, id string, refusal *cloud.Error) (message, advice string) {
-	advice = fmt.Sprintf("choose one from `%s`", kind.list)
+func (r referenceChecker) diagnose(kind objectKind, id string, rejection *cloud.Error) (message, advice string) {
+	advice = fmt.Sprintf("choose one from `%s`", kind.listCommand)
 	parent, external := r.networkOfSubnet(id), r.isExternal(id)
 	isNetwork := r.isNetwork(id)
 	switch {
 	case kind == externalNetworkKind && external && r.hasOnlyIPv6(id):
 		return "has no IPv4 subnet for floating IPs", advice
-	case kind == externalNetworkKind && errors.Is(refusal, cloudapi.ErrNoGateway):
+	case kind == externalNetworkKind && errors.Is(rejection, cloudapi.ErrNoGateway):
 		return "is not connected to the load balancer's subnet by a router", "use the external network of that subnet's router, or remove the annotation"
 	case r.exists(kind, id):
 		return "", ""
@@ -123,7 +123,7 @@ func (r references) mistake(kind objectKind, id string, refusal *cloud.Error) (m
 }
 
 // exists reports whether r.facts has an object with this kind and ID. It finds only networks, subnets and ports.
-func (r references) exists(kind objectKind, id string) bool {
+func (r referenceChecker) exists(kind objectKind, id string) bool {
 	switch kind {
 	case externalNetworkKind:
 		return r.isExternal(id)
@@ -138,13 +138,13 @@ func (r references) exists(kind objectKind, id string) bool {
 	}
 }
 
-func (r references) isNetwork(id string) bool {
+func (r referenceChecker) isNetwork(id string) bool {
 	return r.isExternal(id) || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
 }
 
 // networkOfSubnet returns the ID of a subnet's network, or "" if the subnet is unknown. It also searches the external
 // networks, because a cloud may hide their subnets from the subnet list.
-func (r references) networkOfSubnet(id string) string {
+func (r referenceChecker) networkOfSubnet(id string) string {
 	if s := lists.First(r.facts.Subnets, func(s tree.Subnet) bool { return s.ID == id }); s != nil {
 		return s.NetworkID
 	}
@@ -154,11 +154,11 @@ func (r references) networkOfSubnet(id string) string {
 	return ""
 }
 
-func (r references) isExternal(networkID string) bool {
+func (r referenceChecker) isExternal(networkID string) bool {
 	return slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == networkID })
 }
 
-func (r references) hasOnlyIPv6(networkID string) bool {
+func (r referenceChecker) hasOnlyIPv6(networkID string) bool {
 	subnets := lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID })
 	return len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return !s.IPv6 })
 }

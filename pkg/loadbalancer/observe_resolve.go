@@ -17,14 +17,14 @@ import (
 )
 
 // maxPortListAge is the maximum age of the cached port list that is used to find the ports of a security group.
-const portListAge = 30 * time.Second
+const maxPortListAge = 30 * time.Second
 
 // resolveDesiredState computes the desired state from the Service's intent and the cloud's networks, using only the
 // resources assigned to the Service. listErr is the error from listing the Service's certificates.
-func (c *Controller) resolve(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
+func (c *Controller) resolveDesiredState(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
 	in := observed.kube.Input
 	b := observed.actual.Balancer
-	observed.narrowIntent()
+	observed.dropUnavailableAddresses()
 	if trial := observed.trial(); trial != nil {
 		observed.intent = observed.intent.Like(trial)
 	}
@@ -34,7 +34,7 @@ func (c *Controller) resolve(ctx context.Context, observed *observation, set *ce
 	}
 	facts, err := c.inventory.Facts(ctx, &observed.intent, needs, in.Nodes, b)
 	if err != nil {
-		return cloud.Join(observed.invalid, err)
+		return cloud.Join(observed.invalidErr, err)
 	}
 	facts.Shared = b != nil && !observed.actual.Owned
 	facts.Exposed = observed.exposed()
@@ -43,19 +43,19 @@ func (c *Controller) resolve(ctx context.Context, observed *observation, set *ce
 	facts.StoredCertificates = observed.actual.Certificates
 	facts.Certificates = set.Choose(ctx, in.Cluster, observed.intent.Secrets(), b, listErr)
 
-	observed.references = references{in.Service.Annotations, facts}
+	observed.references = referenceChecker{in.Service.Annotations, facts}
 	observed.intent = observed.intent.Recording(facts)
-	confined := false
+	internalOnly := false
 	if observed.exposed() {
-		observed.intent, confined = observed.intent.Confined(facts)
+		observed.intent, internalOnly = observed.intent.Confined(facts)
 	}
 	var problems error
 	observed.desired, observed.notices, problems = observed.intent.Resolve(facts)
-	observed.certain = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalid) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalid, problems))}
-	if observed.invalid == nil {
-		observed.invalid = cloud.Join(problems, observed.checkCertificates(ctx, set))
+	observed.certain = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalidErr) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalidErr, problems))}
+	if observed.invalidErr == nil {
+		observed.invalidErr = cloud.Join(problems, observed.checkCertificates(ctx, set))
 	} else if assign.Served(in.Service) && spec.RangesUndetermined(problems) { // always report that the source ranges cannot be enforced
-		observed.invalid = cloud.Join(observed.invalid, problems)
+		observed.invalidErr = cloud.Join(observed.invalidErr, problems)
 	}
 	if facts.Shared {
 		observed.desired.Shared = b.ID
@@ -63,7 +63,7 @@ func (c *Controller) resolve(ctx context.Context, observed *observation, set *ce
 	if b == nil {
 		observed.setOriginOfNew()
 	}
-	observed.restrict(confined)
+	observed.limitToAssignedResources(internalOnly)
 	observed.notices = append(observed.notices, observed.intent.AddressNotices(observed.desired, observed.actual, facts.Subnets)...)
 	return nil
 }
@@ -72,24 +72,24 @@ func (c *Controller) resolve(ctx context.Context, observed *observation, set *ce
 // prevents the check, the affected listeners are omitted from the desired state so that the others can proceed. If that
 // would delete an existing listener or leave no listener, it returns the Barbican error instead.
 func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
-	var unchecked error
-	without := observed.desired
-	without.Balancer.Listeners = nil
+	var barbicanErr error
+	checked := observed.desired
+	checked.Balancer.Listeners = nil
 	for _, l := range observed.desired.Balancer.Listeners {
 		err := set.CheckForeign(ctx, []tree.Listener{l}, observed.actual.Balancer)
-		if _, ofCloud := errors.AsType[*cloud.Error](err); ofCloud {
-			unchecked = cmp.Or(unchecked, err)
+		if _, isCloudErr := errors.AsType[*cloud.Error](err); isCloudErr {
+			barbicanErr = cmp.Or(barbicanErr, err)
 		} else if err != nil {
 			return err
 		} else {
-			without.Balancer.Listeners = append(without.Balancer.Listeners, l)
+			checked.Balancer.Listeners = append(checked.Balancer.Listeners, l)
 		}
 	}
-	if unchecked == nil || len(without.Balancer.Listeners) == 0 || hasStep[plan.DeleteListener](plan.Plan(without, observed.actual)) {
-		return unchecked
+	if barbicanErr == nil || len(checked.Balancer.Listeners) == 0 || hasStep[plan.DeleteListener](plan.Plan(checked, observed.actual)) {
+		return barbicanErr
 	}
-	observed.desired = without
-	observed.deny(unchecked)
+	observed.desired = checked
+	observed.addDenial(barbicanErr)
 	return nil
 }
 
@@ -105,7 +105,7 @@ func (c *Controller) readPorts(ctx context.Context, observed *observation) (err 
 		vip = b.Public().PortID
 		ids = append(ids, vip)
 	}
-	observed.actual.Ports, err = c.inventory.Ports(ctx, portListAge, ids, observed.actual.SecurityGroups)
+	observed.actual.Ports, err = c.inventory.Ports(ctx, maxPortListAge, ids, observed.actual.SecurityGroups)
 	if err == nil && vip != "" && !slices.ContainsFunc(observed.actual.Ports, func(p tree.Port) bool { return p.ID == vip }) {
 		// The VIP port is newer than the cached list.
 		observed.actual.Ports, err = c.inventory.Ports(ctx, 0, ids, observed.actual.SecurityGroups)
@@ -113,7 +113,7 @@ func (c *Controller) readPorts(ctx context.Context, observed *observation) (err 
 	if err != nil || group == nil {
 		return err
 	}
-	if leftOut := plan.MatchGroups(group, &observed.actual, observed.groups); len(leftOut) > 0 {
+	if leftOut := plan.MatchGroups(group, &observed.actual, observed.projectGroups); len(leftOut) > 0 {
 		observed.notices = append(observed.notices, spec.Notice{Reason: spec.NodesShutOut, Advice: true, Message: fmt.Sprintf(
 			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",
 			len(leftOut), len(leftOut)+len(group.PortIDs), leftOut[0])})

@@ -39,17 +39,17 @@ type Preview struct {
 // Plan is a dry run. It returns a Preview for each Service that this controller would reconcile or clean up, sorted by
 // namespace and name. It changes nothing, and costs a few list calls plus one call for each pool.
 func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
-	return c.planOf(ctx, c.listServices())
+	return c.previewServices(ctx, c.listServices())
 }
 
 // PlanOnce is like Plan, but covers only the given Services and is about a second faster. The Controller must not be
 // used for anything else.
 func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	c.inventory.Once = true
-	return c.planOf(ctx, services)
+	return c.previewServices(ctx, services)
 }
 
-func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Preview, error) {
+func (c *Controller) previewServices(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
@@ -57,23 +57,23 @@ func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Prev
 	}
 	services = slices.DeleteFunc(slices.Clone(services), func(s *v1.Service) bool {
 		awaitsCleanUp := s.Spec.LoadBalancerClass == nil && helpers.HasLBFinalizer(s)
-		return !assign.Wants(s) && !leftBehind(s) && !awaitsCleanUp
+		return !assign.Wants(s) && !movedToOtherClass(s) && !awaitsCleanUp
 	})
 	slices.SortFunc(services, func(a, b *v1.Service) int { return strings.Compare(keyOf(a), keyOf(b)) })
-	listed := c.services.now()
+	listed := c.services.current()
 	previews := make([]Preview, len(services))
-	workqueue.ParallelizeUntil(ctx, workers, len(services), func(i int) {
+	workqueue.ParallelizeUntil(ctx, workersPerPriority, len(services), func(i int) {
 		state := c.newServiceState(services[i])
-		q := c.newKubeState(state, cluster, listed, c.readMembers(ctx, state.service), began)
-		q.leaving = !assign.Wants(state.service)
-		previews[i] = c.preview(ctx, state, q)
+		kube := c.newKubeState(state, cluster, listed, c.readBackends(ctx, state.service), began)
+		kube.cleaningUp = !assign.Wants(state.service)
+		previews[i] = c.preview(ctx, state, kube)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) preview(ctx context.Context, state *serviceState, q kubeState) Preview {
-	p := Preview{Service: spec.ServiceOf(q.Service)}
-	observed, err := c.observeOnce(ctx, state, q)
+func (c *Controller) preview(ctx context.Context, state *serviceState, kube kubeState) Preview {
+	p := Preview{Service: spec.ServiceOf(kube.Service)}
+	observed, err := c.observeOnce(ctx, state, kube)
 	if observed != nil {
 		p.BalancerID = observed.balancerID()
 	}
@@ -81,27 +81,27 @@ func (c *Controller) preview(ctx context.Context, state *serviceState, q kubeSta
 		p.Err = err
 		return p
 	}
-	if !q.leaving {
+	if !kube.cleaningUp {
 		p.HeldBack = observed.intent.HeldBack()
 		c.assess(ctx, state, observed)
-		if p.Repair = observed.progress; observed.broken != nil {
-			p.Repair = observed.broken.Error()
+		if p.Repair = observed.replacementProgress; observed.brokenErr != nil {
+			p.Repair = observed.brokenErr.Error()
 		}
 	}
 	p.Warnings = observed.notices
 	for _, n := range observed.notices {
 		p.Notices = append(p.Notices, n.Message)
 	}
-	if observed.plannable() {
+	if observed.canPlanFully() {
 		p.Steps = observed.steps()
 	} else {
-		p.Steps = slices.Concat(observed.essentials())
+		p.Steps = slices.Concat(observed.restrictionAndMemberSteps())
 	}
 	p.Steps = slices.Concat(p.Steps, lists.Map(observed.unusedStandby(), deleteStandby), observed.repair.steps())
 	if observed.repair.Action != repair.Keep {
-		observed.broken = nil // the planned steps repair the load balancer
+		observed.brokenErr = nil // the planned steps repair the load balancer
 	}
-	p.Err = observed.problem()
+	p.Err = observed.blockingError()
 	return p
 }
 
@@ -113,38 +113,38 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 		return err
 	}
 	state := c.newServiceState(service)
-	observed, err := c.observeOnce(ctx, state, c.newKubeState(state, cluster, c.services.now(), c.readMembers(ctx, service), time.Now().Add(-maxListAge)))
+	observed, err := c.observeOnce(ctx, state, c.newKubeState(state, cluster, c.services.current(), c.readBackends(ctx, service), time.Now().Add(-maxListAge)))
 	switch {
 	case err != nil:
 		return err
 	case observed.actual.Balancer == nil || !observed.hasJoined():
-		return errNotOurs
+		return errNotManagedByCluster
 	}
-	all, err := c.observeSharers(ctx, observed)
+	all, err := c.observeSharingServices(ctx, observed)
 	if err != nil {
 		return err
 	}
 	if exposed := lists.Find(all, (*observation).exposed); exposed != nil {
-		return notServed(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
+		return wouldNotWorkError(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
 	}
-	asked, err := c.decide(ctx, state, observed, all, true)
-	if err == nil && asked.Action == repair.Keep {
-		return asked.replacement.harm
+	decision, err := c.decide(ctx, state, observed, all, true)
+	if err == nil && decision.Action == repair.Keep {
+		return decision.replacement.unsafeErr
 	}
 	return err
 }
 
 // observeOnce returns the actual and desired state that the first iteration of ensure or cleanUp would compute.
-func (c *Controller) observeOnce(ctx context.Context, state *serviceState, q kubeState) (*observation, error) {
-	desire := c.buildDesiredState
-	if q.leaving {
-		desire = c.buildCleanupState
-	} else if err := c.invalidAndNew(q); err != nil {
+func (c *Controller) observeOnce(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
+	buildDesired := c.buildDesiredState
+	if kube.cleaningUp {
+		buildDesired = c.buildCleanupState
+	} else if err := c.validateNewService(kube); err != nil {
 		return nil, err
 	}
-	observed, err := c.observe(ctx, state, q)
+	observed, err := c.observe(ctx, state, kube)
 	if err != nil {
 		return nil, err
 	}
-	return observed, desire(ctx, state, observed)
+	return observed, buildDesired(ctx, state, observed)
 }

@@ -17,54 +17,54 @@ import (
 
 const (
 	// workersPerPriority limits how many Services of each priority are processed at the same time.
-	workers = 128
+	workersPerPriority = 128
 	// A failed reconcile is retried with exponential backoff, starting at firstRetryDelay. After maxRetries, further
 	// retries are left to the periodic resync.
-	firstRetry = 5 * time.Second
-	maxRetries = 3
+	firstRetryDelay = 5 * time.Second
+	maxRetries      = 3
 	// outageRetryPeriod is the time between retries while the cloud is down. It is short enough that a change is applied
 	// within a minute after the cloud recovers.
-	outagePeriod = 30 * time.Second
+	outageRetryPeriod = 30 * time.Second
 )
 
 // queueNames label the metrics of the workqueues.
 var queueNames = [cloud.Priorities]string{
-	forPods:    "load_balancer_pods",
-	forService: "load_balancer",
-	forAll:     "load_balancer_background",
+	priorityPods:       "load_balancer_pods",
+	priorityService:    "load_balancer",
+	priorityBackground: "load_balancer_background",
 }
 
 // queue runs at most one task at a time for each Service. Each priority has its own workers. A task releases its worker
 // while it waits.
 type queue struct {
-	begin func(key string, r request) *task
+	newTask func(key string, r request) *task
 	// inlineLocks serializes, by key, the callers of submit that run a task themselves before the queue has started.
-	inline  keylock.Locks
-	stopped chan struct{}
+	inlineLocks keylock.Locks
+	stopped     chan struct{}
 	// created is the queue's creation time. Retries during an outage are aligned to it.
 	created time.Time
 
 	mu sync.Mutex
 	// workqueues has one workqueue for each priority, and is nil until run is called. A queued key is only a hint: its
 	// entry decides whether a task is due.
-	keys    []workqueue.TypedDelayingInterface[string]
-	entries map[string]*entry
+	workqueues []workqueue.TypedDelayingInterface[string]
+	entries    map[string]*queueEntry
 }
 
 // queueEntry holds the requests and the running task of one Service.
-type entry struct {
+type queueEntry struct {
 	// current is the request that task is handling. next merges the requests that arrived since. Either may be nil.
 	current, next *request
 	task          *task
 	// busy is true while the task is running on a worker or is blocked in a wait.
 	busy bool
 	// expedite raises the API calls of the running task to urgent priority.
-	hurry   func()
-	retries int
+	expedite func()
+	retries  int
 }
 
-func newQueue(begin func(string, request) *task) *queue {
-	return &queue{begin: begin, entries: map[string]*entry{}, stopped: make(chan struct{}), created: time.Now()}
+func newQueue(newTask func(string, request) *task) *queue {
+	return &queue{newTask: newTask, entries: map[string]*queueEntry{}, stopped: make(chan struct{}), created: time.Now()}
 }
 
 // add requests a reconcile after a delay, in response to a change.
@@ -79,73 +79,73 @@ func (q *queue) put(key string, r request) {
 	defer q.mu.Unlock()
 	e := q.entries[key]
 	if e == nil {
-		e = &entry{hurry: func() {}}
+		e = &queueEntry{expedite: func() {}}
 		q.entries[key] = e
 	}
-	e.next = r.with(e.next)
-	e.raise(r.priority)
+	e.next = r.merge(e.next)
+	e.raisePriority(r.priority)
 	q.schedule(key, e)
 }
 
 // raisePriority gives the key's current task at least this priority. It is used when another Service waits for that task.
-func (q *queue) raise(key string, priority cloud.Priority) {
+func (q *queue) raisePriority(key string, priority cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if e := q.entries[key]; e != nil {
-		e.raise(priority)
+		e.raisePriority(priority)
 		q.schedule(key, e)
 	}
 }
 
-func (e *entry) raise(priority cloud.Priority) {
+func (e *queueEntry) raisePriority(priority cloud.Priority) {
 	if e.current != nil && priority < e.current.priority {
 		e.current.priority = priority
-		e.hurry()
+		e.expedite()
 	}
 }
 
 // schedule adds the key to a workqueue, or drops its entry if no request is left. The caller must hold q.mu.
-func (q *queue) schedule(key string, e *entry) {
+func (q *queue) schedule(key string, e *queueEntry) {
 	r := cmp.Or(e.current, e.next)
 	switch {
 	case r == nil && e.retries == 0:
 		delete(q.entries, key)
-	case r == nil, e.busy, q.keys == nil:
+	case r == nil, e.busy, q.workqueues == nil:
 	case r.isDue():
-		q.keys[r.priority].Add(key)
+		q.workqueues[r.priority].Add(key)
 	default:
-		q.keys[r.priority].AddAfter(key, time.Until(r.due))
+		q.workqueues[r.priority].AddAfter(key, time.Until(r.due))
 	}
 }
 
 // submit enqueues a request and returns a channel that receives the result of the key's next reconcile. If the queue
 // has not started yet, submit runs the task on the caller's goroutine.
-func (q *queue) ask(ctx context.Context, key string, r request) chan result {
-	done := make(chan result, 1)
+func (q *queue) submit(ctx context.Context, key string, r request) chan taskResult {
+	done := make(chan taskResult, 1)
 	r.since = time.Now()
 	r.changed = true
-	r.waiters = []chan result{done}
+	r.waiters = []chan taskResult{done}
 	q.put(key, r)
 
-	unlock, err := q.inline.Lock(ctx, key)
+	unlock, err := q.inlineLocks.Lock(ctx, key)
 	if err != nil {
 		return done
 	}
 	defer unlock()
-	for len(done) == 0 && !q.runs() {
-		q.await(ctx, key, q.advance(ctx, key))
+	for len(done) == 0 && !q.isRunning() {
+		q.waitAndReschedule(ctx, key, q.advance(ctx, key))
 	}
 	return done
 }
 
-func (q *queue) runs() bool {
+func (q *queue) isRunning() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.keys != nil
+	return q.workqueues != nil
 }
 
 // removeWaiter unregisters a channel returned by submit. The task keeps running.
-func (q *queue) withdraw(key string, done chan result) {
+func (q *queue) removeWaiter(key string, done chan taskResult) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -154,13 +154,13 @@ func (q *queue) withdraw(key string, done chan result) {
 	}
 	for _, r := range []*request{e.current, e.next} {
 		if r != nil {
-			r.waiters = slices.DeleteFunc(r.waiters, func(waiter chan result) bool { return waiter == done })
+			r.waiters = slices.DeleteFunc(r.waiters, func(waiter chan taskResult) bool { return waiter == done })
 		}
 	}
 }
 
 // hasWaiters reports whether callers of submit are waiting for the key's current task and for its next task.
-func (q *queue) awaited(key string) (now, next bool) {
+func (q *queue) hasWaiters(key string) (current, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -174,7 +174,7 @@ func (q *queue) run(ctx context.Context) {
 	for _, name := range queueNames {
 		keys := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[string]{Name: name})
 		context.AfterFunc(ctx, keys.ShutDown)
-		q.keys = append(q.keys, keys)
+		q.workqueues = append(q.workqueues, keys)
 		running.Go(func() { q.dispatch(ctx, keys) })
 	}
 	for key, e := range q.entries {
@@ -189,7 +189,7 @@ func (q *queue) run(ctx context.Context) {
 func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[string]) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	slots := make(chan struct{}, workers)
+	slots := make(chan struct{}, workersPerPriority)
 	for {
 		slots <- struct{}{}
 		key, stop := keys.Get()
@@ -200,19 +200,19 @@ func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[stri
 			waiting := q.advance(ctx, key)
 			keys.Done(key)
 			<-slots
-			q.await(ctx, key, waiting)
+			q.waitAndReschedule(ctx, key, waiting)
 		})
 	}
 }
 
 // advance runs the key's task, if one is due. It returns a wait function if the task is blocked, and nil otherwise.
-func (q *queue) advance(ctx context.Context, key string) wait {
-	hurry := make(chan struct{})
-	task, priority := q.take(key, sync.OnceFunc(func() { close(hurry) }))
+func (q *queue) advance(ctx context.Context, key string) waitFunc {
+	expedite := make(chan struct{})
+	task, priority := q.takeTask(key, sync.OnceFunc(func() { close(expedite) }))
 	if task == nil {
 		return nil
 	}
-	result, waiting := task.advance(cloud.WithPriority(ctx, priority, hurry))
+	result, waiting := task.advance(cloud.WithPriority(ctx, priority, expedite))
 	if waiting == nil {
 		q.finish(key, result)
 	}
@@ -220,7 +220,7 @@ func (q *queue) advance(ctx context.Context, key string) wait {
 }
 
 // takeTask marks a key as busy and returns its task. It returns nil if no task is due.
-func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
+func (q *queue) takeTask(key string, expedite func()) (*task, cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -234,15 +234,15 @@ func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
 		}
 		e.current = e.next
 		e.next = nil
-		e.task = q.begin(key, *e.current)
+		e.task = q.newTask(key, *e.current)
 	}
 	e.busy = true
-	e.hurry = hurry
+	e.expedite = expedite
 	return e.task, e.current.priority
 }
 
 // waitAndReschedule calls waiting and then schedules the key again. It does nothing if waiting is nil.
-func (q *queue) await(ctx context.Context, key string, waiting wait) {
+func (q *queue) waitAndReschedule(ctx context.Context, key string, waiting waitFunc) {
 	if waiting == nil {
 		return
 	}
@@ -255,7 +255,7 @@ func (q *queue) await(ctx context.Context, key string, waiting wait) {
 }
 
 // finish sends a task's result to the waiting callers, and schedules any retry or pending request.
-func (q *queue) finish(key string, result result) {
+func (q *queue) finish(key string, result taskResult) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -266,13 +266,13 @@ func (q *queue) finish(key string, result result) {
 	case result.err == nil:
 		e.retries = 0
 	case len(e.current.waiters) == 0 && e.retries < maxRetries:
-		e.repeat(backoff.Delay(firstRetry, resyncPeriod, e.retries))
+		e.requeueAfter(backoff.Delay(firstRetryDelay, resyncPeriod, e.retries))
 		e.retries++
 	case isOutage(result.err):
-		e.repeat(outagePeriod - time.Since(q.created)%outagePeriod) // retry all Services at once, so that they share list calls
+		e.requeueAfter(outageRetryPeriod - time.Since(q.created)%outageRetryPeriod) // retry all Services at once, so that they share list calls
 	}
-	if result.again > 0 && result.again < resyncPeriod {
-		e.repeat(result.again)
+	if result.requeueAfter > 0 && result.requeueAfter < resyncPeriod {
+		e.requeueAfter(result.requeueAfter)
 	}
 	e.current = nil
 	e.task = nil
@@ -285,7 +285,7 @@ func isOutage(err error) bool {
 	return errors.Is(err, cloud.ErrUnavailable) || errors.Is(err, cloud.ErrAmbiguous)
 }
 
-func (e *entry) repeat(after time.Duration) {
+func (e *queueEntry) requeueAfter(after time.Duration) {
 	due := time.Now().Add(after)
-	e.next = request{priority: e.current.priority, since: due, due: due, changed: true}.with(e.next)
+	e.next = request{priority: e.current.priority, since: due, due: due, changed: true}.merge(e.next)
 }

@@ -13,11 +13,11 @@ import (
 // The priority of a request depends on its cause. It selects the worker pool and orders the API calls.
 const (
 	// priorityPods is for changes of pods that are members. It is urgent because a terminating pod exits within seconds.
-	forPods = cloud.Urgent
+	priorityPods = cloud.Urgent
 	// priorityService is for a Service that was created, edited or deleted.
-	forService = cloud.Normal
+	priorityService = cloud.Normal
 	// priorityBackground is for work on all Services: node changes, the initial sync and drift checks.
-	forAll = cloud.Background
+	priorityBackground = cloud.Background
 )
 
 // request is a request to reconcile one Service. Requests that arrive before the reconcile starts are merged.
@@ -30,29 +30,29 @@ type request struct {
 	// changed is true if a Kubernetes object has changed or a retry is due. It is false for a periodic drift check.
 	changed bool
 	// hasFinalizer is true if the service controller has added the finalizer, even if the informer does not show it yet.
-	admitted bool
+	hasFinalizer bool
 	// serviceToCleanUp is the Service that was passed to EnsureLoadBalancerDeleted, or nil.
-	leaving *v1.Service
+	serviceToCleanUp *v1.Service
 	// waiters deliver the result to blocked calls of the service controller, which reports errors and retries by itself.
 	// Only the queue reads this field.
-	waiters []chan result
+	waiters []chan taskResult
 }
 
 func (r request) isDue() bool { return !r.due.After(time.Now()) }
 
 // merge combines r with an earlier request, which may be nil.
-func (r request) with(earlier *request) *request {
+func (r request) merge(earlier *request) *request {
 	if earlier == nil {
 		return &r
 	}
 	return &request{
-		priority: min(r.priority, earlier.priority),
-		due:      earliest(r.due, earlier.due),
-		since:    latest(r.since, earlier.since),
-		changed:  r.changed || earlier.changed,
-		admitted: r.admitted || earlier.admitted,
-		leaving:  cmp.Or(r.leaving, earlier.leaving),
-		waiters:  slices.Concat(earlier.waiters, r.waiters),
+		priority:         min(r.priority, earlier.priority),
+		due:              earliest(r.due, earlier.due),
+		since:            latest(r.since, earlier.since),
+		changed:          r.changed || earlier.changed,
+		hasFinalizer:     r.hasFinalizer || earlier.hasFinalizer,
+		serviceToCleanUp: cmp.Or(r.serviceToCleanUp, earlier.serviceToCleanUp),
+		waiters:          slices.Concat(earlier.waiters, r.waiters),
 	}
 }
 
@@ -60,15 +60,15 @@ func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 
 // taskResult is the outcome of a task.
-type result struct {
+type taskResult struct {
 	service *v1.Service
 	// needsBalancer is true if the task ended by ensuring a load balancer rather than with a cleanup. status is the
 	// Service's load balancer status, or nil if there is none to report.
-	serving bool
-	status  *v1.LoadBalancerStatus
-	err     error
+	needsBalancer bool
+	status        *v1.LoadBalancerStatus
+	err           error
 	// alreadyReported is true if the service controller has already recorded an event for err.
-	reported bool
+	alreadyReported bool
 	// requeueAfter is the delay until deferred work is due, or 0 if there is no such work.
-	again time.Duration
+	requeueAfter time.Duration
 }

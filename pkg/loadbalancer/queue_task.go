@@ -20,9 +20,9 @@ type task struct {
 	controller *Controller
 	key        string
 	request    request
-	begun      bool
+	started    bool
 	// cleanup and ensuring are the reconciles of the task's two phases. At most one of them is non-nil.
-	removing, serving *reconcile
+	cleanup, ensuring *reconcile
 }
 
 func (c *Controller) newTask(key string, req request) *task {
@@ -31,46 +31,46 @@ func (c *Controller) newTask(key string, req request) *task {
 }
 
 // advance runs the task until it finishes or is blocked. It returns either the result or a wait function.
-func (t *task) advance(ctx context.Context) (result, wait) {
+func (t *task) advance(ctx context.Context) (taskResult, waitFunc) {
 	c := t.controller
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("service", t.key))
-	if !t.begun {
-		t.begun = true
-		t.removing = t.beginRemoving()
+	if !t.started {
+		t.started = true
+		t.cleanup = t.beginCleanup()
 	}
-	if t.removing != nil {
-		end := c.converge(ctx, t.removing, c.cleanUp)
-		if end.wait != nil {
-			return result{}, end.wait
+	if t.cleanup != nil {
+		outcome := c.converge(ctx, t.cleanup, c.cleanUp)
+		if outcome.wait != nil {
+			return taskResult{}, outcome.wait
 		}
-		if removal := t.endRemoving(ctx, end); removal.err != nil {
+		if removal := t.finishCleanup(ctx, outcome); removal.err != nil {
 			return removal, nil
 		}
-		t.removing = nil
+		t.cleanup = nil
 	}
 
-	if t.serving == nil {
-		t.serving = t.beginServing()
+	if t.ensuring == nil {
+		t.ensuring = t.beginEnsure()
 	}
-	if t.serving == nil {
-		return result{}, nil
+	if t.ensuring == nil {
+		return taskResult{}, nil
 	}
-	end := c.converge(ctx, t.serving, c.ensure)
-	if end.wait != nil {
-		return result{}, end.wait
+	outcome := c.converge(ctx, t.ensuring, c.ensure)
+	if outcome.wait != nil {
+		return taskResult{}, outcome.wait
 	}
-	return c.reportServing(ctx, t.serving, end), nil
+	return c.reportEnsureResult(ctx, t.ensuring, outcome), nil
 }
 
 func (t *task) services() serviceList {
 	if t.request.changed {
-		return t.controller.services.now()
+		return t.controller.services.current()
 	}
 	return t.controller.services.recent()
 }
 
 // serviceNeedingBalancer returns the task's Service if it exists and needs a load balancer, and nil otherwise.
-func (t *task) wanted() *v1.Service {
+func (t *task) serviceNeedingBalancer() *v1.Service {
 	listed := t.services().byKey[t.key]
 	if listed == nil || !assign.Wants(listed) {
 		return nil
@@ -79,51 +79,51 @@ func (t *task) wanted() *v1.Service {
 }
 
 // beginCleanup returns the reconcile for the cleanup phase, or nil if there is nothing to clean up.
-func (t *task) beginRemoving() *reconcile {
+func (t *task) beginCleanup() *reconcile {
 	c := t.controller
 	services := t.services()
 	state := c.states.get(t.key)
 	switch listed := services.byKey[t.key]; {
 	case state != nil:
-	case t.request.leaving != nil && !assign.Wants(t.request.leaving):
+	case t.request.serviceToCleanUp != nil && !assign.Wants(t.request.serviceToCleanUp):
 		// The service controller also passes Services that only vanished from its cache.
-		state = c.newServiceState(t.request.leaving)
-	case listed != nil && leftBehind(listed):
+		state = c.newServiceState(t.request.serviceToCleanUp)
+	case listed != nil && movedToOtherClass(listed):
 		state = c.newServiceState(listed)
 	}
-	if state == nil || services.wants(state.service) {
+	if state == nil || services.needsBalancer(state.service) {
 		return nil
 	}
 	// Run deferred steps now, because no reconcile follows the cleanup.
-	state.memory.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) })
+	state.retries.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) })
 	c.states.add(state)
 	return newReconcile(state, t.request)
 }
 
 // finishCleanup reports the outcome of the cleanup phase. The result has an error if the cleanup must be retried.
-func (t *task) endRemoving(ctx context.Context, end iterationResult) result {
+func (t *task) finishCleanup(ctx context.Context, outcome iterationResult) taskResult {
 	c := t.controller
-	if errors.Is(end.err, errNotEnded) {
-		c.spare(ctx, t.removing.state)
-		return result{}
+	if errors.Is(outcome.err, errCleanupNotAllowed) {
+		c.abortCleanup(ctx, t.cleanup.state)
+		return taskResult{}
 	}
-	removal := c.reportRemoval(ctx, t.removing, end)
+	removal := c.reportCleanupResult(ctx, t.cleanup, outcome)
 	// If a new Service has the same name, it inherits the resources that could not be deleted, as it would after a restart.
-	if removal.err != nil && t.wanted() == nil {
+	if removal.err != nil && t.serviceNeedingBalancer() == nil {
 		return removal
 	}
-	c.forget(t.removing.state)
-	return result{}
+	c.forgetService(t.cleanup.state)
+	return taskResult{}
 }
 
 // beginEnsure returns the reconcile that ensures the load balancer, or nil if the Service needs none or has no
 // finalizer yet.
-func (t *task) beginServing() *reconcile {
+func (t *task) beginEnsure() *reconcile {
 	c := t.controller
 	state := c.states.get(t.key)
 	if state == nil {
-		listed := t.wanted()
-		if listed == nil || !isAdmitted(listed, t.request) {
+		listed := t.serviceNeedingBalancer()
+		if listed == nil || !hasOrHadFinalizer(listed, t.request) {
 			return nil
 		}
 		state = c.newServiceState(listed)
@@ -133,13 +133,13 @@ func (t *task) beginServing() *reconcile {
 }
 
 // hasOrHadFinalizer reports whether the finalizer was ever added to the Service. No resource is created before that.
-func isAdmitted(service *v1.Service, req request) bool {
-	return req.admitted || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
+func hasOrHadFinalizer(service *v1.Service, req request) bool {
+	return req.hasFinalizer || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
 }
 
 // movedToOtherClass reports whether a Service that this controller managed now has a loadBalancerClass, and was not
 // cleaned up. The service controller does not detect this case.
-func leftBehind(service *v1.Service) bool {
-	wasServed := helpers.HasLBFinalizer(service) && service.Annotations[spec.LoadBalancerSettings] != ""
-	return wasServed && service.Spec.LoadBalancerClass != nil && service.DeletionTimestamp == nil
+func movedToOtherClass(service *v1.Service) bool {
+	wasManaged := helpers.HasLBFinalizer(service) && service.Annotations[spec.LoadBalancerSettings] != ""
+	return wasManaged && service.Spec.LoadBalancerClass != nil && service.DeletionTimestamp == nil
 }

@@ -22,21 +22,21 @@ type reconcile struct {
 	since time.Time
 	// backends is not refreshed after the first write, because later node and pod changes enqueue the Service again.
 	// backendsStale forces a refresh after a preempted job, or after a repair job, which can take long.
-	members      members
-	staleMembers bool
-	attempts     attempts
+	backends      backends
+	backendsStale bool
+	attempts      attempts
 	// job is the plan that is being applied, or nil.
 	job *job
 	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
 	lock *lockRequest
 	// pending tracks waits outside a job, such as for a load balancer that was already in a PENDING state.
-	pending pending
+	pending waitState
 	// adoptingID is the ID of the load balancer that retry.Adoptions has allowed this reconcile to tag, or "".
-	adopting string
+	adoptingID string
 	// startedRepair is true once this reconcile has started a job for a failover or a replacement.
-	repairs bool
+	startedRepair bool
 	// requeueAt is when the Service must be reconciled again to continue deferred work. It is zero if there is none.
-	due time.Time
+	requeueAt time.Time
 }
 
 // job is a list of steps that is being applied.
@@ -45,31 +45,31 @@ type job struct {
 	observed *observation
 	steps    []step.Step
 	// isRepair is true if the job is part of a failover or a replacement. noWait sets apply.Job.NoWait.
-	repairs, noWait bool
-	began           time.Time
+	isRepair, noWait bool
+	began            time.Time
 }
 
 func newReconcile(state *serviceState, req request) *reconcile {
 	listAge := inventory.Recent
-	if req.admitted && req.priority == forAll {
+	if req.hasFinalizer && req.priority == priorityBackground {
 		listAge *= 2 // reuse lists for longer during the initial sync of unchanged Services, which takes minutes
 	}
-	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.memory)}
+	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.retries)}
 }
 
 // iterationResult is the outcome of one iteration of a reconcile. The zero value starts the next iteration immediately.
 type iterationResult struct {
 	// wait, if set, must return before the next iteration starts.
-	wait wait
+	wait waitFunc
 	// observed is the final observation, made after all writes. err explains why the desired state was not reached. If
 	// observed is nil, err is the error that aborted the reconcile.
 	observed *observation
 	err      error
 }
 
-func nextIteration() iterationResult    { return iterationResult{} }
-func waitingFor(w wait) iterationResult { return iterationResult{wait: w} }
-func failed(err error) iterationResult  { return iterationResult{err: err} }
+func nextIteration() iterationResult        { return iterationResult{} }
+func waitingFor(w waitFunc) iterationResult { return iterationResult{wait: w} }
+func failed(err error) iterationResult      { return iterationResult{err: err} }
 func finished(observed *observation, failure error) iterationResult {
 	return iterationResult{observed: observed, err: failure}
 }
@@ -78,21 +78,21 @@ func (r iterationResult) isFinal() bool { return r.observed != nil || r.err != n
 
 // converge calls iterate repeatedly and applies each job that it starts, until the reconcile finishes or has to wait.
 func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(context.Context, *reconcile) iterationResult) iterationResult {
-	var end iterationResult
-	for !end.isFinal() && end.wait == nil {
+	var outcome iterationResult
+	for !outcome.isFinal() && outcome.wait == nil {
 		switch {
 		case ctx.Err() != nil:
-			end = failed(errStopping)
+			outcome = failed(errStopping)
 		case r.job != nil:
-			end = c.advanceJob(ctx, r)
+			outcome = c.advanceJob(ctx, r)
 		default:
-			end = iterate(ctx, r)
+			outcome = iterate(ctx, r)
 		}
 	}
-	if end.isFinal() {
+	if outcome.isFinal() {
 		c.unlockBalancer(r)
 	}
-	return end
+	return outcome
 }
 
 // listsSince returns the time before which cached lists are too old for the next observation.
@@ -103,29 +103,29 @@ func (r *reconcile) listsSince() time.Time {
 
 // requireFreshLists makes the next observation use lists that were read after the request was triggered. It reports
 // whether the previous observation may have used older lists.
-func (r *reconcile) renewLists() bool {
+func (r *reconcile) requireFreshLists() bool {
 	older := r.since.Before(r.request.since)
 	r.since = latest(r.since, r.request.since)
 	return older
 }
 
 // requeueAfter requests another reconcile within delay. It ignores a delay that is not positive.
-func (r *reconcile) repeatAfter(delay time.Duration) {
-	if at := time.Now().Add(delay); delay > 0 && (r.due.IsZero() || at.Before(r.due)) {
-		r.due = at
+func (r *reconcile) requeueAfter(delay time.Duration) {
+	if at := time.Now().Add(delay); delay > 0 && (r.requeueAt.IsZero() || at.Before(r.requeueAt)) {
+		r.requeueAt = at
 	}
 }
 
 // forgetFailedSteps clears the backoff of steps that ended in ERROR or had no effect. It is called when the Service has
 // new amphorae, on which these steps may succeed.
 func (r *reconcile) forgetFailedSteps() {
-	r.state.memory.Release(func(err error) bool { return errors.Is(err, errFailed) || errors.Is(err, errNoEffect) })
+	r.state.retries.Release(func(err error) bool { return errors.Is(err, errLeftInError) || errors.Is(err, errNoEffect) })
 	r.attempts.forgetApplied()
 }
 
 // handleReadError retries a failed observation with fresh lists if that may help. Otherwise it fails the reconcile.
-func (r *reconcile) readFailed(err error) iterationResult {
-	if !r.attempts.replan("read", err) {
+func (r *reconcile) handleReadError(err error) iterationResult {
+	if !r.attempts.shouldReplan("read", err) {
 		return failed(err)
 	}
 	r.since = time.Now()
@@ -144,25 +144,25 @@ func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	if r.attempts.plans > 32+8*len(observed.kube.Service.Spec.Ports)+len(observed.kube.Nodes) {
 		return failed(errors.New("the load balancer keeps changing"))
 	}
-	if target := observed.targetOf(steps); target != r.lock.balancerID() {
+	if target := observed.targetBalancerID(steps); target != r.lock.balancerID() {
 		c.unlockBalancer(r)
 		if target != "" {
 			return waitingFor(c.lockBalancer(r, target))
 		}
 	}
 	r.pending.since = time.Time{}
-	isEdited := r.state.editCheck()
+	isEdited := r.state.newEditDetector()
 	planned := apply.Job{
 		Actual: &observed.actual, Steps: steps, Certificates: &r.state.certificates, NoWait: job.noWait,
-		Obsolete: func() bool { return !observed.kube.leaving && isEdited(c.services.now()) },
+		Obsolete: func() bool { return !observed.kube.cleaningUp && isEdited(c.services.current()) },
 		Preempted: func() bool {
 			return r.attempts.plans <= maxPreemptions && anyNodeLeft(observed.kube.Nodes, c.listNodes())
 		},
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
-			return c.guardAddresses(ctx, observed, s, c.whileEnded(observed, call))
+			return c.guardAddresses(ctx, observed, s, c.guardCleanup(observed, call))
 		},
 	}
-	r.attempts.prepareCreate(&planned)
+	r.attempts.setCreateFallbacks(&planned)
 	job.Progress = c.applier.Begin(planned)
 	job.began, r.job = time.Now(), job
 	return nextIteration()
@@ -173,21 +173,21 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 	job := r.job
 	result, done := job.Advance(ctx)
 	if !done {
-		return waitingFor(c.unlessEdited(r.state, job.Await))
+		return waitingFor(c.cancelOnEdit(r.state, job.Await))
 	}
 	r.job = nil
-	r.attempts.noteDone(job.steps, result.Done)
-	r.state.tls.noteJob(job.observed, result)
-	r.state.group.noteJob(job.observed, result)
-	r.staleMembers = result.Preempted || job.repairs && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
-	c.noteHealth(job, result)
+	r.attempts.recordDone(job.steps, result.Done)
+	r.state.tls.recordJob(job.observed, result)
+	r.state.securityGroup.recordJob(job.observed, result)
+	r.backendsStale = result.Preempted || job.isRepair && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
+	c.updateHealthFromJob(job, result)
 	switch {
 	case ctx.Err() != nil:
 		return failed(errStopping)
-	case job.repairs && c.replacer.noteResult(r, job, result):
+	case job.isRepair && c.replacer.recordResult(r, job, result):
 		return nextIteration()
 	case result.Failed != nil:
-		return c.stepFailed(ctx, r, job.observed, result.Failed, result.Err)
+		return c.handleStepFailure(ctx, r, job.observed, result.Failed, result.Err)
 	case result.Err != nil:
 		return failed(result.Err)
 	}
@@ -195,15 +195,15 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 }
 
 // updateHealthFromJob tells the health tracker how long the job waited for Octavia, and whether it attempted a failover.
-func (c *Controller) noteHealth(job *job, result apply.Result) {
-	target := job.observed.targetOf(job.steps)
+func (c *Controller) updateHealthFromJob(job *job, result apply.Result) {
+	target := job.observed.targetBalancerID(job.steps)
 	if target == "" || target != job.observed.balancerID() {
 		return
 	}
 	if result.Waited > 0 {
-		c.health.Waited(target, result.Waited)
+		c.health.RecordPending(target, result.Waited)
 	}
 	if hasStep[plan.FailoverLoadBalancer](result.Done) || step.Is[plan.FailoverLoadBalancer](result.Failed) {
-		c.health.FailedOver(job.observed.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
+		c.health.RecordFailover(job.observed.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
 	}
 }

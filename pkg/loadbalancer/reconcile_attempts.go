@@ -19,7 +19,7 @@ const (
 	maxReplans = 5
 	// maxTransientFailures is the number of steps that may fail with a transient error before the reconcile assumes that
 	// the cloud is down and stops.
-	maxOutages = 4
+	maxTransientFailures = 4
 	// maxProviderFailures is the number of creates that may fail in the Octavia provider before the controller suspects
 	// the Service's previous address, and stops requesting it.
 	maxProviderFailures = 3
@@ -27,17 +27,17 @@ const (
 	maxPreemptions = 10
 	// securityGroupGracePeriod is how long a node keeps the security group after its member is removed, so that open
 	// connections can finish.
-	groupGrace = 45 * time.Second
+	securityGroupGracePeriod = 45 * time.Second
 )
 
 var (
-	errNoEffect = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // starts with a proper noun
-	errFailed   = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
+	errNoEffect    = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // starts with a proper noun
+	errLeftInError = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
 	// probeBackoff spaces out the no-op writes of plan.Probe. createBackoff applies when creating a load balancer fails
 	// for a reason that may be temporary, and urgentCreateBackoff applies instead if the Service is down meanwhile.
-	probes        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
-	lostCreates   = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
-	urgentCreates = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
+	probeBackoff        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
+	createBackoff       = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+	urgentCreateBackoff = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
 )
 
 // attempts tracks the steps that one reconcile has tried, in order to limit retries.
@@ -45,9 +45,9 @@ type attempts struct {
 	memory *retry.Memory
 	// done lists the steps that succeeded. applied counts the successes of each step and replans counts its failures,
 	// both by retry.Key.
-	done             []step.Step
-	applied, replans map[string]int
-	plans, outages   int
+	done                     []step.Step
+	applied, replans         map[string]int
+	plans, transientFailures int
 	// probeKey is the retry.Key of the last plan.Probe, or "".
 	probeKey string
 }
@@ -61,14 +61,14 @@ func (a *attempts) forgetApplied() { clear(a.applied) }
 
 // runnable returns the steps that can run now, and an error that explains why the other steps are blocked.
 func (a *attempts) runnable(observed *observation, steps []step.Step) ([]step.Step, error) {
-	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.held(observed, s) })
+	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.checkBackoff(observed, s) })
 	return run, cloud.Join(failures...)
 }
 
 // checkBackoff returns an error if the step must not run now, for example because it failed recently. It also starts a
 // backoff for a step that keeps being planned although its call succeeds.
-func (a *attempts) held(observed *observation, s step.Step) error {
-	if observed.parts.Failed && observed.updatesOwnBalancer(s) {
+func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
+	if observed.children.Failed && observed.updatesOwnBalancer(s) {
 		return plan.ErrPostponed // a failed update would put the whole load balancer into ERROR, making it immutable
 	}
 	if err := a.memory.StepHeld(s); err != nil || len(a.applied) == 0 {
@@ -83,8 +83,8 @@ func (a *attempts) held(observed *observation, s step.Step) error {
 		return nil
 	}
 	why := errNoEffect
-	if observed.parts.Failed {
-		why = errFailed
+	if observed.children.Failed {
+		why = errLeftInError
 	}
 	err := fmt.Errorf("%s: %w", s, why)
 	a.memory.Hold(key, err, retry.Lacking)
@@ -95,13 +95,13 @@ func (a *attempts) held(observed *observation, s step.Step) error {
 // still needs.
 func (observed *observation) updatesOwnBalancer(s step.Step) bool {
 	update, ok := s.(plan.UpdateLoadBalancer)
-	stays := observed.actual.Owned && !observed.kube.leaving
+	stays := observed.actual.Owned && !observed.kube.cleaningUp
 	return ok && stays && update.ID == observed.balancerID()
 }
 
 // setCreateFallbacks simplifies a request to create a load balancer that has failed before. It omits the listeners and,
 // after repeated provider errors, also the previous address.
-func (a *attempts) prepareCreate(job *apply.Job) {
+func (a *attempts) setCreateFallbacks(job *apply.Job) {
 	if at := slices.IndexFunc(job.Steps, step.Is[plan.CreateLoadBalancer]); at >= 0 {
 		failures, err := a.memory.Failures(retry.Key(job.Steps[at]))
 		job.Bare = failures > 0
@@ -111,25 +111,25 @@ func (a *attempts) prepareCreate(job *apply.Job) {
 
 // recordDone records the steps that succeeded, which are a prefix of planned. If they removed members, it defers the
 // removal of the security group from node ports.
-func (a *attempts) noteDone(planned, done []step.Step) {
+func (a *attempts) recordDone(planned, done []step.Step) {
 	a.done = append(a.done, done...)
-	membersLeft := false
+	membersRemoved := false
 	for _, s := range done {
 		a.applied[retry.Key(s)]++
 		a.memory.Applied(s)
 		if a.isProbe(s) {
-			a.memory.Hold(retry.Key(s), plan.ErrPostponed, probes)
+			a.memory.Hold(retry.Key(s), plan.ErrPostponed, probeBackoff)
 		}
 		switch s := s.(type) {
 		case plan.SetMembers:
-			membersLeft = membersLeft || len(s.Removed) > 0
+			membersRemoved = membersRemoved || len(s.Removed) > 0
 		case plan.DeleteListener, plan.DeletePool, plan.DeleteRule:
 			a.memory.Release(func(err error) bool { return errors.Is(err, cloud.ErrQuota) })
 		}
 	}
 	for _, s := range planned[len(done):] {
-		if set, ok := s.(plan.SetPortGroups); ok && set.Add == nil && membersLeft {
-			a.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Schedule{First: groupGrace, Limit: groupGrace})
+		if set, ok := s.(plan.SetPortGroups); ok && set.Add == nil && membersRemoved {
+			a.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Schedule{First: securityGroupGracePeriod, Limit: securityGroupGracePeriod})
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (a *attempts) isProbe(s step.Step) bool {
 }
 
 // shouldReplan counts a failed call, and reports whether to read the cloud again and make a new plan.
-func (a *attempts) replan(key string, err error) bool {
+func (a *attempts) shouldReplan(key string, err error) bool {
 	a.replans[key]++
 	return apply.Stale(err) && a.replans[key] <= maxReplans
 }

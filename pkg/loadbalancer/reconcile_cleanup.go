@@ -23,57 +23,57 @@ var errNoOctavia = errors.New("the cloud has no load balancer service")
 // cleanUp runs one iteration of deleting a Service's cloud resources: it observes, plans, and starts a job. The cleanup
 // finishes when an iteration finds no step that can run.
 func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult {
-	if news := c.awaitHandler(r); news != nil {
-		return waitingFor(news)
+	if handlerWait := c.waitForDeleteEvent(r); handlerWait != nil {
+		return waitingFor(handlerWait)
 	}
-	if !c.hasEnded(r.state.service) {
-		return failed(errNotEnded)
+	if !c.mayCleanUp(r.state.service) {
+		return failed(errCleanupNotAllowed)
 	}
 	kube, err := c.readKubeStateForCleanup(ctx, r)
 	if err != nil {
-		return c.removalFailed(r, err)
+		return c.handleCleanupReadError(r, err)
 	}
-	if create := c.earlierCreate(r, kube); create != nil {
-		return waitingFor(create)
+	if createWait := c.waitForEarlierCreate(r, kube); createWait != nil {
+		return waitingFor(createWait)
 	}
 	if r.pending.err != nil {
-		return c.removalFailed(r, r.pending.err)
+		return c.handleCleanupReadError(r, r.pending.err)
 	}
-	if turn := c.lockBalancer(r, spec.BalancerID(kube.Service)); turn != nil {
-		return waitingFor(turn)
+	if lockWait := c.lockBalancer(r, spec.BalancerID(kube.Service)); lockWait != nil {
+		return waitingFor(lockWait)
 	}
 
 	observed, err := c.observe(ctx, r.state, kube)
 	if err != nil {
-		return c.removalFailed(r, err)
+		return c.handleCleanupReadError(r, err)
 	}
-	r.state.learn(observed)
+	r.state.evaluateEarlierWrites(observed)
 	if err := c.buildCleanupState(ctx, r.state, observed); err != nil {
-		return r.readFailed(err)
+		return r.handleReadError(err)
 	}
 
 	if unused := observed.unusedStandby(); len(unused) > 0 {
-		return c.removeStandby(r, observed.with(unused[0]))
+		return c.removeStandby(r, observed.withBalancer(unused[0]))
 	}
 	steps, failure := r.attempts.runnable(observed, observed.steps())
-	if observed.awaitsRepair(steps) {
+	if observed.cleanupMustWaitForRepair(steps) {
 		steps, failure = nil, fmt.Errorf("load balancer %s %s; %w", observed.actual.Balancer.Label(), observed.brokenState(), apply.ErrFailoverDenied)
 	}
 	if undo := r.state.tls.undo; undo != nil {
 		steps = []step.Step{undo}
 	}
-	if id := observed.busyBalancer(steps); id != "" {
+	if id := observed.pendingBalancerID(steps); id != "" {
 		return c.awaitOctavia(r, observed, id)
 	}
 	if len(steps) == 0 {
-		return finished(observed, cloud.Join(failure, observed.problem()))
+		return finished(observed, cloud.Join(failure, observed.blockingError()))
 	}
 	return c.beginJob(r, observed, steps)
 }
 
 // cleanupMustWaitForRepair reports whether the next cleanup step would lock a broken load balancer that other Services
 // still use.
-func (observed *observation) awaitsRepair(steps []step.Step) bool {
+func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	if len(steps) == 0 || !observed.health.Broken {
 		return false
 	}
@@ -110,46 +110,46 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 		return kubeState{}, err
 	}
 	state := r.state
-	services := c.services.now()
+	services := c.services.current()
 	listed := services.versionOf(state.service)
 	if listed != nil && listed != state.listed && !assign.Wants(listed) {
-		shown := state.service.Status.LoadBalancer
-		state.follow(listed)
+		published := state.service.Status.LoadBalancer
+		state.updateService(listed)
 		state.service = listed.DeepCopy()
-		state.service.Status.LoadBalancer = shown // the API server clears the status when the type changes
+		state.service.Status.LoadBalancer = published // the API server clears the status when the type changes
 	}
-	r.renewLists()
-	kube := c.newKubeState(state, cluster, services, members{nodes: c.listNodes()}, r.listsSince())
-	kube.leaving = true
+	r.requireFreshLists()
+	kube := c.newKubeState(state, cluster, services, backends{nodes: c.listNodes()}, r.listsSince())
+	kube.cleaningUp = true
 	return kube, nil
 }
 
 // waitForEarlierCreate returns a function that waits for any create request of the previous leader that is still in
 // flight. A load balancer that appeared after the cleanup would leak. It returns nil if this reconcile has already
 // waited, or the Service has had an address.
-func (c *Controller) earlierCreate(r *reconcile, kube kubeState) wait {
+func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc {
 	if r.pending.awaitedCreate || assign.Served(kube.Service) {
 		return nil
 	}
 	r.pending.awaitedCreate = true
 	name := kube.Cluster.BalancerName(spec.ServiceOf(kube.Service))
 	return func(ctx context.Context) {
-		r.pending.err = c.inventory.AwaitCreate(ctx, name, c.started.Load().Add(inventory.CreateTimeout))
+		r.pending.err = c.inventory.AwaitCreate(ctx, name, c.startedAt.Load().Add(inventory.CreateTimeout))
 	}
 }
 
 // handleCleanupReadError handles a failure to read the cloud during a cleanup. If the catalog has no Octavia, there is
 // normally nothing to delete. But if the Service had a load balancer, the catalog or cloud.conf must be wrong. The
 // cleanup then fails, because the Service is the last reference to its resources.
-func (c *Controller) removalFailed(r *reconcile, err error) iterationResult {
+func (c *Controller) handleCleanupReadError(r *reconcile, err error) iterationResult {
 	service := r.state.service
-	mayHaveShown := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer
-	recorded := mayHaveShown && spec.BalancerID(service) != ""
-	served := recorded || c.states.summary(keyOf(service)).balancerID != ""
-	if !served && cloud.NotInCatalog(err, "load-balancer") {
+	mayHaveHadAddress := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer
+	recorded := mayHaveHadAddress && spec.BalancerID(service) != ""
+	hadBalancer := recorded || c.states.summary(keyOf(service)).balancerID != ""
+	if !hadBalancer && cloud.NotInCatalog(err, "load-balancer") {
 		return failed(errNoOctavia)
 	}
-	return r.readFailed(err)
+	return r.handleReadError(err)
 }
 
 // buildCleanupState adds the Service's stored certificates and an empty desired state to an observation.
@@ -167,6 +167,6 @@ func (c *Controller) buildCleanupState(ctx context.Context, state *serviceState,
 func (c *Controller) setEmptyDesiredState(ctx context.Context, observed *observation) error {
 	observed.desired = spec.DesiredForDeletion(observed.kube.Input)
 	observed.desired.CascadeDelete = observed.desired.CascadeDelete || observed.health.Unresponsive
-	observed.finishDesired()
+	observed.setDepartingServices()
 	return c.readPorts(ctx, observed)
 }

@@ -18,25 +18,27 @@ import (
 // load balancer. A missing Service is not enough evidence, because an etcd restore removes Services that nobody deleted.
 
 // errCleanupNotAllowed stops a cleanup if the Service needs its load balancer again, or vanished without being deleted.
-var errNotEnded = errors.New("the Service still needs its load balancer")
+var errCleanupNotAllowed = errors.New("the Service still needs its load balancer")
 
-// handlerLag is how long ServiceHandler may be behind the informer's cache.
-const handlerLag = time.Second
+// maxHandlerLag is how long ServiceHandler may be behind the informer's cache.
+const maxHandlerLag = time.Second
 
 // mayCleanUp reports whether the Service is known to be deleted or to no longer need a load balancer.
-func (c *Controller) hasEnded(service *v1.Service) bool {
-	if listed := c.services.now().versionOf(service); listed != nil {
+func (c *Controller) mayCleanUp(service *v1.Service) bool {
+	if listed := c.services.current().versionOf(service); listed != nil {
 		return !assign.Wants(listed) && !isOlder(listed, service)
 	}
 	if deleted, known := c.states.wasDeleted(service); known {
 		return deleted
 	}
-	return canLeave(service)
+	return couldHaveBeenDeleted(service)
 }
 
 // couldHaveBeenDeleted reports whether a normal deletion can explain the disappearance of a Service, given its last
 // known version. A Service with the finalizer would first have received a deletion timestamp.
-func canLeave(last *v1.Service) bool { return !assign.Wants(last) || !helpers.HasLBFinalizer(last) }
+func couldHaveBeenDeleted(last *v1.Service) bool {
+	return !assign.Wants(last) || !helpers.HasLBFinalizer(last)
+}
 
 // isOlder reports whether the first Service has a lower resourceVersion than the second. The informer goes back to an
 // older version only after an etcd restore.
@@ -47,24 +49,24 @@ func isOlder(version, than *v1.Service) bool {
 
 // waitForDeleteEvent returns a function that gives ServiceHandler time to record why the Service is missing from the
 // cache. It returns nil if no wait is needed, or this reconcile has already waited.
-func (c *Controller) awaitHandler(r *reconcile) wait {
+func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
 	service := r.state.service
 	_, known := c.states.wasDeleted(service)
-	listed := c.services.now().versionOf(service) != nil
-	if known || listed || r.pending.awaitedHandler {
+	listed := c.services.current().versionOf(service) != nil
+	if known || listed || r.pending.awaitedDeleteEvent {
 		return nil
 	}
-	r.pending.awaitedHandler = true
-	return func(ctx context.Context) { r.pending.err = poll.Sleep(ctx, handlerLag) }
+	r.pending.awaitedDeleteEvent = true
+	return func(ctx context.Context) { r.pending.err = poll.Sleep(ctx, maxHandlerLag) }
 }
 
 // abortCleanup stops a cleanup that mayCleanUp does not allow. Unless the Service needs its load balancer again, its
 // in-memory state is dropped. The cloud resources stay, as they would after a restart.
-func (c *Controller) spare(ctx context.Context, state *serviceState) {
-	state.memory.End(false)
-	if c.services.now().wants(state.service) {
+func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
+	state.retries.End(false)
+	if c.services.current().needsBalancer(state.service) {
 		return
 	}
 	klog.FromContext(ctx).Info("The Service is gone, but was not seen to end, as after a restore of etcd. Its objects in the cloud are kept")
-	c.forget(state)
+	c.forgetService(state)
 }

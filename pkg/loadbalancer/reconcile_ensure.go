@@ -12,7 +12,7 @@ import (
 )
 
 // errNoLongerNeeded stops the reconcile of a Service that was deleted or no longer needs a load balancer.
-var errUnwanted = errors.New("the Service no longer needs a load balancer")
+var errNoLongerNeeded = errors.New("the Service no longer needs a load balancer")
 
 // ensure runs one iteration of reconciling a Service: it observes, plans, and starts a job. The reconcile finishes when
 // an iteration finds no step that can run.
@@ -21,48 +21,48 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	if err != nil {
 		return failed(err)
 	}
-	if err := c.invalidAndNew(kube); err != nil && len(r.attempts.done) == 0 {
+	if err := c.validateNewService(kube); err != nil && len(r.attempts.done) == 0 {
 		return failed(err)
 	}
-	if turn := c.lockBalancer(r, spec.BalancerID(kube.Service)); turn != nil {
+	if lockWait := c.lockBalancer(r, spec.BalancerID(kube.Service)); lockWait != nil {
 		c.reportProgress(ctx, r.state, nil)
-		return waitingFor(turn)
+		return waitingFor(lockWait)
 	}
 
 	observed, err := c.observe(ctx, r.state, kube)
 	if err != nil {
-		return r.readFailed(err)
+		return r.handleReadError(err)
 	}
-	r.state.learn(observed)
+	r.state.evaluateEarlierWrites(observed)
 	if err := c.buildDesiredState(ctx, r.state, observed); err != nil {
-		return r.readFailed(err)
+		return r.handleReadError(err)
 	}
 	c.recordProbeResult(r, observed)
 	c.assess(ctx, r.state, observed)
-	if c.replacer.review(ctx, r, observed) {
+	if c.replacer.trackAttempt(ctx, r, observed) {
 		return nextIteration()
 	}
-	c.recordAdoption(ctx, r.state, observed)
+	c.saveAdoptedSettings(ctx, r.state, observed)
 	c.recordExemptions(ctx, r.state, observed)
 
 	steps, failure := c.planNextSteps(r, observed)
-	if c.awaitsAmphora(ctx, r, observed, steps) {
+	if c.mustWaitForAmphora(ctx, r, observed, steps) {
 		steps = nil
 	}
 	var repair *repairJob
-	if !observed.comeBeforeRepair(steps) {
-		repair = c.replacer.next(r, observed, failure)
+	if !observed.stepsPrecedeRepair(steps) {
+		repair = c.replacer.nextJob(r, observed, failure)
 	}
-	c.recordFindings(ctx, r, observed)
+	c.recordObservationEvents(ctx, r, observed)
 	routine := failure == nil && repair == nil && plan.Routine(steps)
-	if !routine && r.renewLists() {
+	if !routine && r.requireFreshLists() {
 		return nextIteration() // the Service may refer to a resource that is newer than the cached lists
 	}
 	c.reportRepair(ctx, r.state, observed)
 	if repair != nil {
 		return c.beginRepair(ctx, r, observed, repair)
 	}
-	if id := observed.busyBalancer(steps); id != "" {
+	if id := observed.pendingBalancerID(steps); id != "" {
 		c.reportProgress(ctx, r.state, observed)
 		return c.awaitOctavia(r, observed, id)
 	}
@@ -70,30 +70,30 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 		return finished(observed, failure)
 	}
 
-	if isEdited := r.state.editCheck(); isEdited(c.services.now()) {
+	if isEdited := r.state.newEditDetector(); isEdited(c.services.current()) {
 		return nextIteration()
 	}
 	c.reportProgress(ctx, r.state, observed)
-	c.publishBefore(ctx, r.state, observed, steps)
+	c.publishBeforeSteps(ctx, r.state, observed, steps)
 	return c.beginJob(r, observed, steps)
 }
 
-// comeBeforeRepair reports whether the steps for the serving load balancer are more urgent than its replacement.
-func (observed *observation) comeBeforeRepair(steps []step.Step) bool {
-	runNow := len(steps) > 0 && !observed.health.Broken && observed.busyBalancer(steps) == ""
-	return runNow || observed.closesFirst(steps)
+// stepsPrecedeRepair reports whether the steps for the serving load balancer are more urgent than its replacement.
+func (observed *observation) stepsPrecedeRepair(steps []step.Step) bool {
+	runNow := len(steps) > 0 && !observed.health.Broken && observed.pendingBalancerID(steps) == ""
+	return runNow || observed.removesFloatingIPFirst(steps)
 }
 
 // beginRepair starts a job that is part of a failover or a replacement, unless the Service was edited meanwhile.
 func (c *Controller) beginRepair(ctx context.Context, r *reconcile, observed *observation, repair *repairJob) iterationResult {
-	if isEdited := r.state.editCheck(); isEdited(c.services.now()) {
+	if isEdited := r.state.newEditDetector(); isEdited(c.services.current()) {
 		return nextIteration()
 	}
-	r.request.changed, r.repairs = true, true
+	r.request.changed, r.startedRepair = true, true
 	if b := observed.actual.Balancer; b != nil && b.Origin().Replaces == spec.BalancerID(r.state.service) {
-		c.publishBefore(ctx, r.state, observed, repair.steps)
+		c.publishBeforeSteps(ctx, r.state, observed, repair.steps)
 	}
-	return c.startJob(r, &job{observed: repair.observed, steps: repair.steps, repairs: true, noWait: repair.noWait})
+	return c.startJob(r, &job{observed: repair.observed, steps: repair.steps, isRepair: true, noWait: repair.noWait})
 }
 
 // readKubeState returns the current version of the Service, with its nodes and endpoints.
@@ -105,22 +105,22 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 	state := r.state
 	services := c.services.recent()
 	if r.request.changed || len(r.attempts.done) > 0 {
-		services = c.services.now()
+		services = c.services.current()
 	}
-	if !services.wants(state.service) {
-		return kubeState{}, errUnwanted
+	if !services.needsBalancer(state.service) {
+		return kubeState{}, errNoLongerNeeded
 	}
-	edited := state.follow(services.versionOf(state.service))
+	edited := state.updateService(services.versionOf(state.service))
 	if edited {
 		r.request.changed = true
 		r.attempts.forgetApplied()
-		c.states.put(state, summary{service: state.service, balancerID: c.states.summary(keyOf(state.service)).balancerID})
+		c.states.put(state, serviceSummary{service: state.service, balancerID: c.states.summary(keyOf(state.service)).balancerID})
 	}
-	if edited || len(r.attempts.done) == 0 || r.staleMembers {
-		r.staleMembers = false
-		r.members = c.readMembers(ctx, state.service)
+	if edited || len(r.attempts.done) == 0 || r.backendsStale {
+		r.backendsStale = false
+		r.backends = c.readBackends(ctx, state.service)
 	}
-	return c.newKubeState(state, cluster, services, r.members, r.listsSince()), nil
+	return c.newKubeState(state, cluster, services, r.backends, r.listsSince()), nil
 }
 
 // invalidError wraps the validation errors of a Service that were found without reading the cloud.
@@ -130,7 +130,7 @@ func (e invalidError) Unwrap() error { return e.error }
 
 // validateNewService validates a Service that has no cloud resources yet, without any API call. It returns nil for all
 // other Services.
-func (c *Controller) invalidAndNew(kube kubeState) error {
+func (c *Controller) validateNewService(kube kubeState) error {
 	hasBalancer := c.states.summary(keyOf(kube.Service)).balancerID != ""
 	if hasBalancer || assign.Served(kube.Service) {
 		return nil
@@ -146,16 +146,16 @@ func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState,
 	kube := &observed.kube
 	var listErr error
 	observed.actual.Certificates, listErr = state.certificates.Stored(ctx, kube.Cluster, spec.HasCertificates(kube.Input))
-	observed.intent, observed.invalid = spec.Read(kube.Input)
-	observed.invalid = cloud.Join(observed.invalid, kube.endpointsErr)
+	observed.intent, observed.invalidErr = spec.Read(kube.Input)
+	observed.invalidErr = cloud.Join(observed.invalidErr, kube.endpointsErr)
 	if observed.actual.Balancer == nil && observed.assigned.Refused != nil {
 		return c.setEmptyDesiredState(ctx, observed) // a Service that may not use the requested load balancer keeps no resources
 	}
-	if err := c.resolve(ctx, observed, &state.certificates, listErr); err != nil {
+	if err := c.resolveDesiredState(ctx, observed, &state.certificates, listErr); err != nil {
 		return err
 	}
-	state.memory.DropResets(observed.desired.Balancer.Listeners)
-	observed.finishDesired()
+	state.retries.DropResets(observed.desired.Balancer.Listeners)
+	observed.setDepartingServices()
 	return c.readPorts(ctx, observed)
 }
 
@@ -166,7 +166,7 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 		return []step.Step{undo}, nil
 	}
 	steps, failure := c.planAll(r, observed)
-	if observed.closesFirst(steps) {
+	if observed.removesFloatingIPFirst(steps) {
 		return steps, failure
 	}
 	if probe := r.probe(observed); probe != nil {
@@ -175,8 +175,8 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 	if len(steps) > 0 || failure == nil {
 		return steps, failure
 	}
-	closing, members := observed.essentials()
-	steps, _ = r.attempts.runnable(observed, closing)
+	restrictions, members := observed.restrictionAndMemberSteps()
+	steps, _ = r.attempts.runnable(observed, restrictions)
 	if len(steps) == 0 {
 		steps, _ = r.attempts.runnable(observed, members)
 	}
@@ -185,9 +185,9 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 
 // planAll returns the steps of the full plan, except those that are backing off or depend on a failed step.
 func (c *Controller) planAll(r *reconcile, observed *observation) ([]step.Step, error) {
-	if !observed.plannable() {
-		return nil, observed.problem()
+	if !observed.canPlanFully() {
+		return nil, observed.blockingError()
 	}
-	steps, failure := r.attempts.runnable(observed, c.paceAdoption(r, observed, observed.steps()))
-	return steps, cloud.Join(failure, observed.problem())
+	steps, failure := r.attempts.runnable(observed, c.throttleAdoption(r, observed, observed.steps()))
+	return steps, cloud.Join(failure, observed.blockingError())
 }

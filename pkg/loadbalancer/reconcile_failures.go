@@ -22,7 +22,7 @@ import (
 )
 
 // handleStepFailure decides when a failed step is retried: in the next iteration, in the next reconcile, or after a backoff.
-func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *observation, s step.Step, err error) iterationResult {
+func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observed *observation, s step.Step, err error) iterationResult {
 	log := klog.FromContext(ctx)
 	log.V(2).Info("A step failed", "err", err)
 	state := r.state
@@ -34,7 +34,7 @@ func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *obs
 	}
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
-		return c.createFailed(log, r, s, err)
+		return c.handleCreateFailure(log, r, s, err)
 	case plan.StoreCertificate:
 		if !errors.Is(err, cloud.ErrAmbiguous) {
 			return nextIteration() // the next plan omits this certificate
@@ -46,66 +46,66 @@ func (c *Controller) stepFailed(ctx context.Context, r *reconcile, observed *obs
 				s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
 			return nextIteration()
 		}
-		if !observed.kube.leaving {
+		if !observed.kube.cleaningUp {
 			log.Error(err, "Cannot delete an old certificate from Barbican; will retry")
-			return r.holdBack(log, s, plan.ErrPostponed, retry.Lacking)
+			return r.backOff(log, s, plan.ErrPostponed, retry.Lacking)
 		}
 	case plan.SetMembers:
 		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
 			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())
 		}
 	}
-	return r.holdBack(log, s, err, retry.ScheduleOf(err))
+	return r.backOff(log, s, err, retry.ScheduleOf(err))
 }
 
 // handleCreateFailure chooses the backoff after a failed request to create a load balancer, since each retry could leak
 // resources. If the request got no response, it first waits to see whether the load balancer appears.
-func (c *Controller) createFailed(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
+func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
 	key := retry.Key(s)
-	failures, _ := r.state.memory.Failures(key)
+	failures, _ := r.state.retries.Failures(key)
 	unanswered := errors.Is(err, cloud.ErrAmbiguous)
-	lostAgain := unanswered && failures+r.attempts.replans[key] > 0
-	leavesPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
+	unansweredRetry := unanswered && failures+r.attempts.replans[key] > 0
+	mayLeakPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
 	isDown := assign.Served(r.state.service)
 	schedule := retry.ScheduleOf(err)
 	switch lacking := schedule == retry.Lacking; {
-	case leavesPort:
-		schedule = lostCreates
+	case mayLeakPort:
+		schedule = createBackoff
 	case isDown && lacking:
-		schedule = urgentBuilds
-	case isDown && (lostAgain || schedule == retry.Invalid):
-		schedule = urgentCreates
-	case lostAgain, lacking:
-		schedule = lostCreates
+		schedule = urgentReplaceBackoff
+	case isDown && (unansweredRetry || schedule == retry.Invalid):
+		schedule = urgentCreateBackoff
+	case unansweredRetry, lacking:
+		schedule = createBackoff
 	}
 	if !unanswered {
-		return r.holdBack(log, s, err, schedule)
+		return r.backOff(log, s, err, schedule)
 	}
 	return waitingFor(func(ctx context.Context) {
 		if err := c.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
 			log.Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
 		}
-		r.holdBack(log, s, err, schedule) // the backoff starts after the wait
+		r.backOff(log, s, err, schedule) // the backoff starts after the wait
 	})
 }
 
 // backOff excludes a failed step from later plans according to schedule. If stale state may have caused the failure, it
 // plans again with fresh lists instead.
-func (r *reconcile) holdBack(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
+func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
 	key := retry.Key(s)
-	refused := schedule != retry.Schedule{}
-	if !refused && r.attempts.replan(key, err) {
+	rejected := schedule != retry.Schedule{}
+	if !rejected && r.attempts.shouldReplan(key, err) {
 		r.since = time.Now()
 		return nextIteration()
 	}
 	if cloud.Text(err) != text.Message(err.Error()) { // events omit the request ID, which the cloud's operators need
 		log.Error(err, "The cloud refused a request")
 	}
-	r.state.memory.Hold(key, err, schedule)
-	if !refused {
-		r.attempts.outages++
+	r.state.retries.Hold(key, err, schedule)
+	if !rejected {
+		r.attempts.transientFailures++
 	}
-	if r.attempts.outages >= maxOutages {
+	if r.attempts.transientFailures >= maxTransientFailures {
 		return failed(err)
 	}
 	return nextIteration()

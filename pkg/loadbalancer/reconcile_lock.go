@@ -24,38 +24,38 @@ type lockRequest struct {
 }
 
 // balancerID returns the ID of the load balancer, or "" if the receiver is nil.
-func (t *lockRequest) balancerID() string {
-	if t == nil {
+func (l *lockRequest) balancerID() string {
+	if l == nil {
 		return ""
 	}
-	return t.balancer
+	return l.balancer
 }
 
 // enqueue requests the load balancer's lock for a Service. It returns the new request and the requests ahead of it.
-func (t *balancerLocks) enqueue(service, balancer string) (own *lockRequest, ahead []*lockRequest) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.byBalancer == nil {
-		t.byBalancer = map[string][]*lockRequest{}
+func (l *balancerLocks) enqueue(service, balancer string) (req *lockRequest, ahead []*lockRequest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byBalancer == nil {
+		l.byBalancer = map[string][]*lockRequest{}
 	}
-	own = &lockRequest{service: service, balancer: balancer, acquired: make(chan struct{})}
-	ahead = slices.Clone(t.byBalancer[balancer])
+	req = &lockRequest{service: service, balancer: balancer, acquired: make(chan struct{})}
+	ahead = slices.Clone(l.byBalancer[balancer])
 	if len(ahead) == 0 {
-		close(own.acquired)
+		close(req.acquired)
 	}
-	t.byBalancer[balancer] = append(t.byBalancer[balancer], own)
-	return own, ahead
+	l.byBalancer[balancer] = append(l.byBalancer[balancer], req)
+	return req, ahead
 }
 
-func (t *balancerLocks) release(own *lockRequest) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	at := slices.Index(t.byBalancer[own.balancer], own)
-	rest := slices.Delete(t.byBalancer[own.balancer], at, at+1)
-	t.byBalancer[own.balancer] = rest
+func (l *balancerLocks) release(req *lockRequest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at := slices.Index(l.byBalancer[req.balancer], req)
+	rest := slices.Delete(l.byBalancer[req.balancer], at, at+1)
+	l.byBalancer[req.balancer] = rest
 	switch {
 	case len(rest) == 0:
-		delete(t.byBalancer, own.balancer)
+		delete(l.byBalancer, req.balancer)
 	case at == 0:
 		close(rest[0].acquired)
 	}
@@ -63,7 +63,7 @@ func (t *balancerLocks) release(own *lockRequest) {
 
 // lockBalancer requests the lock of a load balancer, and returns a function that waits for it. It returns nil if the
 // lock was free, if id is empty, or if the reconcile already holds a lock.
-func (c *Controller) lockBalancer(r *reconcile, id string) wait {
+func (c *Controller) lockBalancer(r *reconcile, id string) waitFunc {
 	if r.lock != nil || id == "" {
 		return nil
 	}
@@ -74,12 +74,12 @@ func (c *Controller) lockBalancer(r *reconcile, id string) wait {
 	}
 	priority := r.request.priority
 	if spec.UsesPodMembers(r.state.service) {
-		priority = min(priority, forService) // the Service's pods may change during the wait
+		priority = min(priority, priorityService) // the Service's pods may change during the wait
 	}
 	for _, other := range ahead {
-		c.queue.raise(other.service, priority)
+		c.queue.raisePriority(other.service, priority)
 	}
-	return c.unlessEdited(r.state, func(ctx context.Context) {
+	return c.cancelOnEdit(r.state, func(ctx context.Context) {
 		select {
 		case <-r.lock.acquired:
 		case <-ctx.Done():

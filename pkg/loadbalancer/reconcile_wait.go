@@ -16,53 +16,53 @@ import (
 const (
 	// pendingTimeout is how long a load balancer may stay PENDING before the reconcile fails. Meanwhile the reconcile
 	// plans again every pendingRecheckPeriod, in case other steps can run.
-	waitLimit = 20 * time.Minute
-	waitSlice = time.Minute
+	pendingTimeout       = 20 * time.Minute
+	pendingRecheckPeriod = time.Minute
 	// editPollPeriod is how often a waiting reconcile checks whether its Service was edited.
-	editPeriod = 5 * time.Second
+	editPollPeriod = 5 * time.Second
 )
 
 // waitFunc blocks until a reconcile can continue or ctx is canceled. A reconcile returns it to the queue, which calls
 // it without holding a worker.
-type wait func(ctx context.Context)
+type waitFunc func(ctx context.Context)
 
 // waitState tracks a reconcile's waits outside a job, such as for a load balancer that was already in a PENDING state.
-type pending struct {
+type waitState struct {
 	// since is when the reconcile began to wait for the pending load balancer. It is reset when a job starts.
 	since time.Time
 	// err is the error from the last wait, if that wait failed.
 	err error
 	// These flags make waitForEarlierCreate and waitForDeleteEvent wait at most once per reconcile.
-	awaitedCreate, awaitedHandler bool
+	awaitedCreate, awaitedDeleteEvent bool
 }
 
 // stuckError means that a load balancer has stayed PENDING for longer than pendingTimeout.
 type stuckError struct{ id string }
 
 func (e stuckError) Error() string {
-	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, waitLimit)
+	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, pendingTimeout)
 }
 
 // pendingBalancerID returns the ID of a load balancer that must leave its PENDING state before the steps can run or,
 // without steps, before the reconcile can finish. It returns "" if no wait is needed. Removing the floating IP of an
 // internal Service never waits.
-func (observed *observation) busyBalancer(steps []step.Step) string {
-	if observed.closesFirst(steps) {
+func (observed *observation) pendingBalancerID(steps []step.Step) string {
+	if observed.removesFloatingIPFirst(steps) {
 		return ""
 	}
 	b := observed.actual.Balancer
-	target := observed.targetOf(steps)
+	target := observed.targetBalancerID(steps)
 	removed := len(steps) == 0 && observed.desired.Gone
-	for _, former := range lists.Pointers(observed.actual.Former) {
-		mayFreeAddress := removed && former.Provisioning == tree.PendingDelete
-		if former.ID == target || mayFreeAddress {
-			b = former
+	for _, previous := range lists.Pointers(observed.actual.Former) {
+		mayFreeAddress := removed && previous.Provisioning == tree.PendingDelete
+		if previous.ID == target || mayFreeAddress {
+			b = previous
 		}
 	}
 	switch {
 	case b != nil && b.Provisioning.Pending():
 		return b.ID
-	case observed.parts.Pending > 0 && !observed.desired.Gone:
+	case observed.children.Pending > 0 && !observed.desired.Gone:
 		return observed.balancerID()
 	}
 	return ""
@@ -76,17 +76,17 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 		return failed(pending.err)
 	case pending.since.IsZero():
 		pending.since = time.Now()
-	case time.Since(pending.since) >= waitLimit:
+	case time.Since(pending.since) >= pendingTimeout:
 		return failed(stuckError{id})
 	}
 	c.unlockBalancer(r)
-	if id == observed.balancerID() && observed.parts.Pending > 0 {
-		return waitingFor(c.unlessEdited(r.state, func(ctx context.Context) {
+	if id == observed.balancerID() && observed.children.Pending > 0 {
+		return waitingFor(c.cancelOnEdit(r.state, func(ctx context.Context) {
 			c.inventory.AwaitParts(ctx, observed.actual.Balancer, pending.since)
 		}))
 	}
-	return waitingFor(c.unlessEdited(r.state, func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, waitSlice)
+	return waitingFor(c.cancelOnEdit(r.state, func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, pendingRecheckPeriod)
 		defer cancel()
 		_, err := c.inventory.AwaitSince(ctx, id, inventory.Unknown, pending.since)
 		if ctx.Err() == nil {
@@ -97,16 +97,16 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 }
 
 // cancelOnEdit wraps w so that it also returns when the Service is edited, because the new plan may not have to wait.
-func (c *Controller) unlessEdited(state *serviceState, w wait) wait {
-	if !c.services.recent().wants(state.service) {
+func (c *Controller) cancelOnEdit(state *serviceState, w waitFunc) waitFunc {
+	if !c.services.recent().needsBalancer(state.service) {
 		return w
 	}
-	isEdited := state.editCheck()
+	isEdited := state.newEditDetector()
 	return func(ctx context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
 		var watching sync.WaitGroup
 		watching.Go(func() {
-			for poll.Sleep(ctx, editPeriod) == nil {
+			for poll.Sleep(ctx, editPollPeriod) == nil {
 				if isEdited(c.services.recent()) {
 					cancel()
 				}

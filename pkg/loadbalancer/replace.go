@@ -33,10 +33,10 @@ const (
 	maxStandbyOfKind, maxStandby = 3, 6
 	// maxAddressRejections is how often Octavia may reject a request for the previous private address before the
 	// controller stops trying to restore that address.
-	maxRefusals = 3
+	maxAddressRejections = 3
 	// childResourcePollInterval is the minimum time between two checks of a replacement that is ACTIVE while some of its
 	// child resources are not.
-	partsPeriod = 3 * time.Second
+	childResourcePollInterval = 3 * time.Second
 )
 
 // replacer fails over and replaces load balancers as package repair decides. A reconcile never waits for a standby load
@@ -45,7 +45,7 @@ type replacer struct {
 	inventory *inventory.Inventory
 	queue     *queue
 	events    *telemetry.DedupRecorder
-	limiter   *buildLimiter
+	limiter   *createLimiter
 
 	// awaited has the key "<Service> <load balancer ID>" for each running goroutine of requeueWhenNotPending.
 	awaited sync.Map
@@ -63,75 +63,75 @@ type repairJob struct {
 
 // trackAttempt records the progress of the current replacement attempt in the Service's history and in the limiter. It
 // reports whether the attempt has failed.
-func (p *replacer) review(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
-	a, history := &observed.repair, &r.state.builds
+func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
+	a, history := &observed.repair, &r.state.replacements
 	for _, b := range observed.assigned.Standby {
-		p.wakeWhenSettled(ctx, keyOf(observed.kube.Service), b)
+		p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
 		if b.Provisioning == tree.PendingCreate {
-			p.limiter.sawPending(b.ID)
+			p.limiter.recordPending(b.ID)
 		}
 	}
-	if a.Reason == repair.NothingToDo && a.unchecked == nil && !observed.awaitsBalancer() {
+	if a.Reason == repair.NothingToDo && a.assessErr == nil && !observed.awaitsBalancer() {
 		history.forgetFailures()
 	}
-	if b := observed.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.rejected, b.Origin().Replaces) {
+	if b := observed.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.failedIDs, b.Origin().Replaces) {
 		// b is the working replacement of a load balancer that failed to start.
-		history.rejected = nil
-		p.limiter.succeeded(kindOf(b))
+		history.failedIDs = nil
+		p.limiter.recordSuccess(kindOf(b))
 	}
-	if !a.leads {
+	if !a.isLeader {
 		return false
 	}
-	if b := observed.failedCreate(history); b != nil {
-		history.reject(b.ID, observed.project)
+	if b := observed.unrecordedFailedCreate(history); b != nil {
+		history.addFailedID(b.ID, observed.projectBalancers)
 		history.fail(errNotStarted, a.replacement.requested, true)
-		p.limiter.failed(keyOf(observed.kube.Service), kindOf(b))
+		p.limiter.recordFailure(keyOf(observed.kube.Service), kindOf(b))
 		return true
 	}
 	if a.evidence.Replacement == repair.Ready {
-		history.passed = time.Now()
+		history.lastReady = time.Now()
 	}
 	if a.candidate == nil {
 		return false
 	}
-	if history.watch(a) {
-		p.limiter.succeeded(kindOf(a.candidate))
+	if history.observeCandidate(a) {
+		p.limiter.recordSuccess(kindOf(a.candidate))
 	}
-	if err := a.defect(history); err != nil {
-		p.fail(r, a, err)
+	if err := a.candidateFailure(history); err != nil {
+		p.failAttempt(r, a, err)
 		return true
 	}
-	if a.lacks == "" {
-		r.repeatAfter(a.warmUpLeft(history))
+	if a.missing == "" {
+		r.requeueAfter(a.warmUpLeft(history))
 	} else if a.candidate.Provisioning == tree.Active && len(a.candidate.Unsettled()) > 0 {
-		r.repeatAfter(max(partsPeriod, time.Since(history.changed)/2))
+		r.requeueAfter(max(childResourcePollInterval, time.Since(history.changed)/2))
 	}
 	return false
 }
 
 // unrecordedFailedCreate returns a load balancer of the Service that went to ERROR during its creation and is not yet
 // recorded in the history, or nil.
-func (observed *observation) failedCreate(history *buildHistory) *tree.Balancer {
+func (observed *observation) unrecordedFailedCreate(history *replacementHistory) *tree.Balancer {
 	failed := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
 		return b.Provisioning == tree.Failed && b.Origin().Replaces == observed.balancerID()
 	})
 	if observed.repair.evidence.State == repair.NeverStarted {
 		failed = append(failed, observed.actual.Balancer)
 	}
-	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.rejected, b.ID) })
+	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.failedIDs, b.ID) })
 }
 
 // failAttempt records that the replacement attempt has failed. The next iteration deletes the new load balancer.
-func (p *replacer) fail(r *reconcile, a *assessment, err error) {
-	r.state.builds.fail(err, a.replacement.requested, !a.hasStarted())
-	p.limiter.failed(keyOf(r.state.service), kindOf(&a.replacement.balancer))
-	if a.hasStarted() {
-		r.state.builds.reject(a.candidate.ID, a.replacement.sharers[0].project)
+func (p *replacer) failAttempt(r *reconcile, a *assessment, err error) {
+	r.state.replacements.fail(err, a.replacement.requested, !a.candidateCreated())
+	p.limiter.recordFailure(keyOf(r.state.service), kindOf(&a.replacement.balancer))
+	if a.candidateCreated() {
+		r.state.replacements.addFailedID(a.candidate.ID, a.replacement.services[0].projectBalancers)
 	}
 }
 
 // requeueWhenNotPending waits in the background until b leaves its PENDING state, and then enqueues the Service.
-func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.Balancer) {
+func (p *replacer) requeueWhenNotPending(ctx context.Context, service string, b *tree.Balancer) {
 	if !b.Provisioning.Pending() {
 		return
 	}
@@ -139,46 +139,46 @@ func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.
 		return
 	}
 	p.waits.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, waitLimit)
+		ctx, cancel := context.WithTimeout(ctx, pendingTimeout)
 		defer cancel()
 		_, err := p.inventory.Await(ctx, b.ID, inventory.Unknown)
 		if p.awaited.Delete(service + " " + b.ID); err == nil {
-			p.queue.add(service, forService, 0)
+			p.queue.add(service, priorityService, 0)
 		}
 	})
 }
 
 // nextJob returns the next job of a failover or replacement, or nil if there is nothing to do now. failure is the error
 // that blocks the Service's regular steps, if any.
-func (p *replacer) next(r *reconcile, observed *observation, failure error) *repairJob {
+func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *repairJob {
 	a := &observed.repair
-	if job := cmp.Or(p.deleteUnused(r, observed), p.useQuotaOfTrial(r, observed, failure)); job != nil {
+	if job := cmp.Or(p.deleteUnusedStandby(r, observed), p.useQuotaOfTrial(r, observed, failure)); job != nil {
 		return job
 	}
-	if job := p.prepare(r, observed); job != nil || !a.leads {
+	if job := p.configureCandidate(r, observed); job != nil || !a.isLeader {
 		return job
 	}
 	locked := observed.actual.Balancer.Provisioning.Pending()
 	switch {
-	case a.givesUpAddress(&r.state.builds) && !locked:
-		return p.runnable(r, observed, a.giveUpAddress())
-	case a.Action == repair.Build && p.mayBuild(r, observed):
-		return &repairJob{observed: observed.with(nil), steps: []step.Step{a.build(&r.state.builds)}, noWait: true}
-	case a.Action == repair.Move:
-		return p.runnable(r, observed, a.move()...)
+	case a.shouldAbandonRestore(&r.state.replacements) && !locked:
+		return p.jobUnlessBackingOff(r, observed, a.abandonRestoreStep())
+	case a.Action == repair.PrepareReplacement && p.mayCreate(r, observed):
+		return &repairJob{observed: observed.withBalancer(nil), steps: []step.Step{a.createStep(&r.state.replacements)}, noWait: true}
+	case a.Action == repair.MoveFloatingIP:
+		return p.jobUnlessBackingOff(r, observed, a.takeoverSteps()...)
 	case a.Action == repair.FailOver && !locked:
 		return &repairJob{observed: observed, steps: a.steps()}
 	case a.Action == repair.Recreate && !locked:
-		return p.recreate(r, observed)
+		return p.recreateJob(r, observed)
 	}
 	return nil
 }
 
 // jobUnlessBackingOff returns a job with the given steps. If one of them is backing off after a failure, it adds a
 // warning and returns nil.
-func (p *replacer) runnable(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
+func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
 	for _, s := range steps {
-		if err := r.attempts.held(observed, s); err != nil {
+		if err := r.attempts.checkBackoff(observed, s); err != nil {
 			observed.warnOfReplacement(err)
 			return nil
 		}
@@ -188,18 +188,18 @@ func (p *replacer) runnable(r *reconcile, observed *observation, steps ...step.S
 
 // deleteUnusedStandby returns a job that deletes a standby load balancer that is no longer needed, or nil. If the standby
 // has floating IPs, it first returns a job that moves them to the serving load balancer.
-func (p *replacer) deleteUnused(r *reconcile, observed *observation) *repairJob {
+func (p *replacer) deleteUnusedStandby(r *reconcile, observed *observation) *repairJob {
 	for _, b := range observed.unusedStandby() {
 		if moves := observed.moveFloatingIPs(b, observed.actual.Balancer); len(moves) > 0 {
-			return p.runnable(r, observed, moves...)
+			return p.jobUnlessBackingOff(r, observed, moves...)
 		}
-		drop := deleteStandby(b)
-		held := r.state.memory.StepHeld(drop)
-		if tries, _ := r.state.memory.Failures(retry.Key(drop)); tries > 1 {
+		deleteStep := deleteStandby(b)
+		backoffErr := r.state.retries.StepHeld(deleteStep)
+		if tries, _ := r.state.retries.Failures(retry.Key(deleteStep)); tries > 1 {
 			observed.warnOfReplacement(fmt.Errorf("load balancer %s is unused, and Octavia fails to delete it", b.ID))
 		}
-		if held == nil && !b.Provisioning.Pending() {
-			return &repairJob{observed: observed.with(b), steps: []step.Step{drop}, noWait: true}
+		if backoffErr == nil && !b.Provisioning.Pending() {
+			return &repairJob{observed: observed.withBalancer(b), steps: []step.Step{deleteStep}, noWait: true}
 		}
 	}
 	return nil
@@ -213,46 +213,46 @@ func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure 
 	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.steps()) {
 		return nil
 	}
-	bare := observed.desired
-	bare.Balancer.Listeners = nil
-	drop := deleteStandby(trial)
-	if r.state.memory.StepHeld(drop) != nil {
+	withoutListeners := observed.desired
+	withoutListeners.Balancer.Listeners = nil
+	deleteStep := deleteStandby(trial)
+	if r.state.retries.StepHeld(deleteStep) != nil {
 		return nil
 	}
-	return &repairJob{observed: observed.with(trial), steps: []step.Step{drop, plan.CreateReplacement(bare, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
+	return &repairJob{observed: observed.withBalancer(trial), steps: []step.Step{deleteStep, plan.CreateReplacement(withoutListeners, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
 }
 
 // configureCandidate returns a job that adds the Service's child resources to the replacement load balancer, or nil.
-func (p *replacer) prepare(r *reconcile, observed *observation) *repairJob {
+func (p *replacer) configureCandidate(r *reconcile, observed *observation) *repairJob {
 	a := &observed.repair
 	if !observed.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
 		return nil
 	}
-	on := a.onCandidate(observed)
-	steps, failure := r.attempts.runnable(on, plan.Prepare(on.desired, on.actual))
-	refused := failure != nil && !isOutage(failure)
+	onCandidate := a.observationOnCandidate(observed)
+	steps, failure := r.attempts.runnable(onCandidate, plan.Prepare(onCandidate.desired, onCandidate.actual))
+	rejected := failure != nil && !isOutage(failure)
 	switch {
 	case len(steps) > 0 && spec.UsesPodMembers(observed.kube.Service):
 		// Apply one step at a time, so that a member update on the serving load balancer waits for at most one write.
-		return &repairJob{observed: on, steps: steps[:1]}
+		return &repairJob{observed: onCandidate, steps: steps[:1]}
 	case len(steps) > 0:
-		return &repairJob{observed: on, steps: steps}
-	case refused && a.leads && plan.ReplacementLacks(on.desired, on.actual, a.replacement.inEffect) != "":
-		p.fail(r, a, failure)
-		r.repeatAfter(debounce)
-	case refused:
+		return &repairJob{observed: onCandidate, steps: steps}
+	case rejected && a.isLeader && plan.ReplacementLacks(onCandidate.desired, onCandidate.actual, a.replacement.inEffect) != "":
+		p.failAttempt(r, a, failure)
+		r.requeueAfter(debounce)
+	case rejected:
 		observed.warnOfReplacement(failure)
 	}
 	return nil
 }
 
 // mayCreate reports whether the backoff and the limits allow the Service to create a replacement now.
-func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
-	a, history := &observed.repair, &r.state.builds
+func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
+	a, history := &observed.repair, &r.state.replacements
 	restores := a.restoresAddress(history)
 	if a.candidate != nil {
 		left := stalledAfter - time.Since(history.began)
-		if r.repeatAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
+		if r.requeueAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
 			return false
 		}
 	}
@@ -270,8 +270,8 @@ func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
 	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
-	if wait := history.untilNext(a.buildSchedule(history), pause); wait > 0 {
-		r.repeatAfter(wait)
+	if wait := history.untilNext(a.backoffSchedule(history), pause); wait > 0 {
+		r.requeueAfter(wait)
 		return false
 	}
 	if neverStarted && assign.Served(service) {
@@ -279,56 +279,56 @@ func (p *replacer) mayBuild(r *reconcile, observed *observation) bool {
 		return true
 	}
 	kind := kindOf(&a.replacement.balancer)
-	building := lists.Filter(observed.project, func(b *tree.Balancer) bool {
+	pending := lists.Filter(observed.projectBalancers, func(b *tree.Balancer) bool {
 		if b.Provisioning != tree.PendingCreate || kindOf(b) != kind {
 			return false
 		}
 		replaces := b.Origin().Replaces
 		return replaces != "" && replaces != observed.balancerID() && observed.kube.Cluster.Marked(b.Tags, b.Description)
 	})
-	return p.limiter.allow(keyOf(service), kind, lists.Map(building, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.Build && !restores)
+	return p.limiter.allow(keyOf(service), kind, lists.Map(pending, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.PrepareReplacement && !restores)
 }
 
 // backoffSchedule returns the backoff between attempts to create a replacement, which depends on the urgency.
-func (a *assessment) buildSchedule(history *buildHistory) retry.Schedule {
+func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule {
 	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
 	switch {
-	case !assign.Served(a.replacement.sharers[0].kube.Service):
-		return firstBuilds
+	case !assign.Served(a.replacement.services[0].kube.Service):
+		return neverServedBackoff
 	case history.notCreated && (a.evidence.MayBeDown() || awaitsQuota):
-		return urgentBuilds
+		return urgentReplaceBackoff
 	default:
-		return repairBuilds
+		return repairReplaceBackoff
 	}
 }
 
 // atStandbyLimit reports whether a replacement is needed but the Service already has too many standby load balancers.
 func (a *assessment) atStandbyLimit() bool {
-	if a.Action != repair.Build || a.hasStarted() {
+	if a.Action != repair.PrepareReplacement || a.candidateCreated() {
 		return false
 	}
-	all, kind := a.replacement.sharers[0].assigned.Standby, kindOf(&a.replacement.balancer)
+	all, kind := a.replacement.services[0].assigned.Standby, kindOf(&a.replacement.balancer)
 	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
 	return len(ofKind) >= maxStandbyOfKind || len(all) >= maxStandby
 }
 
-// recreate returns the job that deletes the load balancer and creates another at its addresses, or nil.
-func (p *replacer) recreate(r *reconcile, observed *observation) *repairJob {
-	if observed.repair.candidate == nil && !p.mayBuild(r, observed) {
+// recreateJob returns the job that deletes the load balancer and creates another at its addresses, or nil.
+func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
+	if observed.repair.candidate == nil && !p.mayCreate(r, observed) {
 		return nil
 	}
-	job := p.runnable(r, observed, observed.repair.recreate()...)
+	job := p.jobUnlessBackingOff(r, observed, observed.repair.recreateSteps()...)
 	if job != nil {
-		p.limiter.vacate(keyOf(observed.kube.Service))
+		p.limiter.reserveFreedAddress(keyOf(observed.kube.Service))
 	}
 	return job
 }
 
 // recordResult records the outcome of a repairJob. It returns true if a step failed and the caller does not need to
 // handle the failure.
-func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (handled bool) {
+func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
-		p.noteDone(r, job, s)
+		p.recordCompletedStep(r, job, s)
 	}
 	a := &job.observed.repair
 	switch result.Failed.(type) {
@@ -336,16 +336,16 @@ func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (hand
 		// The next repair decision will choose an action other than a failover.
 		return true
 	case plan.CreateLoadBalancer:
-		p.limiter.requested(keyOf(r.state.service))
-		if a.Action != repair.Build {
+		p.limiter.recordCreateCall(keyOf(r.state.service))
+		if a.Action != repair.PrepareReplacement {
 			// The old load balancer is already deleted, so the create is retried in the same way as for a new Service.
 			return false
 		}
-		p.noteRefusal(r, a, errors.Unwrap(result.Err))
+		p.recordCreateFailure(r, a, errors.Unwrap(result.Err))
 		return true
 	case plan.MoveFloatingIP:
-		if a.Action == repair.Move && errors.Is(result.Err, cloud.ErrInvalid) {
-			p.fail(r, a, result.Err)
+		if a.Action == repair.MoveFloatingIP && errors.Is(result.Err, cloud.ErrInvalid) {
+			p.failAttempt(r, a, result.Err)
 			return true
 		}
 	}
@@ -353,44 +353,44 @@ func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (hand
 }
 
 // recordCreateFailure records that the API call to create a replacement has failed.
-func (p *replacer) noteRefusal(r *reconcile, a *assessment, err error) {
-	history, policy := &r.state.builds, a.replacement.balancer.VIPQoSPolicyID
-	refused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
+func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
+	history, policy := &r.state.replacements, a.replacement.balancer.VIPQoSPolicyID
+	rejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
 	switch {
 	// If the project cannot read the QoS policy, Octavia's error message contains the policy's ID.
 	case policy != "" && strings.Contains(err.Error(), policy):
-		history.refusedPolicy = policy
-	case refused && a.Reason == repair.RestoreAddress:
-		history.refusals++
+		history.rejectedQoSPolicy = policy
+	case rejected && a.Reason == repair.RestoreAddress:
+		history.addressRejections++
 	case errors.Is(err, cloud.ErrQuota) && a.evidence.State == repair.Broken:
-		p.limiter.lackedQuota(keyOf(r.state.service))
+		p.limiter.recordQuotaExceeded(keyOf(r.state.service))
 	}
 	history.begin(time.Now(), a.replacement.requested)
-	p.fail(r, a, err)
+	p.failAttempt(r, a, err)
 }
 
-func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
+func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 	observed, a, state := job.observed, &job.observed.repair, r.state
 	switch s := s.(type) {
 	case plan.FailoverLoadBalancer:
 		r.forgetFailedSteps()
 	case plan.CreateLoadBalancer:
-		p.limiter.requested(keyOf(state.service))
-		state.builds.begin(job.began, a.evidence.Requested)
-		if state.builds.refusals = 0; a.Action == repair.Recreate {
+		p.limiter.recordCreateCall(keyOf(state.service))
+		state.replacements.begin(job.began, a.evidence.Requested)
+		if state.replacements.addressRejections = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()
 			p.recordReplaced(state, a, "a new load balancer with the same address")
 		}
 	case plan.MoveFloatingIP:
-		if a.Action == repair.Move {
+		if a.Action == repair.MoveFloatingIP {
 			r.forgetFailedSteps()
 			p.recordReplaced(state, a, a.candidate.ID)
 		}
 	case plan.DeleteLoadBalancer:
 		// Back off although Octavia accepted the call: the deletion can still fail and leave the load balancer in ERROR.
-		state.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking)
+		state.retries.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking)
 		if a.replacement != nil && observed.actual.Balancer.HasVIP(a.replacement.old.Origin().Restores) {
-			p.limiter.vacate(keyOf(state.service))
+			p.limiter.reserveFreedAddress(keyOf(state.service))
 		}
 	case plan.UpdateLoadBalancer:
 		b := a.replacement.old
@@ -401,11 +401,11 @@ func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
 
 func (p *replacer) recordReplaced(state *serviceState, a *assessment, by string) {
 	if old := a.replacement.old; a.evidence.State != repair.NeverStarted {
-		state.builds.forgetFailures()
-		p.events.Event(state.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.because()))
+		state.replacements.forgetFailures()
+		p.events.Event(state.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.reasonText()))
 	}
 	if old := a.replacement.old; old.VIPQoSPolicyID != a.replacement.balancer.VIPQoSPolicyID {
-		state.builds.refusedPolicy = ""
+		state.replacements.rejectedQoSPolicy = ""
 		p.events.Event(state.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
 			"The replacement of load balancer %s does not have its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
 			old.ID, old.VIPQoSPolicyID, text.Commandf("openstack loadbalancer set --vip-qos-policy-id %s %s", old.VIPQoSPolicyID, old.Name)))

@@ -24,25 +24,25 @@ import (
 // assessment is the decision whether to keep, fail over or replace a load balancer, together with the evidence for it.
 // The zero value keeps the load balancer.
 type assessment struct {
-	repair.Verdict
+	repair.Decision
 	evidence repair.Evidence
 	// replacement describes the load balancer that would replace the current one. It is nil if no decision was needed, or
 	// if the assessment failed with assessErr.
 	replacement *replacementSpec
-	unchecked   error
+	assessErr   error
 	// isLeader is true if this Service creates and deletes the load balancers during a replacement. The other Services
 	// that share the load balancer only add their own child resources.
-	leads bool
+	isLeader bool
 	// candidate is the new load balancer that is being prepared to take over, or nil.
 	// missing describes the configuration that the candidate still needs, and is empty when it is complete.
 	// guestTimedOut is true if a guest Service has to add that configuration and has not done so within guestTimeout.
-	candidate   *tree.Balancer
-	lacks       string
-	guestIsLate bool
+	candidate     *tree.Balancer
+	missing       string
+	guestTimedOut bool
 	// failingPort is a port that blocks the takeover because all its members fail the candidate's health check, or nil.
 	failingPort *tree.Key
 	// deferredRequest is the assessment of a user-requested replacement that waits until this repair is done, or nil.
-	openRequest *assessment
+	deferredRequest *assessment
 }
 
 // assess decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes no
@@ -52,52 +52,52 @@ func (c *Controller) assess(ctx context.Context, state *serviceState, observed *
 	if b == nil || b.Provisioning == tree.PendingDelete {
 		return
 	}
-	if observed.parts.Failed && observed.ours() {
+	if observed.children.Failed && observed.managedByCluster() {
 		// Start reading the statistics now, so that health.GracePeriod counts from the first failure.
 		c.readTraffic(ctx, b, false)
 	}
-	inProgress := len(observed.assigned.Standby) > 0 || isDisplaced(b)
+	inProgress := len(observed.assigned.Standby) > 0 || hasTemporaryVIP(b)
 	wanted := observed.health.Broken || observed.requestsReplacement() || inProgress
-	if wanted && observed.ours() {
+	if wanted && observed.managedByCluster() {
 		var err error
-		if observed.repair, err = c.assessSharers(ctx, state, observed); err != nil {
-			observed.repair = assessment{unchecked: err}
+		if observed.repair, err = c.assessForAllServices(ctx, state, observed); err != nil {
+			observed.repair = assessment{assessErr: err}
 		}
-		observed.keepRulesOfCandidate()
+		observed.addSecurityRulesForCandidate()
 	}
-	observed.explainRepair(&state.builds)
+	observed.explainRepair(&state.replacements)
 }
 
-func (c *Controller) assessSharers(ctx context.Context, state *serviceState, observed *observation) (assessment, error) {
-	all, err := c.observeSharers(ctx, observed)
+func (c *Controller) assessForAllServices(ctx context.Context, state *serviceState, observed *observation) (assessment, error) {
+	all, err := c.observeSharingServices(ctx, observed)
 	if err != nil || len(all) == 0 {
 		return assessment{}, err
 	}
-	same, err := c.decide(ctx, state, observed, all, false)
+	autoRepair, err := c.decide(ctx, state, observed, all, false)
 	if err != nil || !all[0].requestsReplacement() {
-		return same, err
+		return autoRepair, err
 	}
-	asked, err := c.decide(ctx, state, observed, all, true)
-	if repairGoesFirst(&same, &asked, &state.builds) {
-		asked.unchecked = err
-		same.openRequest = &asked
-		return same, nil
+	userRequest, err := c.decide(ctx, state, observed, all, true)
+	if repairGoesFirst(&autoRepair, &userRequest, &state.replacements) {
+		userRequest.assessErr = err
+		autoRepair.deferredRequest = &userRequest
+		return autoRepair, nil
 	}
-	return asked, err
+	return userRequest, err
 }
 
 // repairGoesFirst reports whether a repair with the old settings runs now, rather than a user-requested replacement with
 // the new settings. Either of them may keep failing, so neither is allowed to block the other.
-func repairGoesFirst(same, asked *assessment, history *buildHistory) bool {
+func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHistory) bool {
 	switch {
-	case !same.canProceed():
+	case !autoRepair.canProceed():
 		return false
-	case !asked.canProceed():
+	case !userRequest.canProceed():
 		return true
-	case asked.hasStarted(), same.hasStarted():
-		return !asked.hasStarted()
+	case userRequest.candidateCreated(), autoRepair.candidateCreated():
+		return !userRequest.candidateCreated()
 	default:
-		return !history.isTurnOfRequest()
+		return !history.prefersRequested()
 	}
 }
 
@@ -105,43 +105,43 @@ func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.at
 
 // decide collects the evidence about the load balancer and passes it to repair.Decide. It assesses a user-requested
 // replacement if requested is true, and otherwise an automatic repair.
-func (c *Controller) decide(ctx context.Context, state *serviceState, observed *observation, all sharers, requested bool) (assessment, error) {
+func (c *Controller) decide(ctx context.Context, state *serviceState, observed *observation, all sharingServices, requested bool) (assessment, error) {
 	rs, err := c.newReplacementSpec(ctx, all, observed.health.InEffect, requested)
 	if err != nil {
 		return assessment{}, err
 	}
-	a := assessment{replacement: rs, leads: all[0] == observed}
-	b, e, history := observed.actual.Balancer, &a.evidence, &state.builds
-	*e = repair.Evidence{Requested: requested, Displaced: isDisplaced(b), Disabled: c.options.Config.DisableAutoReplace, Movable: rs.movable()}
+	a := assessment{replacement: rs, isLeader: all[0] == observed}
+	b, e, history := observed.actual.Balancer, &a.evidence, &state.replacements
+	*e = repair.Evidence{Requested: requested, HasTemporaryVIP: hasTemporaryVIP(b), AutoReplaceDisabled: c.options.Config.DisableAutoReplace, AddressMovable: rs.reachedOnlyByFloatingIP()}
 	a.findCandidate(observed, history)
 	switch {
 	case all.neverStarted():
 		e.State = repair.NeverStarted
 	case observed.health.Broken:
 		e.State = repair.Broken
-		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.lacks == "" || a.guestIsLate)
-		e.Outdated = len(all.leaving()) > 0 || slices.ContainsFunc(all, observed.isOutdatedFor)
+		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.missing == "" || a.guestTimedOut)
+		e.Outdated = len(all.departingServices()) > 0 || slices.ContainsFunc(all, observed.isOutdatedFor)
 		e.Offline = !b.Serves()
-		e.NoMembers = all.haveLostMembers(observed.health.InEffect)
+		e.OnlyStaleMembers = all.haveOnlyStaleMembers(observed.health.InEffect)
 		e.CanFailOver = observed.health.CanFailOver && b.Provider != tree.OVN
-		e.Untested = hasMonitor(b) && history.needsTest()
+		e.NewAmphoraeUntested = hasMonitor(b) && history.needsTest()
 	}
-	if a.guestIsLate && e.ServesNobody() {
-		a.lacks = ""
+	if a.guestTimedOut && e.ServesNobody() {
+		a.missing = ""
 	}
-	if b.VIPQoSPolicyID == history.refusedPolicy {
+	if b.VIPQoSPolicyID == history.rejectedQoSPolicy {
 		rs.balancer.VIPQoSPolicyID = ""
 	}
-	rs.harm = cmp.Or(rs.harm, a.harmToClients())
-	e.Unsafe = rs.harm != nil
-	if err := c.checkCandidate(ctx, &a, history); err != nil {
+	rs.unsafeErr = cmp.Or(rs.unsafeErr, a.checkClientImpact())
+	e.Unsafe = rs.unsafeErr != nil
+	if err := c.checkCandidateHealth(ctx, &a, history); err != nil {
 		return assessment{}, err
 	}
 	e.Replacement = a.progress(history)
-	a.Verdict = repair.Decide(*e)
+	a.Decision = repair.Decide(*e)
 	if a.Action == repair.Keep {
 		// An invalid guest Service would block a user-requested replacement, so the message must not suggest one.
-		rs.harm = cmp.Or(rs.harm, rs.invalidGuests.err)
+		rs.unsafeErr = cmp.Or(rs.unsafeErr, rs.invalidGuests.err)
 	}
 	if a.Action == repair.Keep || e.State == repair.NeverStarted {
 		a.candidate = nil
@@ -150,16 +150,16 @@ func (c *Controller) decide(ctx context.Context, state *serviceState, observed *
 }
 
 // checkClientImpact returns an error if a replacement would disrupt the current clients of the old load balancer.
-func (a *assessment) harmToClients() error {
+func (a *assessment) checkClientImpact() error {
 	rs, e := a.replacement, &a.evidence
-	harm := rs.invalidGuests.veto(e.Requested, e.ServesNobody())
+	err := rs.invalidGuests.blockingError(e.Requested, e.ServesNobody())
 	if !e.ServesNobody() {
-		harm = cmp.Or(harm, rs.sharers.checkLeaving())
+		err = cmp.Or(err, rs.services.checkDepartingServices())
 	}
-	if e.Requested && e.ServesAsAsked() && rs.automaticAddress != "" {
-		harm = cmp.Or(harm, fmt.Errorf("the address %s would change, because %s", rs.automaticAddress, assignsAutomatically))
+	if e.Requested && e.WorksAsDesired() && rs.slaacAddress != "" {
+		err = cmp.Or(err, fmt.Errorf("the address %s would change, because %s", rs.slaacAddress, slaacExplanation))
 	}
-	return harm
+	return err
 }
 
 func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bool) repair.Traffic {
@@ -175,7 +175,7 @@ func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree
 
 // managedByCluster reports whether the Service owns the load balancer or the load balancer has this cluster's tag. The
 // controller repairs only such load balancers. For any other, plan.Check refers the user to its owner.
-func (observed *observation) ours() bool {
+func (observed *observation) managedByCluster() bool {
 	b := observed.actual.Balancer
 	return observed.actual.Owned || observed.kube.Cluster.Marked(b.Tags, b.Description)
 }
@@ -184,41 +184,41 @@ func (observed *observation) ours() bool {
 // fulfilled yet.
 func (observed *observation) requestsReplacement() bool {
 	b := observed.actual.Balancer
-	arriving := b.Provisioning == tree.PendingCreate || observed.kube.Cluster.Awaits(b.Tags)
-	return observed.actual.Owned && !arriving && observed.intent.HasOpenRequest(b)
+	inCreationOrHandover := b.Provisioning == tree.PendingCreate || observed.kube.Cluster.Awaits(b.Tags)
+	return observed.actual.Owned && !inCreationOrHandover && observed.intent.HasOpenRequest(b)
 }
 
 // hasTemporaryVIP reports whether b has replaced another load balancer and still has to get its private address back.
-func isDisplaced(b *tree.Balancer) bool {
+func hasTemporaryVIP(b *tree.Balancer) bool {
 	address := b.Origin().Restores
 	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
 }
 
 // isOutdatedFor reports whether the configuration that the load balancer actually runs is missing something that the
 // given Service needs.
-func (observed *observation) isOutdatedFor(one *observation) bool {
-	served := one.actual
-	if observed.health.Unresponsive || observed.parts.Failed {
+func (observed *observation) isOutdatedFor(service *observation) bool {
+	served := service.actual
+	if observed.health.Unresponsive || observed.children.Failed {
 		served.Balancer = observed.health.InEffect
 	}
-	return one.invalid == nil && plan.Lacks(one.desired, served) != ""
+	return service.invalidErr == nil && plan.Lacks(service.desired, served) != ""
 }
 
 // neverStarted reports whether the load balancer is in ERROR, and cannot have had a client: Octavia has created none of
 // its listeners, or no Service has had an address.
-func (all sharers) neverStarted() bool {
+func (all sharingServices) neverStarted() bool {
 	b := all[0].actual.Balancer
 	listens := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.PendingCreate })
-	known := b.Serves() || slices.ContainsFunc(all, func(one *observation) bool { return assign.Served(one.kube.Service) })
+	known := b.Serves() || slices.ContainsFunc(all, func(service *observation) bool { return assign.Served(service.kube.Service) })
 	return b.Provisioning == tree.Failed && (!listens || !known)
 }
 
 // haveOnlyStaleMembers reports whether the Services have desired members, but the load balancer forwards neither to any
 // of them nor to any other node of the cluster. inEffect is the last configuration that was applied successfully.
-func (all sharers) haveLostMembers(inEffect *tree.Balancer) bool {
+func (all sharingServices) haveOnlyStaleMembers(inEffect *tree.Balancer) bool {
 	wanted := sets.New[string]()
-	for _, one := range all {
-		wanted.Insert(lists.Map(membersOf(&one.desired.Balancer), func(m tree.Member) string { return m.Address })...)
+	for _, service := range all {
+		wanted.Insert(lists.Map(membersOf(&service.desired.Balancer), func(m tree.Member) string { return m.Address })...)
 	}
 	nodes := spec.NodeAddresses(all[0].kube.Nodes)
 	applied := lists.Filter(membersOf(all[0].actual.Balancer), func(m tree.Member) bool { return m.Provisioning == tree.Active })
@@ -243,11 +243,11 @@ func (observed *observation) writable() bool {
 // otherwise nil. If that update fails too, the amphora is unresponsive. Octavia does not replace such an amphora by
 // itself, because the failed change has excluded it from Octavia's health checks.
 func (r *reconcile) probe(observed *observation) step.Step {
-	suspect := observed.parts.Suspect && observed.parts.Pending == 0
-	if !suspect || observed.invalid != nil || !observed.writable() {
+	suspect := observed.children.Suspect && observed.children.Pending == 0
+	if !suspect || observed.invalidErr != nil || !observed.writable() {
 		return nil
 	}
-	if probe := plan.Probe(observed.desired, observed.actual); probe != nil && r.state.memory.StepHeld(probe) == nil {
+	if probe := plan.Probe(observed.desired, observed.actual); probe != nil && r.state.retries.StepHeld(probe) == nil {
 		r.attempts.probeKey = retry.Key(probe)
 		return probe
 	}
@@ -261,9 +261,9 @@ func (c *Controller) recordProbeResult(r *reconcile, observed *observation) {
 		return
 	}
 	failed := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.ID == probed.ID && l.Provisioning == tree.Failed })
-	goodTLS := observed.parts.TLSProven || certificates.AllStored(observed.actual.Certificates, b)
+	goodTLS := observed.children.TLSProven || certificates.AllStored(observed.actual.Certificates, b)
 	if !failed || goodTLS {
-		c.health.Probed(b.ID, failed)
+		c.health.RecordProbe(b.ID, failed)
 		observed.health = c.health.Observe(b)
 	}
 }

@@ -16,7 +16,7 @@ const (
 	// failurePause is the minimum time between a failed attempt to create a replacement and the next attempt.
 	failurePause = 15 * time.Second
 	// createBackoffResetAfter is the time without an attempt after which the backoff is reset.
-	buildResetAfter = 30 * time.Minute
+	createBackoffResetAfter = 30 * time.Minute
 	// stalledAfter is the time after which an unfinished replacement is given up and created again. Octavia waits ten
 	// minutes for a new amphora.
 	stalledAfter = 10 * time.Minute
@@ -29,13 +29,13 @@ const (
 // the Service may be down, repairReplaceBackoff if its old load balancer still serves traffic, and neverServedBackoff if
 // it has never had an address.
 var (
-	urgentBuilds = retry.Schedule{First: failurePause, Limit: time.Minute}
-	repairBuilds = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
-	firstBuilds  = retry.Schedule{First: 5 * time.Minute, Limit: 9*time.Minute + 30*time.Second}
+	urgentReplaceBackoff = retry.Schedule{First: failurePause, Limit: time.Minute}
+	repairReplaceBackoff = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+	neverServedBackoff   = retry.Schedule{First: 5 * time.Minute, Limit: 9*time.Minute + 30*time.Second}
 )
 
 // replacementHistory is the in-memory record of a Service's attempts to create a replacement load balancer.
-type buildHistory struct {
+type replacementHistory struct {
 	count int
 	// began and failed are the times at which the last attempt started and failed, or zero. requested is true if the user
 	// requested that replacement.
@@ -48,26 +48,26 @@ type buildHistory struct {
 	err        error
 	notCreated bool
 	// addressRejections counts how many times in a row Octavia has rejected a request for the previous private address.
-	refusals int
+	addressRejections int
 	// rejectedQoSPolicy is the ID of a QoS policy that Octavia has rejected during the current replacement, or "".
-	refusedPolicy string
+	rejectedQoSPolicy string
 	// lastReady is when a replacement was last observed to be ready to take over.
-	passed time.Time
+	lastReady time.Time
 	// failedIDs are the IDs of new load balancers that have failed and must not be used.
-	rejected []string
+	failedIDs []string
 
 	// candidate is the ID of the replacement that the following fields describe.
 	// updatedAt is its updated_at value in Octavia, and changed is when that value was first observed.
 	// started is true once it has been ACTIVE.
 	// completeSince is when its configuration became complete, or zero.
-	candidate, stamp       string
+	candidate, updatedAt   string
 	started                bool
 	changed, completeSince time.Time
 }
 
 // begin records that an attempt started at the given time.
-func (h *buildHistory) begin(at time.Time, requested bool) {
-	if time.Since(h.began) > buildResetAfter {
+func (h *replacementHistory) begin(at time.Time, requested bool) {
+	if time.Since(h.began) > createBackoffResetAfter {
 		h.count = 0
 	}
 	h.count++
@@ -75,13 +75,13 @@ func (h *buildHistory) begin(at time.Time, requested bool) {
 }
 
 // fail records that the current attempt has failed.
-func (h *buildHistory) fail(err error, requested, notCreated bool) {
+func (h *replacementHistory) fail(err error, requested, notCreated bool) {
 	h.err, h.notCreated = err, notCreated
 	h.failed, h.requested, h.edited = time.Now(), requested, false
 }
 
 // untilNext returns the time until the next attempt, which begins at least pause after a failure.
-func (h *buildHistory) untilNext(schedule retry.Schedule, pause time.Duration) time.Duration {
+func (h *replacementHistory) untilNext(schedule retry.Schedule, pause time.Duration) time.Duration {
 	if h.edited {
 		return 0
 	}
@@ -94,7 +94,7 @@ func (h *buildHistory) untilNext(schedule retry.Schedule, pause time.Duration) t
 
 // prefersRequested reports whether to try the user-requested replacement now, rather than a repair with the old settings.
 // The two alternate whenever an attempt fails or takes longer than slowAfter.
-func (h *buildHistory) isTurnOfRequest() bool {
+func (h *replacementHistory) prefersRequested() bool {
 	if h.edited || h.began.IsZero() && h.failed.IsZero() {
 		return true
 	}
@@ -104,23 +104,25 @@ func (h *buildHistory) isTurnOfRequest() bool {
 
 // needsTest reports whether a new load balancer should be created to test that new amphorae work. That is the case if no
 // replacement was ready recently, unless the last attempt exceeded the quota.
-func (h *buildHistory) needsTest() bool {
-	return time.Since(h.passed) > workingFor && !errors.Is(h.err, cloud.ErrQuota)
+func (h *replacementHistory) needsTest() bool {
+	return time.Since(h.lastReady) > createSuccessTTL && !errors.Is(h.err, cloud.ErrQuota)
 }
 
 // addFailedID records a load balancer that has failed, and drops the IDs that no longer exist in the project.
-func (h *buildHistory) reject(id string, project []*tree.Balancer) {
+func (h *replacementHistory) addFailedID(id string, project []*tree.Balancer) {
 	exists := func(id string) bool {
 		return slices.ContainsFunc(project, func(b *tree.Balancer) bool { return b.ID == id })
 	}
-	h.rejected = append(lists.Filter(h.rejected, exists), id)
+	h.failedIDs = append(lists.Filter(h.failedIDs, exists), id)
 }
 
 // forgetFailures clears the last failure. It is called when the Service is edited or needs no further attempt.
-func (h *buildHistory) forgetFailures() { h.err, h.notCreated, h.refusals = nil, false, 0 }
+func (h *replacementHistory) forgetFailures() {
+	h.err, h.notCreated, h.addressRejections = nil, false, 0
+}
 
 // observeCandidate records the state of the replacement, and reports whether it is ACTIVE for the first time.
-func (h *buildHistory) watch(a *assessment) (started bool) {
+func (h *replacementHistory) observeCandidate(a *assessment) (started bool) {
 	b := a.candidate
 	if h.candidate != b.ID {
 		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}
@@ -129,10 +131,10 @@ func (h *buildHistory) watch(a *assessment) (started bool) {
 	if h.began.IsZero() {
 		h.began, h.requested = time.Now(), a.replacement.requested
 	}
-	if h.stamp != b.UpdatedAt {
-		h.stamp, h.changed = b.UpdatedAt, time.Now()
+	if h.updatedAt != b.UpdatedAt {
+		h.updatedAt, h.changed = b.UpdatedAt, time.Now()
 	}
-	switch complete := a.lacks == ""; {
+	switch complete := a.missing == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
 	// Restart the wait for health checks only for a limited time, or constant pod churn would delay the takeover forever.

@@ -23,7 +23,7 @@ const (
 
 // warmUpLeft returns how long the health monitors of the candidate still need. A new load balancer counts all members as
 // healthy until the first checks have run.
-func (a *assessment) warmUpLeft(history *buildHistory) (left time.Duration) {
+func (a *assessment) warmUpLeft(history *replacementHistory) (left time.Duration) {
 	for _, pool := range a.candidate.AllPools() {
 		if m := pool.Monitor; m != nil {
 			seconds := ptr.Deref(m.Delay, 0)*ptr.Deref(m.MaxRetriesDown, 0) + ptr.Deref(m.Timeout, 0)
@@ -37,42 +37,42 @@ func (a *assessment) warmUpLeft(history *buildHistory) (left time.Duration) {
 }
 
 // portHealth summarizes the health monitor's results for the members behind one port.
-type checkResult int
+type portHealth int
 
 const (
 	// notChecked means that the pool has no health monitor, or that the monitor has no result yet.
-	notChecked checkResult = iota
+	notChecked portHealth = iota
 	somePass
 	allFail
 )
 
 // healthByPort has an entry for each port that has members.
-type checkResults map[tree.Key]checkResult
+type healthByPort map[tree.Key]portHealth
 
 // checkCandidateHealth sets a.failingPort if moving to the replacement would break a port. It does nothing until the
 // replacement is fully configured and its health monitors have run.
-func (c *Controller) checkCandidate(ctx context.Context, a *assessment, history *buildHistory) error {
-	complete := a.candidate != nil && a.lacks == ""
-	if !a.leads || !complete || a.warmUpLeft(history) > 0 {
+func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, history *replacementHistory) error {
+	complete := a.candidate != nil && a.missing == ""
+	if !a.isLeader || !complete || a.warmUpLeft(history) > 0 {
 		return nil
 	}
-	next, err := c.readChecks(ctx, a.candidate)
+	next, err := c.readPortHealth(ctx, a.candidate)
 	if err != nil || len(next.failing(nil)) == 0 {
 		return err
 	}
-	var old checkResults
+	var old healthByPort
 	// If the old load balancer has only stale members, its health results are not comparable.
-	if !a.evidence.NoMembers {
-		old, err = c.readChecks(ctx, a.replacement.old)
+	if !a.evidence.OnlyStaleMembers {
+		old, err = c.readPortHealth(ctx, a.replacement.old)
 	}
 	if err == nil {
-		a.failingPort = a.portToLose(old, next)
+		a.failingPort = a.findRegressedPort(old, next)
 	}
 	return err
 }
 
 // readPortHealth reads the operating status of the members from Octavia, because the inventory does not keep it current.
-func (c *Controller) readChecks(ctx context.Context, b *tree.Balancer) (_ checkResults, err error) {
+func (c *Controller) readPortHealth(ctx context.Context, b *tree.Balancer) (_ healthByPort, err error) {
 	var members map[string][]tree.Member
 	if hasMonitor(b) {
 		members, err = c.applier.Cloud.StatusMembers(ctx, b.ID)
@@ -83,10 +83,10 @@ func (c *Controller) readChecks(ctx context.Context, b *tree.Balancer) (_ checkR
 	if err != nil {
 		return nil, fmt.Errorf("read the health of load balancer %s: %w", b.ID, err)
 	}
-	results := checkResults{}
+	results := healthByPort{}
 	for _, l := range lists.Pointers(b.Listeners) {
 		if l.Pool != nil && len(l.Pool.Members) > 0 {
-			results[l.Key()] = resultOf(members[l.Pool.ID])
+			results[l.Key()] = summarizeHealth(members[l.Pool.ID])
 		}
 	}
 	return results, nil
@@ -107,7 +107,7 @@ func (c *Controller) listMembers(ctx context.Context, b *tree.Balancer) (all map
 	return all, nil
 }
 
-func resultOf(members []tree.Member) checkResult {
+func summarizeHealth(members []tree.Member) portHealth {
 	some := func(status tree.Operating) bool {
 		return slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == status })
 	}
@@ -123,7 +123,7 @@ func resultOf(members []tree.Member) checkResult {
 
 // failing returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
 // that may still work on the old load balancer.
-func (results checkResults) failing(old checkResults) (ports []tree.Key) {
+func (results healthByPort) failing(old healthByPort) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
 		mayServe := served && before != allFail
@@ -140,7 +140,7 @@ func (results checkResults) failing(old checkResults) (ports []tree.Key) {
 // The health results of an old load balancer without clients are outdated, so there are two exceptions. If it has no
 // traffic, a Service whose pods are down does not block another Service that passes its checks. If it has only stale
 // members, a single passing port is enough.
-func (a *assessment) portToLose(old, next checkResults) *tree.Key {
+func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
 	lost := next.failing(old)
 	if len(lost) == 0 {
 		return nil
@@ -150,7 +150,7 @@ func (a *assessment) portToLose(old, next checkResults) *tree.Key {
 		gains := slices.ContainsFunc(ports, func(port tree.Key) bool { return next[port] == somePass })
 		loses := slices.ContainsFunc(lost, func(port tree.Key) bool { return slices.Contains(ports, port) })
 		onlyOthersLose := a.evidence.Traffic == repair.Silent && !loses
-		if gains && (a.evidence.NoMembers || onlyOthersLose) {
+		if gains && (a.evidence.OnlyStaleMembers || onlyOthersLose) {
 			return nil
 		}
 	}

@@ -33,33 +33,33 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 	b := &rs.balancer
 	b.Provider, b.FlavorID, b.AvailabilityZone = created.Provider, created.FlavorID, created.AvailabilityZone
 	b.VIP, b.AdditionalVIPs = created.VIP, created.AdditionalVIPs
-	samePath := sameProvider(b.Provider, rs.old.Provider) && b.HasVIP(rs.old.VIP.Address) && len(b.VIPs()) == len(rs.old.VIPs())
-	for i, now := range rs.sharers {
+	sameProviderAndVIPs := sameProvider(b.Provider, rs.old.Provider) && b.HasVIP(rs.old.VIP.Address) && len(b.VIPs()) == len(rs.old.VIPs())
+	for i, current := range rs.services {
 		if rs.isInvalidGuest(i) {
-			if !samePath {
+			if !sameProviderAndVIPs {
 				rs.desired[i].Balancer.Listeners = nil
 			}
 			continue
 		}
 		next := creator
-		if now.kube.Service != creator.kube.Service {
-			next = now.joining(created)
-			err = c.buildDesiredState(ctx, c.newServiceState(now.kube.Service), next)
+		if current.kube.Service != creator.kube.Service {
+			next = current.simulateJoining(created)
+			err = c.buildDesiredState(ctx, c.newServiceState(current.kube.Service), next)
 		}
-		if err = cmp.Or(err, next.invalid, now.intent.HeldBack(), regression(now, next)); err != nil {
-			return notServed(now, err)
+		if err = cmp.Or(err, next.invalidErr, current.intent.HeldBack(), checkRegression(current, next)); err != nil {
+			return wouldNotWorkError(current, err)
 		}
-		if err := opened(now, b, next.desired); err != nil {
+		if err := checkAccessNotWidened(current, b, next.desired); err != nil {
 			return err
 		}
-		if samePath {
+		if sameProviderAndVIPs {
 			// The provider and the VIPs are unchanged, so the members keep their weights and subnets.
 			continue
 		}
-		if err := c.checkNodeGroups(ctx, now, next); err != nil {
-			return notServed(now, err)
+		if err := c.checkNodeGroups(ctx, current, next); err != nil {
+			return wouldNotWorkError(current, err)
 		}
-		rs.desired[i] = onNewBalancer(next)
+		rs.desired[i] = desiredOnReplacement(next)
 	}
 	return nil
 }
@@ -67,18 +67,18 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 // observeCreator simulates the deletion of the current load balancer, and returns the observation of the Service that
 // would then create a new one.
 func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*observation, error) {
-	for _, now := range rs.sharers {
-		in := withoutBalancer(&now.assigned, rs.usersPort != "")
-		grant := assign.Of(in, now.kube.Service, false)
+	for _, current := range rs.services {
+		in := withoutBalancer(&current.assigned, rs.userVIPPortID != "")
+		grant := assign.Of(in, current.kube.Service, false)
 		if grant.Role == assign.Follower {
 			continue
 		}
-		next := &observation{kube: now.kube, assigned: grant, actual: grant.Actual, project: in.Balancers, groups: in.Groups}
-		if err := c.buildDesiredState(ctx, c.newServiceState(now.kube.Service), next); err != nil {
-			return nil, notServed(now, err)
+		next := &observation{kube: current.kube, assigned: grant, actual: grant.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}
+		if err := c.buildDesiredState(ctx, c.newServiceState(current.kube.Service), next); err != nil {
+			return nil, wouldNotWorkError(current, err)
 		}
-		if err := next.problem(); err != nil {
-			return nil, notServed(now, err)
+		if err := next.blockingError(); err != nil {
+			return nil, wouldNotWorkError(current, err)
 		}
 		return next, nil
 	}
@@ -110,20 +110,20 @@ func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 }
 
 // simulateJoining returns the observation that this guest Service would have after another Service has created b.
-func (observed *observation) joining(b tree.Balancer) *observation {
+func (observed *observation) simulateJoining(b tree.Balancer) *observation {
 	old := observed.actual.Balancer
 	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
 		b.VIP = old.VIP
 	}
 	b.ID, b.Provider, b.Provisioning, b.Listeners = "next", cmp.Or(b.Provider, old.Provider), tree.Active, nil
-	next := &observation{kube: observed.kube, assigned: observed.assigned, actual: observed.assigned.Actual, project: observed.project, groups: observed.groups}
+	next := &observation{kube: observed.kube, assigned: observed.assigned, actual: observed.assigned.Actual, projectBalancers: observed.projectBalancers, projectGroups: observed.projectGroups}
 	next.actual.Balancer = &b
 	return next
 }
 
 // checkAddresses returns an error if the Services would not keep their published addresses on the next load balancer.
 func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.DesiredFloatingIP) error {
-	if next.VIP.PortID != rs.usersPort {
+	if next.VIP.PortID != rs.userVIPPortID {
 		return errors.New("its VIP port would change")
 	}
 	for _, vip := range next.VIPs() {
@@ -131,16 +131,16 @@ func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.De
 			return fmt.Errorf("its address would change to %s", vip.Address)
 		}
 	}
-	for _, had := range rs.old.VIPs() {
-		stays := rs.usersPort != "" || slices.ContainsFunc(next.VIPs(), func(vip tree.VIP) bool {
+	for _, existing := range rs.old.VIPs() {
+		stays := rs.userVIPPortID != "" || slices.ContainsFunc(next.VIPs(), func(vip tree.VIP) bool {
 			sameNetwork := cmp.Or(vip.NetworkID, rs.old.VIP.NetworkID) == rs.old.VIP.NetworkID
-			return vip.Address == had.Address && cmp.Or(vip.SubnetID, had.SubnetID) == had.SubnetID && sameNetwork
+			return vip.Address == existing.Address && cmp.Or(vip.SubnetID, existing.SubnetID) == existing.SubnetID && sameNetwork
 		})
-		if !stays && rs.sharers.publish(had.Address) {
-			return fmt.Errorf("the address %s would change", had.Address)
+		if !stays && rs.services.haveInStatus(existing.Address) {
+			return fmt.Errorf("the address %s would change", existing.Address)
 		}
 	}
-	for _, f := range lists.Filter(rs.sharers[0].actual.FloatingIPs, rs.old.Behind) {
+	for _, f := range lists.Filter(rs.services[0].actual.FloatingIPs, rs.old.Behind) {
 		if floating == nil || floating.Unusable || slices.Contains(floating.Unreachable, f.NetworkID) {
 			return fmt.Errorf("a new one would not get the floating IP %s", f.Address)
 		}
@@ -149,11 +149,11 @@ func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.De
 }
 
 // slaacExplanation is the message text that explains why a replacement cannot keep an IPv6 address.
-const assignsAutomatically = "its subnet assigns addresses automatically (SLAAC)"
+const slaacExplanation = "its subnet assigns addresses automatically (SLAAC)"
 
 // findSLAACAddress returns a VIP of b whose subnet derives addresses from the port's MAC address, or "". Neutron does not
 // allow such an address to be assigned to another port.
-func (c *Controller) automaticAddress(ctx context.Context, b *tree.Balancer) (string, error) {
+func (c *Controller) findSLAACAddress(ctx context.Context, b *tree.Balancer) (string, error) {
 	vips := lists.Filter(b.VIPs(), func(vip tree.VIP) bool { return netutils.IsIPv6String(vip.Address) })
 	if len(vips) == 0 {
 		return "", nil
@@ -172,26 +172,26 @@ func (c *Controller) automaticAddress(ctx context.Context, b *tree.Balancer) (st
 
 // checkRegression returns an error if the Service would lose a port, a feature or an access restriction on the
 // replacement.
-func regression(now, next *observation) error {
+func checkRegression(current, next *observation) error {
 	for _, n := range next.notices {
 		matters := n.NotAsAsked() || n.Reason == spec.SourceRangesNotEnforced || n.Reason == spec.OpenAtGlobalAddress
-		if matters && !slices.ContainsFunc(now.notices, func(had spec.Notice) bool { return had.Reason == n.Reason && had.Advice == n.Advice }) {
+		if matters && !slices.ContainsFunc(current.notices, func(existing spec.Notice) bool { return existing.Reason == n.Reason && existing.Advice == n.Advice }) {
 			return errors.New(n.Message)
 		}
 	}
-	for _, had := range lists.Pointers(now.desired.Balancer.Listeners) {
-		l := next.desired.Balancer.Listener(had.Key())
+	for _, existing := range lists.Pointers(current.desired.Balancer.Listeners) {
+		l := next.desired.Balancer.Listener(existing.Key())
 		if l == nil {
-			return fmt.Errorf("port %s would be missing", had.Key())
+			return fmt.Errorf("port %s would be missing", existing.Key())
 		}
-		hadPool, pool := ptr.Deref(had.Pool, tree.Pool{}), ptr.Deref(l.Pool, tree.Pool{})
+		existingPool, pool := ptr.Deref(existing.Pool, tree.Pool{}), ptr.Deref(l.Pool, tree.Pool{})
 		switch {
-		case l.Protocol != had.Protocol, pool.Protocol != hadPool.Protocol:
-			return fmt.Errorf("port %s would get a different protocol", had.Key())
-		case len(pool.Members) == 0 && len(hadPool.Members) > 0:
-			return fmt.Errorf("port %s would have no members", had.Key())
-		case pool.Monitor == nil && hadPool.Monitor != nil && usesLocalNodes(now.kube.Service):
-			return fmt.Errorf("port %s would lose the health monitor that externalTrafficPolicy Local needs; set the annotation %senable-health-monitor to \"true\"", had.Key(), spec.Prefix)
+		case l.Protocol != existing.Protocol, pool.Protocol != existingPool.Protocol:
+			return fmt.Errorf("port %s would get a different protocol", existing.Key())
+		case len(pool.Members) == 0 && len(existingPool.Members) > 0:
+			return fmt.Errorf("port %s would have no members", existing.Key())
+		case pool.Monitor == nil && existingPool.Monitor != nil && usesLocalNodes(current.kube.Service):
+			return fmt.Errorf("port %s would lose the health monitor that externalTrafficPolicy Local needs; set the annotation %senable-health-monitor to \"true\"", existing.Key(), spec.Prefix)
 		}
 	}
 	return nil
@@ -200,21 +200,21 @@ func regression(now, next *observation) error {
 // checkNodeGroups returns an error if, after the replacement, the nodes' own security groups would block clients or stop
 // restricting them. That can happen when the provider changes: the source address that nodes see is the amphora's with
 // the amphora provider, but the client's with ovn.
-func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation) error {
+func (c *Controller) checkNodeGroups(ctx context.Context, current, next *observation) error {
 	if c.options.Config.ManageSecurityGroups {
 		return nil
 	}
-	before, _ := c.nodesAllow(ctx, *now)
-	after, flow := c.nodesAllow(ctx, *next)
-	seesPublic := func(observed *observation) bool {
+	before, _ := c.evaluateNodeGroups(ctx, *current)
+	after, flow := c.evaluateNodeGroups(ctx, *next)
+	nodesSeePublicClients := func(observed *observation) bool {
 		return observed.desired.Capabilities.Provider == tree.OVN && observed.desired.FloatingIP != nil
 	}
-	blocked := after == neutron.Refused || after == neutron.Partly && seesPublic(next) && !seesPublic(now)
-	unfiltered := before == neutron.Partly && seesPublic(now) && !seesPublic(next)
+	blocked := after == neutron.Refused || after == neutron.Partly && nodesSeePublicClients(next) && !nodesSeePublicClients(current)
+	unfiltered := before == neutron.Partly && nodesSeePublicClients(current) && !nodesSeePublicClients(next)
 	switch {
 	case blocked && before != neutron.Refused:
 		return fmt.Errorf("the security groups of the nodes do not allow %s from %s; add a rule, or set manage-security-groups=true", flow, flow.Remote)
-	case unfiltered && len(now.kube.Service.Spec.LoadBalancerSourceRanges) == 0:
+	case unfiltered && len(current.kube.Service.Spec.LoadBalancerSourceRanges) == 0:
 		return errors.New("the security groups of the nodes would no longer restrict its clients; set spec.loadBalancerSourceRanges")
 	}
 	return nil
@@ -223,7 +223,7 @@ func (c *Controller) checkNodeGroups(ctx context.Context, now, next *observation
 // evaluateNodeGroups checks whether the nodes' existing security groups allow the traffic that the load balancer needs,
 // taking the rules of a managed security group as the reference. It returns the most restrictive result and the affected
 // flow, or neutron.Unseen if the groups cannot be read.
-func (c *Controller) nodesAllow(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
+func (c *Controller) evaluateNodeGroups(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
 	observed.kube.Config.ManageSecurityGroups = true
 	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)
 	if err != nil || c.buildDesiredState(ctx, c.newServiceState(observed.kube.Service), &observed) != nil || observed.desired.SecurityGroup == nil {

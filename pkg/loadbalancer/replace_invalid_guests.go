@@ -15,12 +15,14 @@ type invalidGuests struct {
 }
 
 // isInvalidGuest reports whether rs.services[i] has invalid settings and is not the leader of the replacement.
-func (rs *replacementSpec) isInvalidGuest(i int) bool { return i > 0 && rs.sharers[i].invalid != nil }
+func (rs *replacementSpec) isInvalidGuest(i int) bool {
+	return i > 0 && rs.services[i].invalidErr != nil
+}
 
 // planInvalidGuests decides which listeners each invalid guest Service gets on the replacement. It keeps its current
 // listeners if the invalid setting does not affect them, and otherwise gets none.
 func (rs *replacementSpec) planInvalidGuests() {
-	for i, guest := range rs.sharers {
+	for i, guest := range rs.services {
 		if !rs.isInvalidGuest(i) {
 			continue
 		}
@@ -31,8 +33,8 @@ func (rs *replacementSpec) planInvalidGuests() {
 		if !plan.Serves(guest.desired, guest.actual) {
 			continue
 		}
-		rs.invalidGuests.err = notServed(guest, guest.invalid)
-		if !rs.describesItsPorts(guest, *desired) {
+		rs.invalidGuests.err = wouldNotWorkError(guest, guest.invalidErr)
+		if !rs.matchesCurrentListeners(guest, *desired) {
 			desired.Balancer.Listeners = nil
 			rs.invalidGuests.losePorts = true
 		}
@@ -41,8 +43,8 @@ func (rs *replacementSpec) planInvalidGuests() {
 
 // matchesCurrentListeners reports whether the desired state of an invalid guest Service reproduces its current listeners
 // without allowing additional clients.
-func (rs *replacementSpec) describesItsPorts(guest *observation, desired tree.Desired) bool {
-	if !guest.certain.Members || opened(guest, &rs.balancer, desired) != nil {
+func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired tree.Desired) bool {
+	if !guest.certain.Members || checkAccessNotWidened(guest, &rs.balancer, desired) != nil {
 		return false
 	}
 	actual := guest.actual
@@ -65,7 +67,7 @@ func onlySettings(listeners []tree.Listener) []tree.Listener {
 
 // blockingError returns an error if invalid guest Services prevent the replacement. They do not prevent it if the old
 // load balancer has no clients, or if it is an automatic repair that keeps their ports.
-func (g invalidGuests) veto(requested, servesNobody bool) error {
+func (g invalidGuests) blockingError(requested, servesNobody bool) error {
 	if servesNobody || !requested && !g.losePorts {
 		return nil
 	}

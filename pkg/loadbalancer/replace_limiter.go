@@ -13,23 +13,23 @@ import (
 const (
 	// createSuccessTTL is how long after a successful create Octavia is assumed to be able to create more load balancers
 	// of the same kind.
-	workingFor = 5 * time.Minute
+	createSuccessTTL = 5 * time.Minute
 	// reservationTTL is how long the limiter waits for a permitted create to appear in Octavia's list, or for a Service
 	// to request the address that it has freed.
-	claimPeriod = time.Minute
+	reservationTTL = time.Minute
 	// waiterTTL is how long a Service counts as waiting for the limiter or for quota. A Service that still waits retries
 	// within this time.
-	askPeriod = 90 * time.Second
+	waiterTTL = 90 * time.Second
 	// pendingTTL is how long the limiter remembers when a replacement entered PENDING_CREATE.
-	pendingMemory = 24 * time.Hour
+	pendingTTL = 24 * time.Hour
 )
 
 // balancerKind holds the settings that determine whether Octavia can start a load balancer. A failure to create one kind
 // says nothing about other kinds.
-type buildKind struct{ provider, flavor, zone, subnet string }
+type balancerKind struct{ provider, flavor, zone, subnet string }
 
-func kindOf(b *tree.Balancer) buildKind {
-	kind := buildKind{provider: b.Provider, flavor: b.FlavorID, zone: b.AvailabilityZone, subnet: b.VIP.SubnetID}
+func kindOf(b *tree.Balancer) balancerKind {
+	kind := balancerKind{provider: b.Provider, flavor: b.FlavorID, zone: b.AvailabilityZone, subnet: b.VIP.SubnetID}
 	if tree.IsAmphora(b.Provider) {
 		// Treat all aliases of the amphora provider like an unset provider, because it is the usual default.
 		kind.provider = ""
@@ -40,49 +40,49 @@ func kindOf(b *tree.Balancer) buildKind {
 // createLimiter limits the concurrent creation of replacement load balancers. For each balancerKind, Services proceed one
 // at a time in order of arrival. Once a replacement of that kind has become ACTIVE, they may all proceed. Services are
 // identified by namespace/name. It is safe for concurrent use.
-type buildLimiter struct {
+type createLimiter struct {
 	// wake is called for a waiting Service when it should call allow again.
 	wake func(service string)
 
 	mu sync.Mutex
 	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
-	worked map[buildKind]time.Time
+	lastSuccess map[balancerKind]time.Time
 	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
 	pending          map[string]time.Time
-	waiting, granted map[string]buildTicket
+	waiting, granted map[string]createTicket
 	// addressFreedAt records, by Service, when it deleted a load balancer whose address it is about to request again.
-	vacating map[string]time.Time
+	addressFreedAt map[string]time.Time
 	// withoutQuota records, by Service, when its repair last failed because a quota was exceeded.
 	withoutQuota map[string]time.Time
 }
 
 // createTicket is a Service's request to create a replacement, with the times of its first and last call to allow.
-type buildTicket struct {
-	kind        buildKind
+type createTicket struct {
+	kind        balancerKind
 	first, last time.Time
 }
 
-func newBuildLimiter(wake func(service string)) *buildLimiter {
-	return &buildLimiter{
-		wake: wake, worked: map[buildKind]time.Time{}, pending: map[string]time.Time{},
-		waiting: map[string]buildTicket{}, granted: map[string]buildTicket{},
-		vacating: map[string]time.Time{}, withoutQuota: map[string]time.Time{},
+func newCreateLimiter(wake func(service string)) *createLimiter {
+	return &createLimiter{
+		wake: wake, lastSuccess: map[balancerKind]time.Time{}, pending: map[string]time.Time{},
+		waiting: map[string]createTicket{}, granted: map[string]createTicket{},
+		addressFreedAt: map[string]time.Time{}, withoutQuota: map[string]time.Time{},
 	}
 }
 
 // allow reports whether the Service may create a load balancer now. pendingIDs are other Services' replacements of the
 // same kind that are in PENDING_CREATE. anyAddress is true if the create specifies no address, so that it could take an
 // address that another Service has just freed.
-func (l *buildLimiter) allow(service string, kind buildKind, building []string, anyAddress bool) bool {
+func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.expire()
-	ticket := buildTicket{kind: kind, first: time.Now(), last: time.Now()}
+	ticket := createTicket{kind: kind, first: time.Now(), last: time.Now()}
 	if earlier := cmp.Or(l.waiting[service], l.granted[service]); earlier.kind == kind && !earlier.first.IsZero() {
 		ticket.first = earlier.first
 	}
 	busy := false
-	for _, id := range building {
+	for _, id := range pendingIDs {
 		busy = time.Since(l.pendingSince(id)) < slowAfter || busy
 	}
 	for other, t := range l.granted {
@@ -91,8 +91,8 @@ func (l *buildLimiter) allow(service string, kind buildKind, building []string, 
 	for _, t := range l.waiting {
 		busy = busy || t.kind == kind && t.first.Before(ticket.first)
 	}
-	_, works := l.worked[kind]
-	mayTakeAddress := anyAddress && hasOther(l.vacating, service)
+	_, works := l.lastSuccess[kind]
+	mayTakeAddress := anyAddress && hasOtherService(l.addressFreedAt, service)
 	if busy && !works || mayTakeAddress {
 		delete(l.granted, service)
 		l.waiting[service] = ticket
@@ -104,25 +104,25 @@ func (l *buildLimiter) allow(service string, kind buildKind, building []string, 
 }
 
 // expire removes the entries that are older than their TTL. The caller must hold l.mu.
-func (l *buildLimiter) expire() {
-	dropOlder(l.worked, workingFor)
-	dropOlder(l.pending, pendingMemory)
-	dropOlder(l.vacating, claimPeriod)
-	dropOlder(l.withoutQuota, askPeriod)
-	maps.DeleteFunc(l.waiting, func(_ string, t buildTicket) bool { return time.Since(t.last) > askPeriod })
-	maps.DeleteFunc(l.granted, func(_ string, t buildTicket) bool { return time.Since(t.last) > claimPeriod })
+func (l *createLimiter) expire() {
+	dropOlder(l.lastSuccess, createSuccessTTL)
+	dropOlder(l.pending, pendingTTL)
+	dropOlder(l.addressFreedAt, reservationTTL)
+	dropOlder(l.withoutQuota, waiterTTL)
+	maps.DeleteFunc(l.waiting, func(_ string, t createTicket) bool { return time.Since(t.last) > waiterTTL })
+	maps.DeleteFunc(l.granted, func(_ string, t createTicket) bool { return time.Since(t.last) > reservationTTL })
 }
 
 func dropOlder[K comparable](times map[K]time.Time, age time.Duration) {
 	maps.DeleteFunc(times, func(_ K, at time.Time) bool { return time.Since(at) > age })
 }
 
-func hasOther(services map[string]time.Time, service string) bool {
+func hasOtherService(services map[string]time.Time, service string) bool {
 	_, own := services[service]
 	return len(services) > 1 || len(services) == 1 && !own
 }
 
-func (l *buildLimiter) pendingSince(id string) time.Time {
+func (l *createLimiter) pendingSince(id string) time.Time {
 	if l.pending[id].IsZero() {
 		l.pending[id] = time.Now()
 	}
@@ -130,28 +130,28 @@ func (l *buildLimiter) pendingSince(id string) time.Time {
 }
 
 // recordPending records that a replacement was observed in PENDING_CREATE.
-func (l *buildLimiter) sawPending(id string) {
+func (l *createLimiter) recordPending(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pendingSince(id)
 }
 
 // recordSuccess records that a replacement has become ACTIVE, and wakes the waiting Services.
-func (l *buildLimiter) succeeded(kind buildKind) {
-	l.release(func() bool { l.worked[kind] = time.Now(); return true })
+func (l *createLimiter) recordSuccess(kind balancerKind) {
+	l.updateAndWake(func() bool { l.lastSuccess[kind] = time.Now(); return true })
 }
 
 // recordFailure records that the Service's replacement has failed, and wakes the waiting Services.
-func (l *buildLimiter) failed(service string, kind buildKind) {
-	l.release(func() bool {
-		delete(l.worked, kind)
+func (l *createLimiter) recordFailure(service string, kind balancerKind) {
+	l.updateAndWake(func() bool {
+		delete(l.lastSuccess, kind)
 		delete(l.granted, service)
 		return true
 	})
 }
 
 // recordQuotaExceeded records that the Service's repair has failed because a quota was exceeded.
-func (l *buildLimiter) lackedQuota(service string) {
+func (l *createLimiter) recordQuotaExceeded(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.withoutQuota[service] = time.Now()
@@ -159,37 +159,37 @@ func (l *buildLimiter) lackedQuota(service string) {
 
 // pauseAfterFailure returns how long the Service has to wait after a failed create. If only other Services are waiting
 // for quota, the pause is long enough for them to retry and use the freed quota.
-func (l *buildLimiter) pauseAfterFailure(service string) time.Duration {
+func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.expire()
 	if _, waitsToo := l.withoutQuota[service]; !waitsToo && len(l.withoutQuota) > 0 {
-		return askPeriod
+		return waiterTTL
 	}
 	return failurePause
 }
 
 // reserveFreedAddress records that the Service is deleting a load balancer and will request its address again. Until
 // then, allow defers the creates of other Services that could take the address.
-func (l *buildLimiter) vacate(service string) {
+func (l *createLimiter) reserveFreedAddress(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.vacating[service] = time.Now()
+	l.addressFreedAt[service] = time.Now()
 }
 
 // recordCreateCall records that the Service has called Octavia to create a load balancer. It clears the entries made by
 // reserveFreedAddress and recordQuotaExceeded.
-func (l *buildLimiter) requested(service string) {
-	l.release(func() bool {
-		_, had := l.vacating[service]
-		delete(l.vacating, service)
+func (l *createLimiter) recordCreateCall(service string) {
+	l.updateAndWake(func() bool {
+		_, had := l.addressFreedAt[service]
+		delete(l.addressFreedAt, service)
 		delete(l.withoutQuota, service)
-		return had && len(l.vacating) == 0
+		return had && len(l.addressFreedAt) == 0
 	})
 }
 
 // updateAndWake calls change with the lock held, and wakes the waiting Services if change returns true.
-func (l *buildLimiter) release(change func() bool) {
+func (l *createLimiter) updateAndWake(change func() bool) {
 	var waiting []string
 	l.mu.Lock()
 	if l.expire(); change() {

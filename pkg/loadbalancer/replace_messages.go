@@ -20,7 +20,7 @@ import (
 )
 
 // repairReasonTexts holds the text that follows "because" in the message for each reason.
-var reasons = map[repair.Reason]string{
+var repairReasonTexts = map[repair.Reason]string{
 	repair.NothingToDo:       "this Service is not allowed to replace it",
 	repair.HasTraffic:        "it accepts connections",
 	repair.MayHaveTraffic:    "it may still accept connections",
@@ -36,31 +36,31 @@ var reasons = map[repair.Reason]string{
 	repair.MayBeDown:         "it may be down",
 }
 
-func (a *assessment) because() string {
-	if a.unchecked != nil {
-		return cloud.Text(a.unchecked)
+func (a *assessment) reasonText() string {
+	if a.assessErr != nil {
+		return cloud.Text(a.assessErr)
 	}
-	return reasons[a.Reason]
+	return repairReasonTexts[a.Reason]
 }
 
 // describeAction returns a sentence that tells the user what the controller does with the load balancer, and why.
-func (a *assessment) action() string {
+func (a *assessment) describeAction() string {
 	switch {
 	case a.Action == repair.Keep:
-		return "Underlay keeps it, because " + a.because()
+		return "Underlay keeps it, because " + a.reasonText()
 	case a.Action == repair.FailOver:
 		return "Underlay requests a failover"
 	case a.evidence.State == repair.NeverStarted:
-		return "Underlay deletes and recreates it, because " + a.because()
+		return "Underlay deletes and recreates it, because " + a.reasonText()
 	default:
-		return "Underlay builds a replacement, because " + a.because()
+		return "Underlay builds a replacement, because " + a.reasonText()
 	}
 }
 
 // createReason returns the explanation for the step that creates the replacement, including the settings that change.
-func (a *assessment) whyCreate() string {
+func (a *assessment) createReason() string {
 	old, next := a.replacement.old, &a.replacement.balancer
-	parts := []string{"replaces " + old.ID + ", because " + a.because()}
+	parts := []string{"replaces " + old.ID + ", because " + a.reasonText()}
 	add := func(name, from, to string) {
 		if from != to {
 			parts = append(parts, fmt.Sprintf("%s changes from %s to %s", name, text.Short(cmp.Or(from, "the default")), text.Short(cmp.Or(to, "the default"))))
@@ -84,68 +84,68 @@ func (observed *observation) brokenState() string {
 
 // explainRepair describes the repair decision for the user, by setting the observation's error, notices or progress
 // message.
-func (observed *observation) explainRepair(history *buildHistory) {
+func (observed *observation) explainRepair(history *replacementHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
 	notReplaced := func(advice bool, format string, args ...any) {
 		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
-	if asked := a.openRequest; asked != nil {
-		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, asked.whyWaiting())
+	if request := a.deferredRequest; request != nil {
+		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, request.deferralReason())
 	}
 	switch {
-	case observed.health.Broken && (observed.ours() || observed.health.Unresponsive):
-		observed.broken = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.brokenState(), a.action(), a.nextStep(observed.references.explain(history.err)))
+	case observed.health.Broken && (observed.managedByCluster() || observed.health.Unresponsive):
+		observed.brokenErr = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.brokenState(), a.describeAction(), a.adviceForBroken(observed.references.explain(history.err)))
 	case !observed.actual.Owned && observed.kube.Request() != "":
 		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
-	case a.unchecked != nil:
-		notReplaced(!observed.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.because())
-	case a.leads && a.Reason == repair.ReplacementUnsafe:
-		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.harm, a.howToCancel())
-	case a.leads && a.atStandbyLimit():
-		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManyUnused())
-	case a.leads && a.Action != repair.Keep && history.err != nil:
-		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.action(), lastAttempt(observed.references.explain(history.err)), a.howToCancel())
-	case a.leads && a.awaitsDeletion(history):
+	case a.assessErr != nil:
+		notReplaced(!observed.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.reasonText())
+	case a.isLeader && a.Reason == repair.ReplacementUnsafe:
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.unsafeErr, a.adviceSuffix())
+	case a.isLeader && a.atStandbyLimit():
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.standbyLimitMessage())
+	case a.isLeader && a.Action != repair.Keep && history.err != nil:
+		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.describeAction(), describeFailedAttempt(observed.references.explain(history.err)), a.adviceSuffix())
+	case a.isLeader && a.awaitsDeletion(history):
 		old := a.holderOfAddress()
 		notReplaced(true, "load balancer %s works, but cannot get the private address %s back while the unused load balancer %s is %s. If this persists, ask your OpenStack administrator to delete it",
 			b.ID, old.VIP.Address, old.ID, old.Provisioning)
-	case a.leads && a.Action != repair.Keep:
-		observed.progress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.because())
+	case a.isLeader && a.Action != repair.Keep:
+		observed.replacementProgress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.reasonText())
 	}
 }
 
 // deferralReason explains why a user-requested replacement is not being carried out yet.
-func (a *assessment) whyWaiting() string {
+func (a *assessment) deferralReason() string {
 	switch {
-	case a.unchecked != nil:
-		return cloud.Text(a.unchecked)
-	case a.replacement.harm != nil:
-		return a.replacement.harm.Error()
+	case a.assessErr != nil:
+		return cloud.Text(a.assessErr)
+	case a.replacement.unsafeErr != nil:
+		return a.replacement.unsafeErr.Error()
 	default:
 		return "no load balancer with the new settings has started yet"
 	}
 }
 
-func (a *assessment) tooManyUnused() string {
-	ids := lists.Map(a.replacement.sharers[0].assigned.Standby, func(b *tree.Balancer) string { return b.ID })
+func (a *assessment) standbyLimitMessage() string {
+	ids := lists.Map(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) string { return b.ID })
 	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
 // awaitsDeletion reports whether the previous private address cannot be restored because the replaced load balancer still
 // exists, and holds the address, after several minutes.
-func (a *assessment) awaitsDeletion(history *buildHistory) bool {
+func (a *assessment) awaitsDeletion(history *replacementHistory) bool {
 	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.holderOfAddress() != nil
 	return held && time.Since(history.changed) > 3*time.Minute
 }
 
-func (a *assessment) howToCancel() string {
+func (a *assessment) adviceSuffix() string {
 	if a.evidence.Requested {
 		return ", or remove the annotation " + spec.Replace
 	}
 	return ", so that it gets the address " + a.replacement.old.Origin().Restores + " back"
 }
 
-func lastAttempt(err error) string {
+func describeFailedAttempt(err error) string {
 	advice := "Check the settings, and ask your OpenStack administrator for the cause"
 	if errors.Is(err, cloud.ErrQuota) {
 		advice = "Raise the quota to make room for a second load balancer"
@@ -155,20 +155,20 @@ func lastAttempt(err error) string {
 
 // adviceForBroken returns the end of the message about a broken load balancer: what happens next, and what the user can
 // do.
-func (a *assessment) nextStep(lastFailure error) string {
+func (a *assessment) adviceForBroken(lastFailure error) string {
 	const askOperators = ". Ask your OpenStack administrator to repair it"
 	rs := a.replacement
 	switch {
 	case rs == nil:
 		return askOperators
 	case a.atStandbyLimit():
-		return ". " + a.tooManyUnused()
+		return ". " + a.standbyLimitMessage()
 	case a.Action != repair.Keep && lastFailure != nil:
-		return ". " + lastAttempt(lastFailure)
+		return ". " + describeFailedAttempt(lastFailure)
 	case a.Action != repair.Keep:
 		return ""
-	case rs.harm != nil:
-		return askOperators + ". Do not delete it: " + rs.harm.Error()
+	case rs.unsafeErr != nil:
+		return askOperators + ". Do not delete it: " + rs.unsafeErr.Error()
 	}
 	next := askOperators
 	if a.Reason != repair.TurnedOff && a.evidence.Traffic != repair.NotReported {
@@ -180,9 +180,9 @@ func (a *assessment) nextStep(lastFailure error) string {
 	switch command := string(a.requestCommand()); {
 	case command == "":
 		return next
-	case a.evidence.Movable:
+	case a.evidence.AddressMovable:
 		return next + ", or replace it now: " + command
-	case rs.automaticAddress != "":
+	case rs.slaacAddress != "":
 		return next + ", or accept the downtime and a new IPv6 address, and recreate it now: " + command
 	default:
 		return next + ", or accept the downtime and recreate it now: " + command
@@ -191,13 +191,13 @@ func (a *assessment) nextStep(lastFailure error) string {
 
 // requestCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
 func (a *assessment) requestCommand() text.Command {
-	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.sharers[0].actual.Owned {
+	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
 		return ""
 	}
-	if a.replacement.automaticAddress != "" && a.evidence.ServesAsAsked() {
+	if a.replacement.slaacAddress != "" && a.evidence.WorksAsDesired() {
 		return ""
 	}
-	s := a.replacement.sharers[0].kube.Service
+	s := a.replacement.services[0].kube.Service
 	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID)
 }
 

@@ -21,36 +21,36 @@ import (
 // sharingServices holds the observations of the Services that use one load balancer and will stay on it. The owner comes
 // first, then the valid guests by name, then the invalid guests. The first Service is the leader, which manages a
 // replacement for all of them.
-type sharers []*observation
+type sharingServices []*observation
 
 // observeSharingServices returns the observations of all Services that use the observed load balancer. It reuses the load
 // balancers that were already read.
-func (c *Controller) observeSharers(ctx context.Context, observed *observation) (all sharers, err error) {
+func (c *Controller) observeSharingServices(ctx context.Context, observed *observation) (all sharingServices, err error) {
 	for i, service := range observed.servicesOn(observed.actual.Balancer) {
-		one := observed
+		obs := observed
 		if i > 0 {
 			state := c.newServiceState(service)
-			q := c.newKubeState(state, observed.kube.Cluster, serviceList{all: observed.kube.services}, c.readMembers(ctx, service), observed.kube.since)
-			q.trees = observed.assigned.Input.Trees
-			if one, err = c.readGrant(ctx, q); err == nil {
-				err = c.buildDesiredState(ctx, state, one)
+			kube := c.newKubeState(state, observed.kube.Cluster, serviceList{all: observed.kube.services}, c.readBackends(ctx, service), observed.kube.since)
+			kube.preloadedBalancers = observed.assigned.Input.Trees
+			if obs, err = c.observeAssignedResources(ctx, kube); err == nil {
+				err = c.buildDesiredState(ctx, state, obs)
 			}
 		}
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("the Service %s cannot be checked: %s", keyOf(service), cloud.Text(err))
-		case one.balancerID() == observed.balancerID() && one.hasJoined():
-			all = append(all, one)
+		case obs.balancerID() == observed.balancerID() && obs.hasJoined():
+			all = append(all, obs)
 		}
 	}
-	rank := func(one *observation) string {
+	rank := func(obs *observation) string {
 		switch {
-		case one.actual.Owned:
+		case obs.actual.Owned:
 			return "1"
-		case one.invalid == nil:
-			return "2" + keyOf(one.kube.Service)
+		case obs.invalidErr == nil:
+			return "2" + keyOf(obs.kube.Service)
 		default:
-			return "3" + keyOf(one.kube.Service)
+			return "3" + keyOf(obs.kube.Service)
 		}
 	}
 	slices.SortFunc(all, func(a, b *observation) int { return cmp.Compare(rank(a), rank(b)) })
@@ -64,18 +64,18 @@ func (observed *observation) hasJoined() bool {
 }
 
 // haveInStatus reports whether one of the Services has the address in its status.
-func (all sharers) publish(address string) bool {
-	return slices.ContainsFunc(all, func(one *observation) bool { return slices.Contains(spec.ShownAddresses(one.kube.Service), address) })
+func (all sharingServices) haveInStatus(address string) bool {
+	return slices.ContainsFunc(all, func(obs *observation) bool { return slices.Contains(spec.ShownAddresses(obs.kube.Service), address) })
 }
 
 // has reports whether s is one of the Services. s may be nil.
-func (all sharers) has(s *v1.Service) bool {
-	return s != nil && slices.ContainsFunc(all, func(one *observation) bool { return one.kube.Service.UID == s.UID })
+func (all sharingServices) has(s *v1.Service) bool {
+	return s != nil && slices.ContainsFunc(all, func(obs *observation) bool { return obs.kube.Service.UID == s.UID })
 }
 
 // departingServices returns the Services that still have a listener on the load balancer, although they no longer need a
 // load balancer or are moving to another one.
-func (all sharers) leaving() (found []*v1.Service) {
+func (all sharingServices) departingServices() (found []*v1.Service) {
 	for _, l := range lists.Pointers(all[0].actual.Balancer.Listeners) {
 		for _, name := range servicesOfListener(l) {
 			if s := all[0].serviceNamed(name); s != nil && !all.has(s) {
@@ -88,9 +88,9 @@ func (all sharers) leaving() (found []*v1.Service) {
 
 // checkDepartingServices returns an error if a Service that is moving to another load balancer still has this load
 // balancer's address in its status.
-func (all sharers) checkLeaving() error {
-	for _, s := range all.leaving() {
-		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.publish) {
+func (all sharingServices) checkDepartingServices() error {
+	for _, s := range all.departingServices() {
+		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.haveInStatus) {
 			return fmt.Errorf("the Service %s needs it until its new load balancer is ready", keyOf(s))
 		}
 	}
@@ -113,7 +113,7 @@ func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 // unknownServiceOn returns a Service name from b's listeners that may belong to another cluster, or "". A name that
 // matches no existing Service still counts as this cluster's if it contains this cluster's name, and the listener either
 // has no members or has one of this cluster's nodes as a member.
-func (observed *observation) strangerOn(b *tree.Balancer) string {
+func (observed *observation) unknownServiceOn(b *tree.Balancer) string {
 	nodes := spec.NodeAddresses(observed.kube.Nodes)
 	for _, l := range lists.Pointers(b.Listeners) {
 		ourMembers := l.Pool == nil || len(l.Pool.Members) == 0 ||
@@ -134,9 +134,9 @@ func (observed *observation) serviceNamed(name string) *v1.Service {
 		return observed.kube.Service
 	}
 	return lists.Find(observed.kube.services, func(s *v1.Service) bool {
-		who := spec.ServiceOf(s)
-		underOtherClusterName := spec.BalancerID(s) == observed.balancerID() && who.MatchesBalancerName(name)
-		return underOtherClusterName || name == observed.kube.Cluster.BalancerName(who)
+		serviceID := spec.ServiceOf(s)
+		underOtherClusterName := spec.BalancerID(s) == observed.balancerID() && serviceID.MatchesBalancerName(name)
+		return underOtherClusterName || name == observed.kube.Cluster.BalancerName(serviceID)
 	})
 }
 

@@ -22,9 +22,9 @@ import (
 type replacementSpec struct {
 	// old is the load balancer to replace. inEffect is its last successfully applied configuration (see health.Status).
 	old, inEffect *tree.Balancer
-	sharers       sharers
+	services      sharingServices
 	// userVIPPortID is the ID of the old load balancer's VIP port if a user created that port, and otherwise "".
-	usersPort string
+	userVIPPortID string
 	// balancer is the replacement with its final addresses and without listeners. desired[i] is the desired state of
 	// services[i] on the replacement.
 	balancer tree.Balancer
@@ -34,23 +34,23 @@ type replacementSpec struct {
 	request   string
 	requested bool
 	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
-	harm error
+	unsafeErr error
 	// slaacAddress is a VIP of the old load balancer that was assigned by SLAAC and so cannot move to another port, or
 	// "".
-	automaticAddress string
-	invalidGuests    invalidGuests
+	slaacAddress  string
+	invalidGuests invalidGuests
 }
 
-var errNotOurs = errors.New("it was not created for a Service of this cluster")
+var errNotManagedByCluster = errors.New("it was not created for a Service of this cluster")
 
 // newReplacementSpec describes the replacement of the Services' load balancer. It uses the Services' current settings if
 // the user requested the replacement, and otherwise copies the old load balancer's settings.
-func (c *Controller) newReplacementSpec(ctx context.Context, all sharers, inEffect *tree.Balancer, requested bool) (*replacementSpec, error) {
-	first := all[0]
-	old := first.actual.Balancer
+func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices, inEffect *tree.Balancer, requested bool) (*replacementSpec, error) {
+	leader := all[0]
+	old := leader.actual.Balancer
 	rs := &replacementSpec{
-		old: old, inEffect: inEffect, sharers: all, balancer: all.identity(), desired: lists.Map(all, onNewBalancer),
-		request: first.intent.FulfilledRequest(old), requested: requested,
+		old: old, inEffect: inEffect, services: all, balancer: all.baseBalancer(), desired: lists.Map(all, desiredOnReplacement),
+		request: leader.intent.FulfilledRequest(old), requested: requested,
 	}
 	ports, err := c.inventory.Ports(ctx, inventory.AnyAge, []string{old.VIP.PortID}, nil)
 	if err != nil && !cloud.Forbidden(err) {
@@ -59,34 +59,34 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharers, inEffe
 	// A user's port is recognized by its name, and only the port naming of the amphora and ovn providers is known.
 	knownNames := tree.IsAmphora(old.Provider) || old.Provider == tree.OVN
 	if rs.balancer.VIP.PortID == old.VIP.PortID || knownNames && slices.ContainsFunc(ports, tree.OutlivesBalancer) {
-		rs.usersPort = old.VIP.PortID
+		rs.userVIPPortID = old.VIP.PortID
 	}
-	rs.balancer.VIP.PortID = rs.usersPort
-	if rs.usersPort == "" {
-		if rs.automaticAddress, err = c.automaticAddress(ctx, old); err != nil && requested {
+	rs.balancer.VIP.PortID = rs.userVIPPortID
+	if rs.userVIPPortID == "" {
+		if rs.slaacAddress, err = c.findSLAACAddress(ctx, old); err != nil && requested {
 			return nil, err
 		}
 	}
 	rs.planInvalidGuests()
-	if rs.harm = rs.check(); requested {
-		rs.request = first.kube.Request()
+	if rs.unsafeErr = rs.checkSafety(); requested {
+		rs.request = leader.kube.Request()
 	}
-	if requested && rs.harm == nil {
-		rs.harm = c.useCurrentSettings(ctx, rs)
+	if requested && rs.unsafeErr == nil {
+		rs.unsafeErr = c.useCurrentSettings(ctx, rs)
 	}
 	return rs, nil
 }
 
 // baseBalancer returns the replacement load balancer without listeners, tagged for the Services that will use it.
-func (all sharers) identity() tree.Balancer {
-	first := all[0]
-	b, old, cluster := first.desired.Balancer, first.actual.Balancer, first.kube.Cluster
+func (all sharingServices) baseBalancer() tree.Balancer {
+	leader := all[0]
+	b, old, cluster := leader.desired.Balancer, leader.actual.Balancer, leader.kube.Cluster
 	b.Listeners, b.VIPQoSPolicyID = nil, old.VIPQoSPolicyID
-	if !plan.Alone(first.desired, first.actual) && strings.HasPrefix(old.Name, owner.ServicePrefix) {
+	if !plan.Alone(leader.desired, leader.actual) && strings.HasPrefix(old.Name, owner.ServicePrefix) {
 		// Keep the name, because guest Services find the shared load balancer by it.
 		b.Name = old.Name
 	}
-	if !first.actual.Owned {
+	if !leader.actual.Owned {
 		b.Description, b.VIPSecurityGroupIDs = old.Description, old.VIPSecurityGroupIDs
 	}
 	if old.Tags == nil {
@@ -94,23 +94,23 @@ func (all sharers) identity() tree.Balancer {
 	}
 	b.Tags = lists.Filter(old.Tags, func(tag string) bool {
 		reserved := strings.HasPrefix(tag, owner.ServicePrefix) || strings.HasPrefix(tag, "underlay_")
-		return !reserved && !slices.Contains(first.desired.ObsoleteTags, tag)
+		return !reserved && !slices.Contains(leader.desired.ObsoleteTags, tag)
 	})
-	if first.actual.Owned {
-		b.Tags = append(b.Tags, first.desired.Balancer.Tags...)
+	if leader.actual.Owned {
+		b.Tags = append(b.Tags, leader.desired.Balancer.Tags...)
 	}
-	b.Tags = lists.Unique(slices.Concat(b.Tags, all.names(), []string{cluster.Tag()}))
+	b.Tags = lists.Unique(slices.Concat(b.Tags, all.serviceTags(), []string{cluster.Tag()}))
 	return b
 }
 
 // serviceTags returns the tag that identifies each of the Services on the load balancer.
-func (all sharers) names() []string {
+func (all sharingServices) serviceTags() []string {
 	return lists.Map(all, func(one *observation) string { return one.desired.BalancerName })
 }
 
 // desiredOnReplacement returns the Service's desired state for a new load balancer. It omits the ports that other
 // Services occupy, and the empty values that reset TLS settings, because a new listener already has the defaults.
-func onNewBalancer(observed *observation) tree.Desired {
+func desiredOnReplacement(observed *observation) tree.Desired {
 	desired := observed.desired
 	desired.Balancer.Listeners = plan.AvailableListeners(observed.desired, observed.actual)
 	for _, l := range lists.Pointers(desired.Balancer.Listeners) {
@@ -129,23 +129,23 @@ func onNewBalancer(observed *observation) tree.Desired {
 
 // checkSafety returns an error if a replacement is unsafe regardless of its settings: the load balancer is not this
 // cluster's alone, a Service is invalid, or a listener, an L7 policy or an access restriction would be lost.
-func (rs *replacementSpec) check() error {
-	first := rs.sharers[0]
-	ofAService := first.ours() && strings.HasPrefix(rs.old.Name, owner.ServicePrefix)
-	if !first.actual.Owned && !ofAService {
-		return errNotOurs
+func (rs *replacementSpec) checkSafety() error {
+	leader := rs.services[0]
+	ofAService := leader.managedByCluster() && strings.HasPrefix(rs.old.Name, owner.ServicePrefix)
+	if !leader.actual.Owned && !ofAService {
+		return errNotManagedByCluster
 	}
-	if stranger := first.strangerOn(rs.old); stranger != "" {
-		return fmt.Errorf("it also serves %s, which is not a Service of this cluster", stranger)
+	if unknown := leader.unknownServiceOn(rs.old); unknown != "" {
+		return fmt.Errorf("it also serves %s, which is not a Service of this cluster", unknown)
 	}
-	for i, now := range rs.sharers {
+	for i, current := range rs.services {
 		if rs.isInvalidGuest(i) {
 			continue
 		}
-		if now.invalid != nil {
-			return notServed(now, now.invalid)
+		if current.invalidErr != nil {
+			return wouldNotWorkError(current, current.invalidErr)
 		}
-		if err := opened(now, &rs.balancer, rs.desired[i]); err != nil {
+		if err := checkAccessNotWidened(current, &rs.balancer, rs.desired[i]); err != nil {
 			return err
 		}
 	}
@@ -160,38 +160,38 @@ func (rs *replacementSpec) check() error {
 	return nil
 }
 
-func notServed(now *observation, why error) error {
-	return fmt.Errorf("the Service %s would not work on a new load balancer: %s", keyOf(now.kube.Service), cloud.Text(why))
+func wouldNotWorkError(current *observation, why error) error {
+	return fmt.Errorf("the Service %s would not work on a new load balancer: %s", keyOf(current.kube.Service), cloud.Text(why))
 }
 
 // checkAccessNotWidened returns an error if the replacement would allow clients that the Service's current load balancer
 // blocks.
-func opened(now *observation, next *tree.Balancer, desired tree.Desired) error {
+func checkAccessNotWidened(current *observation, next *tree.Balancer, desired tree.Desired) error {
 	checked := *next
 	checked.Listeners = desired.Balancer.Listeners
 	allowsAll := func(rule tree.RuleMatch) bool { return tree.ParseRange(rule.RemotePrefix).Bits() == 0 }
 	if group := desired.SecurityGroup; next.Provider == tree.OVN && group != nil && !slices.ContainsFunc(group.Rules, allowsAll) {
 		// With ovn, the security group enforces the source ranges instead of the listeners.
-		checked.Listeners = now.desired.Balancer.Listeners
+		checked.Listeners = current.desired.Balancer.Listeners
 	}
-	if what := plan.Opens(now.desired, now.actual, &checked); what != "" {
-		return fmt.Errorf("a new load balancer would allow more clients: %s, and Service %s does not specify this restriction", what, keyOf(now.kube.Service))
+	if what := plan.Opens(current.desired, current.actual, &checked); what != "" {
+		return fmt.Errorf("a new load balancer would allow more clients: %s, and Service %s does not specify this restriction", what, keyOf(current.kube.Service))
 	}
 	return nil
 }
 
 // reachedOnlyByFloatingIP reports whether clients reach the Services only through a floating IP, which can be moved to a
 // replacement.
-func (rs *replacementSpec) movable() bool {
-	first := rs.sharers[0]
-	public := first.desired.FloatingIP != nil && slices.ContainsFunc(first.actual.FloatingIPs, rs.old.Behind)
-	usesVIP := rs.usersPort != "" || len(rs.old.AdditionalVIPs) > 0 || rs.sharers.publish(rs.old.VIP.Address)
+func (rs *replacementSpec) reachedOnlyByFloatingIP() bool {
+	leader := rs.services[0]
+	public := leader.desired.FloatingIP != nil && slices.ContainsFunc(leader.actual.FloatingIPs, rs.old.Behind)
+	usesVIP := rs.userVIPPortID != "" || len(rs.old.AdditionalVIPs) > 0 || rs.services.haveInStatus(rs.old.VIP.Address)
 	return public && !usesVIP
 }
 
 // atOldAddresses returns the desired replacement with the listeners of all Services and the addresses of the old load
 // balancer.
-func (rs *replacementSpec) final() tree.Desired {
+func (rs *replacementSpec) atOldAddresses() tree.Desired {
 	desired := rs.desired[0]
 	desired.Balancer = rs.balancer
 	b := &desired.Balancer
@@ -205,8 +205,8 @@ func (rs *replacementSpec) final() tree.Desired {
 
 // atTemporaryAddress returns the desired replacement without a fixed address, so that it can coexist with the old load
 // balancer.
-func (rs *replacementSpec) temporary() tree.Desired {
-	desired := rs.final()
+func (rs *replacementSpec) atTemporaryAddress() tree.Desired {
+	desired := rs.atOldAddresses()
 	b, private := &desired.Balancer, rs.old.Public().Address
 	origin := rs.origin("")
 	if b.HasVIP(private) {
@@ -217,7 +217,7 @@ func (rs *replacementSpec) temporary() tree.Desired {
 	}
 	anyAddress := func(vip tree.VIP) tree.VIP { return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID} }
 	b.VIP, b.AdditionalVIPs = anyAddress(b.VIP), lists.Map(b.AdditionalVIPs, anyAddress)
-	if !rs.movable() {
+	if !rs.reachedOnlyByFloatingIP() {
 		b.Name = owner.TrialName(b.Name)
 		b.Tags = slices.DeleteFunc(b.Tags, func(tag string) bool { return strings.HasPrefix(tag, owner.ServicePrefix) })
 	}
@@ -227,8 +227,8 @@ func (rs *replacementSpec) temporary() tree.Desired {
 
 // atRestoredAddress returns the desired replacement for a load balancer that has a temporary address. It requests the
 // private address of the original load balancer.
-func (rs *replacementSpec) restored() tree.Desired {
-	desired := rs.final()
+func (rs *replacementSpec) atRestoredAddress() tree.Desired {
+	desired := rs.atOldAddresses()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
 	setOrigin(&desired, rs.origin(""))
 	return desired
@@ -237,22 +237,22 @@ func (rs *replacementSpec) restored() tree.Desired {
 // origin returns the history to store on the replacement: its predecessors and the replace requests that it fulfills.
 // restores is the private address that still has to be restored afterwards, or "".
 func (rs *replacementSpec) origin(restores string) owner.Origin {
-	origin := rs.sharers[0].successorOf(rs.old.Origin(), rs.old.ID)
+	origin := rs.services[0].replacementOrigin(rs.old.Origin(), rs.old.ID)
 	origin.Restores = restores
-	return origin.Fulfilling(rs.request, rs.sharers[0].intent.FulfilledRequests(rs.old))
+	return origin.Fulfilling(rs.request, rs.services[0].intent.FulfilledRequests(rs.old))
 }
 
 // matches reports whether the standby load balancer b was created from an equivalent replacement spec.
 func (rs *replacementSpec) matches(b *tree.Balancer) bool {
 	want, origin := &rs.balancer, b.Origin()
 	fits := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
-	samePurpose := origin.Replaces == rs.old.ID && origin.Request == rs.request && owner.IsTrialName(b.Name) != rs.movable()
+	samePurpose := origin.Replaces == rs.old.ID && origin.Request == rs.request && owner.IsTrialName(b.Name) != rs.reachedOnlyByFloatingIP()
 	samePlace := fits(want.AvailabilityZone, b.AvailabilityZone) && fits(want.VIP.SubnetID, b.VIP.SubnetID)
 	sameKind := sameProvider(want.Provider, b.Provider) && fits(want.FlavorID, b.FlavorID) && samePlace
-	hasFormerSharer := slices.ContainsFunc(slices.Concat(append(b.ServicesOfParts(), b.Tags)...), func(name string) bool {
-		return strings.HasPrefix(name, owner.ServicePrefix) && !rs.sharers.has(rs.sharers[0].serviceNamed(name))
+	hasDepartedService := slices.ContainsFunc(slices.Concat(append(b.ServicesOfParts(), b.Tags)...), func(name string) bool {
+		return strings.HasPrefix(name, owner.ServicePrefix) && !rs.services.has(rs.services[0].serviceNamed(name))
 	})
-	return samePurpose && sameKind && !hasFormerSharer
+	return samePurpose && sameKind && !hasDepartedService
 }
 
 // sameProvider reports whether the actual provider is the wanted one or an alias of it. An empty wanted matches any
@@ -281,7 +281,7 @@ func (observed *observation) trial() *tree.Balancer {
 // A new load balancer gets the current settings, so it fulfills any replace annotation. If a trial load balancer exists,
 // the history, the private address and the QoS policy are taken from it.
 func (observed *observation) setOriginOfNew() {
-	origin := observed.originAfterLoss().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
+	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := observed.trial(); trial != nil {
 		origin = trial.Origin()
 		deleted := tree.Balancer{VIP: trial.Public()}

@@ -16,60 +16,60 @@ import (
 // maxListenersAddedSeparately is the largest number of listeners that are added to a replacement one by one. A larger
 // number is included in the call that creates the load balancer. That is faster, but Octavia leaks the VIP port if the
 // call exceeds a quota.
-const maxSingleListeners = 4
+const maxListenersAddedSeparately = 4
 
 // steps returns an outline of all steps of the failover or replacement, as shown in a dry run.
 func (a *assessment) steps() (steps []step.Step) {
-	if !a.leads || a.Action == repair.Keep {
+	if !a.isLeader || a.Action == repair.Keep {
 		return nil
 	}
 	old := a.replacement.old
 	if a.Action == repair.FailOver {
 		return []step.Step{plan.FailoverLoadBalancer{ID: old.ID, Label: old.Label(), Why: "it is in ERROR"}}
 	}
-	if a.Action == repair.Build && a.candidate == nil {
-		steps = append(steps, a.build(&buildHistory{}))
+	if a.Action == repair.PrepareReplacement && a.candidate == nil {
+		steps = append(steps, a.createStep(&replacementHistory{}))
 	}
-	if !a.evidence.Movable || a.Action == repair.Recreate {
-		return append(steps, a.recreate()...)
+	if !a.evidence.AddressMovable || a.Action == repair.Recreate {
+		return append(steps, a.recreateSteps()...)
 	}
-	steps = slices.Concat(steps, a.move(), []step.Step{deleteStandby(old)})
-	if !a.evidence.Displaced && a.replacement.balancer.HasVIP(old.VIP.Address) {
-		steps = append(steps, plan.CreateReplacement(a.replacement.final(), "restores the private address; the floating IP moves once more"))
+	steps = slices.Concat(steps, a.takeoverSteps(), []step.Step{deleteStandby(old)})
+	if !a.evidence.HasTemporaryVIP && a.replacement.balancer.HasVIP(old.VIP.Address) {
+		steps = append(steps, plan.CreateReplacement(a.replacement.atOldAddresses(), "restores the private address; the floating IP moves once more"))
 	}
 	return steps
 }
 
 // createStep returns the step that creates the replacement next to the old load balancer.
-func (a *assessment) build(history *buildHistory) step.Step {
-	desired := a.replacement.temporary()
+func (a *assessment) createStep(history *replacementHistory) step.Step {
+	desired := a.replacement.atTemporaryAddress()
 	if a.restoresAddress(history) {
-		desired = a.replacement.restored()
+		desired = a.replacement.atRestoredAddress()
 	}
-	if history.err != nil || len(desired.Balancer.Listeners) <= maxSingleListeners {
+	if history.err != nil || len(desired.Balancer.Listeners) <= maxListenersAddedSeparately {
 		desired.Balancer.Listeners = nil
 	}
-	return plan.CreateReplacement(desired, a.whyCreate())
+	return plan.CreateReplacement(desired, a.createReason())
 }
 
 // restoresAddress reports whether the next replacement requests the private address of the original load balancer. A
 // replacement that is needed for another reason also requests it, unless that would cause a delay.
-func (a *assessment) restoresAddress(history *buildHistory) bool {
+func (a *assessment) restoresAddress(history *replacementHistory) bool {
 	rs := a.replacement
-	possible := a.evidence.Displaced && a.evidence.Movable && rs.balancer.HasVIP(rs.old.VIP.Address)
-	freeSoon := a.holderOfAddress() == nil || time.Since(history.changed) < claimPeriod
+	possible := a.evidence.HasTemporaryVIP && a.evidence.AddressMovable && rs.balancer.HasVIP(rs.old.VIP.Address)
+	freeSoon := a.holderOfAddress() == nil || time.Since(history.changed) < reservationTTL
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
 // holderOfAddress returns the standby load balancer that occupies the private address to be restored, or nil.
 func (a *assessment) holderOfAddress() *tree.Balancer {
-	return lists.Find(a.replacement.sharers[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
+	return lists.Find(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
 
 // takeoverSteps returns the steps that move the floating IPs from the old load balancer to its replacement.
-func (a *assessment) move() []step.Step {
-	first := a.replacement.sharers[0]
-	return append(plan.MarkFloatingIPs(first.desired, first.actual), first.moveFloatingIPs(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
+func (a *assessment) takeoverSteps() []step.Step {
+	leader := a.replacement.services[0]
+	return append(plan.MarkFloatingIPs(leader.desired, leader.actual), leader.moveFloatingIPs(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
 
 // moveFloatingIPs returns the steps that move all floating IPs between two load balancers, starting with the published
@@ -89,18 +89,18 @@ func (observed *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []s
 }
 
 // recreateSteps returns the steps that delete the load balancer and create another at its addresses.
-func (a *assessment) recreate() []step.Step {
-	first, old := a.replacement.sharers[0], a.replacement.old
-	return append(plan.MarkFloatingIPs(first.desired, first.actual),
+func (a *assessment) recreateSteps() []step.Step {
+	leader, old := a.replacement.services[0], a.replacement.old
+	return append(plan.MarkFloatingIPs(leader.desired, leader.actual),
 		plan.DeleteLoadBalancer{ID: old.ID, Label: old.Label(), Cascade: true, Why: "it is recreated at the same addresses, and its Services are down until then"},
-		plan.CreateReplacement(a.replacement.final(), a.whyCreate()))
+		plan.CreateReplacement(a.replacement.atOldAddresses(), a.createReason()))
 }
 
 // unusedStandby returns the standby load balancers that are no longer needed and that this Service has to delete.
 func (observed *observation) unusedStandby() []*tree.Balancer {
-	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.problem() != nil
-	lastToLeave := observed.kube.leaving && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
-	if !observed.repair.leads && !createsNone && !lastToLeave {
+	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
+	lastToLeave := observed.kube.cleaningUp && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
+	if !observed.repair.isLeader && !createsNone && !lastToLeave {
 		return nil
 	}
 	return lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool { return b != observed.repair.candidate })
@@ -112,19 +112,19 @@ func deleteStandby(b *tree.Balancer) step.Step {
 
 // shouldAbandonRestore reports whether to stop trying to restore the previous load balancer's private address. That is
 // the case if Octavia keeps rejecting the address, or if a Service has already published the temporary address.
-func (a *assessment) givesUpAddress(history *buildHistory) bool {
+func (a *assessment) shouldAbandonRestore(history *replacementHistory) bool {
 	rs := a.replacement
-	restores := a.evidence.State == repair.Healthy && a.evidence.Displaced && !a.evidence.Requested
-	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.sharers.publish(vip.Address) })
-	return restores && (published || history.refusals >= maxRefusals)
+	restores := a.evidence.State == repair.Healthy && a.evidence.HasTemporaryVIP && !a.evidence.Requested
+	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.services.haveInStatus(vip.Address) })
+	return restores && (published || history.addressRejections >= maxAddressRejections)
 }
 
 // abandonRestoreStep returns the step that removes the address to be restored from the load balancer's tags or
 // description, which makes its temporary address permanent.
-func (a *assessment) giveUpAddress() step.Step {
+func (a *assessment) abandonRestoreStep() step.Step {
 	b := a.replacement.old
 	origin := b.Origin()
 	origin.Restores = ""
-	tags, description := origin.Write(a.replacement.sharers[0].kube.Cluster, b.Tags, b.Description)
+	tags, description := origin.Write(a.replacement.services[0].kube.Cluster, b.Tags, b.Description)
 	return plan.UpdateLoadBalancer{ID: b.ID, Label: b.Label(), Tags: tags, Description: &description, Why: "it keeps its private address"}
 }

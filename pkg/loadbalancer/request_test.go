@@ -11,7 +11,7 @@ import (
 
 func checkMerge(t *testing.T, earlier *request, later, want request) {
 	t.Helper()
-	if diff := cmp.Diff(want, *later.with(earlier), cmp.AllowUnexported(request{})); diff != "" {
+	if diff := cmp.Diff(want, *later.merge(earlier), cmp.AllowUnexported(request{})); diff != "" {
 		t.Errorf("merged request (-want +got):\n%s", diff)
 	}
 }
@@ -19,14 +19,14 @@ func checkMerge(t *testing.T, earlier *request, later, want request) {
 func TestRequest_StrongerDemandWins(t *testing.T) {
 	soon, late := time.Unix(1, 0), time.Unix(2, 0)
 	for name, test := range map[string]struct{ stronger, weaker request }{
-		"pods before a Service": {request{priority: forPods}, request{priority: forService}},
-		"a Service before all":  {request{priority: forService}, request{priority: forAll}},
+		"pods before a Service": {request{priority: priorityPods}, request{priority: priorityService}},
+		"a Service before all":  {request{priority: priorityService}, request{priority: priorityBackground}},
 		"due sooner":            {request{due: soon}, request{due: late}},
 		"due at once":           {request{}, request{due: late}},
 		"newer reads":           {request{since: late}, request{since: soon}},
 		"changed":               {request{changed: true}, request{}},
-		"admitted":              {request{admitted: true}, request{}},
-		"leaving":               {request{leaving: &v1.Service{}}, request{}},
+		"admitted":              {request{hasFinalizer: true}, request{}},
+		"leaving":               {request{serviceToCleanUp: &v1.Service{}}, request{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			checkMerge(t, &test.stronger, test.weaker, test.stronger)
@@ -37,10 +37,10 @@ func TestRequest_StrongerDemandWins(t *testing.T) {
 }
 
 func TestRequest_AllWaitersAndLatestService(t *testing.T) {
-	first, second := make(chan result), make(chan result)
+	first, second := make(chan taskResult), make(chan taskResult)
 	recreated := &v1.Service{ObjectMeta: metav1.ObjectMeta{UID: "recreated"}}
 	checkMerge(t,
-		&request{leaving: &v1.Service{}, waiters: []chan result{first}},
-		request{leaving: recreated, waiters: []chan result{second}},
-		request{leaving: recreated, waiters: []chan result{first, second}})
+		&request{serviceToCleanUp: &v1.Service{}, waiters: []chan taskResult{first}},
+		request{serviceToCleanUp: recreated, waiters: []chan taskResult{second}},
+		request{serviceToCleanUp: recreated, waiters: []chan taskResult{first, second}})
 }

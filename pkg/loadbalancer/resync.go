@@ -26,8 +26,8 @@ const (
 	resyncPeriod = 50 * time.Second
 	// maxResyncPause is the longest pause while the cloud cannot be read.
 	maxResyncPause = 5 * time.Minute
-	// idlePeriod is the time between two searches for orphans in a cluster without Services of type LoadBalancer.
-	idlePeriod = 30 * time.Minute
+	// idleOrphanCheckPeriod is the time between two searches for orphans in a cluster without Services of type LoadBalancer.
+	idleOrphanCheckPeriod = 30 * time.Minute
 )
 
 // resyncPeriodically adds all Services to the queue at intervals and after a change of nodes, until ctx ends.
@@ -35,7 +35,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	timer := time.NewTimer(resyncPeriod)
 	defer timer.Stop()
 	reported := map[assign.Orphan]bool{}
-	var idleCheck time.Time
+	var lastCheck time.Time
 	var jitter backoff.Jitter
 	for failures := 0; ; {
 		select {
@@ -43,18 +43,18 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 			return
 		case <-c.nodesChanged:
 			if poll.Sleep(ctx, debounce) == nil {
-				c.addAll(request{priority: forAll, since: time.Now(), changed: true})
+				c.enqueueAll(request{priority: priorityBackground, since: time.Now(), changed: true})
 			}
 			continue
 		case <-timer.C:
 		}
-		idle := c.started.Load() == nil
+		idle := c.startedAt.Load() == nil
 		var err error
-		orphansDue := time.Since(idleCheck) > idlePeriod && len(c.listNodes()) > 0
+		orphansDue := time.Since(lastCheck) > idleOrphanCheckPeriod && len(c.listNodes()) > 0
 		if !idle || orphansDue {
 			reported, err = c.resync(ctx, reported)
 			if !errors.Is(err, cloud.ErrUnavailable) {
-				idleCheck = time.Now()
+				lastCheck = time.Now()
 			}
 		}
 		pause := resyncPeriod
@@ -73,13 +73,13 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 }
 
 // enqueueAll enqueues every Service that this controller manages or still has to clean up.
-func (c *Controller) addAll(r request) {
-	if c.started.Load() == nil {
+func (c *Controller) enqueueAll(r request) {
+	if c.startedAt.Load() == nil {
 		return
 	}
 	keys := map[string]bool{}
-	for _, service := range c.services.now().all {
-		if assign.Wants(service) || leftBehind(service) {
+	for _, service := range c.services.current().all {
+		if assign.Wants(service) || movedToOtherClass(service) {
 			keys[keyOf(service)] = true
 		}
 	}
@@ -115,7 +115,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			return reported, fmt.Errorf("list security groups: %w", err)
 		}
 	}
-	stored := c.census.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
+	stored := c.certificateCensus.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
 	services := slices.Clone(c.listServices())
 	var served []signals.Served
 	for _, s := range c.states.summaries() {
@@ -131,6 +131,6 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 		}
 	}
 	signals.UpdateGauges(balancers, served, orphans)
-	c.addAll(request{priority: forAll, since: began})
+	c.enqueueAll(request{priority: priorityBackground, since: began})
 	return all, nil
 }

@@ -24,24 +24,24 @@ type serviceList struct {
 type serviceLister struct {
 	list func() []*v1.Service
 
-	mu     sync.Mutex
-	last   serviceList
-	listed time.Time
+	mu       sync.Mutex
+	last     serviceList
+	listedAt time.Time
 }
 
 // current returns an up-to-date snapshot. Its cost is linear in the number of Services.
-func (l *serviceLister) now() serviceList { return l.within(0) }
+func (l *serviceLister) current() serviceList { return l.snapshot(0) }
 
 // recent returns a snapshot that is up to a second old. This is cheaper for checks that all Services make at once.
-func (l *serviceLister) recent() serviceList { return l.within(time.Second) }
+func (l *serviceLister) recent() serviceList { return l.snapshot(time.Second) }
 
-func (l *serviceLister) within(maxAge time.Duration) serviceList {
+func (l *serviceLister) snapshot(maxAge time.Duration) serviceList {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.listed) < maxAge {
+	if time.Since(l.listedAt) < maxAge {
 		return l.last
 	}
-	l.listed = time.Now()
+	l.listedAt = time.Now()
 	all := l.list()
 	isNew := func(s *v1.Service) bool { return !l.last.has[s] }
 	if len(all) != len(l.last.all) || slices.ContainsFunc(all, isNew) {
@@ -73,7 +73,7 @@ func (l serviceList) versionOf(service *v1.Service) *v1.Service {
 }
 
 // needsBalancer reports whether the Service still exists and needs a load balancer.
-func (l serviceList) wants(service *v1.Service) bool {
+func (l serviceList) needsBalancer(service *v1.Service) bool {
 	listed := l.versionOf(service)
 	return listed != nil && assign.Wants(listed)
 }

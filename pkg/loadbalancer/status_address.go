@@ -15,41 +15,41 @@ import (
 // statusToPublish returns the Service's new load balancer status and its IP address. If the reconcile failed and the
 // load balancer does not even partly work, the returned address is empty and the old status is preserved, because it is
 // the only record of the old address. Addresses that the Service has lost are still removed.
-func (observed *observation) status(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
+func (observed *observation) statusToPublish(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
 	address := observed.intent.Address(observed.desired, observed.actual)
-	if failure == nil || observed.servesInPart(service, address) {
+	if failure == nil || observed.canPublishDespiteFailure(service, address) {
 		return observed.intent.Status(observed.desired, observed.actual), address
 	}
-	if observed.statusMisleads(service) {
+	if observed.statusIsMisleading(service) {
 		return &v1.LoadBalancerStatus{}, ""
 	}
-	shown := service.Status.LoadBalancer.DeepCopy()
-	shown.Ingress = slices.DeleteFunc(shown.Ingress, func(i v1.LoadBalancerIngress) bool { return slices.Contains(observed.assigned.Lost, i.IP) })
-	return shown, ""
+	published := service.Status.LoadBalancer.DeepCopy()
+	published.Ingress = slices.DeleteFunc(published.Ingress, func(i v1.LoadBalancerIngress) bool { return slices.Contains(observed.assigned.Lost, i.IP) })
+	return published, ""
 }
 
 // canPublishDespiteFailure reports whether the load balancer works well enough to publish its address although the
 // reconcile failed.
-func (observed *observation) servesInPart(service *v1.Service, address string) bool {
+func (observed *observation) canPublishDespiteFailure(service *v1.Service, address string) bool {
 	if address == "" || observed.assigned.Role != assign.Member || !plan.Serves(observed.desired, observed.actual) {
 		return false
 	}
 	isNew := len(service.Status.LoadBalancer.Ingress) == 0 && service.Annotations[spec.LoadBalancerAddress] != address
-	if isNew && !observed.canForward() {
+	if isNew && !observed.canForwardTraffic() {
 		return false // tools such as helm --wait treat a published address as success
 	}
-	if observed.invalid == nil {
+	if observed.invalidErr == nil {
 		return true
 	}
 	// For an invalid Service, leave a correct status unchanged, and publish no new address whose source ranges may not be
 	// enforced.
-	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusMisleads(service)
+	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusIsMisleading(service)
 	safe := observed.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
 }
 
-// canForward reports whether the load balancer has started, and has the security group that it needs to reach the nodes.
-func (observed *observation) canForward() bool {
+// canForwardTraffic reports whether the load balancer has started, and has the security group that it needs to reach the nodes.
+func (observed *observation) canForwardTraffic() bool {
 	state := observed.actual.Balancer.Provisioning
 	started := state == tree.Active || state == tree.PendingUpdate || observed.servesDespiteError()
 	return started && !plan.LacksSecurityGroup(observed.desired, observed.actual)
@@ -57,7 +57,7 @@ func (observed *observation) canForward() bool {
 
 // statusIsMisleading reports whether the Service has lost the first address in its status, or is internal but has a
 // floating IP on its load balancer.
-func (observed *observation) statusMisleads(service *v1.Service) bool {
+func (observed *observation) statusIsMisleading(service *v1.Service) bool {
 	return observed.assigned.Exposed || slices.Contains(observed.assigned.Lost, cmp.Or(spec.ShownAddresses(service)...))
 }
 

@@ -29,13 +29,13 @@ func annotatedID(service *v1.Service) string {
 
 // setBalancerID adds the ID of the observed load balancer to the patch.
 func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation) {
-	b, named, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedID(service)
+	b, referenced, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedID(service)
 	ids := stored.IDs{Current: b.ID, Former: b.Origin().Predecessors()}
 	followedOwner := observed.actual.MissingID != "" && !observed.actual.Owned
-	leadsHere := ids.Resolve(named) == b.ID || followedOwner
+	resolvesToBalancer := ids.Resolve(referenced) == b.ID || followedOwner
 	switch {
 	case annotated == b.ID:
-	case leadsHere && declaresID(service, observed.actual.Owned):
+	case resolvesToBalancer && hasUserSpecifiedID(service, observed.actual.Owned):
 		if !slices.Contains(ids.Former, annotated) {
 			ids.Former = slices.Insert(ids.Former, 0, annotated)
 		}
@@ -47,14 +47,14 @@ func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation)
 }
 
 // hasUserSpecifiedID reports whether the load-balancer-id annotation appears to have been set by the user.
-func declaresID(service *v1.Service, ownsBalancer bool) bool {
+func hasUserSpecifiedID(service *v1.Service, ownsBalancer bool) bool {
 	annotated := annotatedID(service)
 	if annotated == "" {
 		return false
 	}
 	shares := !ownsBalancer || spec.MentionsOf(service).SharedWith != ""
-	isFormer := annotated != spec.BalancerID(service) // the controller would have written the current ID
-	return shares || isFormer || appliedBy(service, spec.LoadBalancerID) != ""
+	isPrevious := annotated != spec.BalancerID(service) // the controller would have written the current ID
+	return shares || isPrevious || appliedBy(service, spec.LoadBalancerID) != ""
 }
 
 // appliedBy returns a field manager that has set the annotation with server-side apply, or "".
@@ -68,8 +68,8 @@ func appliedBy(service *v1.Service, annotation string) string {
 	return ""
 }
 
-// warnOfOverwritten records an event for each annotation in the patch that the Service's manifest sets too.
-func (c *Controller) warnOfOverwritten(service *v1.Service, p *servicePatch) {
+// warnOfOverwrittenAnnotations records an event for each annotation in the patch that the Service's manifest sets too.
+func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servicePatch) {
 	for key := range p.Metadata.Annotations {
 		if manager := appliedBy(service, key); manager != "" {
 			c.events.Event(service, signals.AnnotationOverwritten, key, fmt.Sprintf(
@@ -80,14 +80,14 @@ func (c *Controller) warnOfOverwritten(service *v1.Service, p *servicePatch) {
 
 // replacementOrigin returns the origin (the record of predecessors) for a load balancer that replaces the load balancer
 // with the given origin and ID.
-func (observed *observation) successorOf(origin owner.Origin, id string) owner.Origin {
-	inUse := append(lists.Map(observed.neighbours(), annotatedID), annotatedID(observed.kube.Service))
+func (observed *observation) replacementOrigin(origin owner.Origin, id string) owner.Origin {
+	inUse := append(lists.Map(observed.relatedServices(), annotatedID), annotatedID(observed.kube.Service))
 	return origin.Successor(id, inUse...)
 }
 
 // originForRecreation returns the origin (the record of predecessors) for a new load balancer that gets the address of a
 // deleted load balancer. The origin is empty for a copied Service, which has the original's annotations but no status.
-func (observed *observation) originAfterLoss() (origin owner.Origin) {
+func (observed *observation) originForRecreation() (origin owner.Origin) {
 	lost, claim := observed.actual.MissingID, spec.ClaimOf(observed.kube.Input)
 	switch {
 	case claim.Shown == "", len(observed.assigned.Lost) > 0:
@@ -99,7 +99,7 @@ func (observed *observation) originAfterLoss() (origin owner.Origin) {
 	if ids := stored.IDsOf(observed.kube.Service); ids.Current == lost {
 		origin.FormerIDs = owner.NewHistory(ids.Former)
 	}
-	return observed.successorOf(origin, lost)
+	return observed.replacementOrigin(origin, lost)
 }
 
 // missingIDsOfGuests returns the load balancer IDs that this Service's guest Services refer to, and that match neither
@@ -111,7 +111,7 @@ func (observed *observation) missingIDsOfGuests() (ids []string) {
 		if id == "" || !self.MatchesBalancerName(spec.MentionsOf(s).SharedWith) {
 			continue
 		}
-		if !slices.ContainsFunc(observed.project, func(b *tree.Balancer) bool { return b.ID == id || slices.Contains(b.Origin().Predecessors(), id) }) {
+		if !slices.ContainsFunc(observed.projectBalancers, func(b *tree.Balancer) bool { return b.ID == id || slices.Contains(b.Origin().Predecessors(), id) }) {
 			ids = append(ids, id)
 		}
 	}

@@ -32,11 +32,11 @@ const (
 	reasonInvalid         = "Invalid"
 	reasonRefused         = "Refused"
 	reasonFailed          = "Failed"
-	reasonDeleting        = "DeletionFailed"
+	reasonDeletionFailed  = "DeletionFailed"
 	reasonNotChecked      = "NotChecked"
 )
 
-func conditionOf(service *v1.Service) *metav1.Condition {
+func readyConditionOf(service *v1.Service) *metav1.Condition {
 	return meta.FindStatusCondition(service.Status.Conditions, ConditionReady)
 }
 
@@ -49,31 +49,31 @@ func notReady(reason, message string) metav1.Condition {
 }
 
 // conditionForResult returns the LoadBalancerReady condition for a finished reconcile.
-func conditionAfter(service *v1.Service, end iterationResult) metav1.Condition {
-	if end.err == nil || end.onlyKept() {
-		return conditionOfServed(end.observed)
+func conditionForResult(service *v1.Service, outcome iterationResult) metav1.Condition {
+	if outcome.err == nil || outcome.isToleratedError() {
+		return conditionForSuccess(outcome.observed)
 	}
-	reason := reasonOfFailure(service, end)
+	reason := reasonOfFailure(service, outcome)
 	if reason == reasonNotChecked {
-		return newCondition(metav1.ConditionUnknown, reason, cloud.Text(end.err))
+		return newCondition(metav1.ConditionUnknown, reason, cloud.Text(outcome.err))
 	}
-	return notReady(reason, cloud.Text(end.err))
+	return notReady(reason, cloud.Text(outcome.err))
 }
 
 // isToleratedError reports whether the only failure is the ERROR status of a load balancer that still serves traffic
 // and is up to date. That case has its own warning and alert.
-func (o iterationResult) onlyKept() bool {
-	observed := o.observed
-	if observed == nil || observed.broken == nil {
+func (r iterationResult) isToleratedError() bool {
+	observed := r.observed
+	if observed == nil || observed.brokenErr == nil {
 		return false
 	}
-	_, several := o.err.(interface{ Unwrap() []error }) // cloud.Join returns a single error as it is
-	return observed.servesDespiteError() && !several && errors.Is(o.err, observed.broken)
+	_, several := r.err.(interface{ Unwrap() []error }) // cloud.Join returns a single error as it is
+	return observed.servesDespiteError() && !several && errors.Is(r.err, observed.brokenErr)
 }
 
-func conditionOfServed(observed *observation) metav1.Condition {
-	if observed.progress != "" {
-		return notReady(reasonProvisioning, observed.progress)
+func conditionForSuccess(observed *observation) metav1.Condition {
+	if observed.replacementProgress != "" {
+		return notReady(reasonProvisioning, observed.replacementProgress)
 	}
 	deviations := lists.Filter(observed.notices, spec.Notice.NotAsAsked)
 	if len(deviations) == 0 {
@@ -83,22 +83,22 @@ func conditionOfServed(observed *observation) metav1.Condition {
 	return notReady(deviations[0].Reason, strings.Join(messages, "; and "))
 }
 
-func reasonOfFailure(service *v1.Service, end iterationResult) string {
-	_, invalid := errors.AsType[invalidError](end.err)
-	_, stuck := errors.AsType[stuckError](end.err)
+func reasonOfFailure(service *v1.Service, outcome iterationResult) string {
+	_, invalid := errors.AsType[invalidError](outcome.err)
+	_, stuck := errors.AsType[stuckError](outcome.err)
 	hasAddress := len(service.Status.LoadBalancer.Ingress) > 0
 	switch {
-	case errors.Is(end.err, spec.ErrNoNodes):
+	case errors.Is(outcome.err, spec.ErrNoNodes):
 		return reasonWaitingForNodes
 	case invalid:
 		return reasonInvalid
-	case end.observed == nil && hasAddress && !stuck:
+	case outcome.observed == nil && hasAddress && !stuck:
 		return reasonNotChecked
-	case end.observed == nil:
+	case outcome.observed == nil:
 		return reasonFailed
-	case end.observed.invalid != nil:
+	case outcome.observed.invalidErr != nil:
 		return reasonInvalid
-	case end.observed.assigned.Refused != nil, end.observed.denied != nil:
+	case outcome.observed.assigned.Refused != nil, outcome.observed.deniedErr != nil:
 		return reasonRefused
 	}
 	return reasonFailed
@@ -111,11 +111,11 @@ func waitsForNodes(service *v1.Service, failure error) bool {
 
 // setCondition adds the condition to the patch unless the Service has it, and sets the gauge.
 func (p *servicePatch) setCondition(state *serviceState, condition metav1.Condition) {
-	state.reported.outdated = false
+	state.reported.conditionOutdated = false
 	if condition.Status == metav1.ConditionTrue {
-		state.setNotReady("")
+		state.setNotReadyMetric("")
 	} else {
-		state.setNotReady(condition.Reason)
+		state.setNotReadyMetric(condition.Reason)
 	}
 	condition.ObservedGeneration = state.service.Generation
 	conditions := slices.Clone(state.service.Status.Conditions)
@@ -125,10 +125,10 @@ func (p *servicePatch) setCondition(state *serviceState, condition metav1.Condit
 }
 
 // setNotReadyMetric sets the Service's reason in the not-ready gauge. An empty reason removes the Service from the gauge.
-func (state *serviceState) setNotReady(reason string) {
-	if reason != state.reported.notReady {
-		signals.SetNotReady(spec.ServiceOf(state.service), state.reported.notReady, reason)
-		state.reported.notReady = reason
+func (state *serviceState) setNotReadyMetric(reason string) {
+	if reason != state.reported.notReadyReason {
+		signals.SetNotReady(spec.ServiceOf(state.service), state.reported.notReadyReason, reason)
+		state.reported.notReadyReason = reason
 	}
 }
 
@@ -136,16 +136,16 @@ func (state *serviceState) setNotReady(reason string) {
 // applied. A Failed condition is preserved during retries. observed may be nil.
 func (c *Controller) reportProgress(ctx context.Context, state *serviceState, observed *observation) {
 	message := "the load balancer is being updated"
-	retrying := hasFailed(state.service) && !state.reported.outdated
+	retrying := hasFailed(state.service) && !state.reported.conditionOutdated
 	switch {
 	case observed != nil && observed.awaitsBalancer() && !retrying:
 		message = "the load balancer is being created"
-	case !state.reported.outdated:
+	case !state.reported.conditionOutdated:
 		return
 	}
 	var patch servicePatch
 	patch.setCondition(state, notReady(reasonProvisioning, message))
-	c.publish(ctx, state, &patch)
+	c.tryPatchService(ctx, state, &patch)
 }
 
 // reportRepair reports a broken load balancer or a failed write before any further work, which can take minutes.
@@ -153,18 +153,18 @@ func (c *Controller) reportRepair(ctx context.Context, state *serviceState, obse
 	var failure error
 	switch b := observed.actual.Balancer; {
 	case observed.health.Broken:
-		action := observed.repair.action()
+		action := observed.repair.describeAction()
 		c.events.Event(state.service, signals.Failed, b.ID+" "+action, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, observed.brokenState(), action))
 		if !observed.servesDespiteError() {
-			failure = observed.broken
+			failure = observed.brokenErr
 		}
-	case observed.parts.Failed && observed.isOutdatedFor(observed):
+	case observed.children.Failed && observed.isOutdatedFor(observed):
 		failure = fmt.Errorf("load balancer %s has listeners, pools or members in ERROR after an update for this Service", b.Label())
 	}
 	if failure != nil && !meta.IsStatusConditionFalse(state.service.Status.Conditions, ConditionReady) {
 		var patch servicePatch
 		patch.setCondition(state, notReady(reasonFailed, failure.Error()))
-		c.publish(ctx, state, &patch)
+		c.tryPatchService(ctx, state, &patch)
 	}
 }
 
@@ -172,10 +172,10 @@ func (c *Controller) reportRepair(ctx context.Context, state *serviceState, obse
 func (observed *observation) awaitsBalancer() bool {
 	b := observed.actual.Balancer
 	missing := b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete
-	return missing && !observed.desired.Gone && observed.plannable()
+	return missing && !observed.desired.Gone && observed.canPlanFully()
 }
 
 func hasFailed(service *v1.Service) bool {
-	condition := conditionOf(service)
+	condition := readyConditionOf(service)
 	return condition != nil && condition.Reason == reasonFailed
 }

@@ -12,5 +12,5 @@ import (
 func (c *Controller) recordExemptions(ctx context.Context, state *serviceState, observed *observation) {
 	var patch servicePatch
 	patch.storeCondition(state.service.Status.Conditions, spec.ConditionExempt, observed.intent.Exemptions(observed.assigned.ExemptAddresses))
-	c.publish(ctx, state, &patch)
+	c.tryPatchService(ctx, state, &patch)
 }

@@ -53,7 +53,7 @@ func (p *servicePatch) isEmpty() bool {
 }
 
 // changesAddressOrID reports whether the patch changes the Service's published address or load balancer ID.
-func (p *servicePatch) showsAddress() bool {
+func (p *servicePatch) changesAddressOrID() bool {
 	_, id := p.Metadata.Annotations[spec.LoadBalancerID]
 	_, address := p.Metadata.Annotations[spec.LoadBalancerAddress]
 	return id || address || p.Status.LoadBalancer != nil
@@ -61,9 +61,9 @@ func (p *servicePatch) showsAddress() bool {
 
 // annotate sets an annotation in the patch, unless the Service already has that value. A nil value removes the annotation.
 func (p *servicePatch) annotate(service *v1.Service, key string, value *string) {
-	now, there := service.Annotations[key]
-	removed := value == nil && !there
-	same := value != nil && there && now == *value
+	current, exists := service.Annotations[key]
+	removed := value == nil && !exists
+	same := value != nil && exists && current == *value
 	if removed || same {
 		return
 	}
@@ -87,9 +87,9 @@ func (p *servicePatch) storeCondition(conditions []metav1.Condition, conditionTy
 
 // setStatusAndAnnotations adds changes of the load balancer status and annotations to the patch, and returns the new
 // status. failure is the reconcile's error, if any.
-func (p *servicePatch) show(state *serviceState, observed *observation, failure error) *v1.LoadBalancerStatus {
+func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *observation, failure error) *v1.LoadBalancerStatus {
 	service := state.service
-	status, address := observed.status(service, failure)
+	status, address := observed.statusToPublish(service, failure)
 	if !helpers.LoadBalancerStatusEqual(status, &service.Status.LoadBalancer) {
 		p.Status.LoadBalancer = &ingressPatch{Ingress: status.Ingress}
 	}
@@ -98,7 +98,7 @@ func (p *servicePatch) show(state *serviceState, observed *observation, failure 
 		if observed.assigned.Refused == nil {
 			p.setBalancerID(service, observed)
 		}
-		if observed.invalid == nil {
+		if observed.invalidErr == nil {
 			stale := len(observed.actual.Certificates) > len(certificates.Served(observed.actual.Certificates, b))
 			state.settings = observed.intent.Settings(observed.actual, failure == nil && !stale)
 			p.annotate(service, spec.LoadBalancerSettings, &state.settings)
@@ -112,33 +112,33 @@ func (p *servicePatch) show(state *serviceState, observed *observation, failure 
 var errMoving = errors.New("the Service is leaving another load balancer")
 
 // publishBeforeSteps updates the Service's status and annotations in the cases that cannot wait until the steps have run.
-func (c *Controller) publishBefore(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
+func (c *Controller) publishBeforeSteps(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
 	var patch servicePatch
 	switch b := observed.actual.Balancer; {
-	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetOf(steps):
-		patch.show(state, observed, errMoving) // the old address is about to stop working
+	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
+		patch.setStatusAndAnnotations(state, observed, errMoving) // the old address is about to stop working
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
-		patch.show(state, observed, observed.assigned.Refused) // once its tag is removed, the rejected Service would look like a copy
+		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused) // once its tag is removed, the rejected Service would look like a copy
 	}
-	c.publish(ctx, state, &patch)
+	c.tryPatchService(ctx, state, &patch)
 }
 
 // removeConditionsAndAnnotations removes this controller's conditions and annotations from a Service after its cleanup.
 // A stale ID would later be mistaken for a request to share a load balancer. observed may be nil.
-func (c *Controller) removeTraces(ctx context.Context, state *serviceState, observed *observation) error {
-	listed := c.services.now().versionOf(state.service)
+func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *serviceState, observed *observation) error {
+	listed := c.services.current().versionOf(state.service)
 	if listed == nil {
 		return nil
 	}
 	// After failures, the service controller backs off for minutes before it removes the finalizer. Patching the deleted
 	// Service makes it retry immediately.
-	awaited, _ := c.queue.awaited(keyOf(listed))
-	deleted, frameworkPauses := listed.DeletionTimestamp != nil, state.reported.failed && !awaited
-	if deleted && !frameworkPauses {
+	awaited, _ := c.queue.hasWaiters(keyOf(listed))
+	deleted, inBackoff := listed.DeletionTimestamp != nil, state.reported.failed && !awaited
+	if deleted && !inBackoff {
 		return nil
 	}
 	var patch servicePatch
-	if conditionOf(listed) != nil || conditionOf(state.service) != nil {
+	if readyConditionOf(listed) != nil || readyConditionOf(state.service) != nil {
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
 	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced} {
@@ -151,15 +151,15 @@ func (c *Controller) removeTraces(ctx context.Context, state *serviceState, obse
 			patch.annotate(state.service, spec.LoadBalancerID, nil)
 		}
 	}
-	return c.patch(ctx, state, &patch)
+	return c.patchService(ctx, state, &patch)
 }
 
 // tryPatchService patches the Service and leaves failures to the next reconcile. It requeues the Service after a
 // conflict, and logs other errors.
-func (c *Controller) publish(ctx context.Context, state *serviceState, p *servicePatch) {
-	switch err := c.patch(ctx, state, p); {
+func (c *Controller) tryPatchService(ctx context.Context, state *serviceState, p *servicePatch) {
+	switch err := c.patchService(ctx, state, p); {
 	case apierrors.IsConflict(err):
-		c.queue.add(keyOf(state.service), forService, debounce)
+		c.queue.add(keyOf(state.service), priorityService, debounce)
 	case err != nil && ctx.Err() == nil:
 		klog.FromContext(ctx).Error(err, "Cannot write the state of the load balancer to the Service; will retry")
 	}
@@ -167,27 +167,27 @@ func (c *Controller) publish(ctx context.Context, state *serviceState, p *servic
 
 // patchService patches the Service, unless it was deleted or recreated. It uses the status subresource even for
 // annotations, as the service controller does for its finalizer, because the service account may write nothing else.
-func (c *Controller) patch(ctx context.Context, state *serviceState, p *servicePatch) error {
+func (c *Controller) patchService(ctx context.Context, state *serviceState, p *servicePatch) error {
 	if p.isEmpty() {
 		return nil
 	}
 	service := state.service
-	c.warnOfOverwritten(service, p)
+	c.warnOfOverwrittenAnnotations(service, p)
 	p.Metadata.UID = service.UID
 	body, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
 	services := c.kubernetes.CoreV1().Services(service.Namespace)
-	now, err := services.Patch(ctx, service.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{}, "status")
+	patched, err := services.Patch(ctx, service.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{}, "status")
 	recreated := apierrors.IsInvalid(err) && strings.Contains(err.Error(), "metadata.uid")
 	switch {
 	case apierrors.IsNotFound(err), recreated:
 	case err != nil:
 		return fmt.Errorf("write Service %s: %w", keyOf(service), err)
-	case !p.showsAddress() && spec.Differs(service, now): // the user edited the Service; let the informer deliver that version
-	case assign.Wants(now):
-		state.service = now
+	case !p.changesAddressOrID() && spec.Differs(service, patched): // the user edited the Service; let the informer deliver that version
+	case assign.Wants(patched):
+		state.service = patched
 	}
 	return nil
 }

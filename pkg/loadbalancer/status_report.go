@@ -14,42 +14,42 @@ import (
 
 // reportEnsureResult writes the outcome of a reconcile to the Service's status, annotations, condition and events,
 // regardless of what triggered the reconcile.
-func (c *Controller) reportServing(ctx context.Context, r *reconcile, end iterationResult) result {
+func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outcome iterationResult) taskResult {
 	state := r.state
-	c.endAdoption(r, end.observed)
-	res := result{service: state.service, serving: true}
-	if r.repeatAfter(state.memory.End(end.observed != nil)); !r.due.IsZero() {
-		res.again = max(time.Until(r.due), time.Millisecond)
+	c.endAdoption(r, outcome.observed)
+	res := taskResult{service: state.service, needsBalancer: true}
+	if r.requeueAfter(state.retries.End(outcome.observed != nil)); !r.requeueAt.IsZero() {
+		res.requeueAfter = max(time.Until(r.requeueAt), time.Millisecond)
 	}
 	switch {
 	case ctx.Err() != nil:
 		res.err = errStopping
 		return res
-	case errors.Is(end.err, errUnwanted):
-		c.queue.add(keyOf(state.service), forService, 0)
+	case errors.Is(outcome.err, errNoLongerNeeded):
+		c.queue.add(keyOf(state.service), priorityService, 0)
 		return res
 	}
 
 	var patch servicePatch
-	if end.observed != nil {
-		end.err = end.observed.references.explain(end.observed.explainUsedVIPs(end.err))
-		res.status = patch.show(state, end.observed, end.err)
+	if outcome.observed != nil {
+		outcome.err = outcome.observed.references.explain(outcome.observed.explainUsedVIPs(outcome.err))
+		res.status = patch.setStatusAndAnnotations(state, outcome.observed, outcome.err)
 	}
-	if r.showsLack(end) {
-		patch.setCondition(state, conditionAfter(state.service, end))
+	if r.shouldReportResult(outcome) {
+		patch.setCondition(state, conditionForResult(state.service, outcome))
 	}
-	c.publish(ctx, state, &patch)
-	if end.observed != nil {
-		c.recordState(ctx, r, end.observed, end.err)
-		c.forgetEndedCauses(state, end.observed, end.err)
+	c.tryPatchService(ctx, state, &patch)
+	if outcome.observed != nil {
+		c.recordOutcome(ctx, r, outcome.observed, outcome.err)
+		c.resetResolvedEvents(state, outcome.observed, outcome.err)
 	}
-	c.gates.Synced(state.service.Namespace, state.service.Name, end.err)
-	c.wakeNeighbours(r, end.observed)
-	if waitsForNodes(state.service, end.err) {
-		return result{service: state.service, serving: true} // the Service is enqueued again when the first node appears
+	c.gates.Synced(state.service.Namespace, state.service.Name, outcome.err)
+	c.enqueueRelatedServices(r, outcome.observed)
+	if waitsForNodes(state.service, outcome.err) {
+		return taskResult{service: state.service, needsBalancer: true} // the Service is enqueued again when the first node appears
 	}
-	res.err = end.err
-	res.reported = c.recordFailure(ctx, r, end)
+	res.err = outcome.err
+	res.alreadyReported = c.recordFailure(ctx, r, outcome)
 	return res
 }
 
@@ -69,67 +69,67 @@ func (observed *observation) explainUsedVIPs(failure error) error {
 
 // reportCleanupResult removes this controller's conditions and annotations from the Service after a successful cleanup.
 // After a failed cleanup, it reports the error in the condition and an event.
-func (c *Controller) reportRemoval(ctx context.Context, r *reconcile, end iterationResult) result {
+func (c *Controller) reportCleanupResult(ctx context.Context, r *reconcile, outcome iterationResult) taskResult {
 	state := r.state
-	res := result{service: state.service, err: end.err, again: state.memory.End(end.observed != nil)}
+	res := taskResult{service: state.service, err: outcome.err, requeueAfter: state.retries.End(outcome.observed != nil)}
 	switch {
 	case ctx.Err() != nil:
 		res.err = errStopping
-	case end.err == nil, errors.Is(end.err, errNoOctavia):
-		c.recordKeptAddresses(end.observed)
-		res.err = c.removeTraces(ctx, state, end.observed)
+	case outcome.err == nil, errors.Is(outcome.err, errNoOctavia):
+		c.recordRetainedFloatingIPs(outcome.observed)
+		res.err = c.removeConditionsAndAnnotations(ctx, state, outcome.observed)
 	default:
 		var patch servicePatch
-		patch.setCondition(state, notReady(reasonDeleting, cloud.Text(end.err)))
-		c.publish(ctx, state, &patch)
-		c.recordFailure(ctx, r, end)
+		patch.setCondition(state, notReady(reasonDeletionFailed, cloud.Text(outcome.err)))
+		c.tryPatchService(ctx, state, &patch)
+		c.recordFailure(ctx, r, outcome)
 	}
-	c.wakeNeighbours(r, end.observed)
+	c.enqueueRelatedServices(r, outcome.observed)
 	return res
 }
 
 // shouldReportResult reports whether the outcome belongs in the Service's condition and events. It is false for a drift
 // check that could not read the cloud, because that says nothing about the load balancer.
-func (r *reconcile) showsLack(end iterationResult) bool {
-	_, stuck := errors.AsType[stuckError](end.err)
-	observed := end.observed != nil || stuck
+func (r *reconcile) shouldReportResult(outcome iterationResult) bool {
+	_, stuck := errors.AsType[stuckError](outcome.err)
+	observed := outcome.observed != nil || stuck
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }
 
 // recordFailure records an event for a failed reconcile, unless the service controller is waiting for the result and
 // will record the event itself. It returns true if the service controller has already reported the same error.
-func (c *Controller) recordFailure(ctx context.Context, r *reconcile, end iterationResult) (reported bool) {
+func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome iterationResult) (reported bool) {
 	state := r.state
-	state.reported.failed = end.err != nil
-	if end.err == nil {
-		state.reported.byFramework = ""
+	state.reported.failed = outcome.err != nil
+	if outcome.err == nil {
+		state.reported.serviceControllerError = ""
 		return false
 	}
-	message := "Error syncing load balancer: " + cloud.Text(end.err)
+	message := "Error syncing load balancer: " + cloud.Text(outcome.err)
 	var isNew bool
-	switch now, next := c.queue.awaited(keyOf(state.service)); {
-	case message == state.reported.byFramework: // the service controller retries, which increments its event's count
+	switch currentHasWaiter, nextHasWaiter := c.queue.hasWaiters(keyOf(state.service)); {
+	case message == state.reported.serviceControllerError: // the service controller retries, which increments its event's count
 		return true
-	case now:
-		state.reported.byFramework = message
-	case next:
-	case r.showsLack(end):
+	case currentHasWaiter:
+		state.reported.serviceControllerError = message
+	case nextHasWaiter:
+	case r.shouldReportResult(outcome):
 		isNew = c.events.Event(state.service, signals.NotSynced, message, message)
 	default:
 		isNew = c.events.Due(state.service, "", message)
 	}
 	if isNew {
-		klog.FromContext(ctx).Error(end.err, "The load balancer does not match the Service, or cannot be checked; will retry")
+		klog.FromContext(ctx).Error(outcome.err, "The load balancer does not match the Service, or cannot be checked; will retry")
 	}
 	return false
 }
 
 // enqueueRelatedServices enqueues the Services that may be waiting for this reconcile's changes. observed may be nil.
-func (c *Controller) wakeNeighbours(r *reconcile, observed *observation) {
+func (c *Controller) enqueueRelatedServices(r *reconcile, observed *observation) {
 	if observed == nil || len(r.attempts.done) == 0 {
 		return
 	}
-	for _, other := range observed.neighbours() {
-		c.queue.add(keyOf(other), max(r.request.priority, forService), debounce)
+	for _, other := range observed.relatedServices() {
+		c.queue.add(keyOf(other), max(r.request.priority, priorityService), debounce)
 	}
 }

@@ -35,15 +35,15 @@ type amphoraWait struct {
 	began time.Time
 	// firstStatistics is the baseline for later reads. Statistics arrive with heartbeats, so a change proves that the
 	// amphora is running.
-	first   *tree.Statistics
-	running bool
+	firstStatistics *tree.Statistics
+	running         bool
 }
 
 // mustWaitForAmphora reports whether the steps must be deferred because the amphora may have stopped together with a
 // node. If so, it schedules the next check.
-func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
+func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
-	if b == nil || !tree.IsAmphora(b.Provider) || !onlyForStoppedNodes(steps, &observed.kube) {
+	if b == nil || !tree.IsAmphora(b.Provider) || !onlyAffectStoppedNodes(steps, &observed.kube) {
 		*w = amphoraWait{}
 		return false
 	}
@@ -56,38 +56,38 @@ func (c *Controller) awaitsAmphora(ctx context.Context, r *reconcile, observed *
 	}
 	switch now, err := c.readStatistics(ctx, b); {
 	case err != nil: // without statistics, wait until failoverWait has passed
-	case w.first == nil:
-		w.first = &now
-	case now != *w.first:
+	case w.firstStatistics == nil:
+		w.firstStatistics = &now
+	case now != *w.firstStatistics:
 		w.running = true
 		return false
 	}
-	r.repeatAfter(min(max(waited, firstStatisticsPause), failoverWait-waited))
+	r.requeueAfter(min(max(waited, firstStatisticsPause), failoverWait-waited))
 	return true
 }
 
 // onlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing else
 // on the load balancer.
-func onlyForStoppedNodes(steps []step.Step, q *kubeState) bool {
+func onlyAffectStoppedNodes(steps []step.Step, kube *kubeState) bool {
 	if !hasStep[plan.SetMembers](steps) {
 		return false
 	}
-	stopped := stoppedAddresses(q)
-	elsewhere := func(t tree.Target) bool { return !stopped[t.Address] }
+	stopped := stoppedAddresses(kube)
+	onRunningNode := func(t tree.Target) bool { return !stopped[t.Address] }
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		if set, ok := s.(plan.SetMembers); ok {
-			return len(set.Added) > 0 || slices.ContainsFunc(slices.Concat(set.Changed, set.Removed), elsewhere)
+			return len(set.Added) > 0 || slices.ContainsFunc(slices.Concat(set.Changed, set.Removed), onRunningNode)
 		}
 		return !step.Is[plan.SetPortGroups](s)
 	})
 }
 
 // stoppedAddresses returns the addresses of the nodes that are down or unreachable, and of the Service's pods on them.
-func stoppedAddresses(q *kubeState) map[string]bool {
-	nodes := lists.Filter(q.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
+func stoppedAddresses(kube *kubeState) map[string]bool {
+	nodes := lists.Filter(kube.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
 	names := sets.New(lists.Map(nodes, (*v1.Node).GetName)...)
 	addresses := spec.NodeAddresses(nodes)
-	for _, slice := range q.Endpoints {
+	for _, slice := range kube.Endpoints {
 		for _, e := range lists.Pointers(slice.Endpoints) {
 			if len(e.Addresses) > 0 && names.Has(ptr.Deref(e.NodeName, "")) {
 				addresses[e.Addresses[0]] = true

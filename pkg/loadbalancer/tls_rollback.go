@@ -15,11 +15,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-var errHarmful = errors.New("the load balancer refuses these TLS settings, so they were reverted; Octavia's log has the reason")
+var errTLSReverted = errors.New("the load balancer refuses these TLS settings, so they were reverted; Octavia's log has the reason")
 
 // tlsRollback tracks a change of TLS settings so that it can be reverted. Octavia may accept settings that HAProxy then
 // rejects.
-type tlsTrial struct {
+type tlsRollback struct {
 	// unverified is the TLS change whose outcome is not known yet, and before is the load balancer before that change.
 	// undo is the step that reverts a failed change. Each may be nil.
 	unverified, undo step.Step
@@ -28,7 +28,7 @@ type tlsTrial struct {
 
 // recordJob starts tracking any TLS change that a job has made or may have made. After a rollback job it clears undo,
 // unless an outage prevented the rollback.
-func (t *tlsTrial) noteJob(observed *observation, result apply.Result) {
+func (t *tlsRollback) recordJob(observed *observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
 		outage := unanswered || errors.Is(result.Err, cloud.ErrUnavailable)
@@ -38,7 +38,7 @@ func (t *tlsTrial) noteJob(observed *observation, result apply.Result) {
 		return
 	}
 	written := slices.Clone(result.Done)
-	if unanswered && !observed.parts.Failed {
+	if unanswered && !observed.children.Failed {
 		written = append(written, result.Failed)
 	}
 	for _, s := range lists.Filter(written, plan.WritesTLS) {
@@ -49,25 +49,25 @@ func (t *tlsTrial) noteJob(observed *observation, result apply.Result) {
 
 // evaluate checks the tracked TLS change once Octavia has finished it. If the change put listeners into ERROR, evaluate
 // prepares the rollback. It also backs off from the new certificate or, if no certificate is at fault, from the whole step.
-func (t *tlsTrial) judge(observed *observation, set *certificates.Set, memory *retry.Memory) {
+func (t *tlsRollback) evaluate(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer
 	onStandby := t.before != nil && t.before.ID != observed.balancerID()
 	if onStandby {
 		b = lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return b.ID == t.before.ID })
 	} else if observed.health.Unresponsive {
-		*t = tlsTrial{} // every write fails, so the TLS settings are not the cause
+		*t = tlsRollback{} // every write fails, so the TLS settings are not the cause
 		return
 	}
 	busy := b != nil && b.Provisioning.Pending()
-	if s == nil || busy || observed.parts.Pending > 0 {
+	if s == nil || busy || observed.children.Pending > 0 {
 		return
 	}
 	undo, harmful := plan.Undo(s, t.before, b)
-	if *t = (tlsTrial{}); !onStandby { // a failed replacement load balancer is deleted, so it needs no rollback
+	if *t = (tlsRollback{}); !onStandby { // a failed replacement load balancer is deleted, so it needs no rollback
 		t.undo = undo
 	}
-	if harmful && !set.Blame(plan.Refs(s), errHarmful, retry.Harmful) && undo != nil {
-		memory.Hold(retry.Key(s), fmt.Errorf("%s: %w", s, errHarmful), retry.Harmful)
+	if harmful && !set.Blame(plan.Refs(s), errTLSReverted, retry.Harmful) && undo != nil {
+		memory.Hold(retry.Key(s), fmt.Errorf("%s: %w", s, errTLSReverted), retry.Harmful)
 	}
 }

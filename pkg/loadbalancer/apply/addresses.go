@@ -16,23 +16,23 @@ import (
 )
 
 // vip returns the VIP that a floating IP maps to, or the zero value if the load balancer does not exist yet.
-func (r *run) vip() tree.VIP {
+func (r *jobRun) vip() tree.VIP {
 	if r.balancer == nil {
 		return tree.VIP{}
 	}
 	return r.balancer.Public()
 }
 
-func (r *run) applyAddress(ctx context.Context, s step.Step) error {
+func (r *jobRun) applyFloatingIPStep(ctx context.Context, s step.Step) error {
 	switch s := s.(type) {
 	case plan.CreateFloatingIP:
-		return r.unreachable(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
+		return r.recordIfUnreachable(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
 	case plan.AttachFloatingIP:
-		id, vip := cmp.Or(s.ID, r.floatingIP), r.vip()
+		id, vip := cmp.Or(s.ID, r.createdFloatingIPID), r.vip()
 		if vip.PortID == "" || id == "" {
 			return ErrOutdated
 		}
-		return r.unreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
+		return r.recordIfUnreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
 	case plan.MoveFloatingIP:
 		return r.updateFloatingIP(ctx, s.ID, &s.To, nil)
 	case plan.DetachFloatingIP:
@@ -47,11 +47,11 @@ func (r *run) applyAddress(ctx context.Context, s step.Step) error {
 }
 
 // createFloatingIP creates a floating IP, trying the requested subnets in order until one has a free address.
-func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
-	intent, on := s.Intent, r.vip()
+func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
+	intent, vip := s.Intent, r.vip()
 	if s.Unattached {
-		on = tree.VIP{}
-	} else if on.PortID == "" {
+		vip = tree.VIP{}
+	} else if vip.PortID == "" {
 		return ErrOutdated
 	}
 	subnets := intent.SubnetIDs
@@ -61,16 +61,16 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 	var failures []error
 	for _, subnet := range subnets {
 		created, err := r.Cloud.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{
-			NetworkID: intent.NetworkID, SubnetID: subnet, Address: intent.Address, PortID: on.PortID, FixedIP: on.Address, Description: intent.Description,
+			NetworkID: intent.NetworkID, SubnetID: subnet, Address: intent.Address, PortID: vip.PortID, FixedIP: vip.Address, Description: intent.Description,
 		})
 		if err == nil {
-			r.floatingIP = created.ID
+			r.createdFloatingIPID = created.ID
 			r.Inventory.FloatingIPs.Put(created)
 			return nil
 		}
 		failures = append(failures, err)
-		ofSubnet := errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid)
-		if !ofSubnet || errors.Is(err, cloudapi.ErrNoGateway) {
+		subnetSpecific := errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid)
+		if !subnetSpecific || errors.Is(err, cloudapi.ErrNoGateway) {
 			break
 		}
 	}
@@ -85,37 +85,37 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 
 // recordIfUnreachable tells the inventory if err says that no router connects the load balancer to the external
 // network. It returns err unchanged.
-func (r *run) unreachable(err error, networkID string) error {
+func (r *jobRun) recordIfUnreachable(err error, networkID string) error {
 	if errors.Is(err, cloudapi.ErrNoGateway) {
 		r.Inventory.Unreachable(r.vip().SubnetID, networkID)
 	}
 	return err
 }
 
-func (r *run) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
-	var now tree.FloatingIP
-	api, seen, err := r.judged(ctx, id)
+func (r *jobRun) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
+	var updated tree.FloatingIP
+	api, observed, err := r.floatingIPPrecondition(ctx, id)
 	switch {
 	case err != nil:
 		return err
-	case seen != nil:
-		now, err = api.UpdateUnchangedFloatingIP(ctx, *seen, to, description)
+	case observed != nil:
+		updated, err = api.UpdateUnchangedFloatingIP(ctx, *observed, to, description)
 	default:
-		now, err = r.Cloud.UpdateFloatingIP(ctx, id, to, description)
+		updated, err = r.Cloud.UpdateFloatingIP(ctx, id, to, description)
 	}
 	if err == nil {
-		r.Inventory.FloatingIPs.Put(now)
+		r.Inventory.FloatingIPs.Put(updated)
 	}
 	return err
 }
 
-func (r *run) deleteFloatingIP(ctx context.Context, id string) error {
-	api, seen, err := r.judged(ctx, id)
+func (r *jobRun) deleteFloatingIP(ctx context.Context, id string) error {
+	api, observed, err := r.floatingIPPrecondition(ctx, id)
 	switch {
 	case err != nil:
 		return err
-	case seen != nil:
-		err = api.DeleteUnchangedFloatingIP(ctx, *seen)
+	case observed != nil:
+		err = api.DeleteUnchangedFloatingIP(ctx, *observed)
 	default:
 		err = r.Cloud.DeleteFloatingIP(ctx, id)
 	}
@@ -129,7 +129,7 @@ func (r *run) deleteFloatingIP(ctx context.Context, id string) error {
 // floatingIPPrecondition returns the cached floating IP that Job.Guard has just checked, so that the write can require
 // it to be unchanged. The floating IP is nil if the write is unconditional: the job has no Guard, the cloud does not
 // support conditional writes, or the floating IP belongs to another project.
-func (r *run) judged(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
+func (r *jobRun) floatingIPPrecondition(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
 	api, conditional := r.Cloud.(cloudapi.ConditionalCloud)
 	if !conditional || r.Guard == nil {
 		return nil, nil, nil

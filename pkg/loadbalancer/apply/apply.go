@@ -37,7 +37,7 @@ type Applier struct {
 	Serial bool
 	ports  portWriter
 	// logBatchOnlyOnce ensures that a missing permission to write individual members is logged only once.
-	singleWritesDenied sync.Once
+	logBatchOnlyOnce sync.Once
 }
 
 // Certificates stores and deletes the certificates of one Service.
@@ -84,45 +84,45 @@ type Result struct {
 }
 
 // jobRun holds the state of a job while it is being applied.
-type run struct {
+type jobRun struct {
 	*Applier
 	Job
 	targets plan.Targets
 	// balancer is the Service's load balancer, or nil if it does not exist yet. targetID is the ID of the load balancer
 	// that the job changes, which may be a previous load balancer of the Service.
 	balancer *tree.Balancer
-	target   string
+	targetID string
 	result   Result
 	// writePending is true until Octavia has finished the last write. lastOperation is the kind of that write.
-	busy bool
-	work inventory.Work
+	writePending  bool
+	lastOperation inventory.Work
 	// updatesBalancer is true if the last write changed fields of the load balancer itself, which the provider may
 	// store with a delay.
 	updatesBalancer bool
 	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
-	members memberChange
-	ovn     ovnPools
+	memberChange memberChange
+	ovnPools     ovnPools
 	// wroteOctavia is true once Octavia has accepted a write of this job, and addedOrChanged once it has accepted a
 	// creation, an update or a change of members. stopped is true if the job must not apply further steps.
-	wrote, added, ended bool
+	wroteOctavia, addedOrChanged, stopped bool
 	// These fields identify the resources that the job has created, so that later steps can refer to them.
-	pools      map[tree.Key]string
-	group      *tree.SecurityGroup
-	floatingIP string
-	wroteRules bool
+	createdPoolIDs      map[tree.Key]string
+	group               *tree.SecurityGroup
+	createdFloatingIPID string
+	wroteRules          bool
 }
 
 // Progress is a job that has begun. It is not safe for concurrent use.
-type Progress struct{ run *run }
+type Progress struct{ run *jobRun }
 
 // Begin prepares a job for Advance. It makes no API call.
 func (a *Applier) Begin(job Job) Progress {
-	r := &run{
+	r := &jobRun{
 		Applier: a, Job: job,
-		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, pools: map[tree.Key]string{},
-		ovn: newOVNPools(job.Actual.Balancer),
+		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, createdPoolIDs: map[tree.Key]string{},
+		ovnPools: newOVNPools(job.Actual.Balancer),
 	}
-	r.target, _ = r.targets.Of(job.Steps[0])
+	r.targetID, _ = r.targets.Of(job.Steps[0])
 	return Progress{r}
 }
 
@@ -142,30 +142,30 @@ func (a *Applier) Run(ctx context.Context, job Job) Result {
 // call Await and then Advance again.
 func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 	r := p.run
-	for !r.ended && len(r.result.Done) < len(r.Steps) {
+	for !r.stopped && len(r.result.Done) < len(r.Steps) {
 		s := r.Steps[len(r.result.Done)]
 		_, octavia := r.targets.Of(s)
 		switch {
-		case r.busy && r.NoWait, r.needsNewPlan(s):
-			r.ended = true
-		case r.busy && r.waitsForLastWrite(octavia):
+		case r.writePending && r.NoWait, r.needsNewPlan(s):
+			r.stopped = true
+		case r.writePending && r.waitsForLastWrite(octavia):
 			return Result{}, false
-		case len(r.furtherPorts()) > 1:
-			r.applyPorts(ctx, r.furtherPorts())
+		case len(r.parallelPortSteps()) > 1:
+			r.applyPortSteps(ctx, r.parallelPortSteps())
 		default:
-			r.note(ctx, s, r.guarded(ctx, s, octavia))
+			r.recordOutcome(ctx, s, r.applyWithGuard(ctx, s, octavia))
 		}
 	}
-	if r.busy && r.NoWait {
-		r.busy = false
+	if r.writePending && r.NoWait {
+		r.writePending = false
 		r.Inventory.Invalidate()
 	}
-	r.rereadGroup(ctx)
+	r.refreshCachedGroup(ctx)
 	r.wroteRules = false
 	if r.result.Err == nil {
 		r.result.Err = context.Cause(ctx)
 	}
-	return r.result, !r.busy
+	return r.result, !r.writePending
 }
 
 // Await blocks until Octavia has finished the last write, or ctx ends. The job continues only if the write succeeded.
@@ -174,39 +174,39 @@ func (p Progress) Await(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	began := time.Now()
-	status, err := r.Inventory.Await(ctx, r.target, r.work)
+	status, err := r.Inventory.Await(ctx, r.targetID, r.lastOperation)
 	r.result.Waited = time.Since(began)
 	if r.updatesBalancer {
 		r.Inventory.Invalidate()
 	}
-	r.busy = false
+	r.writePending = false
 	r.updatesBalancer = false
 	r.result.Status = cmp.Or(status, tree.PendingUpdate)
 	if r.result.Err == nil && ctx.Err() == nil {
 		r.result.Err = err
 	}
-	deleted := r.work == inventory.Delete && status == tree.Deleted
+	deleted := r.lastOperation == inventory.Delete && status == tree.Deleted
 	// A slow change may have failed, because the load balancer returns to ACTIVE after a failure too. Stop the job,
 	// since the next change would be just as slow.
-	mayHaveFailed := r.work == inventory.Change && r.result.Waited >= health.SlowWrite
+	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.SlowWrite
 	if mayHaveFailed || status != tree.Active && !deleted {
-		r.ended = true
+		r.stopped = true
 	}
-	if status == tree.Active && r.createdOVNParts() {
+	if status == tree.Active && r.createdOVNWithListeners() {
 		r.Inventory.AwaitParts(ctx, r.balancer, time.Now())
 	}
 }
 
 // createdOVNWithListeners reports whether the last write created an ovn load balancer together with listeners. Such a
 // load balancer becomes ACTIVE before its child resources do.
-func (r *run) createdOVNParts() bool {
-	return r.work == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
+func (r *jobRun) createdOVNWithListeners() bool {
+	return r.lastOperation == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
 }
 
 // needsNewPlan reports whether the cloud and the Service have to be read again before the next step.
-func (r *run) needsNewPlan(next step.Step) bool {
+func (r *jobRun) needsNewPlan(next step.Step) bool {
 	done := r.result.Done
-	if r.members != nil {
+	if r.memberChange != nil {
 		return r.isObsolete()
 	}
 	if len(done) == 0 {
@@ -217,26 +217,26 @@ func (r *run) needsNewPlan(next step.Step) bool {
 	switch {
 	case id != first, r.needsVerification(done[len(done)-1], next):
 		return true
-	case octavia && r.pending():
+	case octavia && r.hasEarlierChangePending():
 		return true
 	default:
 		return r.isObsolete()
 	}
 }
 
-func (r *run) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
-func (r *run) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
+func (r *jobRun) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
+func (r *jobRun) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
 // waitsForLastWrite reports whether the next step has to wait until Octavia has finished the pending write. octavia is
 // true if that step calls Octavia.
-func (r *run) waitsForLastWrite(octavia bool) bool {
-	return octavia || r.work == inventory.Delete || r.updatesBalancer
+func (r *jobRun) waitsForLastWrite(octavia bool) bool {
+	return octavia || r.lastOperation == inventory.Delete || r.updatesBalancer
 }
 
 // recordOutcome records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
 // remains a prefix of Steps.
-func (r *run) note(ctx context.Context, s step.Step, err error) {
-	if err == nil && r.members == nil {
+func (r *jobRun) recordOutcome(ctx context.Context, s step.Step, err error) {
+	if err == nil && r.memberChange == nil {
 		klog.FromContext(ctx).Info("Applied", "step", s.String())
 	}
 	switch {
@@ -244,19 +244,19 @@ func (r *run) note(ctx context.Context, s step.Step, err error) {
 	case err != nil:
 		r.result.Failed = s
 		r.result.Err = fmt.Errorf("%s: %w", s, err)
-		r.ended = true
-	case r.members == nil:
+		r.stopped = true
+	case r.memberChange == nil:
 		r.result.Done = append(r.result.Done, s)
 	}
 }
 
 // hasEarlierChangePending reports whether the load balancer was in a PENDING state when the plan was computed, and this
 // job has not written to it since.
-func (r *run) pending() bool {
-	return !r.wrote && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
+func (r *jobRun) hasEarlierChangePending() bool {
+	return !r.wroteOctavia && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
 }
 
-func (r *run) guarded(ctx context.Context, s step.Step, octavia bool) error {
+func (r *jobRun) applyWithGuard(ctx context.Context, s step.Step, octavia bool) error {
 	if r.Guard == nil {
 		return r.apply(ctx, s, octavia)
 	}
@@ -264,21 +264,21 @@ func (r *run) guarded(ctx context.Context, s step.Step, octavia bool) error {
 }
 
 // apply makes the API call of a step, and invalidates cached state that the result shows to be outdated.
-func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
+func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 	switch s := s.(type) {
 	case plan.StoreCertificate:
 		return r.Certificates.Store(ctx, s.PendingRef)
 	case plan.DeleteCertificate:
 		return r.Certificates.Delete(ctx, s.Ref)
 	case plan.CreateFloatingIP, plan.AttachFloatingIP, plan.MoveFloatingIP, plan.DetachFloatingIP, plan.DescribeFloatingIP, plan.DeleteFloatingIP:
-		err := r.applyAddress(ctx, s)
+		err := r.applyFloatingIPStep(ctx, s)
 		if Stale(err) {
 			r.Inventory.FloatingIPs.Invalidate()
 		}
 		return err
 	}
 	if !octavia {
-		err := r.applyGroup(ctx, s)
+		err := r.applyGroupOrPortStep(ctx, s)
 		if Stale(err) {
 			r.Inventory.Groups.Invalidate()
 		}
@@ -287,12 +287,12 @@ func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
 	ref, _ := plan.PoolOf(s)
 	pool := r.poolID(&ref)
 	err := r.applyOctavia(ctx, s, pool)
-	refusedChange := errors.Is(err, cloud.ErrInvalid) && r.target != ""
-	if Stale(err) || refusedChange {
+	rejectedChange := errors.Is(err, cloud.ErrInvalid) && r.targetID != ""
+	if Stale(err) || rejectedChange {
 		r.Inventory.Invalidate()
 	}
-	if r.target != "" && (r.wrote || Stale(err)) {
-		r.Inventory.Wrote(r.target, pool)
+	if r.targetID != "" && (r.wroteOctavia || Stale(err)) {
+		r.Inventory.Wrote(r.targetID, pool)
 	}
 	return err
 }
@@ -304,17 +304,17 @@ func Stale(err error) bool {
 }
 
 // recordOperation records that Octavia has started an asynchronous operation, if err is nil. It returns err unchanged.
-func (r *run) started(work inventory.Work, err error) error {
+func (r *jobRun) recordOperation(work inventory.Work, err error) error {
 	if err == nil {
-		r.busy = true
-		r.work = work
-		r.wrote = true
+		r.writePending = true
+		r.lastOperation = work
+		r.wroteOctavia = true
 	}
 	return err
 }
 
 // recordChange is like recordOperation, for a write that adds or changes a resource.
-func (r *run) changed(err error) error {
-	r.added = r.added || err == nil
-	return r.started(inventory.Change, err)
+func (r *jobRun) recordChange(err error) error {
+	r.addedOrChanged = r.addedOrChanged || err == nil
+	return r.recordOperation(inventory.Change, err)
 }

@@ -26,12 +26,12 @@ var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it 
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
 
 // applyOctavia makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
-func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error {
+func (r *jobRun) applyOctavia(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
 		return r.createBalancer(ctx, s.Desired)
 	case plan.UpdateLoadBalancer:
-		err := r.changed(r.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{
+		err := r.recordChange(r.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{
 			Name: s.Name, Description: s.Description, Tags: s.Tags, VIPSecurityGroupIDs: s.VIPSecurityGroupIDs,
 		}))
 		r.updatesBalancer = err == nil
@@ -40,15 +40,15 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 		if err := r.checkReplacement(ctx, s); err != nil {
 			return err
 		}
-		return r.started(inventory.Delete, cloud.IgnoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
+		return r.recordOperation(inventory.Delete, cloud.IgnoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
 	case plan.FailoverLoadBalancer:
 		err := r.Cloud.FailoverLoadBalancer(ctx, s.ID)
 		if !cloud.Unauthenticated(err) && (errors.Is(err, cloud.ErrDenied) || errors.Is(err, cloud.ErrUnsupported)) {
 			return fmt.Errorf("%w; %w", err, ErrFailoverDenied)
 		}
 		// A failover changes the statuses of all child resources, so the rest of the plan is outdated.
-		r.ended = true
-		return r.started(inventory.Failover, err)
+		r.stopped = true
+		return r.recordOperation(inventory.Failover, err)
 	case plan.CreateListener:
 		return r.createListener(ctx, s)
 	case plan.UpdateListener:
@@ -56,64 +56,64 @@ func (r *run) applyOctavia(ctx context.Context, s step.Step, pool string) error 
 		if s.Pool != nil {
 			change.PoolID = new(r.poolID(s.Pool))
 		}
-		return r.changed(r.Cloud.UpdateListener(ctx, s.ID, change))
+		return r.recordChange(r.Cloud.UpdateListener(ctx, s.ID, change))
 	case plan.DeleteListener:
 		if err := r.checkListenerReplacement(ctx, s.For); err != nil {
 			return err
 		}
-		return r.started(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteListener(ctx, s.ID)))
+		return r.recordOperation(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteListener(ctx, s.ID)))
 	default:
 		return r.applyPool(ctx, s, pool)
 	}
 }
 
-func (r *run) applyPool(ctx context.Context, s step.Step, pool string) error {
+func (r *jobRun) applyPool(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreatePool:
-		created, err := r.Cloud.CreatePool(ctx, r.target, s.Desired)
-		r.pools[s.Key] = created.ID
-		return r.changed(err)
+		created, err := r.Cloud.CreatePool(ctx, r.targetID, s.Desired)
+		r.createdPoolIDs[s.Key] = created.ID
+		return r.recordChange(err)
 	case plan.UpdatePool:
-		return r.changed(r.Cloud.UpdatePool(ctx, pool, cloudapi.PoolChange{Settings: s.Settings, Name: s.Name, Tags: s.Tags}))
+		return r.recordChange(r.Cloud.UpdatePool(ctx, pool, cloudapi.PoolChange{Settings: s.Settings, Name: s.Name, Tags: s.Tags}))
 	case plan.DeletePool:
-		return r.started(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeletePool(ctx, s.ID)))
+		return r.recordOperation(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeletePool(ctx, s.ID)))
 	case plan.SetMembers:
 		return r.setMembers(ctx, pool, &s)
 	case plan.CreateMonitor:
 		_, err := r.Cloud.CreateMonitor(ctx, pool, s.Desired)
-		return r.changed(err)
+		return r.recordChange(err)
 	case plan.UpdateMonitor:
-		return r.changed(r.Cloud.UpdateMonitor(ctx, s.ID, s.Change))
+		return r.recordChange(r.Cloud.UpdateMonitor(ctx, s.ID, s.Change))
 	case plan.DeleteMonitor:
-		return r.started(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteMonitor(ctx, s.ID)))
+		return r.recordOperation(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteMonitor(ctx, s.ID)))
 	default:
 		return fmt.Errorf("apply step %v: unknown step type", s)
 	}
 }
 
 // poolID returns the ID of the pool that ref refers to, or "" if ref is nil.
-func (r *run) poolID(ref *plan.PoolRef) string {
+func (r *jobRun) poolID(ref *plan.PoolRef) string {
 	if ref == nil {
 		return ""
 	}
-	return cmp.Or(ref.ID, r.pools[ref.Key])
+	return cmp.Or(ref.ID, r.createdPoolIDs[ref.Key])
 }
 
 // createBalancer creates the load balancer. If Octavia rejects the request, it retries without listeners, which the
 // next plan adds one by one, and then without the Service's previous addresses. Octavia creates the VIP port before it
 // validates listeners, and leaks the port if it rejects them (octavia/api/v2/controllers/load_balancer.py, post).
 // Callers should therefore set Job.Bare on every later attempt.
-func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
+func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	log, populated := klog.FromContext(ctx), len(desired.Listeners) > 0
-	desired = r.withoutAutomatic(ctx, desired)
-	if r.Bare || countEntries(desired.Listeners) > maxEntriesInCreate {
+	desired = r.withoutAutoAssignedAddresses(ctx, desired)
+	if r.Bare || countMembersAndCIDRs(desired.Listeners) > maxEntriesInCreate {
 		desired.Listeners = nil
 	}
 	if r.AnyAddress {
 		desired, _ = desired.WithoutKeptAddresses()
 	}
 	created, err := r.Cloud.CreateLoadBalancer(ctx, desired)
-	if refused(err) && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
+	if isContentRejected(err) && len(desired.Listeners) > 0 && !errors.Is(err, cloudapi.ErrAddressTaken) {
 		log.Info("Octavia refused the load balancer; creating it without listeners", "err", err)
 		desired.Listeners = nil
 		if created, err = r.Cloud.CreateLoadBalancer(ctx, desired); Stale(err) {
@@ -128,21 +128,21 @@ func (r *run) createBalancer(ctx context.Context, desired tree.Balancer) error {
 		return err
 	}
 	r.Inventory.Created(created)
-	r.balancer, r.target, r.added = &created, created.ID, true
-	r.ended = populated && len(desired.Listeners) == 0
+	r.balancer, r.targetID, r.addedOrChanged = &created, created.ID, true
+	r.stopped = populated && len(desired.Listeners) == 0
 	for i := range created.Listeners {
 		if l := &created.Listeners[i]; l.Pool != nil {
-			r.pools[l.Key()] = l.Pool.ID
+			r.createdPoolIDs[l.Key()] = l.Pool.ID
 		}
 	}
-	return r.started(inventory.Create, nil)
+	return r.recordOperation(inventory.Create, nil)
 }
 
 // maxEntriesInCreate limits the number of members and source ranges in the request that creates a load balancer. A
 // larger request takes hundreds of megabytes to encode, and far exceeds Octavia's default size limit.
 const maxEntriesInCreate = 50_000
 
-func countEntries(listeners []tree.Listener) (entries int) {
+func countMembersAndCIDRs(listeners []tree.Listener) (entries int) {
 	for i := range listeners {
 		l := &listeners[i]
 		if entries += len(l.Settings.AllowedCIDRs); l.Pool != nil {
@@ -155,7 +155,7 @@ func countEntries(listeners []tree.Listener) (entries int) {
 // withoutAutoAssignedAddresses returns b without the Service's previous addresses in subnets that assign addresses
 // automatically. In such a subnet Neutron rejects every requested address, even a free one
 // (neutron/db/ipam_pluggable_backend.py, _test_fixed_ips_for_port).
-func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balancer {
+func (r *jobRun) withoutAutoAssignedAddresses(ctx context.Context, b tree.Balancer) tree.Balancer {
 	if _, kept := b.WithoutKeptAddresses(); !kept {
 		return b
 	}
@@ -173,16 +173,16 @@ func (r *run) withoutAutomatic(ctx context.Context, b tree.Balancer) tree.Balanc
 // checkReplacement tests whether a replacement can be created, before deleting a load balancer in ERROR that may still
 // serve traffic. It sends the create request and expects an address conflict, which Octavia checks last. A request that
 // is rejected for another reason would also fail after the deletion, and leave the Service without a load balancer.
-func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
+func (r *jobRun) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
 	if s.For == nil || !r.balancer.Serves() {
 		return nil
 	}
-	successor := r.withoutAutomatic(ctx, s.For.Desired)
-	if successor.VIP.PortID != "" || successor.VIP.Address == "" || successor.VIP.Address != r.balancer.VIP.Address {
+	replacement := r.withoutAutoAssignedAddresses(ctx, s.For.Desired)
+	if replacement.VIP.PortID != "" || replacement.VIP.Address == "" || replacement.VIP.Address != r.balancer.VIP.Address {
 		return nil
 	}
-	successor.Listeners = nil
-	created, err := r.Cloud.CreateLoadBalancer(ctx, successor)
+	replacement.Listeners = nil
+	created, err := r.Cloud.CreateLoadBalancer(ctx, replacement)
 	switch {
 	case err == nil:
 		return fmt.Errorf("load balancer %s was created while %s still exists: %w", created.ID, s.ID, ErrOutdated)
@@ -194,27 +194,27 @@ func (r *run) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) e
 	}
 }
 
-func (r *run) createListener(ctx context.Context, s plan.CreateListener) error {
-	_, err := r.Cloud.CreateListener(ctx, r.target, r.poolID(s.Pool), s.Desired)
-	return r.changed(err)
+func (r *jobRun) createListener(ctx context.Context, s plan.CreateListener) error {
+	_, err := r.Cloud.CreateListener(ctx, r.targetID, r.poolID(s.Pool), s.Desired)
+	return r.recordChange(err)
 }
 
 // checkListenerReplacement tests whether the listener s, if not nil, can be created, before the old listener on its
 // port is deleted. It sends the create request and expects a port conflict, which Octavia checks after reading the
 // certificates (octavia/api/v2/controllers/listener.py, post). A request that is rejected for another reason would also
 // fail after the deletion, and leave the port without a listener.
-func (r *run) checkListenerReplacement(ctx context.Context, s *plan.CreateListener) error {
+func (r *jobRun) checkListenerReplacement(ctx context.Context, s *plan.CreateListener) error {
 	if s == nil {
 		return nil
 	}
 	err := r.createListener(ctx, *s)
-	var answer *cloud.Error
+	var apiErr *cloud.Error
 	switch {
 	case err == nil:
 		return fmt.Errorf("a second listener was created for %s: %w", s.Desired.Key(), ErrOutdated)
 	case errors.Is(err, cloud.ErrBusy):
 		return err // Octavia has not read the certificate yet, so the test is inconclusive.
-	case errors.As(err, &answer) && (answer.Status == http.StatusConflict || errors.Is(err, cloud.ErrQuota)):
+	case errors.As(err, &apiErr) && (apiErr.Status == http.StatusConflict || errors.Is(err, cloud.ErrQuota)):
 		return nil
 	default:
 		return fmt.Errorf("the existing listener is kept: %w", err)

@@ -44,7 +44,7 @@ func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*
 }
 
 func (a *Applier) tryCleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
-	b, err := a.settledBalancer(ctx, balancerID)
+	b, err := a.waitForIdleBalancer(ctx, balancerID)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (a *Applier) tryCleanUp(ctx context.Context, balancerID string, current fun
 
 // waitForIdleBalancer waits until the load balancer is not in a PENDING state, or ctx ends. It returns the load
 // balancer without its child resources, or nil if it does not exist.
-func (a *Applier) settledBalancer(ctx context.Context, id string) (*tree.Balancer, error) {
+func (a *Applier) waitForIdleBalancer(ctx context.Context, id string) (*tree.Balancer, error) {
 	if id == "" {
 		return nil, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func (r *run) applyGroup(ctx context.Context, s step.Step) error {
+func (r *jobRun) applyGroupOrPortStep(ctx context.Context, s step.Step) error {
 	switch s := s.(type) {
 	case plan.CreateSecurityGroup:
 		return r.createGroup(ctx, s)
@@ -39,7 +39,7 @@ func (r *run) applyGroup(ctx context.Context, s step.Step) error {
 
 // createGroup creates the Service's security group. If Neutron ignores the requested statefulness, so that the ports
 // cannot use the group, the group is deleted again. Otherwise each plan would add another unusable group.
-func (r *run) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
+func (r *jobRun) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
 	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (r *run) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error
 }
 
 // groupID returns the ID of the security group that ref refers to, which this job may have created.
-func (r *run) groupID(ref plan.GroupRef) string {
+func (r *jobRun) groupID(ref plan.GroupRef) string {
 	if ref.ID == "" && r.group != nil {
 		return r.group.ID
 	}
@@ -63,7 +63,7 @@ func (r *run) groupID(ref plan.GroupRef) string {
 }
 
 // refreshCachedGroup reads the Service's security group into the inventory if the job has changed its rules.
-func (r *run) rereadGroup(ctx context.Context) {
+func (r *jobRun) refreshCachedGroup(ctx context.Context) {
 	if !r.wroteRules {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // additiveOnlyMinorVersion is the minor version of the Octavia API that introduced the additive_only parameter.
-const additiveSince = 11
+const additiveOnlyMinorVersion = 11
 
 // memberAdder is a cloud client that can add or update several members in one call without removing the other members.
 type memberAdder interface {
@@ -24,91 +24,91 @@ type memberAdder interface {
 // additive batches, and then removes the obsolete ones.
 type largePoolChange struct {
 	// serial tracks the accepted and the obsolete members, and can remove the obsolete members one by one.
-	single *oneByOne
+	serial *serialChange
 	adder  memberAdder
 	// batches are the batches that still have to be written. A batch that Octavia rejects is split in two.
 	batches [][]tree.Member
 	// rejections counts the batches that Octavia rejected for a reason other than the request size.
-	refusals int
+	rejections int
 	// tryBulkRemoval is true if it is worth trying to remove all obsolete members with one request, which lists the
 	// remaining members with as few fields as possible.
-	mayList bool
+	tryBulkRemoval bool
 }
 
 // newLargePoolChange returns the change for a pool that has, or will have, too many members for one request. The ovn
 // provider rewrites all members for each additive batch, which is slow (see ovnPools). With that provider, batches are
 // used only to repair a member in ERROR.
-func newLargePoolChange(ctx context.Context, change poolChange, current []tree.Member) (memberChange, error) {
-	single, provider := newOneByOne(change, current), change.run.balancer.Provider
+func newLargePoolChange(ctx context.Context, change memberChangeBase, current []tree.Member) (memberChange, error) {
+	serial, provider := newSerialChange(change, current), change.run.balancer.Provider
 	adder, canAdd := change.run.Cloud.(memberAdder)
 	needsRepair := slices.ContainsFunc(current, func(m tree.Member) bool { return m.Provisioning == tree.Failed })
 	if !canAdd || provider == tree.OVN && !needsRepair {
-		return single, nil
+		return serial, nil
 	}
 	version, err := change.run.Cloud.APIVersion(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !version.AtLeast(additiveSince) {
-		return single, nil
+	if !version.AtLeast(additiveOnlyMinorVersion) {
+		return serial, nil
 	}
-	exists := among(current)
-	changed, added := lists.Filter(single.write, exists), slices.DeleteFunc(single.write, exists)
-	single.write, single.accepted = nil, append(single.accepted, changed...)
+	exists := isAmong(current)
+	changed, added := lists.Filter(serial.toWrite, exists), slices.DeleteFunc(serial.toWrite, exists)
+	serial.toWrite, serial.accepted = nil, append(serial.accepted, changed...)
 	batches := lists.Filter([][]tree.Member{changed, added}, func(batch []tree.Member) bool { return len(batch) > 0 })
-	return &largePoolChange{single: single, adder: adder, batches: batches, mayList: tree.IsAmphora(provider)}, nil
+	return &largePoolChange{serial: serial, adder: adder, batches: batches, tryBulkRemoval: tree.IsAmphora(provider)}, nil
 }
 
 func (c *largePoolChange) next(ctx context.Context) (done bool, err error) {
-	s := c.single
+	s := c.serial
 	for len(c.batches) > 0 {
 		batch := c.batches[0]
-		err := s.run.changed(c.adder.AddMembers(ctx, s.pool, batch))
-		mayRemoveFirst := len(s.remove) > 0 && (len(s.accepted) > 0 || len(batch) == 1)
+		err := s.run.recordChange(c.adder.AddMembers(ctx, s.pool, batch))
+		mayRemoveFirst := len(s.toRemove) > 0 && (len(s.accepted) > 0 || len(batch) == 1)
 		if errors.Is(err, cloud.ErrQuota) && mayRemoveFirst {
 			return false, c.remove(ctx)
 		}
 		c.batches = c.batches[1:]
-		if err == nil && s.ids[batch[0].Target] == "" {
+		if err == nil && s.existingIDs[batch[0].Target] == "" {
 			s.accepted = append(s.accepted, batch...)
 		}
-		if !refused(err) {
+		if !isContentRejected(err) {
 			return false, err
 		}
 		c.split(batch, err)
 	}
 	// If Octavia accepted none of the desired members, keep the old members rather than empty the pool.
-	if len(s.remove) > 0 && len(s.accepted) > 0 {
+	if len(s.toRemove) > 0 && len(s.accepted) > 0 {
 		return false, c.remove(ctx)
 	}
-	return true, s.outcome()
+	return true, s.rejectionError()
 }
 
 // split queues the two halves of a batch that Octavia rejected. If the batch has only one member or too many batches
 // were rejected, it drops the batch and records the error.
-func (c *largePoolChange) split(batch []tree.Member, refusal error) {
-	tooLarge := errors.Is(refusal, cloud.ErrTooLarge)
+func (c *largePoolChange) split(batch []tree.Member, rejection error) {
+	tooLarge := errors.Is(rejection, cloud.ErrTooLarge)
 	if !tooLarge {
-		c.refusals++
+		c.rejections++
 	}
-	if len(batch) > 1 && (tooLarge || c.refusals <= memberTries) {
+	if len(batch) > 1 && (tooLarge || c.rejections <= maxBatchAttempts) {
 		c.batches = append(halves(batch), c.batches...)
 	} else {
-		c.single.refusal = refusal
+		c.serial.rejection = rejection
 	}
 }
 
 // remove tries to remove all obsolete members in one call, by sending the list of the remaining members. If that is not
 // possible, it removes a single obsolete member.
 func (c *largePoolChange) remove(ctx context.Context) error {
-	s := c.single
-	if c.mayList && len(s.remove) > 1 && len(s.accepted) > 0 {
-		err := s.run.changed(s.run.Cloud.SetMembers(ctx, s.pool, lists.Map(s.accepted, abbreviated)))
-		if !refused(err) {
-			s.remove = nil
+	s := c.serial
+	if c.tryBulkRemoval && len(s.toRemove) > 1 && len(s.accepted) > 0 {
+		err := s.run.recordChange(s.run.Cloud.SetMembers(ctx, s.pool, lists.Map(s.accepted, withoutOptionalFields)))
+		if !isContentRejected(err) {
+			s.toRemove = nil
 			return err
 		}
-		c.mayList = false
+		c.tryBulkRemoval = false
 	}
 	return s.removeOne(ctx)
 }
@@ -116,7 +116,7 @@ func (c *largePoolChange) remove(ctx context.Context) error {
 // withoutOptionalFields returns an existing member without the fields that a batch update may omit. Octavia preserves
 // an omitted name and subnet, and resets other omitted fields to their defaults (octavia/api/v2/controllers/member.py,
 // put).
-func abbreviated(m tree.Member) tree.Member {
+func withoutOptionalFields(m tree.Member) tree.Member {
 	m.Name, m.DrainedFrom, m.SubnetID = "", 0, nil
 	if ptr.Deref(m.Weight, 1) == 1 {
 		m.Weight = nil

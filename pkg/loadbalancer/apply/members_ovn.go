@@ -34,7 +34,7 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 // adds a member to OVN that already exists in Octavia.
 func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
-	staying := lists.Filter(current, among(s.Members))
+	staying := lists.Filter(current, isAmong(s.Members))
 	if len(staying) == 0 || slices.ContainsFunc(staying, func(m tree.Member) bool { return m.Provisioning != tree.Active }) {
 		return false
 	}
@@ -43,8 +43,8 @@ func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 }
 
 // obsoleteMemberIDs returns the IDs of the members that a step removes.
-func (p ovnPools) obsolete(s *plan.SetMembers) []string {
-	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), among(s.Members))
+func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
+	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), isAmong(s.Members))
 	return lists.Map(removed, func(m tree.Member) string { return m.ID })
 }
 
@@ -53,48 +53,48 @@ type memberRef struct{ pool, id string }
 // incrementalChange writes only the members that change, on an ovn load balancer. It removes members first, including
 // the members that the following steps remove from other pools, because connections to a deleted node fail for as long
 // as it is a member.
-type smallChange struct {
-	poolChange
+type incrementalChange struct {
+	memberChangeBase
 	removals []memberRef
 	// remaining adds and updates members after the removals.
-	rest *oneByOne
+	remaining *serialChange
 }
 
-func newSmallChange(change poolChange) *smallChange {
-	c, r := &smallChange{poolChange: change}, change.run
+func newIncrementalChange(change memberChangeBase) *incrementalChange {
+	c, r := &incrementalChange{memberChangeBase: change}, change.run
 	seen := map[string]bool{}
 	for _, next := range r.Steps[len(r.result.Done):] {
 		s, ok := next.(plan.SetMembers)
-		if !ok || seen[s.Pool.ID] || !r.ovn.isSmallChange(&s) {
+		if !ok || seen[s.Pool.ID] || !r.ovnPools.isSmallChange(&s) {
 			break
 		}
 		seen[s.Pool.ID] = true
-		for _, id := range r.ovn.obsolete(&s) {
+		for _, id := range r.ovnPools.obsoleteMemberIDs(&s) {
 			c.removals = append(c.removals, memberRef{pool: s.Pool.ID, id: id})
 		}
 	}
 	return c
 }
 
-func (c *smallChange) next(ctx context.Context) (done bool, err error) {
+func (c *incrementalChange) next(ctx context.Context) (done bool, err error) {
 	done, err = c.write(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
-	batchMayWork := denied || refused(err) && !errors.Is(err, cloud.ErrQuota)
+	batchMayWork := denied || isContentRejected(err) && !errors.Is(err, cloud.ErrQuota)
 	if !batchMayWork {
 		return done, err
 	}
 	r, cause := c.run, err
-	r.members, err = r.beginAllMembers(ctx, c.pool, c.step)
+	r.memberChange, err = r.beginFullMemberChange(ctx, c.pool, c.step)
 	if denied && err == nil {
-		r.singleWritesDenied.Do(func() {
+		r.logBatchOnlyOnce.Do(func() {
 			klog.FromContext(ctx).Error(cause, "Not allowed to write single members, so each change of a node rewrites all members, "+
 				"which is slow with the provider ovn; use the access rules in manifests/examples/access-rules.json")
 		})
 	}
-	return r.members == nil, err
+	return r.memberChange == nil, err
 }
 
-func (c *smallChange) write(ctx context.Context) (done bool, err error) {
+func (c *incrementalChange) write(ctx context.Context) (done bool, err error) {
 	for len(c.removals) > 0 {
 		m := c.removals[0]
 		c.removals = c.removals[1:]
@@ -103,24 +103,24 @@ func (c *smallChange) write(ctx context.Context) (done bool, err error) {
 			return false, err
 		}
 	}
-	if c.rest == nil {
-		c.rest = newOneByOne(c.poolChange, c.run.ovn[c.pool])
-		delete(c.run.ovn, c.pool)
+	if c.remaining == nil {
+		c.remaining = newSerialChange(c.memberChangeBase, c.run.ovnPools[c.pool])
+		delete(c.run.ovnPools, c.pool)
 	}
-	if len(c.rest.write) > 0 && c.run.isPreempted() {
-		c.run.ended, c.run.result.Preempted = true, true
+	if len(c.remaining.toWrite) > 0 && c.run.isPreempted() {
+		c.run.stopped, c.run.result.Preempted = true, true
 		return false, nil
 	}
-	return c.rest.next(ctx)
+	return c.remaining.next(ctx)
 }
 
-func (c *smallChange) remove(ctx context.Context, m memberRef) error {
+func (c *incrementalChange) remove(ctx context.Context, m memberRef) error {
 	r := c.run
-	err := r.changed(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
-	r.Inventory.Wrote(r.target, m.pool)
+	err := r.recordChange(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
+	r.Inventory.Wrote(r.targetID, m.pool)
 	if err == nil {
-		r.Inventory.DeletingMembers(r.target, m.id)
-		r.ovn[m.pool] = lists.Filter(r.ovn[m.pool], func(other tree.Member) bool { return other.ID != m.id })
+		r.Inventory.DeletingMembers(r.targetID, m.id)
+		r.ovnPools[m.pool] = lists.Filter(r.ovnPools[m.pool], func(other tree.Member) bool { return other.ID != m.id })
 	}
 	return err
 }

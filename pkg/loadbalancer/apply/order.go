@@ -10,7 +10,7 @@ import (
 // needsVerification reports whether the cloud has to be read between two steps. Octavia applies changes asynchronously,
 // so an accepted change can still fail. Nothing is therefore removed, switched or made public until the earlier writes
 // are known to have succeeded.
-func (r *run) needsVerification(last, next step.Step) bool {
+func (r *jobRun) needsVerification(last, next step.Step) bool {
 	if step.Is[plan.StoreCertificate](last) {
 		// Later steps need the Barbican references of the stored certificates, which only a new plan contains.
 		return !step.Is[plan.StoreCertificate](next)
@@ -20,17 +20,17 @@ func (r *run) needsVerification(last, next step.Step) bool {
 	}
 	switch s := next.(type) {
 	case plan.DeleteListener, plan.DeletePool, plan.DeleteLoadBalancer:
-		return r.added
+		return r.addedOrChanged
 	case plan.UpdateLoadBalancer:
-		return r.wrote
+		return r.wroteOctavia
 	case plan.UpdateListener:
-		return r.added && s.Pool != nil
+		return r.addedOrChanged && s.Pool != nil
 	case plan.SetPortGroups:
-		return r.wrote && r.work != inventory.Delete && s.Add == nil
+		return r.wroteOctavia && r.lastOperation != inventory.Delete && s.Add == nil
 	case plan.CreateFloatingIP, plan.AttachFloatingIP:
-		return !r.takesFloatingIP()
+		return !r.canAttachFloatingIPNow()
 	case plan.DeleteFloatingIP, plan.DetachFloatingIP, plan.DeleteRule, plan.DeleteSecurityGroup, plan.DeleteCertificate:
-		return r.wrote && r.work != inventory.Delete // A deletion was already verified by waiting for it.
+		return r.wroteOctavia && r.lastOperation != inventory.Delete // A deletion was already verified by waiting for it.
 	default:
 		return false
 	}
@@ -41,9 +41,9 @@ func (r *run) needsVerification(last, next step.Step) bool {
 // balancer in OVN per transport protocol and copies the floating IP from the first to the next, so a floating IP
 // attached in the meantime is missing for some ports (ovn_octavia_provider/helper.py, _find_ovn_lbs and
 // vip_port_update_handler).
-func (r *run) takesFloatingIP() bool {
+func (r *jobRun) canAttachFloatingIPNow() bool {
 	if r.balancer != nil && r.balancer.Provider == tree.OVN {
-		return !r.wrote && !r.pending()
+		return !r.wroteOctavia && !r.hasEarlierChangePending()
 	}
-	return !r.wrote || r.work == inventory.Create
+	return !r.wroteOctavia || r.lastOperation == inventory.Create
 }

@@ -16,7 +16,7 @@ import (
 
 // maxConcurrentPortWrites limits how many ports are updated at the same time. Port updates are slow in Neutron, so
 // additional calls would only queue up there and delay the calls of the route controller.
-const portWrites = 8
+const maxConcurrentPortWrites = 8
 
 // portWriter combines the pending changes of one Neutron port into one write. Such changes often coincide, because
 // every Service has a security group on the port of every node. The zero value is ready to use.
@@ -29,15 +29,15 @@ type portWriter struct {
 type portChange struct {
 	plan.SetPortGroups
 	// addedGroupID is the resolved ID of the security group that SetPortGroups.Add refers to.
-	added string
+	addedGroupID string
 	// canceled is closed when the caller no longer waits for the result.
-	withdrawn <-chan struct{}
+	canceled <-chan struct{}
 }
 
 // parallelPortSteps returns the upcoming SetPortGroups steps that are of the same kind (adding or removing) as the step
 // just completed. They can run in parallel, because they are independent and the completed step has shown that Neutron
 // accepts such a write.
-func (r *run) furtherPorts() []step.Step {
+func (r *jobRun) parallelPortSteps() []step.Step {
 	done := len(r.result.Done)
 	if done == 0 {
 		return nil
@@ -56,57 +56,57 @@ func (r *run) furtherPorts() []step.Step {
 }
 
 // applyPortSteps applies SetPortGroups steps concurrently, and records their results in order.
-func (r *run) applyPorts(ctx context.Context, steps []step.Step) {
+func (r *jobRun) applyPortSteps(ctx context.Context, steps []step.Step) {
 	errs := make([]error, len(steps))
 	var writing sync.WaitGroup
 	for i, s := range steps {
-		writing.Go(func() { errs[i] = r.guarded(ctx, s, false) })
+		writing.Go(func() { errs[i] = r.applyWithGuard(ctx, s, false) })
 	}
 	writing.Wait()
 	for i, s := range steps {
-		r.note(ctx, s, errs[i])
+		r.recordOutcome(ctx, s, errs[i])
 	}
 }
 
 // setPortGroups updates the security groups of a port. The update is batched with the changes that other Services
 // request for the same port.
-func (r *run) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
-	r.ports.start.Do(func() { r.ports.batches = batch.NewKeyed(r.commitPort, batch.Parallel(portWrites)) })
-	change := portChange{SetPortGroups: s, withdrawn: ctx.Done()}
+func (r *jobRun) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
+	r.ports.start.Do(func() { r.ports.batches = batch.NewKeyed(r.commitPortBatch, batch.Parallel(maxConcurrentPortWrites)) })
+	change := portChange{SetPortGroups: s, canceled: ctx.Done()}
 	if s.Add != nil {
-		change.added = r.groupID(*s.Add)
+		change.addedGroupID = r.groupID(*s.Add)
 	}
 	return r.ports.batches.Do(ctx, s.PortID, change)
 }
 
 // commitPortBatch writes one batch of changes to a port. It is canceled once all callers have stopped waiting, so that
 // a process that is shutting down sends no more requests.
-func (a *Applier) commitPort(ctx context.Context, portID string, changes []portChange) []error {
+func (a *Applier) commitPortBatch(ctx context.Context, portID string, changes []portChange) []error {
 	// The write is urgent, because a member update after a change of pods may be waiting for it.
 	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil))
 	defer cancel()
 	go func() {
 		for _, change := range changes {
 			select {
-			case <-change.withdrawn:
+			case <-change.canceled:
 			case <-ctx.Done():
 			}
 		}
 		cancel()
 	}()
-	return a.writeInParts(ctx, portID, changes)
+	return a.writeOrBisect(ctx, portID, changes)
 }
 
 // writeOrBisect writes the changes to a port and returns an error for each change. If Neutron rejects the batch, each
 // half is retried, so that one Service's rejected security group does not block the groups of other Services.
-func (a *Applier) writeInParts(ctx context.Context, portID string, changes []portChange) []error {
+func (a *Applier) writeOrBisect(ctx context.Context, portID string, changes []portChange) []error {
 	err := a.writePort(ctx, portID, changes)
-	contentRefused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota)
-	if !contentRefused || len(changes) == 1 {
+	contentRejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota)
+	if !contentRejected || len(changes) == 1 {
 		return slices.Repeat([]error{err}, len(changes))
 	}
 	half := len(changes) / 2
-	return append(a.writeInParts(ctx, portID, changes[:half]), a.writeInParts(ctx, portID, changes[half:])...)
+	return append(a.writeOrBisect(ctx, portID, changes[:half]), a.writeOrBisect(ctx, portID, changes[half:])...)
 }
 
 // writePort applies changes to the port's latest known state, with one call. A 404 means that either the port or a group
@@ -124,7 +124,7 @@ func (a *Applier) writePort(ctx context.Context, portID string, changes []portCh
 	}
 	for _, change := range changes {
 		change.GroupIDs = groups
-		groups = change.Groups(change.added)
+		groups = change.Groups(change.addedGroupID)
 	}
 	err = a.Cloud.SetPortGroups(ctx, portID, revision, groups)
 	if errors.Is(err, cloud.ErrNotFound) {

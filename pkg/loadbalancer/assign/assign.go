@@ -118,20 +118,20 @@ type assigner struct {
 	claimant
 	// generatedName is the name that this cluster gives the Service's load balancer. legacyName is the older form of that
 	// name, which is derived from the Service's UID.
-	name, legacy string
-	leaving      bool
+	generatedName, legacyName string
+	cleaningUp                bool
 	// usedBalancers are the load balancers that the Service owns, or on which it has a tag or child resources. The
 	// Service's own load balancer comes first.
-	used []*tree.Balancer
+	usedBalancers []*tree.Balancer
 	// nodeSubnets returns the subnet IDs for each node address.
 	nodeSubnets func() map[string][]string
-	grant       Grant
+	assigned    Grant
 }
 
-func newAssigner(w *lookup, service *v1.Service) *assigner {
-	p := w.parse(service)
-	a := &assigner{lookup: w, claimant: *p, name: w.Cluster.BalancerName(p.who), legacy: owner.LegacyBalancerName(p.who)}
-	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(w.Nodes, w.Ports) })
+func newAssigner(l *lookup, service *v1.Service) *assigner {
+	c := l.parse(service)
+	a := &assigner{lookup: l, claimant: *c, generatedName: l.Cluster.BalancerName(c.serviceRef), legacyName: owner.LegacyBalancerName(c.serviceRef)}
+	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(l.Nodes, l.Ports) })
 	a.followReplacement()
 	a.followHandover()
 	return a
@@ -151,20 +151,20 @@ func Served(service *v1.Service) bool {
 // Candidates returns the load balancers that may be relevant to the Service. The caller must read their child resources
 // into Input.Trees before it calls Of.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
-	a := newAssigner(newWorld(in), service)
-	found := lists.Filter(a.namesakes(), func(b *tree.Balancer) bool {
-		return b.Name == a.legacy || a.mayBeName(b.Name) || slices.ContainsFunc(b.Tags, a.mayBeName)
+	a := newAssigner(newLookup(in), service)
+	found := lists.Filter(a.matchingBalancers(), func(b *tree.Balancer) bool {
+		return b.Name == a.legacyName || a.matchesServiceName(b.Name) || slices.ContainsFunc(b.Tags, a.matchesServiceName)
 	})
-	found = slices.DeleteFunc(found, a.foreign)
-	if named := a.balancer(a.named); named != nil {
-		found = append(found, named)
-	} else if a.named != "" {
-		found = append(found, a.possibleSuccessors()...)
+	found = slices.DeleteFunc(found, a.belongsToOtherCluster)
+	if referenced := a.balancer(a.balancerID); referenced != nil {
+		found = append(found, referenced)
+	} else if a.balancerID != "" {
+		found = append(found, a.possibleReplacements()...)
 	}
 	for _, b := range slices.Clone(found) {
 		found = append(found, a.standbyOf(b)...)
 	}
-	return sortedByID(append(found, a.strandedStandby()...))
+	return sortedByID(append(found, a.orphanedStandby()...))
 }
 
 // NeedsProof reports whether a load balancer in Input.Trees lacks this cluster's tag. The function Of then needs
@@ -182,18 +182,18 @@ func NeedsProof(in *Input) bool {
 // the load balancer had a floating IP. The caller should query these ports, because an administrator may have attached a
 // floating IP from another project.
 func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
-	w := newWorld(in)
-	self := w.parse(service)
+	l := newLookup(in)
+	self := l.parse(service)
 	for _, b := range in.Trees {
-		if b.Public().PortID == "" || w.hasFloatingIP(b) {
+		if b.Public().PortID == "" || l.hasFloatingIP(b) {
 			continue
 		}
-		hadOne := func(p *claimant) bool {
-			had := cmp.Or(p.claim.Shown, p.service.Annotations[spec.LoadBalancerAddress])
-			wasThere := p.named == b.ID || p.named == ""
-			return wasThere && had != "" && !b.HasVIP(had)
+		hadFloatingIP := func(c *claimant) bool {
+			lastAddress := cmp.Or(c.claim.Shown, c.service.Annotations[spec.LoadBalancerAddress])
+			wasOnBalancer := c.balancerID == b.ID || c.balancerID == ""
+			return wasOnBalancer && lastAddress != "" && !b.HasVIP(lastAddress)
 		}
-		if hadOne(self) || slices.ContainsFunc(w.claimantsByKey(key{byBalancer, b.ID}), hadOne) {
+		if hadFloatingIP(self) || slices.ContainsFunc(l.claimantsByKey(key{byBalancer, b.ID}), hadFloatingIP) {
 			ports = append(ports, b.Public().PortID)
 		}
 	}
@@ -202,71 +202,71 @@ func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 
 // Of returns the resources that are assigned to a Service. cleaningUp is true if the Service no longer needs a load
 // balancer.
-func Of(in *Input, service *v1.Service, leaving bool) Grant {
-	a := newAssigner(newWorld(in), service)
-	a.leaving = leaving
-	a.grant.Input = in
-	a.grant.Claims.To = map[string]tree.Claim{}
+func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
+	a := newAssigner(newLookup(in), service)
+	a.cleaningUp = cleaningUp
+	a.assigned.Input = in
+	a.assigned.Claims.To = map[string]tree.Claim{}
 
 	a.hideStandby()
-	a.recallAddress()
+	a.recoverPublishedAddress()
 	a.chooseBalancer()
-	a.grantStandby()
-	a.joinGroup()
+	a.assignStandby()
+	a.applySharingRules()
 
 	a.claimPort()
 	a.claimVIPs()
-	ofGuests := a.guestsAddress()
-	a.claimFloatingIPs(ofGuests)
-	a.judgeShown(ofGuests)
+	guestIP := a.floatingIPOfGuests()
+	a.claimFloatingIPs(guestIP)
+	a.checkPublishedAddresses(guestIP)
 
-	a.grantSecurityGroups()
-	a.addSharers()
-	return a.grant
+	a.assignSecurityGroups()
+	a.addSharingServices()
+	return a.assigned
 }
 
-func (a *assigner) grantSecurityGroups() {
-	name := owner.SecurityGroupName(a.who)
-	for _, g := range a.groups.find(append(keysOfService(a.who), key{byName, name})...) {
-		if g.Name == name || a.Cluster.CreatedSecurityGroup(a.who, g.Description) {
-			a.grant.SecurityGroups = append(a.grant.SecurityGroups, *g)
+func (a *assigner) assignSecurityGroups() {
+	name := owner.SecurityGroupName(a.serviceRef)
+	for _, g := range a.groups.find(append(keysOfService(a.serviceRef), key{byName, name})...) {
+		if g.Name == name || a.Cluster.CreatedSecurityGroup(a.serviceRef, g.Description) {
+			a.assigned.SecurityGroups = append(a.assigned.SecurityGroups, *g)
 		}
 	}
-	slices.SortFunc(a.grant.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
+	slices.SortFunc(a.assigned.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
 }
 
 // matchingBalancers returns the load balancer that the Service refers to by ID, and the load balancers whose name or tags
 // may identify the Service. The result is sorted by ID.
-func (a *assigner) namesakes() []*tree.Balancer {
-	return sortedByID(a.balancers.find(key{byBalancer, a.named}, key{byName, a.who.String()}, keyOfName(a.name), key{byName, a.legacy}))
+func (a *assigner) matchingBalancers() []*tree.Balancer {
+	return sortedByID(a.balancers.find(key{byBalancer, a.balancerID}, key{byName, a.serviceRef.String()}, keyOfName(a.generatedName), key{byName, a.legacyName}))
 }
 
 // otherClaimants returns the other Services that match one of the keys and need a load balancer, oldest first.
-func (a *assigner) others(keys ...key) []*claimant {
-	return slices.DeleteFunc(a.claimantsByKey(keys...), a.is)
+func (a *assigner) otherClaimants(keys ...key) []*claimant {
+	return slices.DeleteFunc(a.claimantsByKey(keys...), a.sameService)
 }
 
 // otherServiceByName returns the other Service that has this generated name and needs a load balancer, or nil.
-func (a *assigner) otherNamed(name string) *claimant {
-	return lists.Find(a.others(keyOfName(name)), func(p *claimant) bool { return p.who.MatchesBalancerName(name) })
+func (a *assigner) otherServiceByName(name string) *claimant {
+	return lists.Find(a.otherClaimants(keyOfName(name)), func(c *claimant) bool { return c.serviceRef.MatchesBalancerName(name) })
 }
 
 // addSharingServices records a Service as related if it refers to one of this Service's load balancers, or to a load
 // balancer that one of them has replaced.
-func (a *assigner) addSharers() {
-	keys := []key{{byBalancer, a.grant.MissingID}}
+func (a *assigner) addSharingServices() {
+	keys := []key{{byBalancer, a.assigned.MissingID}}
 	for _, b := range a.Trees {
 		for _, id := range append(b.Origin().Predecessors(), b.ID) {
 			keys = append(keys, key{byBalancer, id})
 		}
 	}
-	a.addNeighbours(a.others(keys...))
+	a.addRelatedServices(a.otherClaimants(keys...))
 }
 
-func (a *assigner) addNeighbours(all []*claimant) {
-	for _, p := range all {
-		if p.who != a.who && !slices.Contains(a.grant.Neighbours, p.service) {
-			a.grant.Neighbours = append(a.grant.Neighbours, p.service)
+func (a *assigner) addRelatedServices(all []*claimant) {
+	for _, c := range all {
+		if c.serviceRef != a.serviceRef && !slices.Contains(a.assigned.Neighbours, c.service) {
+			a.assigned.Neighbours = append(a.assigned.Neighbours, c.service)
 		}
 	}
 }

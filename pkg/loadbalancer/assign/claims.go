@@ -19,118 +19,120 @@ type claimTarget struct {
 	// name is the IP address, or the ID of the port.
 	name string
 	// floatingIP is nil for a VIP or a port.
-	floating *tree.FloatingIP
-	port     bool
+	floatingIP *tree.FloatingIP
+	isPort     bool
 }
 
 // targetForIP returns the claimTarget for an IP address. The address counts as a VIP unless a floating IP has it.
-func (w *lookup) addressAt(ip string) claimTarget {
-	return claimTarget{name: ip, floating: w.floatingIP(ip)}
+func (l *lookup) targetForIP(ip string) claimTarget {
+	return claimTarget{name: ip, floatingIP: l.floatingIP(ip)}
 }
 
 // claimPriority is the strength of a Service's claim to an unattached address. A lower value wins.
-type rank int
+type claimPriority int
 
 const (
 	// publishedAndCreated means that the floating IP is in the Service's status and was created for the Service, which
 	// requests no other address.
-	showsItsOwn rank = iota
-	showsAndAsks
-	showsAsOwner
-	showsAsGuest
+	publishedAndCreated claimPriority = iota
+	publishedAndRequested
+	publishedByOwner
+	publishedByGuest
 	// publishedButCannotRestore means that the address is in the status of a guest Service that could not create a load
 	// balancer with it.
-	showsAndCannotRestore
-	asks
-	createdFor
+	publishedButCannotRestore
+	requestedByService
+	createdForService
 	noClaim
 )
 
 // bestClaimant returns the Service that gets an unattached address, or nil. The best priority wins, and the oldest
 // Service wins a tie. The result does not depend on which Service is being reconciled.
-func (w *lookup) holder(at claimTarget, claimants []*claimant) *claimant {
-	claimants = lists.Filter(claimants, func(p *claimant) bool { return w.rank(p, at) != noClaim })
+func (l *lookup) bestClaimant(target claimTarget, claimants []*claimant) *claimant {
+	claimants = lists.Filter(claimants, func(c *claimant) bool { return l.priorityOf(c, target) != noClaim })
 	if len(claimants) == 0 {
 		return nil
 	}
-	return slices.MinFunc(claimants, func(a, b *claimant) int { return cmp.Or(cmp.Compare(w.rank(a, at), w.rank(b, at)), byAge(a, b)) })
+	return slices.MinFunc(claimants, func(a, b *claimant) int {
+		return cmp.Or(cmp.Compare(l.priorityOf(a, target), l.priorityOf(b, target)), byAge(a, b))
+	})
 }
 
 // claimants returns the Services that may have a claim to an address.
-func (w *lookup) claimants(at claimTarget) []*claimant {
-	keys := []key{{byAddress, at.name}}
-	if at.floating != nil && strings.HasPrefix(at.floating.Description, owner.FloatingIPPrefix) {
-		keys = append(keys, keyOfDescription(at.floating.Description))
+func (l *lookup) claimants(target claimTarget) []*claimant {
+	keys := []key{{byAddress, target.name}}
+	if target.floatingIP != nil && strings.HasPrefix(target.floatingIP.Description, owner.FloatingIPPrefix) {
+		keys = append(keys, keyOfDescription(target.floatingIP.Description))
 	}
-	if at.port {
-		for _, f := range w.findFloatingIPs(key{byAddress, at.name}) {
+	if target.isPort {
+		for _, f := range l.findFloatingIPs(key{byAddress, target.name}) {
 			keys = append(keys, key{byAddress, f.Address})
 		}
 	}
-	return w.claimantsByKey(keys...)
+	return l.claimantsByKey(keys...)
 }
 
-func (w *lookup) rank(p *claimant, at claimTarget) rank {
-	shows, asked := w.shows(p, at), p.asked(at)
-	asksForNoOther := asked == "" || asked == at.name
-	otherwise := noClaim
-	if w.described(p.who, at.floating) {
-		otherwise = createdFor
+func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
+	published, requested := l.publishes(c, target), c.requestedAddress(target)
+	requestsNoOther := requested == "" || requested == target.name
+	fallback := noClaim
+	if l.isFloatingIPOf(c.serviceRef, target.floatingIP) {
+		fallback = createdForService
 	}
 	switch {
-	case at.floating != nil && p.claim.Internal:
-		return otherwise
-	case shows && p.wasGuest():
-		if p.claim.Valid && asksForNoOther && !p.wouldBecomePublic(at) {
-			return showsAsGuest
+	case target.floatingIP != nil && c.claim.Internal:
+		return fallback
+	case published && c.wasGuest():
+		if c.claim.Valid && requestsNoOther && !c.wouldBecomePublic(target) {
+			return publishedByGuest
 		}
-		return showsAndCannotRestore
-	case w.joins(p):
-		return otherwise
-	case !shows && asked == at.name && w.canAsk(p, at):
-		return asks
-	case !shows:
-		return otherwise
-	case otherwise == createdFor && asksForNoOther:
-		return showsItsOwn
-	case asked == at.name:
-		return showsAndAsks
-	case at.floating != nil && w.Cluster.IsForeignFloatingIP(p.who, at.floating.Description):
-		return showsAsGuest
+		return publishedButCannotRestore
+	case l.isJoiningAsGuest(c):
+		return fallback
+	case !published && requested == target.name && l.canSatisfyRequest(c, target):
+		return requestedByService
+	case !published:
+		return fallback
+	case fallback == createdForService && requestsNoOther:
+		return publishedAndCreated
+	case requested == target.name:
+		return publishedAndRequested
+	case target.floatingIP != nil && l.Cluster.IsForeignFloatingIP(c.serviceRef, target.floatingIP.Description):
+		return publishedByGuest
 	default:
-		return showsAsOwner
+		return publishedByOwner
 	}
 }
 
 // publishes reports whether a Service has the target address in its status. A port counts as published if the Service's
 // load balancer is missing and the port still has the Service's address.
-func (w *lookup) shows(p *claimant, at claimTarget) bool {
-	if !at.port {
-		return slices.Contains(spec.ShownAddresses(p.service), at.name) && w.mayTake(p, at.floating)
+func (l *lookup) publishes(c *claimant, target claimTarget) bool {
+	if !target.isPort {
+		return slices.Contains(spec.ShownAddresses(c.service), target.name) && l.mayUseFloatingIP(c, target.floatingIP)
 	}
-	if !p.hasStatus() || w.balancer(p.named) != nil {
+	if !c.hasStatus() || l.balancer(c.balancerID) != nil {
 		return false
 	}
-	if f := w.floatingIP(p.claim.Shown); f != nil && f.PortID == at.name {
+	if f := l.floatingIP(c.claim.Shown); f != nil && f.PortID == target.name {
 		return true
 	}
-	return p.claim.HadPortID == at.name && p.claim.PortID == at.name
+	return c.claim.HadPortID == target.name && c.claim.PortID == target.name
 }
 
 // requestedAddress returns the port ID, VIP or floating IP that the Service requests, depending on the kind of the
 // target. It returns "" if the Service requests none of that kind.
-func (p *claimant) asked(at claimTarget) string {
+func (c *claimant) requestedAddress(target claimTarget) string {
 	switch {
-	case at.port:
-		return p.claim.PortID
-	case isIPv6(at.name):
-		return p.claim.VIP6
-	case at.floating == nil:
-		return p.claim.VIP
-	case p.claim.Ignored:
+	case target.isPort:
+		return c.claim.PortID
+	case isIPv6(target.name):
+		return c.claim.VIP6
+	case target.floatingIP == nil:
+		return c.claim.VIP
+	case c.claim.Ignored:
 		return ""
 	default:
-		return p.claim.FloatingIP
+		return c.claim.FloatingIP
 	}
 }
 
@@ -138,94 +140,94 @@ func isIPv6(ip string) bool { return strings.Contains(ip, ":") }
 
 // wouldBecomePublic reports whether the target is a private IPv4 VIP and the Service is not internal. If such a Service
 // created its own load balancer, it would get a floating IP in place of the private address.
-func (p *claimant) wouldBecomePublic(at claimTarget) bool {
-	privateVIP := at.floating == nil && !at.port && !isIPv6(at.name)
-	return privateVIP && !p.claim.Internal
+func (c *claimant) wouldBecomePublic(target claimTarget) bool {
+	privateVIP := target.floatingIP == nil && !target.isPort && !isIPv6(target.name)
+	return privateVIP && !c.claim.Internal
 }
 
 // isJoiningAsGuest reports whether a Service refers to a load balancer that it does not own, and has none of its own.
-func (w *lookup) joins(p *claimant) bool {
-	named := w.balancer(p.named)
-	return named != nil && !w.createdFor(p, named) && !w.hasOwnBalancer(p)
+func (l *lookup) isJoiningAsGuest(c *claimant) bool {
+	referenced := l.balancer(c.balancerID)
+	return referenced != nil && !l.isBalancerOf(c, referenced) && !l.hasOwnBalancer(c)
 }
 
 // isBalancerOf reports whether a load balancer has a generated name of the Service, or had one before it was renamed.
-func (w *lookup) createdFor(p *claimant, b *tree.Balancer) bool {
+func (l *lookup) isBalancerOf(c *claimant, b *tree.Balancer) bool {
 	if strings.HasPrefix(b.Name, owner.ServicePrefix) {
-		return p.who.MatchesBalancerName(b.Name) || b.Name == w.Cluster.BalancerName(p.who)
+		return c.serviceRef.MatchesBalancerName(b.Name) || b.Name == l.Cluster.BalancerName(c.serviceRef)
 	}
-	renamed := w.marked(b) && owner.ServiceOfDescription(b.Description) == p.who.String()
-	return renamed || b.Name == owner.LegacyBalancerName(p.who)
+	renamed := l.hasClusterTag(b) && owner.ServiceOfDescription(b.Description) == c.serviceRef.String()
+	return renamed || b.Name == owner.LegacyBalancerName(c.serviceRef)
 }
 
 // hasOwnBalancer reports whether this cluster created a load balancer for the Service, and the Service still uses it.
-func (w *lookup) hasOwnBalancer(p *claimant) bool {
-	return slices.ContainsFunc(w.balancers.find(key{byName, p.who.String()}), func(b *tree.Balancer) bool {
-		onIt := b.Tags == nil || slices.ContainsFunc(b.Tags, p.who.MatchesBalancerName)
-		return w.marked(b) && w.createdFor(p, b) && onIt
+func (l *lookup) hasOwnBalancer(c *claimant) bool {
+	return slices.ContainsFunc(l.balancers.find(key{byName, c.serviceRef.String()}), func(b *tree.Balancer) bool {
+		usesBalancer := b.Tags == nil || slices.ContainsFunc(b.Tags, c.serviceRef.MatchesBalancerName)
+		return l.hasClusterTag(b) && l.isBalancerOf(c, b) && usesBalancer
 	})
 }
 
 // canSatisfyRequest reports whether a Service could be given the address that it requests. A request that cannot be
 // satisfied must not block other Services.
-func (w *lookup) canAsk(p *claimant, at claimTarget) bool {
+func (l *lookup) canSatisfyRequest(c *claimant, target claimTarget) bool {
 	switch {
-	case !p.claim.Valid, !w.mayTake(p, at.floating):
+	case !c.claim.Valid, !l.mayUseFloatingIP(c, target.floatingIP):
 		return false
-	case w.staysWithoutIPv4(p):
+	case l.isOnIPv6OnlyBalancer(c):
 		return false
-	case w.balancer(p.named) != nil, w.hasOwnBalancer(p):
-		return at.floating != nil // The VIP and port of an existing load balancer cannot be changed.
-	case p.named != "" && !Served(p.service):
+	case l.balancer(c.balancerID) != nil, l.hasOwnBalancer(c):
+		return target.floatingIP != nil // The VIP and port of an existing load balancer cannot be changed.
+	case c.balancerID != "" && !Served(c.service):
 		return false
 	default:
-		return !p.reportedInvalid() && w.balancerOnPort(p.claim.PortID) == nil
+		return !c.reportedInvalid() && l.balancerOnPort(c.claim.PortID) == nil
 	}
 }
 
 // isOnIPv6OnlyBalancer reports whether a Service uses a load balancer that has no IPv4 VIP for a floating IP.
-func (w *lookup) staysWithoutIPv4(p *claimant) bool {
-	b := w.balancer(p.named)
-	return b != nil && p.hasStatus() && strings.Contains(b.Public().Address, ":")
+func (l *lookup) isOnIPv6OnlyBalancer(c *claimant) bool {
+	b := l.balancer(c.balancerID)
+	return b != nil && c.hasStatus() && strings.Contains(b.Public().Address, ":")
 }
 
 // reportedInvalid reports whether the Service's condition says that it is invalid. Unlike Claim.Valid, the condition also
 // covers settings that this cloud does not support.
-func (p *claimant) reportedInvalid() bool {
-	ready := meta.FindStatusCondition(p.service.Status.Conditions, "LoadBalancerReady")
+func (c *claimant) reportedInvalid() bool {
+	ready := meta.FindStatusCondition(c.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
 }
 
 // mayUseFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP. A Service may
 // always use a floating IP that it has had before. The result is true if f is nil.
-func (w *lookup) mayTake(p *claimant, f *tree.FloatingIP) bool {
-	return w.openTo(p, f) || spec.HadAddress(p.service, f.Address)
+func (l *lookup) mayUseFloatingIP(c *claimant, f *tree.FloatingIP) bool {
+	return l.mayAcquireFloatingIP(c, f) || spec.HadAddress(c.service, f.Address)
 }
 
 // mayAcquireFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP that it has
 // never had.
-func (w *lookup) openTo(p *claimant, f *tree.FloatingIP) bool {
-	if f == nil || !w.Config.Restricts(config.RestrictAddresses) || !describesService(f) {
+func (l *lookup) mayAcquireFloatingIP(c *claimant, f *tree.FloatingIP) bool {
+	if f == nil || !l.Config.Restricts(config.RestrictAddresses) || !hasServiceDescription(f) {
 		return true
 	}
-	ours := w.Cluster.Marked(nil, f.Description)
+	ours := l.Cluster.Marked(nil, f.Description)
 	if !owner.HasClusterMark(f.Description) {
 		cluster, _ := owner.ParseDescription(f.Description)
-		ours = cluster == w.Cluster.Name
+		ours = cluster == l.Cluster.Name
 	}
-	ofNamespace := ours && strings.HasPrefix(owner.ServiceOfDescription(f.Description), p.who.Namespace+"/")
-	return ofNamespace || w.described(p.who, f)
+	ofNamespace := ours && strings.HasPrefix(owner.ServiceOfDescription(f.Description), c.serviceRef.Namespace+"/")
+	return ofNamespace || l.isFloatingIPOf(c.serviceRef, f)
 }
 
 // hasServiceDescription reports whether a floating IP was created or retained for any Service of any cluster.
-func describesService(f *tree.FloatingIP) bool {
+func hasServiceDescription(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) || strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
 // competesFor reports whether a Service requests a floating IP, or is a guest that has the floating IP in its status and
 // waits to get it back. Such a floating IP is not released, even if the Service cannot attach it now.
-func (w *lookup) contests(p *claimant, f *tree.FloatingIP) bool {
-	offBalancer := f.PortID == "" || w.balancer(p.named) == nil
-	waits := p.wasGuest() && p.claim.Shown == f.Address && offBalancer
-	return (waits || p.claim.FloatingIP == f.Address) && w.mayTake(p, f)
+func (l *lookup) competesFor(c *claimant, f *tree.FloatingIP) bool {
+	offBalancer := f.PortID == "" || l.balancer(c.balancerID) == nil
+	waits := c.wasGuest() && c.claim.Shown == f.Address && offBalancer
+	return (waits || c.claim.FloatingIP == f.Address) && l.mayUseFloatingIP(c, f)
 }

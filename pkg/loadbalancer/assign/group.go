@@ -19,42 +19,42 @@ import (
 )
 
 var (
-	errExposed  = errors.New("its floating IP would make this internal Service public; remove the annotation " + spec.LoadBalancerID + " to get an internal load balancer")
-	errDeleting = errors.New("it is being deleted")
-	errNoTags   = errors.New("sharing requires tags, which need Octavia API 2.5")
-	errOutside  = errors.New("restrict=sharing in cloud.conf allows only load balancers of Services in this namespace")
+	errExposed          = errors.New("its floating IP would make this internal Service public; remove the annotation " + spec.LoadBalancerID + " to get an internal load balancer")
+	errDeleting         = errors.New("it is being deleted")
+	errNoTags           = errors.New("sharing requires tags, which need Octavia API 2.5")
+	errSharingForbidden = errors.New("restrict=sharing in cloud.conf allows only load balancers of Services in this namespace")
 )
 
 // checkSharing returns an error if the Service may not use a load balancer that it does not own. A Service that already
 // uses the load balancer may stay, unless it has become internal and the load balancer has a floating IP.
-func (a *assigner) admit(b *tree.Balancer) error {
-	names, hasParts := a.namesOn(b)
+func (a *assigner) checkSharing(b *tree.Balancer) error {
+	names, hasChildren := a.ownNamesOn(b)
 	// A deleted Service that has left only its tag behind does not count.
-	others := lists.Filter(a.othersOn(b), func(name string) bool {
-		return a.otherNamed(name) != nil || len(listenersOf(b, name)) > 0
+	others := lists.Filter(a.otherServicesOn(b), func(name string) bool {
+		return a.otherServiceByName(name) != nil || len(listenersOf(b, name)) > 0
 	})
-	lastOnOurs := len(others) == 0 && a.marked(b)
-	confinable := b.HasVIP(a.claim.Shown) || lastOnOurs
-	staysConfined := hasParts && confinable
+	lastOnManagedBalancer := len(others) == 0 && a.hasClusterTag(b)
+	canRestrictAccess := b.HasVIP(a.claim.Shown) || lastOnManagedBalancer
+	staysRestricted := hasChildren && canRestrictAccess
 	full := a.Config.MaxSharedLB > 0 && len(others) >= a.Config.MaxSharedLB
 	switch {
-	case a.leaving:
+	case a.cleaningUp:
 		return nil
-	case a.claim.Internal && a.public(b) && !staysConfined:
+	case a.claim.Internal && a.isPublic(b) && !staysRestricted:
 		return errExposed
-	case hasParts:
+	case hasChildren:
 		return nil
 	case b.Provisioning == tree.PendingDelete:
 		return errDeleting
 	case b.Tags == nil:
 		return errNoTags
-	case a.outside(b):
-		return errOutside
+	case a.sharingForbidden(b):
+		return errSharingForbidden
 	case full && len(names) == 0:
 		return fmt.Errorf("it already serves %s, and max-shared-lb is %d", strings.Join(others, ", "), a.Config.MaxSharedLB)
 	}
-	knownThere := len(names) > 0 && a.marked(b) && a.hasAddress(b, a.claim.Shown)
-	return a.checkPorts(b, knownThere)
+	publishesItsAddress := len(names) > 0 && a.hasClusterTag(b) && a.hasAddress(b, a.claim.Shown)
+	return a.checkPorts(b, publishesItsAddress)
 }
 
 // listenersOf returns the listeners of the Service with this generated name.
@@ -65,16 +65,16 @@ func listenersOf(b *tree.Balancer, name string) []*tree.Listener {
 // checkPorts returns an error if all of the Service's ports are taken on b, or if a taken port is one that the Service
 // currently has on another load balancer. If canWait is true, a port that another Service is giving up does not count as
 // taken: the Service keeps its address on b and waits for the port.
-func (a *assigner) checkPorts(b *tree.Balancer, waits bool) error {
-	reserved := a.reserved(b)
+func (a *assigner) checkPorts(b *tree.Balancer, canWait bool) error {
+	reserved := a.reservedPorts(b)
 	taken := lists.Filter(a.claim.Keys, func(port tree.Key) bool {
 		if l := b.Listener(port); l != nil {
-			return !waits || !a.givenUp(l)
+			return !canWait || !a.isListenerObsolete(l)
 		}
 		return reserved[port] != ""
 	})
 	for _, port := range taken {
-		servedElsewhere := slices.ContainsFunc(a.used, func(other *tree.Balancer) bool { return other != b && other.Listener(port) != nil })
+		servedElsewhere := slices.ContainsFunc(a.usedBalancers, func(other *tree.Balancer) bool { return other != b && other.Listener(port) != nil })
 		if len(taken) < len(a.claim.Keys) && !servedElsewhere {
 			continue
 		}
@@ -88,27 +88,27 @@ func (a *assigner) checkPorts(b *tree.Balancer, waits bool) error {
 }
 
 // isListenerObsolete reports whether a listener belongs to a Service that no longer needs its port.
-func (a *assigner) givenUp(l *tree.Listener) bool {
+func (a *assigner) isListenerObsolete(l *tree.Listener) bool {
 	return slices.ContainsFunc(owner.ServicesOfPart(l.Tags, l.Name), func(name string) bool {
-		p := a.otherNamed(name)
-		return p == nil || !slices.Contains(p.claim.Keys, l.Key())
+		c := a.otherServiceByName(name)
+		return c == nil || !slices.Contains(c.claim.Keys, l.Key())
 	})
 }
 
 // sharingForbidden reports whether restrict=sharing in cloud.conf forbids the Service to join the load balancer.
-func (a *assigner) outside(b *tree.Balancer) bool {
+func (a *assigner) sharingForbidden(b *tree.Balancer) bool {
 	name := b.Name[:max(strings.LastIndex(b.Name, "_"), 0)]
-	ofNamespace := a.marked(b) && strings.HasPrefix(name, owner.ServicePrefix) && strings.HasSuffix(name, "_"+a.who.Namespace)
+	ofNamespace := a.hasClusterTag(b) && strings.HasPrefix(name, owner.ServicePrefix) && strings.HasSuffix(name, "_"+a.serviceRef.Namespace)
 	return a.Config.Restricts(config.RestrictSharing) && !ofNamespace
 }
 
 // otherServicesOn returns one generated name for each of the other Services on a load balancer, sorted.
-func (a *assigner) othersOn(b *tree.Balancer) (others []string) {
-	mine, _ := a.namesOn(b)
+func (a *assigner) otherServicesOn(b *tree.Balancer) (others []string) {
+	mine, _ := a.ownNamesOn(b)
 	seen := map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(usersOf(b))) {
+	for _, name := range slices.Sorted(maps.Keys(servicesOn(b))) {
 		service := name
-		if a.marked(b) && len(name) < owner.MaxName {
+		if a.hasClusterTag(b) && len(name) < owner.MaxName {
 			service = keyOfName(name).text
 		}
 		if !seen[service] && !slices.Contains(mine, name) && strings.HasPrefix(name, owner.ServicePrefix) {
@@ -121,48 +121,48 @@ func (a *assigner) othersOn(b *tree.Balancer) (others []string) {
 
 // otherOwner returns the other Service for which a load balancer was created, or nil if that Service no longer uses it.
 func (a *assigner) otherOwner(b *tree.Balancer) *claimant {
-	if a.foreign(b) || !slices.Contains(b.Tags, b.Name) {
+	if a.belongsToOtherCluster(b) || !slices.Contains(b.Tags, b.Name) {
 		return nil
 	}
-	return a.otherNamed(b.Name)
+	return a.otherServiceByName(b.Name)
 }
 
 // isPublic reports whether a load balancer has a floating IP, or its owner is about to attach one.
-func (a *assigner) public(b *tree.Balancer) bool {
+func (a *assigner) isPublic(b *tree.Balancer) bool {
 	if a.hasFloatingIP(b) {
 		return true
 	}
-	p := a.otherOwner(b)
-	if p == nil || p.claim.Internal || isIPv6(b.Public().Address) {
+	c := a.otherOwner(b)
+	if c == nil || c.claim.Internal || isIPv6(b.Public().Address) {
 		return false
 	}
 	// An owner that has the VIP in its status is not about to get a floating IP, unless it still has to reattach the
 	// floating IP that is in this Service's status.
 	f := a.floatingIP(a.claim.Shown)
-	reattaches := a.described(p.who, f) && f.PortID == "" && p.claim.PortID == ""
-	return reattaches || !b.HasVIP(spec.ShownAddress(p.service))
+	reattaches := a.isFloatingIPOf(c.serviceRef, f) && f.PortID == "" && c.claim.PortID == ""
+	return reattaches || !b.HasVIP(spec.ShownAddress(c.service))
 }
 
 // reservedPorts returns the Service's ports that have no listener yet, but are requested by another Service that takes
 // precedence on the load balancer. The owner comes first, then the guests from oldest to newest, and last a Service that
 // is only joining. Each value is the generated name of the other Service.
-func (a *assigner) reserved(b *tree.Balancer) map[tree.Key]string {
-	if a.ownerOf(b) == own {
+func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
+	if a.ownerOf(b) == ownedByService {
 		return nil
 	}
-	onIt := a.hasPartsOn(b)
+	usesBalancer := a.hasChildrenOn(b)
 	reserved := map[tree.Key]string{}
-	for _, name := range a.othersOn(b) {
-		p := a.otherNamed(name)
-		if p == nil {
+	for _, name := range a.otherServicesOn(b) {
+		c := a.otherServiceByName(name)
+		if c == nil {
 			continue
 		}
-		yields := onIt && !p.is(a.otherOwner(b)) && byAge(&a.claimant, p) < 0
-		movesAway := p.named != b.ID && a.balancer(p.named) != nil
-		if yields || movesAway {
+		hasPrecedence := usesBalancer && !c.sameService(a.otherOwner(b)) && byAge(&a.claimant, c) < 0
+		movesAway := c.balancerID != b.ID && a.balancer(c.balancerID) != nil
+		if hasPrecedence || movesAway {
 			continue
 		}
-		for _, port := range p.claim.Keys {
+		for _, port := range c.claim.Keys {
 			if slices.Contains(a.claim.Keys, port) && b.Listener(port) == nil {
 				reserved[port] = name
 			}
@@ -173,44 +173,44 @@ func (a *assigner) reserved(b *tree.Balancer) map[tree.Key]string {
 
 // applySharingRules records how the other Services on the load balancer affect this Service: which ports are reserved,
 // whether a floating IP may be attached, and which Service attaches it.
-func (a *assigner) joinGroup() {
-	g, b := &a.grant, a.grant.Balancer
+func (a *assigner) applySharingRules() {
+	g, b := &a.assigned, a.assigned.Balancer
 	if b == nil {
 		return
 	}
-	g.Departing = a.departing(b)
-	if a.leaving {
+	g.Departing = a.departingServices(b)
+	if a.cleaningUp {
 		return
 	}
-	g.Reserved = a.reserved(b)
-	g.Outside = !g.Owned && a.outside(b)
+	g.Reserved = a.reservedPorts(b)
+	g.Outside = !g.Owned && a.sharingForbidden(b)
 	switch {
 	case a.claim.Internal && g.Owned:
-		g.Exposed = a.hasFloatingIP(b) && len(a.othersOn(b)) > 0
+		g.Exposed = a.hasFloatingIP(b) && len(a.otherServicesOn(b)) > 0
 	case a.claim.Internal:
-		g.Exposed = a.public(b)
+		g.Exposed = a.isPublic(b)
 	case a.hasFloatingIP(b):
 		return
 	case g.Owned:
-		g.Claims.Private = a.whyPrivate(b)
+		g.Claims.Private = a.reasonToStayPrivate(b)
 	default:
 		g.Role = a.roleOfGuest(b)
 	}
 	if g.Role == Deputy {
 		g.Claims.Leads = true
-		g.Claims.Private = a.whyPrivate(b)
+		g.Claims.Private = a.reasonToStayPrivate(b)
 	}
 }
 
 // roleOfGuest returns the role of a guest Service that is not internal, on a load balancer without a floating IP.
 func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
-	ownerLeft := a.marked(b) && a.otherOwner(b) == nil && a.sameOwner(b)
+	ownerLeft := a.hasClusterTag(b) && a.otherOwner(b) == nil && a.hasSameOwner(b)
 	switch f := a.floatingIP(a.claim.Shown); {
-	case a.public(b):
+	case a.isPublic(b):
 		return Follower
 	case !ownerLeft, f == nil:
 		return Member
-	case a.idle(f) && a.holdingGuest() != nil:
+	case a.isUnattached(f) && a.guestWithBestClaim() != nil:
 		return Follower
 	default:
 		return Deputy
@@ -222,18 +222,18 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 // If the load balancer was internal until now, its internal Services have to leave first. If it has only lost its
 // floating IP, they just have to restrict their listeners to internal clients. In both cases, the listeners of a Service
 // that is being cleaned up have to be deleted first, unless an ERROR state prevents that.
-func (a *assigner) whyPrivate(b *tree.Balancer) string {
+func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 	wasInternal := b.HasVIP(a.claim.Shown)
-	for _, name := range a.othersOn(b) {
-		s, listeners := a.serviceNamed(name), listenersOf(b, name)
+	for _, name := range a.otherServicesOn(b) {
+		s, listeners := a.serviceByName(name), listenersOf(b, name)
 		if s == nil || len(listeners) == 0 {
 			continue
 		}
-		exposes := wasInternal || slices.ContainsFunc(listeners, admitsAll)
+		exposes := wasInternal || slices.ContainsFunc(listeners, allowsAllClients)
 		if exposes && spec.Internal(s, a.Config) {
 			return fmt.Sprintf("it would make the internal Service %s public, which shares the load balancer", spec.ServiceOf(s))
 		}
-		if awaitsCleanUp(s) && !failed(b) {
+		if awaitsCleanUp(s) && !hasErrorState(b) {
 			return fmt.Sprintf("it would expose Service %s, which has not left the shared load balancer yet", spec.ServiceOf(s))
 		}
 	}
@@ -241,7 +241,7 @@ func (a *assigner) whyPrivate(b *tree.Balancer) string {
 }
 
 // allowsAllClients reports whether a listener allows connections from every IPv4 address.
-func admitsAll(l *tree.Listener) bool {
+func allowsAllClients(l *tree.Listener) bool {
 	return len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
 }
 
@@ -255,7 +255,7 @@ func awaitsCleanUp(s *v1.Service) bool {
 }
 
 // hasErrorState reports whether a load balancer or one of its child resources is in ERROR.
-func failed(b *tree.Balancer) bool {
+func hasErrorState(b *tree.Balancer) bool {
 	return b.Provisioning == tree.Failed || b.HasFailedParts()
 }
 
@@ -268,20 +268,20 @@ func failed(b *tree.Balancer) bool {
 // If the load balancer or any child resource is in ERROR during that cleanup, the result also includes the Services that
 // are being cleaned up themselves. For a guest this applies only after the owner is deleted, because the owner may have
 // to retain the address.
-func (a *assigner) departing(b *tree.Balancer) []string {
-	hasParts := usersOf(b)
-	stuck := a.leaving && b.Provisioning == tree.Failed
-	deletesForAll := a.leaving && failed(b) && (a.grant.Owned || a.serviceNamed(b.Name) == nil)
-	return lists.Filter(slices.Sorted(maps.Keys(hasParts)), func(name string) bool {
-		onlyTag := a.marked(b) && !hasParts[name] && name != b.Name
+func (a *assigner) departingServices(b *tree.Balancer) []string {
+	hasChildren := servicesOn(b)
+	stuck := a.cleaningUp && b.Provisioning == tree.Failed
+	deletesForAll := a.cleaningUp && hasErrorState(b) && (a.assigned.Owned || a.serviceByName(b.Name) == nil)
+	return lists.Filter(slices.Sorted(maps.Keys(hasChildren)), func(name string) bool {
+		onlyTag := a.hasClusterTag(b) && !hasChildren[name] && name != b.Name
 		if !a.Cluster.MatchesBalancerName(name) {
 			return false
 		}
-		s := a.serviceNamed(name)
+		s := a.serviceByName(name)
 		if s == nil {
 			return onlyTag || stuck
 		}
-		wentToAnotherController := s.Spec.LoadBalancerClass != nil && !hasParts[name] && (onlyTag || stuck)
+		wentToAnotherController := s.Spec.LoadBalancerClass != nil && !hasChildren[name] && (onlyTag || stuck)
 		return wentToAnotherController || deletesForAll && !Wants(s)
 	})
 }

@@ -33,7 +33,7 @@ const (
 	// byReplaced finds a load balancer by the ID of the load balancer that it was created to replace.
 	byReplaced
 	// byPredecessor finds a load balancer by the ID of any earlier load balancer in its series of replacements.
-	byFormer
+	byPredecessor
 )
 
 func serviceKeys(s *v1.Service) []key {
@@ -52,7 +52,7 @@ func balancerKeys(b *tree.Balancer) []key {
 	origin := b.Origin()
 	keys := []key{{byBalancer, b.ID}, keyOfName(b.Name), {byReplaced, origin.Replaces}}
 	for _, id := range origin.FormerIDs.Items() {
-		keys = append(keys, key{byFormer, id})
+		keys = append(keys, key{byPredecessor, id})
 	}
 	for _, vip := range b.VIPs() {
 		keys = append(keys, key{byAddress, vip.Address}, key{byAddress, vip.PortID})
@@ -69,27 +69,27 @@ func floatingIPKeys(f *tree.FloatingIP) []key {
 	return []key{{byAddress, f.Address}, {byAddress, f.PortID}, keyOfDescription(f.Description)}
 }
 
-func groupKeys(g *tree.SecurityGroup) []key {
+func securityGroupKeys(g *tree.SecurityGroup) []key {
 	return []key{{byName, g.Name}, keyOfDescription(g.Description)}
 }
 
 // namePrefixLength is the number of leading bytes of a Service's namespace/name that a resource's description always
 // contains, even if package owner has truncated the rest.
-const headLength = 36
+const namePrefixLength = 36
 
 // keysOfService returns the keys that find a Service's resources, including resources with a truncated description.
-func keysOfService(who owner.Service) []key {
-	name := who.String()
-	if len(name) <= headLength {
+func keysOfService(ref owner.Service) []key {
+	name := ref.String()
+	if len(name) <= namePrefixLength {
 		return []key{{byName, name}}
 	}
-	return []key{{byName, name}, {byName, name[:headLength] + "~"}}
+	return []key{{byName, name}, {byName, name[:namePrefixLength] + "~"}}
 }
 
 func keyOfDescription(description string) key {
 	service := owner.ServiceOfDescription(description)
-	if strings.IndexByte(service, '~') >= headLength {
-		service = service[:headLength] + "~"
+	if strings.IndexByte(service, '~') >= namePrefixLength {
+		service = service[:namePrefixLength] + "~"
 	}
 	return key{byName, service}
 }

@@ -69,26 +69,26 @@ func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan
 	}
 	for _, c := range in.Certificates {
 		service := owner.ServiceOfCertificate(c.Name)
-		used := o.services.Has(service) || o.named[lastSegment(c.Ref)]
+		used := o.services.Has(service) || o.requested[lastSegment(c.Ref)]
 		if service != "" && cluster.IsTag(c.Owner) && !used {
 			o.add(OrphanCertificate, c.Ref, c.Secret, service)
 		}
 	}
-	shownPorts := map[string]bool{}
+	publishedPorts := map[string]bool{}
 	for _, f := range in.FloatingIPs {
-		if f.PortID != "" && o.shown[f.Address] {
-			shownPorts[f.PortID] = true
+		if f.PortID != "" && o.published[f.Address] {
+			publishedPorts[f.PortID] = true
 		}
 	}
 	usedPorts := map[string]bool{}
 	for i := range in.Balancers {
-		if b := &in.Balancers[i]; o.balancerStays(b, shownPorts[b.Public().PortID]) {
+		if b := &in.Balancers[i]; o.checkBalancer(b, publishedPorts[b.Public().PortID]) {
 			usedPorts[b.Public().PortID] = b.Public().PortID != ""
 		}
 	}
 	for _, f := range in.FloatingIPs {
 		service := owner.ServiceOfDescription(f.Description)
-		claimed := o.services.Has(service) || o.named[f.Address] || o.shown[f.Address]
+		claimed := o.services.Has(service) || o.requested[f.Address] || o.published[f.Address]
 		used := claimed || usedPorts[f.PortID]
 		if strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && cluster.Marked(nil, f.Description) && !used {
 			o.add(OrphanFloatingIP, f.ID, f.Address, service)
@@ -106,10 +106,10 @@ type orphanSearch struct {
 	services owner.Services
 	// requested has the load balancer IDs, certificate IDs and addresses that Services specify. published has the
 	// addresses in their statuses.
-	named, shown map[string]bool
-	found        []Orphan
+	requested, published map[string]bool
+	found                []Orphan
 	// deletedServices has the Services for which an orphan was found, which proves that they existed in this cluster.
-	vanished map[string]bool
+	deletedServices map[string]bool
 }
 
 // Alive returns the Services that need a load balancer from this controller, or are still being cleaned up.
@@ -118,24 +118,24 @@ func Alive(cluster owner.Cluster, services []*v1.Service) owner.Services {
 }
 
 func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearch {
-	o := &orphanSearch{cluster: cluster, named: map[string]bool{}, shown: map[string]bool{}, vanished: map[string]bool{}}
+	o := &orphanSearch{cluster: cluster, requested: map[string]bool{}, published: map[string]bool{}, deletedServices: map[string]bool{}}
 	var alive []owner.Service
 	for _, s := range services {
-		balanced := s.Spec.Type == v1.ServiceTypeLoadBalancer || helpers.HasLBFinalizer(s)
-		if s.Spec.LoadBalancerClass != nil || !balanced {
+		usesBalancer := s.Spec.Type == v1.ServiceTypeLoadBalancer || helpers.HasLBFinalizer(s)
+		if s.Spec.LoadBalancerClass != nil || !usesBalancer {
 			continue
 		}
 		alive = append(alive, spec.ServiceOf(s))
-		o.named[spec.BalancerID(s)] = true
-		noteValues(o.named, s.Spec.LoadBalancerIP)
+		o.requested[spec.BalancerID(s)] = true
+		addNormalized(o.requested, s.Spec.LoadBalancerIP)
 		for key, value := range s.Annotations {
-			namesObjects := strings.HasSuffix(key, "load-balancer-ip") || strings.Contains(key, "-container-ref")
-			if strings.HasPrefix(key, spec.Prefix) && namesObjects {
-				noteValues(o.named, value)
+			refersToResources := strings.HasSuffix(key, "load-balancer-ip") || strings.Contains(key, "-container-ref")
+			if strings.HasPrefix(key, spec.Prefix) && refersToResources {
+				addNormalized(o.requested, value)
 			}
 		}
 		for _, ingress := range s.Status.LoadBalancer.Ingress {
-			noteValues(o.shown, cmp.Or(ingress.IP, s.Annotations[spec.LoadBalancerAddress]))
+			addNormalized(o.published, cmp.Or(ingress.IP, s.Annotations[spec.LoadBalancerAddress]))
 		}
 	}
 	o.services = cluster.NewServices(alive)
@@ -144,7 +144,7 @@ func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearc
 
 // addNormalized adds comma-separated IP addresses or certificate references to a set. It converts an address to its
 // canonical form, and a reference to its ID.
-func noteValues(set map[string]bool, list string) {
+func addNormalized(set map[string]bool, list string) {
 	for value := range strings.SplitSeq(list, ",") {
 		if address, err := netip.ParseAddr(strings.TrimSpace(value)); err == nil {
 			value = address.Unmap().String()
@@ -161,32 +161,32 @@ func lastSegment(ref string) string {
 
 func (o *orphanSearch) add(kind, id, name, service string) {
 	o.found = append(o.found, Orphan{Kind: kind, ID: id, Name: name, Service: service})
-	o.vanished[service] = true
+	o.deletedServices[service] = true
 }
 
 // checkBalancer records a load balancer, or the listeners of deleted Services on it, as orphans. It reports whether the
 // load balancer is still in use. published is true if a Service has the load balancer's floating IP in its status.
-func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
+func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
 	if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 		return false
 	}
-	marked := o.cluster.Marked(b.Tags, b.Description)
+	hasClusterTag := o.cluster.Marked(b.Tags, b.Description)
 	service := cmp.Or(owner.ServiceOfBalancerName(b.Name), owner.ServiceOfDescription(b.Description))
-	ofAnotherCluster := !marked && owner.MarkedCluster(b.Tags, b.Description) != ""
+	ofAnotherCluster := !hasClusterTag && owner.MarkedCluster(b.Tags, b.Description) != ""
 	if ofAnotherCluster || o.cluster.Awaits(b.Tags) {
 		return true
 	}
-	gone, used := o.vanishedTags(b, marked)
+	staleTags, used := o.tagsOfDeletedServices(b, hasClusterTag)
 	generated := service != "" || strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name)
 	// A shared load balancer keeps the name of the Service for which it was created.
-	ownerLives := o.services.HasBalancerName(b.Name) || o.services.Has(service)
-	claimed := shown || o.shown[b.VIP.Address] || o.named[b.ID]
-	wanted := used || ownerLives || claimed
-	if marked && generated && !wanted {
+	ownerExists := o.services.HasBalancerName(b.Name) || o.services.Has(service)
+	claimed := published || o.published[b.VIP.Address] || o.requested[b.ID]
+	wanted := used || ownerExists || claimed
+	if hasClusterTag && generated && !wanted {
 		o.found = append(o.found, Orphan{Kind: OrphanBalancer, ID: b.ID, Name: b.Name, Service: service})
 		return false
 	}
-	for _, tag := range gone {
+	for _, tag := range staleTags {
 		o.found = append(o.found, Orphan{Kind: OrphanListeners, ID: b.ID, Name: tag, Service: owner.ServiceOfBalancerName(tag)})
 	}
 	return true
@@ -195,19 +195,19 @@ func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
 // tagsOfDeletedServices returns the tags on b that belong to deleted Services of this cluster, and whether any other tag
 // shows that b is in use. If b lacks the cluster tag, a Service's tag could come from another cluster with the same name.
 // It then counts only if another orphan proves that this cluster had the Service.
-func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []string, used bool) {
-	parts := b.ServicesOfParts()
+func (o *orphanSearch) tagsOfDeletedServices(b *tree.Balancer, hasClusterTag bool) (staleTags []string, used bool) {
+	servicesOfChildren := b.ServicesOfParts()
 	names := []string{o.cluster.Name}
-	tags := lists.Unique(append(slices.Concat(parts...), b.Tags...))
+	tags := lists.Unique(append(slices.Concat(servicesOfChildren...), b.Tags...))
 	var repeated []string
-	if marked {
+	if hasClusterTag {
 		described, _ := owner.ParseDescription(b.Description)
 		names = append(names, owner.ClusterOfBalancerName(b.Name), described)
-		repeated = owner.RepeatedTags(b.Name, tags, parts, names)
+		repeated = owner.RepeatedTags(b.Name, tags, servicesOfChildren, names)
 	}
 	for _, tag := range tags {
 		name := owner.ClusterOfBalancerName(tag)
-		proven := marked || o.vanished[owner.ServiceOfBalancerName(tag)]
+		proven := hasClusterTag || o.deletedServices[owner.ServiceOfBalancerName(tag)]
 		ours := name != "" && slices.Contains(names, name) && proven
 		switch {
 		case !strings.HasPrefix(tag, owner.ServicePrefix):
@@ -216,10 +216,10 @@ func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []strin
 		case o.services.HasBalancerName(tag):
 			used = true
 		case ours || slices.Contains(repeated, tag):
-			gone = append(gone, tag)
+			staleTags = append(staleTags, tag)
 		default: // The tag belongs to another cluster, or is truncated.
 			used = used || tag != b.Name
 		}
 	}
-	return gone, used
+	return staleTags, used
 }

@@ -22,12 +22,12 @@ const (
 	// only share it.
 	unrelated ownership = iota
 	// ownedByOtherCluster means that the load balancer has the tag of another cluster.
-	foreign
+	ownedByOtherCluster
 	// unproven means that the load balancer has the Service's generated name, but could belong to another cluster with
 	// the same cluster name.
 	unproven
 	// ownedByService means that the load balancer was created for the Service.
-	own
+	ownedByService
 )
 
 // ownerOf decides who owns a load balancer. The first matching row applies:
@@ -40,13 +40,13 @@ const (
 //	anything else                                                           → unrelated
 func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 	switch {
-	case a.foreign(b):
-		return foreign
-	case a.marked(b) && a.hasName(b), b.Name == a.legacy:
-		return own
-	case a.mayBeName(b.Name) && a.proven(b):
-		return own
-	case b.Name == a.name:
+	case a.belongsToOtherCluster(b):
+		return ownedByOtherCluster
+	case a.hasClusterTag(b) && a.isNamedForService(b), b.Name == a.legacyName:
+		return ownedByService
+	case a.matchesServiceName(b.Name) && a.hasOwnershipProof(b):
+		return ownedByService
+	case b.Name == a.generatedName:
 		return unproven
 	default:
 		return unrelated
@@ -56,29 +56,29 @@ func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 // hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service, and not for a
 // Service of the same name in another cluster. One proof is that all members are nodes of this cluster. The other is that
 // the Service has the load balancer's address in its status, and either has a member there or refers to its ID.
-func (a *assigner) proven(b *tree.Balancer) bool {
+func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	switch {
 	case a.membersAreNodes(b, b.Name):
 		return true
-	case !a.showsAddressOf(b):
+	case !a.publishesAddressOf(b):
 		return false
-	case a.hasOurMember(b, b.Name):
+	case a.hasMemberInCluster(b, b.Name):
 		return true
-	case b.ID != a.named:
+	case b.ID != a.balancerID:
 		return false
-	case b.Name == a.name:
+	case b.Name == a.generatedName:
 		return true
 	default:
 		// The load balancer has another cluster name, so the annotation may be a request to share it.
-		return a.hasAddress(b, a.claim.Shown) && !a.isGuestOfNamesake(b)
+		return a.hasAddress(b, a.claim.Shown) && !a.isGuestOfSameNamedService(b)
 	}
 }
 
 // isGuestOfSameNamedService reports whether this Service is only a guest on b, whose owner is a Service with the same
 // namespace and name under another cluster name.
-func (a *assigner) isGuestOfNamesake(b *tree.Balancer) bool {
-	for name := range usersOf(b) {
-		if name != b.Name && a.mayBeName(name) {
+func (a *assigner) isGuestOfSameNamedService(b *tree.Balancer) bool {
+	for name := range servicesOn(b) {
+		if name != b.Name && a.matchesServiceName(name) {
 			return true
 		}
 	}
@@ -87,25 +87,25 @@ func (a *assigner) isGuestOfNamesake(b *tree.Balancer) bool {
 
 // isNamedForService reports whether a load balancer has the generated or legacy name of the Service. A load balancer with
 // this cluster's tag also matches if it was named under another --cluster-name, or if somebody has renamed it.
-func (a *assigner) hasName(b *tree.Balancer) bool {
-	if b.Name == a.name || b.Name == a.legacy {
+func (a *assigner) isNamedForService(b *tree.Balancer) bool {
+	if b.Name == a.generatedName || b.Name == a.legacyName {
 		return true
 	}
-	if b.ID == a.named && !strings.HasPrefix(b.Name, owner.ServicePrefix) {
+	if b.ID == a.balancerID && !strings.HasPrefix(b.Name, owner.ServicePrefix) {
 		_, service := owner.ParseDescription(b.Description)
-		return service == a.who.String() && a.marked(b)
+		return service == a.serviceRef.String() && a.hasClusterTag(b)
 	}
-	return a.mayBeName(b.Name) && a.marked(b)
+	return a.matchesServiceName(b.Name) && a.hasClusterTag(b)
 }
 
 // matchesServiceName reports whether a name or tag is the Service's generated name under any cluster name.
-func (a *assigner) mayBeName(name string) bool {
-	return name == a.name || a.who.MatchesBalancerName(name)
+func (a *assigner) matchesServiceName(name string) bool {
+	return name == a.generatedName || a.serviceRef.MatchesBalancerName(name)
 }
 
 // servicesOn returns the generated Service names in the tags of a load balancer and its child resources. A value is true
 // if that Service has child resources there.
-func usersOf(b *tree.Balancer) map[string]bool {
+func servicesOn(b *tree.Balancer) map[string]bool {
 	users := map[string]bool{}
 	for _, name := range owner.ServicesOfPart(b.Tags, "") {
 		users[name] = false
@@ -118,59 +118,59 @@ func usersOf(b *tree.Balancer) map[string]bool {
 
 // ownNamesOn returns the generated names under which the Service uses a load balancer, and whether the Service has child
 // resources there.
-func (a *assigner) namesOn(b *tree.Balancer) (names []string, hasParts bool) {
-	users := usersOf(b)
+func (a *assigner) ownNamesOn(b *tree.Balancer) (names []string, hasChildren bool) {
+	users := servicesOn(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		if a.isNameOn(b, name) {
+		if a.isOwnNameOn(b, name) {
 			names = append(names, name)
-			hasParts = hasParts || users[name]
+			hasChildren = hasChildren || users[name]
 		}
 	}
-	return names, hasParts
+	return names, hasChildren
 }
 
 // hasChildrenOn reports whether the Service has a listener or a pool on a load balancer.
-func (a *assigner) hasPartsOn(b *tree.Balancer) bool {
-	_, hasParts := a.namesOn(b)
-	return hasParts
+func (a *assigner) hasChildrenOn(b *tree.Balancer) bool {
+	_, hasChildren := a.ownNamesOn(b)
+	return hasChildren
 }
 
 // isOwnNameOn reports whether a generated name on a load balancer identifies this Service. If the load balancer lacks
 // this cluster's tag, the name could belong to a Service of another cluster. In that case a member must be a node or pod
 // of this cluster, or the Service must refer to the load balancer.
-func (a *assigner) isNameOn(b *tree.Balancer, name string) bool {
+func (a *assigner) isOwnNameOn(b *tree.Balancer, name string) bool {
 	switch {
-	case name == a.legacy:
+	case name == a.legacyName:
 		return true
-	case !a.mayBeName(name):
+	case !a.matchesServiceName(name):
 		return false
-	case a.marked(b) && !a.ofAnotherCluster(b, name):
+	case a.hasClusterTag(b) && !a.isNameFromOtherCluster(b, name):
 		return true
-	case name == a.name && b.ID == a.named, name == b.Name && a.ownerOf(b) == own:
+	case name == a.generatedName && b.ID == a.balancerID, name == b.Name && a.ownerOf(b) == ownedByService:
 		return true
 	default:
-		return a.membersAreNodes(b, name) || a.hasOurMember(b, name) || a.servedUnder(b, name)
+		return a.membersAreNodes(b, name) || a.hasMemberInCluster(b, name) || a.usesBalancerUnderName(b, name)
 	}
 }
 
 // usesBalancerUnderName reports whether the Service evidently uses b under the given generated name. The Service must
 // refer to b and have its address in the status, and a listener with that tag must have one of the Service's ports. One
 // member must be a node of this cluster, unless there are no members or the Service uses pods as members.
-func (a *assigner) servedUnder(b *tree.Balancer, name string) bool {
+func (a *assigner) usesBalancerUnderName(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
-	namesAndShows := b.ID == a.named && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
+	refersAndPublishes := b.ID == a.balancerID && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
 	membersFit := len(members) == 0 || spec.UsesPodMembers(a.service) || len(a.nodesAmong(b, members)) > 0
 	hasPort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.Contains(l.Tags, name) && slices.Contains(a.claim.Keys, l.Key())
 	})
-	return namesAndShows && membersFit && hasPort
+	return refersAndPublishes && membersFit && hasPort
 }
 
 // isNameFromOtherCluster reports whether a generated name on a load balancer of this cluster belongs to a Service of the
 // same name in another cluster. That is assumed if this cluster is not known to have used that cluster name, and the
 // members are not its nodes or pods.
-func (a *assigner) ofAnotherCluster(b *tree.Balancer, name string) bool {
-	if name == a.name || owner.ClusterOfBalancerName(name) == owner.ClusterOfBalancerName(b.Name) {
+func (a *assigner) isNameFromOtherCluster(b *tree.Balancer, name string) bool {
+	if name == a.generatedName || owner.ClusterOfBalancerName(name) == owner.ClusterOfBalancerName(b.Name) {
 		return false
 	}
 	members := membersOf(b, name)
@@ -183,10 +183,10 @@ func (a *assigner) ofAnotherCluster(b *tree.Balancer, name string) bool {
 // publishesAddressOf reports whether the Service has an address of the load balancer in its status. That is evidence of
 // ownership, because a copied Service has the annotations of the original but never its status. A status with only host
 // names is accepted as long as no load balancer of the Service has this cluster's tag.
-func (a *assigner) showsAddressOf(b *tree.Balancer) bool {
+func (a *assigner) publishesAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
-		return len(ingress) > 0 && !slices.ContainsFunc(a.namesakes(), func(b *tree.Balancer) bool { return a.hasName(b) && a.marked(b) })
+		return len(ingress) > 0 && !slices.ContainsFunc(a.matchingBalancers(), func(b *tree.Balancer) bool { return a.isNamedForService(b) && a.hasClusterTag(b) })
 	}
 	return slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return a.hasAddress(b, i.IP) })
 }
@@ -210,16 +210,16 @@ func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 // hasMemberInCluster reports whether at least one member of the named Service's pools is a node or pod of this cluster.
 // One is enough, because the others may have been deleted. A node must match by address and name. For a pod, the load
 // balancer must be in the subnet of the pod's node, because clusters in other networks can have the same pod CIDRs.
-func (a *assigner) hasOurMember(b *tree.Balancer, name string) bool {
+func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	subnetsOf := a.nodeSubnets()
-	near := func(at v1.NodeAddress) bool { return slices.Contains(subnetsOf[at.Address], b.VIP.SubnetID) }
+	inVIPSubnet := func(at v1.NodeAddress) bool { return slices.Contains(subnetsOf[at.Address], b.VIP.SubnetID) }
 	hasNodesName := func(m tree.Member) bool {
 		return slices.ContainsFunc(a.Nodes, func(node *v1.Node) bool { return node.Name == m.Name })
 	}
 	isOurPod := func(m tree.Member) bool {
 		node := a.nodeOfPod(m)
-		return node != nil && slices.ContainsFunc(node.Status.Addresses, near)
+		return node != nil && slices.ContainsFunc(node.Status.Addresses, inVIPSubnet)
 	}
 	return slices.ContainsFunc(a.nodesAmong(b, members), hasNodesName) || slices.ContainsFunc(members, isOurPod)
 }
@@ -251,10 +251,10 @@ func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Me
 // kubernetes/cloud-provider-openstack allows. The load balancer must have the Service's tag. In addition, a member must
 // be a node of this cluster, or the Service must have the load balancer's address in its status.
 func (a *assigner) alreadyShares(b *tree.Balancer) bool {
-	if a.mayBeName(b.Name) || a.Cluster.HandedOver(b.Tags) || !slices.Contains(b.Tags, a.name) {
+	if a.matchesServiceName(b.Name) || a.Cluster.HandedOver(b.Tags) || !slices.Contains(b.Tags, a.generatedName) {
 		return false
 	}
-	return len(a.nodesAmong(b, membersOf(b, a.name))) > 0 || a.showsAddressOf(b)
+	return len(a.nodesAmong(b, membersOf(b, a.generatedName))) > 0 || a.publishesAddressOf(b)
 }
 
 // ClusterUID infers the cluster UID from the tags of this cluster's load balancers, for a process that is not allowed to
@@ -263,16 +263,16 @@ func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 // A load balancer counts if it has the generated name of a Service that both refers to its ID and has its address in the
 // status. A Service that was copied from another cluster never does both.
 func ClusterUID(in *Input) string {
-	w := newWorld(in)
+	l := newLookup(in)
 	votes := map[string]int{}
 	total := 0
 	for _, service := range in.Services {
-		b := w.balancer(spec.BalancerID(service))
+		b := l.balancer(spec.BalancerID(service))
 		if b == nil {
 			continue
 		}
-		a := newAssigner(w, service)
-		ours := a.hasName(b) && a.showsAddressOf(b) && !a.mayHaveLeft(b)
+		a := newAssigner(l, service)
+		ours := a.isNamedForService(b) && a.publishesAddressOf(b) && !a.mayBeHandedAway(b)
 		if uid := owner.MarkedCluster(b.Tags, b.Description); ours && uid != "" {
 			votes[uid]++
 			total++

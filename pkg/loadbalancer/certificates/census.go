@@ -20,8 +20,8 @@ type Census struct {
 	// Barbican may be nil.
 	Barbican cloudapi.Certificates
 
-	mu    sync.Mutex
-	taken bool
+	mu     sync.Mutex
+	listed bool
 	// names is the set of Barbican secret names under which the cluster may have certificates.
 	names map[string]bool
 }
@@ -31,39 +31,39 @@ type Census struct {
 // credentials may not use it.
 func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
 	c.mu.Lock()
-	taken := c.taken
+	listed := c.listed
 	c.mu.Unlock()
-	if c.Barbican == nil || taken && !again {
+	if c.Barbican == nil || listed && !again {
 		return nil
 	}
 	all, err := c.Barbican.StoredCertificates(ctx, "")
 	if err != nil {
 		klog.FromContext(ctx).V(2).Info("Cannot look for certificates without a Service", "err", err)
 	}
-	all = slices.DeleteFunc(all, func(one tree.Certificate) bool { return !cluster.IsTag(one.Owner) })
-	for _, one := range all {
-		c.note(one.Name, true)
+	all = slices.DeleteFunc(all, func(cert tree.Certificate) bool { return !cluster.IsTag(cert.Owner) })
+	for _, cert := range all {
+		c.setMayExist(cert.Name, true)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.taken = !errors.Is(err, cloud.ErrUnavailable)
+	c.listed = !errors.Is(err, cloud.ErrUnavailable)
 	return all
 }
 
 // setMayExist records whether certificates with this name may exist.
-func (c *Census) note(name string, some bool) {
+func (c *Census) setMayExist(name string, mayExist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.names == nil {
 		c.names = map[string]bool{}
 	}
-	if c.names[name] = true; !some {
+	if c.names[name] = true; !mayExist {
 		delete(c.names, name)
 	}
 }
 
 // mayHaveCertificates reports whether Barbican may hold certificates for a Service of this name.
-func (c *Census) found(service owner.Service) bool {
+func (c *Census) mayHaveCertificates(service owner.Service) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.names[owner.CertificateName(service)]

@@ -42,35 +42,35 @@ type Set struct {
 	stored []tree.Certificate
 	listed bool
 	// pending are the certificates that are yet to be stored, by PendingRef.
-	pending map[string]pending
+	pending map[string]pendingCertificate
 	// otherNamespaceOwners caches lookups of the certificate references that the Service specifies directly. The value is
 	// the Service in another namespace that owns the certificate, or "" if there is none.
-	foreign map[string]string
+	otherNamespaceOwners map[string]string
 }
 
-type pending struct {
+type pendingCertificate struct {
 	tree.Certificate
 	content *Certificate
 }
 
-const listKey = "list certificates"
+const listBackoffKey = "list certificates"
 
 // Stored returns the certificates that the cluster has stored for the Service. It does not call Barbican if expected is
 // false and no certificates are known for the Service.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
-	case s.listed || !expected && len(s.stored) == 0 && !s.Census.found(s.Service):
+	case s.listed || !expected && len(s.stored) == 0 && !s.Census.mayHaveCertificates(s.Service):
 		return slices.Clone(s.stored), nil
 	case s.Barbican == nil:
 		return nil, fmt.Errorf("find certificates: %w", cloud.ErrUnsupported)
 	}
-	if err := s.Memory.Held(listKey); err != nil {
+	if err := s.Memory.Held(listBackoffKey); err != nil {
 		return nil, err
 	}
 	all, err := s.Barbican.StoredCertificates(ctx, owner.CertificateName(s.Service))
 	if err != nil {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		s.Memory.Hold(listKey, err, scheduleOf(err))
+		s.Memory.Hold(listBackoffKey, err, scheduleOf(err))
 		return nil, err
 	}
 	s.stored, s.listed = slices.DeleteFunc(all, func(c tree.Certificate) bool { return !cluster.IsTag(c.Owner) }), true
@@ -80,7 +80,7 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 
 // updateCensus records in the Census whether the Service may have certificates, so that unused names are dropped.
 func (s *Set) updateCensus() {
-	s.Census.note(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
+	s.Census.setMayExist(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
 }
 
 // scheduleOf returns the backoff for a failed Barbican call. During an outage, calls are retried within a minute.
@@ -98,12 +98,12 @@ func (s *Set) Forget() { s.listed = false }
 // it is invalid or was rejected, the last good one. Call Stored first, and pass its error as listErr. b is the Service's
 // load balancer, or nil.
 func (s *Set) Choose(ctx context.Context, cluster owner.Cluster, names []string, b *tree.Balancer, listErr error) map[string]spec.Certificate {
-	s.pending = map[string]pending{}
+	s.pending = map[string]pendingCertificate{}
 	chosen := make(map[string]spec.Certificate, len(names))
 	for _, name := range names {
 		ref, problem := "", listErr
 		if problem == nil {
-			ref, problem = s.current(ctx, cluster, name)
+			ref, problem = s.currentRef(ctx, cluster, name)
 		}
 		if chosen[name] = (spec.Certificate{Ref: ref}); problem != nil {
 			chosen[name] = spec.Certificate{Ref: s.lastGood(name, Served(s.stored, b)), Problem: cloud.Text(problem)}
@@ -114,7 +114,7 @@ func (s *Set) Choose(ctx context.Context, cluster owner.Cluster, names []string,
 
 // currentRef returns the Barbican reference of the Secret's current certificate, or a placeholder (PendingRef) if the
 // certificate is not stored yet.
-func (s *Set) current(ctx context.Context, cluster owner.Cluster, name string) (string, error) {
+func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string) (string, error) {
 	if s.Secrets == nil {
 		return "", errors.New("this program does not read Secrets")
 	}
@@ -141,7 +141,7 @@ func (s *Set) current(ctx context.Context, cluster owner.Cluster, name string) (
 	next := tree.Certificate{
 		Name: owner.CertificateName(s.Service), Owner: cluster.Tag(), Secret: tree.SecretLabel(name), Digest: content.Digest, Issued: content.Issued, Expires: content.Expires,
 	}
-	s.pending[next.PendingRef()] = pending{next, content}
+	s.pending[next.PendingRef()] = pendingCertificate{next, content}
 	return next.PendingRef(), nil
 }
 
@@ -249,12 +249,12 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 			if own || ref == s.DefaultRef || len(Served([]tree.Certificate{{Ref: ref}}, b)) > 0 {
 				continue
 			}
-			if _, known := s.foreign[ref]; !known {
-				if err := s.lookUp(ctx, ref); err != nil {
+			if _, known := s.otherNamespaceOwners[ref]; !known {
+				if err := s.lookUpOwner(ctx, ref); err != nil {
 					return fmt.Errorf("port %s is not served until Underlay can check which namespace certificate %s belongs to: %w", listeners[i].Key(), ref, err)
 				}
 			}
-			if s.foreign[ref] != "" {
+			if s.otherNamespaceOwners[ref] != "" {
 				return fmt.Errorf("certificate %s belongs to a Service of another namespace; specify a Secret in this namespace with tls-secrets", ref)
 			}
 		}
@@ -262,30 +262,30 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 	return nil
 }
 
-const lookUpKey = "look up certificates"
+const lookUpBackoffKey = "look up certificates"
 
 // lookUpOwner finds and caches whether a Service in another namespace owns the certificate. A Forbidden error counts as
 // no owner, because credentials that cannot list certificates have not stored any.
-func (s *Set) lookUp(ctx context.Context, ref string) error {
+func (s *Set) lookUpOwner(ctx context.Context, ref string) error {
 	memory := cmp.Or(s.Memory, &retry.Memory{})
-	if err := memory.Held(lookUpKey); err != nil {
+	if err := memory.Held(lookUpBackoffKey); err != nil {
 		return err
 	}
 	all, err := s.Barbican.StoredCertificates(ctx, "")
 	if err != nil && !cloud.Forbidden(err) && !errors.Is(err, cloud.ErrUnsupported) {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		memory.Hold(lookUpKey, err, scheduleOf(err))
+		memory.Hold(lookUpBackoffKey, err, scheduleOf(err))
 		return err
 	}
-	if s.foreign == nil {
-		s.foreign = map[string]string{}
+	if s.otherNamespaceOwners == nil {
+		s.otherNamespaceOwners = map[string]string{}
 	}
-	s.foreign[ref] = ""
+	s.otherNamespaceOwners[ref] = ""
 	for _, c := range all {
 		// Octavia uses only the last path segment of a reference, so compare only that.
 		id := c.Ref[strings.LastIndex(c.Ref, "/")+1:]
 		if service := owner.ServiceOfCertificate(c.Name); strings.Contains(strings.ToLower(ref), id) && !strings.HasPrefix(service, s.Service.Namespace+"/") {
-			s.foreign[ref] = service
+			s.otherNamespaceOwners[ref] = service
 		}
 	}
 	return nil

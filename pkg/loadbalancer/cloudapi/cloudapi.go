@@ -116,8 +116,8 @@ type Cloud interface {
 // ConditionalCloud is a Cloud that can update or delete a floating IP only if it has not changed since it was observed.
 // If it has changed, the methods return cloud.ErrBusy. They may make extra calls to read the floating IP's revision.
 type ConditionalCloud interface {
-	UpdateUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
-	DeleteUnchangedFloatingIP(ctx context.Context, seen tree.FloatingIP) error
+	UpdateUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
+	DeleteUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP) error
 }
 
 // StatisticsCloud is a Cloud that can read the statistics of a load balancer.

@@ -38,8 +38,8 @@ type Source struct {
 	Services  func() []*v1.Service
 	Inventory *inventory.Inventory
 
-	mu    keylock.Mutex
-	known *owner.Cluster
+	mu     keylock.Mutex
+	cached *owner.Cluster
 	// retryAt is when to read the UID again. It is zero once the UID has been read successfully.
 	retryAt time.Time
 }
@@ -51,12 +51,12 @@ func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
 		return owner.Cluster{}, err
 	}
 	defer unlock()
-	if s.known == nil || !s.retryAt.IsZero() && time.Now().After(s.retryAt) {
+	if s.cached == nil || !s.retryAt.IsZero() && time.Now().After(s.retryAt) {
 		if err := s.read(ctx); err != nil {
 			return owner.Cluster{}, fmt.Errorf("read the identity of this cluster: %w", err)
 		}
 	}
-	return *s.known, nil
+	return *s.cached, nil
 }
 
 func (s *Source) read(ctx context.Context) error {
@@ -64,10 +64,10 @@ func (s *Source) read(ctx context.Context) error {
 	if s.retryAt = (time.Time{}); err != nil {
 		s.retryAt = time.Now().Add(retryPeriod)
 	}
-	if s.known != nil {
+	if s.cached != nil {
 		if err == nil {
 			klog.FromContext(ctx).Info("The cluster identity is now readable; load balancers will be marked with it", "uid", uid)
-			s.known.UID = uid
+			s.cached.UID = uid
 		}
 		// If the UID still cannot be read, the fallback identity stays in use.
 		return nil
@@ -79,16 +79,16 @@ func (s *Source) read(ctx context.Context) error {
 		}
 	}
 	if apierrors.IsForbidden(err) && cluster.Alias != "" {
-		cluster.UID, err = s.fromBalancers(ctx)
+		cluster.UID, err = s.uidFromBalancers(ctx)
 	}
 	if err == nil {
-		s.known = &cluster
+		s.cached = &cluster
 	}
 	return err
 }
 
 // uidFromBalancers returns the cluster UID with which this cluster's load balancers are tagged, or "" if there is none.
-func (s *Source) fromBalancers(ctx context.Context) (uid string, err error) {
+func (s *Source) uidFromBalancers(ctx context.Context) (uid string, err error) {
 	in, now := &assign.Input{Cluster: owner.Cluster{Name: s.Name}, Services: s.Services()}, time.Now()
 	if !slices.ContainsFunc(in.Services, func(s *v1.Service) bool { return spec.BalancerID(s) != "" }) {
 		return "", nil

@@ -25,7 +25,7 @@ const (
 	Recent = 5 * time.Second
 	// exposureCheckMaxAge is the maximum age of the ports and security groups that are used to check which clients can
 	// reach an existing load balancer. If the controller manages security groups, both lists are newer anyway.
-	filterAge = 10 * time.Minute
+	exposureCheckMaxAge = 10 * time.Minute
 )
 
 // Facts reads the cloud data, such as networks, subnets and ports, that is needed to turn a Service's parsed settings
@@ -57,41 +57,41 @@ func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.N
 		if facts.Ports, err = i.nodePorts(ctx, AnyAge, nodes, needs.Port); err != nil {
 			return facts, fmt.Errorf("list ports: %w", err)
 		}
-		facts.PortIndex = i.indexes.indexOf(facts.Ports)
+		facts.PortIndex = i.neutron.portIndexFor(facts.Ports)
 	}
 	if intent == nil {
 		return facts, nil
 	}
 	if !needs.Subnets {
-		facts.Subnets = i.indexes.subnets.get(ctx, i.cloud.Subnets)
+		facts.Subnets = i.neutron.subnets.get(ctx, i.cloud.Subnets)
 	}
 	if facts.Gateways, err = i.gatewaysOf(ctx, intent, &facts); err != nil {
 		return facts, err
 	}
 	if !needs.ExternalNetworks {
-		facts.ExternalNetworks = i.indexes.externals.get(ctx, i.cloud.ExternalNetworks)
+		facts.ExternalNetworks = i.neutron.externalNetworks.get(ctx, i.cloud.ExternalNetworks)
 	}
-	i.addChecks(ctx, &facts, intent.Checks(facts), nodes)
+	i.addOptionalFacts(ctx, &facts, intent.Checks(facts), nodes)
 	return facts, nil
 }
 
 // addOptionalFacts adds the lists that are used only to check a Service's settings. Read errors are ignored.
-func (i *Inventory) addChecks(ctx context.Context, facts *spec.Facts, checks spec.Checks, nodes []*v1.Node) {
+func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, checks spec.Checks, nodes []*v1.Node) {
 	maxAge := AnyAge
 	if checks.Filters && facts.Balancer == nil {
 		maxAge = Recent
 	} else if checks.Filters {
-		maxAge = filterAge
+		maxAge = exposureCheckMaxAge
 	}
 	// The usable networks include the external networks, which must be known so that they are not treated as internal.
 	if checks.UsableNetworks && facts.UsableNetworks == nil && facts.ExternalNetworks != nil {
-		facts.UsableNetworks = i.indexes.usable.get(ctx, i.cloud.UsableNetworks)
+		facts.UsableNetworks = i.neutron.usableNetworks.get(ctx, i.cloud.UsableNetworks)
 	}
 	if checks.Ports {
 		read := func(ctx context.Context) ([]tree.Port, error) { return i.nodePorts(ctx, maxAge, nodes, "") }
-		if ports, current := i.indexes.ports.read(ctx, read); current {
+		if ports, current := i.neutron.ports.read(ctx, read); current {
 			facts.Ports = ports
-			facts.PortIndex = i.indexes.indexOf(ports)
+			facts.PortIndex = i.neutron.portIndexFor(ports)
 		}
 	}
 	if checks.Filters || checks.GroupAPI {
@@ -99,22 +99,22 @@ func (i *Inventory) addChecks(ctx context.Context, facts *spec.Facts, checks spe
 		// port.
 		groups := i.optionalGroups(ctx, maxAge)
 		if checks.Filters && len(groups) > 0 && facts.Ports != nil {
-			facts.Filters = i.indexes.filtersOf(facts.Ports, groups)
+			facts.Filters = i.neutron.filtersOf(facts.Ports, groups)
 		}
 	}
-	facts.NoSecurityGroups = i.lacksGroups()
+	facts.NoSecurityGroups = i.securityGroupsUnsupported()
 }
 
 // nodePorts lists the ports, from which callers find each node's subnet. That subnet never changes, so an old list is
 // enough if it covers all nodes and the user-created port userPortID, if any. A port without a device does not count: it
 // may have been listed before its server was created, or before it joined the server's trunk.
-func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, users string) ([]tree.Port, error) {
+func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {
 		return nil, err
 	}
-	index := i.indexes.indexOf(ports)
-	complete := users == "" || index.Port(users) != nil
+	index := i.neutron.portIndexFor(ports)
+	complete := userPortID == "" || index.Port(userPortID) != nil
 	// Check only internal addresses, because an external one may be a floating IP, which is never a port's fixed IP.
 	for address := range spec.NodeAddresses(slices.DeleteFunc(slices.Clone(nodes), spec.Excluded), v1.NodeInternalIP) {
 		complete = complete && slices.ContainsFunc(index.WithAddress(address), func(p *tree.Port) bool { return p.DeviceID != "" })
@@ -134,7 +134,7 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 	if err != nil {
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
-	index := i.indexes.indexOf(all)
+	index := i.neutron.portIndexFor(all)
 	found := sets.New(lists.Map(ids, index.Port)...).Delete(nil)
 	for _, g := range groups {
 		found.Insert(index.WithGroup(g.ID)...)
@@ -160,7 +160,7 @@ func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.
 			return fmt.Errorf("look for an unfinished load balancer: %w", err)
 		}
 		i.mu.Lock()
-		tag := i.tag
+		tag := i.clusterTag
 		i.mu.Unlock()
 		known := map[string]bool{"": true}
 		for _, b := range all {

@@ -17,26 +17,26 @@ const (
 	// gatewayCacheTTL is how long the routers on a subnet are cached: they are changed manually, and rarely.
 	gatewayCacheTTL = 10 * time.Minute
 	// unreachableTTL is how long a network counts as unreachable from a subnet after Neutron reported that.
-	refusalTTL = time.Hour
+	unreachableTTL = time.Hour
 )
 
 // gatewayCache caches the external networks to which the routers of a subnet are connected. Routers are read only if
 // there are several external networks, or after Neutron has rejected a floating IP. Only a rejection proves that a
 // network is unreachable, because the routers of another project cannot be read but can still route floating IPs.
-type gateways struct {
-	routers *sharedread.Value[tree.Gateways]
-	refused map[string]time.Time // keyed by external network ID
+type gatewayCache struct {
+	routers    *sharedread.Value[tree.Gateways]
+	rejectedAt map[string]time.Time // keyed by external network ID
 }
 
 // gatewayCacheFor returns the cache of a subnet, after dropping its expired rejections. The caller must hold i.mu.
-func (i *Inventory) gatewaysOn(subnetID string) *gateways {
+func (i *Inventory) gatewayCacheFor(subnetID string) *gatewayCache {
 	g := i.gateways[subnetID]
 	if g == nil {
 		read := func(ctx context.Context) (tree.Gateways, error) { return i.cloud.Gateways(ctx, subnetID) }
-		g = &gateways{routers: sharedread.New(read), refused: map[string]time.Time{}}
+		g = &gatewayCache{routers: sharedread.New(read), rejectedAt: map[string]time.Time{}}
 		i.gateways[subnetID] = g
 	}
-	maps.DeleteFunc(g.refused, func(_ string, at time.Time) bool { return time.Since(at) > refusalTTL })
+	maps.DeleteFunc(g.rejectedAt, func(_ string, at time.Time) bool { return time.Since(at) > unreachableTTL })
 	return g
 }
 
@@ -44,8 +44,8 @@ func (i *Inventory) gatewaysOn(subnetID string) *gateways {
 func (i *Inventory) Unreachable(subnetID, networkID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if g := i.gatewaysOn(subnetID); g.refused[networkID].IsZero() {
-		g.refused[networkID] = time.Now()
+	if g := i.gatewayCacheFor(subnetID); g.rejectedAt[networkID].IsZero() {
+		g.rejectedAt[networkID] = time.Now()
 		g.routers.Invalidate()
 	}
 }
@@ -54,9 +54,9 @@ func (i *Inventory) Unreachable(subnetID, networkID string) {
 // network matters.
 func (i *Inventory) gatewaysOf(ctx context.Context, intent *spec.Intent, facts *spec.Facts) (found spec.Gateways, err error) {
 	i.mu.Lock()
-	choice, anyKnown := len(facts.ExternalNetworks) > 1, len(i.gateways) > 0
+	severalNetworks, anyKnown := len(facts.ExternalNetworks) > 1, len(i.gateways) > 0
 	i.mu.Unlock()
-	if !choice && !anyKnown {
+	if !severalNetworks && !anyKnown {
 		return found, nil
 	}
 	subnet := intent.FloatingSubnet(*facts)
@@ -64,10 +64,10 @@ func (i *Inventory) gatewaysOf(ctx context.Context, intent *spec.Intent, facts *
 		return found, nil
 	}
 	i.mu.Lock()
-	g := i.gatewaysOn(subnet)
-	found.Refused = slices.Sorted(maps.Keys(g.refused))
+	g := i.gatewayCacheFor(subnet)
+	found.Refused = slices.Sorted(maps.Keys(g.rejectedAt))
 	i.mu.Unlock()
-	if len(facts.ExternalNetworks) == 0 || !choice && len(found.Refused) == 0 {
+	if len(facts.ExternalNetworks) == 0 || !severalNetworks && len(found.Refused) == 0 {
 		found.Gateways, _ = g.routers.Peek(math.MaxInt64) // Use the cached value, however old it is.
 	} else if found.Gateways, err = g.routers.Get(ctx, gatewayCacheTTL); err != nil {
 		return found, fmt.Errorf("find the routers on subnet %s: %w", subnet, err)

@@ -11,15 +11,15 @@ import (
 
 // neutronCache holds the Neutron lists, and the indexes built from them, that all Services share. The zero value is ready
 // to use.
-type indexes struct {
-	subnets   optional[tree.Subnet]
-	externals optional[tree.Network]
-	usable    optional[string]
-	ports     optional[tree.Port]
-	groups    optional[*tree.SecurityGroup]
+type neutronCache struct {
+	subnets          optionalList[tree.Subnet]
+	externalNetworks optionalList[tree.Network]
+	usableNetworks   optionalList[string]
+	ports            optionalList[tree.Port]
+	groups           optionalList[*tree.SecurityGroup]
 
-	mu    sync.Mutex
-	index *neutron.PortIndex
+	mu        sync.Mutex
+	portIndex *neutron.PortIndex
 	// filters caches the evaluated security group rules. It is valid for the lists filteredPorts and filteredGroups.
 	filters        *tree.Filters
 	filteredPorts  []tree.Port
@@ -30,16 +30,16 @@ type indexes struct {
 // its contents change.
 func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
-func (n *indexes) indexOf(ports []tree.Port) *neutron.PortIndex {
+func (n *neutronCache) portIndexFor(ports []tree.Port) *neutron.PortIndex {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.index == nil || !sameSlice(n.index.All, ports) {
-		n.index = neutron.IndexPorts(ports)
+	if n.portIndex == nil || !sameSlice(n.portIndex.All, ports) {
+		n.portIndex = neutron.IndexPorts(ports)
 	}
-	return n.index
+	return n.portIndex
 }
 
-func (n *indexes) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup) *tree.Filters {
+func (n *neutronCache) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup) *tree.Filters {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	current := sameSlice(n.filteredPorts, ports) && sameSlice(n.filteredGroups, groups)
@@ -53,13 +53,13 @@ func (n *indexes) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup) *tr
 
 // optionalGroups returns the security groups from a list at most maxAge old, or nil.
 func (i *Inventory) optionalGroups(ctx context.Context, maxAge time.Duration) []*tree.SecurityGroup {
-	return i.indexes.groups.get(ctx, func(ctx context.Context) ([]*tree.SecurityGroup, error) {
+	return i.neutron.groups.get(ctx, func(ctx context.Context) ([]*tree.SecurityGroup, error) {
 		return i.Groups.Since(ctx, time.Now().Add(-maxAge))
 	})
 }
 
 // securityGroupsUnsupported reports whether the cloud is known not to support security groups.
-func (i *Inventory) lacksGroups() bool {
-	client, tells := i.cloud.(interface{ LacksSecurityGroups() bool })
-	return tells && client.LacksSecurityGroups()
+func (i *Inventory) securityGroupsUnsupported() bool {
+	client, ok := i.cloud.(interface{ LacksSecurityGroups() bool })
+	return ok && client.LacksSecurityGroups()
 }

@@ -25,8 +25,8 @@ import (
 const (
 	// If the project has at least tagFilterThreshold load balancers without this cluster's tag, list calls filter by the
 	// tag, and the whole project is listed only once per fullListPeriod.
-	crowded         = 200
-	wholeListPeriod = 10 * time.Minute
+	tagFilterThreshold = 200
+	fullListPeriod     = 10 * time.Minute
 	// maxSingleReads is the largest number of load balancers that are read by ID to avoid listing the whole project.
 	maxSingleReads = 10
 )
@@ -44,7 +44,7 @@ type Inventory struct {
 	Once bool
 
 	cloud     cloudapi.Cloud
-	indexes   indexes
+	neutron   neutronCache
 	balancers *List[tree.Balancer]
 	poller    *poll.Poller[tree.Balancer]
 	// These project-wide lists of child resources are shared by concurrent callers.
@@ -54,22 +54,22 @@ type Inventory struct {
 
 	mu sync.Mutex
 	// clusterTag is the tag that identifies the load balancers of this cluster.
-	tag string
+	clusterTag string
 	// entries has the cache entry of each load balancer in the latest list, keyed by ID.
-	entries map[string]*entry
+	entries map[string]*cacheEntry
 	// untagged are the load balancers without the cluster tag, as of the project-wide list at fullListAt.
-	others      []tree.Balancer
-	wholeListAt time.Time
+	untagged   []tree.Balancer
+	fullListAt time.Time
 	// readers counts the callers that are reading child resources, by priority.
 	readers [cloud.Priorities]int
 	// childListAt is the time of the latest project-wide list of child resources, or of the next one if it is scheduled.
-	partsListAt time.Time
+	childListAt time.Time
 	// gateways has a cache for each subnet that was queried, keyed by subnet ID.
-	gateways map[string]*gateways
+	gateways map[string]*gatewayCache
 }
 
 // cacheEntry holds the cached child resources of one load balancer, and the data that decides whether they are current.
-type entry struct {
+type cacheEntry struct {
 	// used is true if a caller has requested the load balancer, so it is read by ID if a filtered list omits it.
 	// otherProject is true if it exists but is missing from the project's list.
 	used, otherProject bool
@@ -78,35 +78,35 @@ type entry struct {
 	updatedAt string
 	validFrom time.Time
 	// children are the child resources from the last read. valid is true if they are current as of updatedAt.
-	parts *parts
-	valid bool
+	children *childResources
+	valid    bool
 	// validWhilePending is true if the child resources were read while the load balancer was in a PENDING state. They can
 	// be used until that state ends, because nothing is written before then.
 	validWhilePending bool
 	// changedPools are the IDs of the pools that this process has changed since the last read.
-	written []string
+	changedPools []string
 	// deletingMembers maps a member's ID to the time at which Octavia accepted its deletion. See DeletingMembers.
-	deleting map[string]time.Time
+	deletingMembers map[string]time.Time
 	// initialMembers has the members of a new load balancer by pool ID, until its child resources are first read.
 	// firstActiveAt is the load balancer's updated_at when it was first observed as ACTIVE.
-	created   map[string][]tree.Member
-	createdAt string
+	initialMembers map[string][]tree.Member
+	firstActiveAt  string
 }
 
 // New returns an empty Inventory. It makes no API call.
 func New(api cloudapi.Cloud) *Inventory {
-	i := &Inventory{cloud: api, entries: map[string]*entry{}, gateways: map[string]*gateways{}}
+	i := &Inventory{cloud: api, entries: map[string]*cacheEntry{}, gateways: map[string]*gatewayCache{}}
 	i.poller = i.newPoller()
 	i.balancers = newList(i.readBalancers, func(b *tree.Balancer) string { return b.ID })
 	i.FloatingIPs = newList(func(ctx context.Context) ([]tree.FloatingIP, error) { return api.FloatingIPs(ctx, "") },
 		func(ip *tree.FloatingIP) string { return ip.ID })
 	i.Groups = newList(func(ctx context.Context) ([]tree.SecurityGroup, error) { return api.SecurityGroups(ctx, "") },
 		func(g *tree.SecurityGroup) string { return g.ID })
-	i.listeners = grouped(func(ctx context.Context) ([]tree.Listener, error) { return api.Listeners(ctx, "") },
+	i.listeners = newGroupedList(func(ctx context.Context) ([]tree.Listener, error) { return api.Listeners(ctx, "") },
 		func(l *tree.Listener) string { return l.BalancerID })
-	i.pools = grouped(func(ctx context.Context) ([]tree.Pool, error) { return api.Pools(ctx, "") },
+	i.pools = newGroupedList(func(ctx context.Context) ([]tree.Pool, error) { return api.Pools(ctx, "") },
 		func(p *tree.Pool) string { return p.BalancerID })
-	i.monitors = grouped(func(ctx context.Context) ([]tree.Monitor, error) { return api.Monitors(ctx) },
+	i.monitors = newGroupedList(func(ctx context.Context) ([]tree.Monitor, error) { return api.Monitors(ctx) },
 		func(m *tree.Monitor) string { return m.ID })
 	return i
 }
@@ -114,29 +114,29 @@ func New(api cloudapi.Cloud) *Inventory {
 // Balancers returns the load balancers of the project without their child resources, from a read no older than since. tag
 // is the cluster tag. If referencedID is not empty, that load balancer is included even if it belongs to another cluster
 // or project. The result must not be modified.
-func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, named string) ([]*tree.Balancer, error) {
+func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, referencedID string) ([]*tree.Balancer, error) {
 	i.mu.Lock()
-	i.tag = tag
+	i.clusterTag = tag
 	i.mu.Unlock()
 	all, err := i.balancers.Since(ctx, since)
 	if err != nil {
 		return nil, fmt.Errorf("list load balancers: %w", err)
 	}
-	at := slices.IndexFunc(all, func(b *tree.Balancer) bool { return b.ID == named })
-	if named == "" || at >= 0 && (slices.Contains(all[at].Tags, tag) || i.isCurrent(named)) {
+	at := slices.IndexFunc(all, func(b *tree.Balancer) bool { return b.ID == referencedID })
+	if referencedID == "" || at >= 0 && (slices.Contains(all[at].Tags, tag) || i.isRefreshedByList(referencedID)) {
 		return all, nil
 	}
-	if err := i.reread(ctx, named); err != nil {
+	if err := i.reread(ctx, referencedID); err != nil {
 		return nil, err
 	}
 	return i.balancers.Since(ctx, since)
 }
 
 // isRefreshedByList reports whether every refresh of the list also reads this load balancer, which lacks the cluster tag.
-func (i *Inventory) isCurrent(id string) bool {
+func (i *Inventory) isRefreshedByList(id string) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return len(i.others) < crowded || i.entry(id).used
+	return len(i.untagged) < tagFilterThreshold || i.entry(id).used
 }
 
 // reread reads one load balancer again. If access is denied, it returns an error and does not treat the load balancer as
@@ -164,7 +164,7 @@ func (i *Inventory) reread(ctx context.Context, id string) error {
 // Put stores a load balancer that the cloud has just returned, without its child resources.
 func (i *Inventory) Put(b tree.Balancer) {
 	b.Listeners, b.Pools = nil, nil
-	i.saw(&b, time.Time{})
+	i.recordUpdatedAt(&b, time.Time{})
 	i.balancers.Put(b)
 }
 
@@ -175,19 +175,19 @@ func (i *Inventory) Invalidate() { i.balancers.Invalidate() }
 // tagged ones. Load balancers that callers use but that the list omits are read by ID.
 func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) {
 	i.mu.Lock()
-	tag, others := i.tag, i.others
+	tag, untagged := i.clusterTag, i.untagged
 	used := map[string]bool{}
 	for id, e := range i.entries {
 		if e.used {
 			used[id] = true
 		}
 	}
-	whole := len(others) < crowded || others[0].Tags == nil || time.Since(i.wholeListAt) > wholeListPeriod ||
-		len(lists.Filter(others, func(b tree.Balancer) bool { return used[b.ID] })) > maxSingleReads
+	fullList := len(untagged) < tagFilterThreshold || untagged[0].Tags == nil || time.Since(i.fullListAt) > fullListPeriod ||
+		len(lists.Filter(untagged, func(b tree.Balancer) bool { return used[b.ID] })) > maxSingleReads
 	i.mu.Unlock()
 
 	query, began := cloudapi.BalancerQuery{Tag: tag}, time.Now()
-	if whole {
+	if fullList {
 		query.Tag = ""
 	}
 	all, err := i.cloud.LoadBalancers(ctx, query)
@@ -199,7 +199,7 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 		listed[all[j].ID] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(used)) {
-		if listed[id] || whole && !i.inOtherProject(id) {
+		if listed[id] || fullList && !i.inOtherProject(id) {
 			continue
 		}
 		one, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
@@ -210,41 +210,41 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 		}
 		all = append(all, one...)
 	}
-	for j := range others {
-		if id := others[j].ID; !whole && !listed[id] && !used[id] {
-			all = append(all, others[j])
+	for j := range untagged {
+		if id := untagged[j].ID; !fullList && !listed[id] && !used[id] {
+			all = append(all, untagged[j])
 		}
 	}
 	all = slices.DeleteFunc(all, func(b tree.Balancer) bool { return b.Provisioning == tree.Deleted })
-	i.remember(all, listed, began, whole)
+	i.recordList(all, listed, began, fullList)
 	return all, nil
 }
 
 // recordList updates the cache entries from the result of a list, and drops the entries of deleted load balancers.
-func (i *Inventory) remember(all []tree.Balancer, listed map[string]bool, began time.Time, whole bool) {
+func (i *Inventory) recordList(all []tree.Balancer, listed map[string]bool, began time.Time, fullList bool) {
 	exists := make(map[string]bool, len(all))
 	for j := range all {
 		exists[all[j].ID] = true
-		i.saw(&all[j], began)
+		i.recordUpdatedAt(&all[j], began)
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.others = lists.Filter(all, func(b tree.Balancer) bool { return !slices.Contains(b.Tags, i.tag) })
+	i.untagged = lists.Filter(all, func(b tree.Balancer) bool { return !slices.Contains(b.Tags, i.clusterTag) })
 	for id, e := range i.entries {
-		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Add(-stampStep).Before(began) {
+		if e.otherProject = e.otherProject && !listed[id]; !exists[id] && e.validFrom.Add(-timestampResolution).Before(began) {
 			delete(i.entries, id)
 			i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
 		}
 	}
-	if whole {
-		i.wholeListAt = began
+	if fullList {
+		i.fullListAt = began
 	}
 }
 
 // entry returns the cache entry of a load balancer, and creates it if necessary. The caller must hold i.mu.
-func (i *Inventory) entry(id string) *entry {
+func (i *Inventory) entry(id string) *cacheEntry {
 	if i.entries[id] == nil {
-		i.entries[id] = &entry{}
+		i.entries[id] = &cacheEntry{}
 	}
 	return i.entries[id]
 }

@@ -24,11 +24,11 @@ func newList[T any](read func(context.Context) ([]T, error), id func(*T) string)
 
 // Since returns the objects from a read that began no earlier than since. They must not be modified.
 func (l *List[T]) Since(ctx context.Context, since time.Time) ([]*T, error) {
-	return l.value.Get(ctx, age(since))
+	return l.value.Get(ctx, maxAgeSince(since))
 }
 
 // maxAgeSince returns the smallest maximum cache age that still accepts a read which began at since.
-func age(since time.Time) time.Duration { return time.Since(since) + time.Nanosecond }
+func maxAgeSince(since time.Time) time.Duration { return time.Since(since) + time.Nanosecond }
 
 // Put adds or replaces an object that the cloud has just returned.
 func (l *List[T]) Put(object T) {
@@ -60,7 +60,7 @@ func (l *List[T]) edit(id string, change func(*T)) {
 }
 
 // newGroupedList returns a cached list that concurrent callers share, with its objects grouped by key.
-func grouped[T any](read func(context.Context) ([]T, error), key func(*T) string) *sharedread.Value[map[string][]T] {
+func newGroupedList[T any](read func(context.Context) ([]T, error), key func(*T) string) *sharedread.Value[map[string][]T] {
 	return sharedread.New(func(ctx context.Context) (map[string][]T, error) {
 		all, err := read(ctx)
 		groups := map[string][]T{}

@@ -17,11 +17,11 @@ import (
 
 const (
 	// stallTimeout is how long AwaitParts keeps waiting while no member leaves its PENDING state.
-	stallLimit = 30 * time.Second
+	stallTimeout = 30 * time.Second
 	// maxMemberPollInterval limits the delay that a wrong estimate of the remaining time can cause.
-	maxMemberPause = 20 * time.Second
+	maxMemberPollInterval = 20 * time.Second
 	// deletionTimeout is how long an accepted deletion of a member is assumed to be in progress.
-	deletionLimit = 10 * time.Minute
+	deletionTimeout = 10 * time.Minute
 )
 
 // DeletingMembers records that the provider ovn has accepted the deletion of members. They count as PENDING_DELETE until
@@ -30,12 +30,12 @@ func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	e := i.entry(balancerID)
-	maps.DeleteFunc(e.deleting, func(_ string, since time.Time) bool { return time.Since(since) >= deletionLimit })
-	if e.deleting == nil {
-		e.deleting = map[string]time.Time{}
+	maps.DeleteFunc(e.deletingMembers, func(_ string, since time.Time) bool { return time.Since(since) >= deletionTimeout })
+	if e.deletingMembers == nil {
+		e.deletingMembers = map[string]time.Time{}
 	}
 	for _, id := range ids {
-		e.deleting[id] = time.Now()
+		e.deletingMembers[id] = time.Now()
 	}
 }
 
@@ -43,9 +43,9 @@ func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
 func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	deleting := i.entry(balancerID).deleting
+	deleting := i.entry(balancerID).deletingMembers
 	for _, m := range lists.Pointers(members) {
-		if m.Provisioning == tree.Active && time.Since(deleting[m.ID]) < deletionLimit {
+		if m.Provisioning == tree.Active && time.Since(deleting[m.ID]) < deletionTimeout {
 			m.Provisioning = tree.PendingDelete
 		}
 	}
@@ -59,7 +59,7 @@ func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time
 	for _, pool := range b.AllPools() {
 		progress.pending += countPending(pool.Members)
 	}
-	for poll.Sleep(ctx, progress.pause(time.Now())) == nil && progress.pending > 0 {
+	for poll.Sleep(ctx, progress.nextPollDelay(time.Now())) == nil && progress.pending > 0 {
 		pools, err := i.cloud.StatusMembers(ctx, b.ID)
 		if err != nil {
 			klog.FromContext(ctx).V(2).Info("Cannot read the status of the load balancer; reading its parts instead", "err", err)
@@ -71,7 +71,7 @@ func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time
 			pending += countPending(members)
 		}
 		progress.update(pending, time.Now())
-		if pending == 0 || time.Since(progress.lastFinished) >= stallLimit {
+		if pending == 0 || time.Since(progress.lastFinished) >= stallTimeout {
 			// Refresh the load balancer's updated_at first, so that its child resources have to be read only once.
 			i.Invalidate()
 			return
@@ -104,13 +104,13 @@ func (p *memberProgress) update(pending int, now time.Time) {
 
 // nextPollDelay returns the time until the next poll. The delay grows as the wait gets longer, but ends shortly before
 // the last member is expected to finish.
-func (p *memberProgress) pause(now time.Time) time.Duration {
+func (p *memberProgress) nextPollDelay(now time.Time) time.Duration {
 	age := now.Sub(p.began)
 	if p.finished == 0 {
-		return min(stampStep+age/2, poll.MaxInterval)
+		return min(timestampResolution+age/2, poll.MaxInterval)
 	}
 	perMember := now.Sub(p.measuredFrom) / time.Duration(p.finished+1)
 	remaining := perMember * time.Duration(p.pending) * 9 / 10
 	stalled := now.Sub(p.lastFinished)
-	return max(min(remaining, 3*age, maxMemberPause), min(stalled/2, poll.MaxInterval), stampStep)
+	return max(min(remaining, 3*age, maxMemberPollInterval), min(stalled/2, poll.MaxInterval), timestampResolution)
 }

@@ -13,26 +13,26 @@ import (
 
 // An optional list is not read again for failureBackoff after an error, or for deniedBackoff after a permission error.
 const (
-	failurePause = time.Minute
-	denialPause  = 10 * time.Minute
+	failureBackoff = time.Minute
+	deniedBackoff  = 10 * time.Minute
 )
 
 // optionalList caches a list that is used only to check settings, so a reconcile can continue if it cannot be read. The
 // zero value is ready to use.
-type optional[T any] struct {
+type optionalList[T any] struct {
 	mu          sync.Mutex
 	last        []T
 	pausedUntil time.Time
 }
 
 // get returns the list. If the list cannot be read, get returns the last successful result, or nil.
-func (o *optional[T]) get(ctx context.Context, read func(context.Context) ([]T, error)) []T {
+func (o *optionalList[T]) get(ctx context.Context, read func(context.Context) ([]T, error)) []T {
 	all, _ := o.read(ctx, read)
 	return all
 }
 
 // read is like get, but also reports whether the list could be read.
-func (o *optional[T]) read(ctx context.Context, read func(context.Context) ([]T, error)) (all []T, current bool) {
+func (o *optionalList[T]) read(ctx context.Context, read func(context.Context) ([]T, error)) (all []T, current bool) {
 	o.mu.Lock()
 	last := o.last
 	paused := time.Now().Before(o.pausedUntil)
@@ -50,9 +50,9 @@ func (o *optional[T]) read(ctx context.Context, read func(context.Context) ([]T,
 		return all, true
 	case ctx.Err() != nil:
 	case errors.Is(err, cloud.ErrDenied):
-		o.pausedUntil = time.Now().Add(denialPause)
+		o.pausedUntil = time.Now().Add(deniedBackoff)
 	default:
-		o.pausedUntil = time.Now().Add(failurePause)
+		o.pausedUntil = time.Now().Add(failureBackoff)
 	}
 	klog.FromContext(ctx).V(1).Info("Serving without a list by which settings are checked", "reason", err)
 	return o.last, false

@@ -54,43 +54,43 @@ func (i *Inventory) Await(ctx context.Context, id string, kind Work) (tree.Provi
 
 // AwaitSince is like Await, for an operation that started at the earlier time began.
 func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began time.Time) (tree.Provisioning, error) {
-	now, err := i.poller.AwaitSince(ctx, id, kind, began, func(b tree.Balancer) bool { return !b.Provisioning.Pending() })
+	polled, err := i.poller.AwaitSince(ctx, id, kind, began, func(b tree.Balancer) bool { return !b.Provisioning.Pending() })
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		i.balancers.Remove(id)
 		i.FloatingIPs.Invalidate() // Neutron detaches the floating IPs of a deleted VIP port.
 		return tree.Deleted, nil
-	case now.Provisioning == "": // No poll has succeeded, so the status is unknown.
+	case polled.Provisioning == "": // No poll has succeeded, so the status is unknown.
 		i.balancers.Invalidate()
 	default:
-		i.notePolled(&now, kind)
+		i.recordPollResult(&polled, kind)
 	}
-	return now.Provisioning, err
+	return polled.Provisioning, err
 }
 
 // recordPollResult copies the polled statuses of a load balancer into the cached list.
-func (i *Inventory) notePolled(now *tree.Balancer, kind Work) {
-	if !i.saw(now, time.Time{}) {
+func (i *Inventory) recordPollResult(polled *tree.Balancer, kind Work) {
+	if !i.recordUpdatedAt(polled, time.Time{}) {
 		i.balancers.Invalidate() // The poll result is older than the cached list, or Octavia's clock was set back.
 		return
 	}
-	if kind == Create && now.Provisioning == tree.Active {
+	if kind == Create && polled.Provisioning == tree.Active {
 		i.mu.Lock()
-		i.entry(now.ID).createdAt = now.UpdatedAt
+		i.entry(polled.ID).firstActiveAt = polled.UpdatedAt
 		i.mu.Unlock()
 	}
-	i.balancers.edit(now.ID, func(b *tree.Balancer) {
-		if b.UpdatedAt <= now.UpdatedAt {
-			b.Provisioning = now.Provisioning
-			b.Operating = now.Operating
-			b.UpdatedAt = now.UpdatedAt
+	i.balancers.edit(polled.ID, func(b *tree.Balancer) {
+		if b.UpdatedAt <= polled.UpdatedAt {
+			b.Provisioning = polled.Provisioning
+			b.Operating = polled.Operating
+			b.UpdatedAt = polled.UpdatedAt
 		}
 	})
 }
 
 // readStatuses reads the statuses of the load balancers with one list call, and passes each to report. A single load
 // balancer, or one in another project, is read by ID.
-func (i *Inventory) readStatuses(ctx context.Context, ids []string, tell func(string, tree.Balancer, error)) error {
+func (i *Inventory) readStatuses(ctx context.Context, ids []string, report func(string, tree.Balancer, error)) error {
 	listed := map[string]tree.Balancer{}
 	if len(ids) > 1 {
 		all, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{StatusOnly: true})
@@ -113,10 +113,10 @@ func (i *Inventory) readStatuses(ctx context.Context, ids []string, tell func(st
 			}
 		}
 		if !found || b.Provisioning == tree.Deleted {
-			tell(id, tree.Balancer{}, fmt.Errorf("load balancer %s: %w", id, cloud.ErrNotFound))
+			report(id, tree.Balancer{}, fmt.Errorf("load balancer %s: %w", id, cloud.ErrNotFound))
 			continue
 		}
-		tell(id, b, nil)
+		report(id, b, nil)
 	}
 	return nil
 }

@@ -31,14 +31,14 @@ type Cloud interface {
 // load balancers.
 func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 	p.Balancers, err = c.LoadBalancers(ctx, cloudapi.BalancerQuery{})
-	without := errors.Is(err, cloud.ErrUnsupported)
+	noOctavia := errors.Is(err, cloud.ErrUnsupported)
 	if err == nil {
 		p.Listeners, err = c.Listeners(ctx, "")
 	}
 	if err == nil {
 		p.Pools, err = c.Pools(ctx, "")
 	}
-	if err != nil && !without {
+	if err != nil && !noOctavia {
 		return Project{}, fmt.Errorf("list load balancers: %w", err)
 	}
 	if p.FloatingIPs, err = c.FloatingIPs(ctx, ""); err != nil {
@@ -74,14 +74,14 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 		job.BalancerID = "" // An earlier step has already deleted the load balancer.
 	}
 	return r.applier.CleanUp(ctx, job.BalancerID, func(b *tree.Balancer) (step.Step, error) {
-		now, err := r.recheck(ctx, job, s, b)
-		if err == nil && now != nil && r.Allow != nil {
+		current, err := r.recheck(ctx, job, s, b)
+		if err == nil && current != nil && r.Allow != nil {
 			err = r.Allow(ctx, s)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s, err)
 		}
-		return now, nil
+		return current, nil
 	})
 }
 
@@ -93,12 +93,12 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 		return s, checkUnattached(ctx, r.cloud, s.ID, job.VIPPortID)
 	case plan.DescribeFloatingIP:
 		if job.BalancerID == "" {
-			return unlessRemarked(ctx, r.cloud, s)
+			return recheckFloatingIPOwner(ctx, r.cloud, s)
 		}
 	case plan.SetPortGroups:
-		return onCurrentPort(ctx, r.cloud, s)
+		return refreshPortStep(ctx, r.cloud, s)
 	case DeleteStrayPort: // The applier does not support this step, because reconciling a Service never needs it.
-		return nil, cloud.IgnoreNotFound(deleteStray(ctx, r.cloud, s))
+		return nil, cloud.IgnoreNotFound(deleteStrayPort(ctx, r.cloud, s))
 	}
 	update, _ := s.(plan.UpdateLoadBalancer)
 	switch {
@@ -129,13 +129,13 @@ func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 
 // recheckFloatingIPOwner returns the step if it can still be applied. It returns nil if the floating IP is deleted, and
 // an error if the floating IP now belongs to another cluster.
-func unlessRemarked(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (step.Step, error) {
+func recheckFloatingIPOwner(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (step.Step, error) {
 	all, err := c.FloatingIPs(ctx, "")
 	f := lists.First(all, func(f tree.FloatingIP) bool { return f.ID == s.ID })
 	if err != nil || f == nil {
 		return nil, err
 	}
-	if now := owner.DescribedCluster(f.Description); now != "" && now != owner.DescribedCluster(s.Description) {
+	if current := owner.DescribedCluster(f.Description); current != "" && current != owner.DescribedCluster(s.Description) {
 		return nil, errors.New("it now belongs to another cluster")
 	}
 	return s, nil
@@ -143,7 +143,7 @@ func unlessRemarked(ctx context.Context, c Cloud, s plan.DescribeFloatingIP) (st
 
 // refreshPortStep updates the step with the port's current security groups and revision. It returns nil if the port is
 // deleted, or no longer has any of the groups to remove.
-func onCurrentPort(ctx context.Context, c Cloud, s plan.SetPortGroups) (step.Step, error) {
+func refreshPortStep(ctx context.Context, c Cloud, s plan.SetPortGroups) (step.Step, error) {
 	// An old list is enough: the cache reflects this process's writes, and a port that has changed is read again.
 	ports, err := c.Ports(ctx, time.Hour)
 	if err != nil {

@@ -26,24 +26,24 @@ func (c Cluster) Selector() Selector {
 // Clusters returns the clusters that have resources in the project, sorted by name. Clusters with a UID come first.
 func Clusters(p Project) []Cluster {
 	found, adopters := map[Selector]Cluster{}, findAdopters(p.Balancers)
-	note := func(m mark, count func(*Cluster)) {
-		for _, key := range m.clusters() {
+	record := func(info ownerInfo, count func(*Cluster)) {
+		for _, key := range info.clusters() {
 			c := found[key]
-			if c.UID = key.UID; m.name != "" && len(m.uids) <= 1 {
-				c.Names = lists.Unique(append(c.Names, m.name))
+			if c.UID = key.UID; info.clusterName != "" && len(info.uids) <= 1 {
+				c.Names = lists.Unique(append(c.Names, info.clusterName))
 			}
 			count(&c)
 			found[key] = c
 		}
 	}
 	for i := range p.Balancers {
-		note(markOfBalancer(&p.Balancers[i]), func(c *Cluster) { c.Balancers++ })
+		record(ownerOfBalancer(&p.Balancers[i]), func(c *Cluster) { c.Balancers++ })
 	}
 	for i := range p.FloatingIPs {
-		note(adopters.withAdopter(markOfFloatingIP(&p.FloatingIPs[i])), func(c *Cluster) { c.FloatingIPs++ })
+		record(adopters.withAdopter(ownerOfFloatingIP(&p.FloatingIPs[i])), func(c *Cluster) { c.FloatingIPs++ })
 	}
 	for i := range p.Groups {
-		note(adopters.withAdopter(markOfGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
+		record(adopters.withAdopter(ownerOfSecurityGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b Cluster) int {
 		if (a.UID == "") != (b.UID == "") {
@@ -54,9 +54,9 @@ func Clusters(p Project) []Cluster {
 }
 
 // clusters returns a selector for each cluster UID on the resource or, if there is none, for its cluster name.
-func (m mark) clusters() []Selector {
-	if len(m.uids) == 0 && m.name != "" {
-		return []Selector{{Name: m.name}}
+func (info ownerInfo) clusters() []Selector {
+	if len(info.uids) == 0 && info.clusterName != "" {
+		return []Selector{{Name: info.clusterName}}
 	}
-	return lists.Map(m.uids, func(uid string) Selector { return Selector{UID: uid} })
+	return lists.Map(info.uids, func(uid string) Selector { return Selector{UID: uid} })
 }

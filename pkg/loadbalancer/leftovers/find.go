@@ -45,7 +45,7 @@ type Project struct {
 }
 
 // balancersWithChildren returns the load balancers with their listeners and all their pools, sorted by name.
-func (p Project) balancersWithParts() []tree.Balancer {
+func (p Project) balancersWithChildren() []tree.Balancer {
 	listeners, pools := map[string][]tree.Listener{}, map[string][]tree.Pool{}
 	for _, l := range p.Listeners {
 		listeners[l.BalancerID] = append(listeners[l.BalancerID], l)
@@ -115,8 +115,8 @@ type finder struct {
 func newFinder(project Project, selector Selector) *finder {
 	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, adopters: findAdopters(project.Balancers)}
 	for i := range project.Balancers {
-		if m := markOfBalancer(&project.Balancers[i]); len(m.uids) > 0 && m.belongsTo(selector) {
-			f.clusterNames = append(f.clusterNames, m.name)
+		if info := ownerOfBalancer(&project.Balancers[i]); len(info.uids) > 0 && info.belongsTo(selector) {
+			f.clusterNames = append(f.clusterNames, info.clusterName)
 		}
 	}
 	return f
@@ -125,52 +125,54 @@ func newFinder(project Project, selector Selector) *finder {
 // Find returns the jobs that remove the leftovers of the selected cluster. It makes no API calls, and the same input
 // always gives the same result in the same order.
 func Find(project Project, selector Selector) Found {
-	f, balancers := newFinder(project, selector), project.balancersWithParts()
+	f, balancers := newFinder(project, selector), project.balancersWithChildren()
 	for i := range balancers {
-		f.balancer(&balancers[i])
+		f.planBalancer(&balancers[i])
 	}
-	f.noteKept()
-	f.floatingIPs(func(a *tree.FloatingIP) bool { return f.adopters.withAdopter(markOfFloatingIP(a)).belongsTo(selector) })
-	f.groups(func(g *tree.SecurityGroup) bool { return f.adopters.withAdopter(markOfGroup(g)).belongsTo(selector) })
+	f.reportRetained()
+	f.planFloatingIPs(func(a *tree.FloatingIP) bool { return f.adopters.withAdopter(ownerOfFloatingIP(a)).belongsTo(selector) })
+	f.planSecurityGroups(func(g *tree.SecurityGroup) bool {
+		return f.adopters.withAdopter(ownerOfSecurityGroup(g)).belongsTo(selector)
+	})
 	return f.found
 }
 
 // planBalancer decides whether to delete a load balancer, remove only the cluster's listeners from it, or leave it alone.
-func (f *finder) balancer(b *tree.Balancer) {
-	m, parts := markOfBalancer(b), f.partsOf(b)
+func (f *finder) planBalancer(b *tree.Balancer) {
+	info, children := ownerOfBalancer(b), f.childrenOfCluster(b)
 	switch {
 	case b.Provisioning == tree.Deleted:
-	case !m.belongsTo(f.selector):
-		if len(parts.services) > 0 {
-			f.removeFromShared(b, parts)
-		} else if name := f.sharedClusterName(m, parts); name != "" && !generated(b) {
+	case !info.belongsTo(f.selector):
+		if len(children.services) > 0 {
+			f.removeFromShared(b, children)
+		} else if name := f.sharedClusterName(info, children); name != "" && !createdByCluster(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
-				Why: "it serves " + strings.Join(parts.others, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
+				Why: "it serves " + strings.Join(children.otherServices, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
 		}
-	case len(parts.others) > 0 || len(m.uids) > 1 || !generated(b):
-		f.removeFromShared(b, parts)
-	case f.whySpared(b) != "":
-		f.removeFromShared(b, parts)
+	case len(children.otherServices) > 0 || len(info.uids) > 1 || !createdByCluster(b):
+		f.removeFromShared(b, children)
+	case f.protectionReason(b) != "":
+		f.removeFromShared(b, children)
 	default:
 		// If the load balancer has a cluster UID and its floating IP has only the cluster name,
 		// openstack-cloud-controller-manager created the floating IP for the same Service.
-		f.delete(b, func(a *tree.FloatingIP) bool {
-			of := f.adopters.withAdopter(markOfFloatingIP(a))
-			return of.belongsTo(f.selector) || len(of.uids) == 0 && of.name != "" && of.name == m.name
+		f.planBalancerDeletion(b, func(a *tree.FloatingIP) bool {
+			ipOwner := f.adopters.withAdopter(ownerOfFloatingIP(a))
+			return ipOwner.belongsTo(f.selector) || len(ipOwner.uids) == 0 && ipOwner.clusterName != "" && ipOwner.clusterName == info.clusterName
 		})
 	}
 }
 
 // createdByCluster reports whether any cluster created the load balancer, as opposed to a user who shared it with a
 // Service.
-func generated(b *tree.Balancer) bool {
+func createdByCluster(b *tree.Balancer) bool {
 	named := strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || owner.IsTrialName(b.Name)
-	return named || describedMark(b.Description).name != ""
+	return named || ownerFromDescription(b.Description).clusterName != ""
 }
 
 // planBalancerDeletion adds a job that deletes a load balancer and then its selected floating IPs. In this order, no
 // address is lost if Octavia rejects the deletion.
-func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
+func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
 	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
 		plan.DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true},
 	}}
@@ -179,16 +181,16 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 		if address.PortID == "" || address.PortID != job.VIPPortID || !selected(&address) {
 			continue
 		}
-		if f.markKept(&address) {
+		if f.planRetention(&address) {
 			continue
 		}
 		// Write the cluster UID into the description first, so that the floating IP is still found if the job is
 		// interrupted.
-		if m := markOfFloatingIP(&address); len(m.uids) == 0 && len(markOfBalancer(b).uids) > 0 {
-			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
+		if info := ownerOfFloatingIP(&address); len(info.uids) == 0 && len(ownerOfBalancer(b).uids) > 0 {
+			description := owner.Cluster{Name: info.clusterName, UID: f.selector.UID}.FloatingIPDescription(parseServiceName(info.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
 		}
-		if !f.keepAddress(address.Address, f.Spared[address.ID]) {
+		if !f.skipFloatingIPIfReason(address.Address, f.Spared[address.ID]) {
 			job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
 		}
 	}
@@ -196,33 +198,33 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 }
 
 // planFloatingIPs adds the jobs that delete or retain the selected floating IPs. An attached floating IP is not deleted.
-func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
+func (f *finder) planFloatingIPs(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
 		switch {
 		case !selected(&address):
 		case address.PortID != "" && f.deletedPorts[address.PortID]: // planBalancerDeletion has handled this floating IP.
-		case f.markKept(&address):
+		case f.planRetention(&address):
 		case address.PortID == "":
-			if f.keepAddress(address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
+			if f.skipFloatingIPIfReason(address.Address, cmp.Or(f.Spared[address.ID], f.handoverReason(&address))) {
 				continue
 			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
 		default:
-			f.keepAddress(address.Address, "it is attached to "+f.describePort(address.PortID))
+			f.skipFloatingIPIfReason(address.Address, "it is attached to "+f.describePort(address.PortID))
 		}
 	}
 }
 
 // planSecurityGroups adds the jobs that remove the selected security groups from their ports and delete them.
-func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
+func (f *finder) planSecurityGroups(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
 	ids, needed := map[string]bool{}, f.neededGroups(groups)
 	for _, group := range groups {
-		if f.keep("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
+		if f.skipIfReason("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
 			continue
 		}
 		ids[group.ID] = true

@@ -14,7 +14,7 @@ import (
 )
 
 // skipIfReason records that a leftover is not deleted, and returns true. If why is empty, it only returns false.
-func (f *finder) keep(what, why string) bool {
+func (f *finder) skipIfReason(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
 	}
@@ -23,7 +23,7 @@ func (f *finder) keep(what, why string) bool {
 
 // skipFloatingIPIfReason records that a floating IP is not deleted, and returns true. If why is empty, it only returns
 // false.
-func (f *finder) keepAddress(address, why string) bool {
+func (f *finder) skipFloatingIPIfReason(address, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
 	}
@@ -31,7 +31,7 @@ func (f *finder) keepAddress(address, why string) bool {
 }
 
 // protectionReason returns why a load balancer or one of its pools must not be deleted, or "".
-func (f *finder) whySpared(b *tree.Balancer) string {
+func (f *finder) protectionReason(b *tree.Balancer) string {
 	why := f.Spared[b.ID]
 	for _, pool := range b.Pools {
 		why = cmp.Or(why, f.Spared[pool.ID])
@@ -41,7 +41,7 @@ func (f *finder) whySpared(b *tree.Balancer) string {
 
 // withoutProtected removes the Services that are protected from deletion (see Project.Spared) from p. It also returns the
 // reason for the first such Service. A protected pool that identifies no Service protects the load balancer's owner.
-func (f *finder) withoutSpared(b *tree.Balancer, p parts) (_ parts, why string) {
+func (f *finder) withoutProtected(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
 	reasons := map[string]string{b.Name: f.Spared[b.ID]}
 	for _, pool := range b.Pools {
 		services := servicesOf(pool.Tags, pool.Name)
@@ -55,11 +55,11 @@ func (f *finder) withoutSpared(b *tree.Balancer, p parts) (_ parts, why string) 
 	for _, service := range p.services {
 		why = cmp.Or(why, reasons[service])
 	}
-	return groupParts(b, func(service string) bool { return slices.Contains(p.services, service) && reasons[service] == "" }), why
+	return selectChildren(b, func(service string) bool { return slices.Contains(p.services, service) && reasons[service] == "" }), why
 }
 
 // deletedIDs returns the IDs of the load balancers, listeners and pools that the jobs delete.
-func (f Found) deleted() sets.Set[string] {
+func (f Found) deletedIDs() sets.Set[string] {
 	ids := sets.New[string]()
 	for _, job := range slices.Concat(f.Shared, f.Balancers) {
 		for _, s := range job.Steps {
@@ -78,7 +78,7 @@ func (f Found) deleted() sets.Set[string] {
 
 // KeptListeners returns the listeners that remain after the jobs.
 func (f Found) KeptListeners(p Project) []tree.Listener {
-	deleted := f.deleted()
+	deleted := f.deletedIDs()
 	return lists.Filter(p.Listeners, func(l tree.Listener) bool { return !deleted.HasAny(l.ID, l.BalancerID) })
 }
 
@@ -94,21 +94,21 @@ func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener 
 // neededGroups maps the ID of each security group that has to stay to the reason. A group has to stay if a remaining load
 // balancer has it on its VIP port, or needs its rules to reach the members.
 func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
-	needed, deleted, index := map[string]string{}, f.found.deleted(), indexServers(f.Project)
-	for _, b := range lists.Pointers(f.balancersWithParts()) {
+	needed, deleted, index := map[string]string{}, f.found.deletedIDs(), indexServers(f.Project)
+	for _, b := range lists.Pointers(f.balancersWithChildren()) {
 		if deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
 			continue
 		}
 		for _, group := range lists.Pointers(groups) {
-			service, carriers := serviceOf(markOfGroup(group).service), index.carriers[group.ID]
-			admits := func(pool tree.Pool) bool {
+			service, serversWithGroup := parseServiceName(ownerOfSecurityGroup(group).service), index.serversByGroup[group.ID]
+			needsGroup := func(pool tree.Pool) bool {
 				if deleted.Has(pool.ID) || !isPoolOf(&pool, service) {
 					return false
 				}
-				life := index.ofPool(b, &pool)
-				return life.Members.Intersection(carriers).Len() > 0
+				life := index.serversOfPool(b, &pool)
+				return life.Members.Intersection(serversWithGroup).Len() > 0
 			}
-			if slices.Contains(b.VIPSecurityGroupIDs, group.ID) || slices.ContainsFunc(b.Pools, admits) {
+			if slices.Contains(b.VIPSecurityGroupIDs, group.ID) || slices.ContainsFunc(b.Pools, needsGroup) {
 				needed[group.ID] = "load balancer " + b.Label() + " is kept, and needs it"
 			}
 		}
@@ -122,8 +122,8 @@ func isPoolOf(pool *tree.Pool, service owner.Service) bool {
 
 // handoverReason returns a reason not to delete an unattached floating IP if its Service's load balancer was handed over
 // to another cluster without a floating IP. Otherwise it returns "".
-func (f *finder) whyAwaited(address *tree.FloatingIP) string {
-	service, cluster := serviceOf(markOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
+func (f *finder) handoverReason(address *tree.FloatingIP) string {
+	service, cluster := parseServiceName(ownerOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
 	for _, b := range lists.Pointers(f.Balancers) {
 		moved := cluster.HandedOver(b.Tags) && service.MatchesBalancerName(b.Name)
 		if moved && !slices.ContainsFunc(f.FloatingIPs, b.Behind) {

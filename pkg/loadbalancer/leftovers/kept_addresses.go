@@ -12,13 +12,13 @@ import (
 
 // Keep returns the value for Project.Keep: the floating IPs to retain because another cluster requests them. If
 // reasonForAll is not empty, all other floating IPs are retained with that reason. Keep makes no API calls.
-func Keep(p Project, owners Owners, all string) map[string]string {
+func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	reasons := map[string]string{}
 	for _, address := range p.FloatingIPs {
-		if why := owners.whyAskedFor(address.Address); why != "" {
+		if why := owners.describeRequester(address.Address); why != "" {
 			reasons[address.ID] = why
-		} else if all != "" {
-			reasons[address.ID] = all
+		} else if reasonForAll != "" {
+			reasons[address.ID] = reasonForAll
 		}
 	}
 	return reasons
@@ -27,16 +27,16 @@ func Keep(p Project, owners Owners, all string) map[string]string {
 // planRetention adds a job that marks a floating IP as retained if it is in Project.Keep, and reports whether it added
 // the job. A floating IP that matches only by cluster name may belong to another cluster, so it is marked only if it
 // would otherwise be deleted.
-func (f *finder) markKept(address *tree.FloatingIP) bool {
-	m := markOfFloatingIP(address)
-	identified := len(f.adopters.withAdopter(m).uids) > 0
-	free := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedPorts[address.PortID])
-	if f.Keep[address.ID] == "" || !identified && !free {
+func (f *finder) planRetention(address *tree.FloatingIP) bool {
+	info := ownerOfFloatingIP(address)
+	identified := len(f.adopters.withAdopter(info).uids) > 0
+	deletable := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedPorts[address.PortID])
+	if f.Keep[address.ID] == "" || !identified && !deletable {
 		return false
 	}
 	description := owner.AsKept(address.Description)
 	if !owner.HasClusterMark(description) && f.selector.UID != "" {
-		description = owner.Cluster{Name: m.name, UID: f.selector.UID}.KeptFloatingIPDescription(serviceOf(m.service))
+		description = owner.Cluster{Name: info.clusterName, UID: f.selector.UID}.KeptFloatingIPDescription(parseServiceName(info.service))
 	}
 	mark := plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}
 	f.found.Shared = append(f.found.Shared, Job{Steps: []step.Step{mark}})
@@ -45,9 +45,9 @@ func (f *finder) markKept(address *tree.FloatingIP) bool {
 }
 
 // reportRetained adds the cluster's floating IPs that are already marked as retained to Found.Kept.
-func (f *finder) noteKept() {
+func (f *finder) reportRetained() {
 	for _, address := range f.FloatingIPs {
-		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !describedMark(owner.AsCreated(address.Description)).belongsTo(f.selector) {
+		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {
 			continue
 		}
 		// The description does not record why the floating IP was retained, so the message cannot say.

@@ -32,30 +32,30 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	if r.ByName {
 		f.selector.Name = r.Name
 	}
-	orphans := assign.Orphans(r.Cluster, r.Services, f.marked(r, certificates))
+	orphans := assign.Orphans(r.Cluster, r.Services, f.objectsWithClusterTag(r, certificates))
 	// The keys are {kind, ID} or, for listeners, {load balancer ID, Service tag}.
-	is := map[[2]string]bool{}
+	isOrphan := map[[2]string]bool{}
 	for _, o := range orphans {
-		is[[2]string{o.Kind, o.ID}], is[[2]string{o.ID, o.Name}] = true, true
+		isOrphan[[2]string{o.Kind, o.ID}], isOrphan[[2]string{o.ID, o.Name}] = true, true
 	}
-	address := func(a *tree.FloatingIP) bool { return is[[2]string{assign.OrphanFloatingIP, a.ID}] }
+	isOrphanedIP := func(a *tree.FloatingIP) bool { return isOrphan[[2]string{assign.OrphanFloatingIP, a.ID}] }
 	alive := assign.Alive(r.Cluster, r.Services)
-	for _, b := range project.balancersWithParts() {
-		p := groupParts(&b, func(service string) bool { return is[[2]string{b.ID, service}] })
-		if !is[[2]string{assign.OrphanBalancer, b.ID}] {
-			f.removeOrphanedParts(&b, p)
-		} else if !f.keep("load balancer "+b.Label(), f.whySpared(&b)) {
-			f.delete(&b, address)
+	for _, b := range project.balancersWithChildren() {
+		p := selectChildren(&b, func(service string) bool { return isOrphan[[2]string{b.ID, service}] })
+		if !isOrphan[[2]string{assign.OrphanBalancer, b.ID}] {
+			f.removeOrphanedChildren(&b, p)
+		} else if !f.skipIfReason("load balancer "+b.Label(), f.protectionReason(&b)) {
+			f.planBalancerDeletion(&b, isOrphanedIP)
 		}
-		for _, tag := range p.others {
-			if !generated(&b) && len(markOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
+		for _, tag := range p.otherServices {
+			if !createdByCluster(&b) && len(ownerOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
 				f.found.Kept = append(f.found.Kept, Kept{What: "listeners " + tag + " on load balancer " + b.Label(), Left: true,
 					Why: "they have a cluster name but no cluster ID. If no other cluster has that name, add --cluster-name " + text.Quote(r.Name) + " --by-name"})
 			}
 		}
 	}
-	f.floatingIPs(address)
-	f.groups(func(g *tree.SecurityGroup) bool { return is[[2]string{assign.OrphanGroup, g.ID}] })
+	f.planFloatingIPs(isOrphanedIP)
+	f.planSecurityGroups(func(g *tree.SecurityGroup) bool { return isOrphan[[2]string{assign.OrphanGroup, g.ID}] })
 	kept := f.found.KeptListeners(project)
 	inUse := func(o assign.Orphan) bool {
 		return o.Kind == assign.OrphanCertificate && ListenerWith(kept, o.ID) != nil
@@ -64,31 +64,31 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 }
 
 // removeOrphanedChildren adds a job that removes the listeners, pools and tags of deleted Services from a load balancer.
-func (f *finder) removeOrphanedParts(b *tree.Balancer, p parts) {
-	p, spared := f.withoutSpared(b, p)
-	f.keep("a listener on load balancer "+b.Label(), spared)
+func (f *finder) removeOrphanedChildren(b *tree.Balancer, p selectedChildren) {
+	p, spared := f.withoutProtected(b, p)
+	f.skipIfReason("a listener on load balancer "+b.Label(), spared)
 	if len(p.services) > 0 {
-		f.found.Shared = append(f.found.Shared, p.removal(b))
+		f.found.Shared = append(f.found.Shared, p.removalJob(b))
 	}
 }
 
 // objectsWithClusterTag returns copies of the project's resources for assign.Orphans. It adds the cluster UID to the tags
 // or description of each resource that belongs to the cluster by adoption or by name.
-func (f *finder) marked(r Running, certificates []tree.Certificate) assign.Objects {
-	in := assign.Objects{Balancers: f.balancersWithParts(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
+func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificate) assign.Objects {
+	in := assign.Objects{Balancers: f.balancersWithChildren(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {
-		if m := markOfBalancer(b); r.ByName && len(m.uids) == 0 && (m.name == r.Name || !generated(b)) {
+		if info := ownerOfBalancer(b); r.ByName && len(info.uids) == 0 && (info.clusterName == r.Name || !createdByCluster(b)) {
 			b.Tags = append(slices.Clone(b.Tags), r.Tag())
 		}
 	}
 	for i := range in.FloatingIPs {
-		if m := markOfFloatingIP(&in.FloatingIPs[i]); len(m.uids) == 0 && f.adopters.withAdopter(m).belongsTo(f.selector) {
-			in.FloatingIPs[i].Description = r.FloatingIPDescription(serviceOf(m.service))
+		if info := ownerOfFloatingIP(&in.FloatingIPs[i]); len(info.uids) == 0 && f.adopters.withAdopter(info).belongsTo(f.selector) {
+			in.FloatingIPs[i].Description = r.FloatingIPDescription(parseServiceName(info.service))
 		}
 	}
 	for i := range in.Groups {
-		if m := markOfGroup(&in.Groups[i]); len(m.uids) == 0 && f.adopters.withAdopter(m).belongsTo(f.selector) {
-			in.Groups[i].Description = r.SecurityGroupDescription(serviceOf(m.service))
+		if info := ownerOfSecurityGroup(&in.Groups[i]); len(info.uids) == 0 && f.adopters.withAdopter(info).belongsTo(f.selector) {
+			in.Groups[i].Description = r.SecurityGroupDescription(parseServiceName(info.service))
 		}
 	}
 	return in

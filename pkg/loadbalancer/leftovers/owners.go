@@ -38,63 +38,63 @@ type Owners struct {
 	// has only the servers in Witness.Nodes.
 	Unread error
 
-	witness Witness
+	kubeEvidence Witness
 }
 
 // Foreign reports whether a server is treated as belonging to another cluster. That is true of every server that is not
 // proven to belong to the selected cluster.
 func (o Owners) Foreign(server string) bool { return !o.Own.Has(server) }
 
-var errMembersUnread = errors.New("the members of a pool could not be read")
+var errMembersUnreadable = errors.New("the members of a pool could not be read")
 
 // FindOwners determines which cluster each existing server belongs to. Being a node is the strongest evidence, followed
 // by having a cluster's security group, and then by being a pool member. FindOwners makes no API calls.
 func FindOwners(p Project, selector Selector, w Witness) Owners {
-	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, witness: w}
+	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, kubeEvidence: w}
 	if selector == (Selector{}) {
 		return o
 	}
 	lives := Lives(p)
 	names := sets.New(newFinder(p, selector).clusterNames...).Insert(selector.Name)
 	// These collect the servers of the other clusters, with and without a cluster UID.
-	var identified, named Life
+	var othersByUID, othersByName Life
 	for cluster, life := range lives {
 		switch {
 		case cluster.UID != "" && cluster.UID != selector.UID:
-			identified = identified.plus(life)
+			othersByUID = othersByUID.merge(life)
 		case cluster.UID == "" && !names.Has(cluster.Name):
-			named = named.plus(life)
+			othersByName = othersByName.merge(life)
 		}
 	}
 	life, nodes := lives[selector.Key()], w.Nodes.Intersection(sets.KeySet(p.Servers))
-	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || identified.Unread || named.Unread {
-		o.Unread = cmp.Or(o.Unread, errMembersUnread)
+	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || othersByUID.Unread || othersByName.Unread {
+		o.Unread = cmp.Or(o.Unread, errMembersUnreadable)
 	}
 	// A port can outlive its server and keep the cluster's security groups. The groups therefore prove nothing about a
 	// newer server that has reused a member's address.
-	traced := life.Members.Difference(identified.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
+	inferred := life.Members.Difference(othersByUID.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
 	if o.Unread != nil {
-		traced = nil
+		inferred = nil
 	}
 	if selector.UID == "" {
 		if life.Servers().Intersection(nodes).Len() == 0 {
 			nodes = nil // The nodes were read from an unrelated cluster.
 		}
-		if nodes.Len() > 0 || !p.namedAfter(traced, selector.Name) {
-			traced = nil
+		if nodes.Len() > 0 || !p.serversNamedAfter(inferred, selector.Name) {
+			inferred = nil
 		}
-		traced = traced.Difference(identified.Servers())
-		o.Twins = traced.Len() > 0 && p.hasTwins(selector)
+		inferred = inferred.Difference(othersByUID.Servers())
+		o.Twins = inferred.Len() > 0 && p.nameMatchesTwoClusters(selector)
 	}
-	o.Own = traced.Union(nodes)
-	o.Others = o.Others.Union(identified.Servers()).Union(named.Servers()).Difference(o.Own)
+	o.Own = inferred.Union(nodes)
+	o.Others = o.Others.Union(othersByUID.Servers()).Union(othersByName.Servers()).Difference(o.Own)
 	return o
 }
 
 // describeRequester returns a message that says which Service of the other cluster requests an address, or "" if none
 // does.
-func (o Owners) whyAskedFor(address string) string {
-	user := lists.Find(o.witness.OtherServices, func(service *v1.Service) bool {
+func (o Owners) describeRequester(address string) string {
+	user := lists.Find(o.kubeEvidence.OtherServices, func(service *v1.Service) bool {
 		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address)
 	})
 	if user == nil {
@@ -105,30 +105,30 @@ func (o Owners) whyAskedFor(address string) string {
 
 // unknownUsageReason returns a reason not to delete resources if the Services of the other cluster could not be read.
 // Otherwise it returns "".
-func (o Owners) whyMayBeUsed() string {
-	if o.witness.OtherServicesErr == nil {
+func (o Owners) unknownUsageReason() string {
+	if o.kubeEvidence.OtherServicesErr == nil {
 		return ""
 	}
-	return "a Service of the cluster in your kubeconfig may use it: " + o.witness.OtherServicesErr.Error()
+	return "a Service of the cluster in your kubeconfig may use it: " + o.kubeEvidence.OtherServicesErr.Error()
 }
 
 // serversNamedAfter reports whether the name of every server contains the cluster name. It returns false for the default
 // cluster name, which proves nothing.
-func (p Project) namedAfter(servers sets.Set[string], cluster string) bool {
+func (p Project) serversNamedAfter(servers sets.Set[string], cluster string) bool {
 	lacksName := func(server string) bool { return !strings.Contains(server, cluster) }
 	return cluster != "kubernetes" && !slices.ContainsFunc(p.ServerNames(servers), lacksName)
 }
 
 // nameMatchesTwoClusters reports whether two clusters appear to use the selected name: two pools with that cluster name
 // have members, but no existing server in common.
-func (p Project) hasTwins(cluster Selector) bool {
+func (p Project) nameMatchesTwoClusters(cluster Selector) bool {
 	var pools []sets.Set[string]
 	var largest sets.Set[string]
 	index := indexServers(p)
-	for _, b := range lists.Pointers(p.balancersWithParts()) {
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
 		for _, pool := range lists.Pointers(b.Pools) {
-			life := index.ofPool(b, pool)
-			if !life.HadServers || !markOfPool(b, pool).belongsTo(cluster) {
+			life := index.serversOfPool(b, pool)
+			if !life.HadServers || !ownerOfPool(b, pool).belongsTo(cluster) {
 				continue
 			}
 			pools = append(pools, life.Members)

@@ -28,21 +28,21 @@ func (s Selector) Key() Selector {
 
 // ownerInfo is the owner of a resource according to its tags, name and description: the cluster UIDs, the cluster name,
 // and the Service as namespace/name.
-type mark struct {
-	uids          []string
-	name, service string
+type ownerInfo struct {
+	uids                 []string
+	clusterName, service string
 }
 
 // belongsTo reports whether the resource belongs to the cluster. The name is compared only if the resource has no UID.
-func (m mark) belongsTo(cluster Selector) bool {
-	if len(m.uids) > 0 {
-		return cluster.UID != "" && slices.Contains(m.uids, cluster.UID)
+func (info ownerInfo) belongsTo(cluster Selector) bool {
+	if len(info.uids) > 0 {
+		return cluster.UID != "" && slices.Contains(info.uids, cluster.UID)
 	}
-	return cluster.Name != "" && m.name == cluster.Name
+	return cluster.Name != "" && info.clusterName == cluster.Name
 }
 
 // clusterUIDs returns the cluster UIDs in the tags or, if there are none, the UID in the description.
-func identities(tags []string, description string) []string {
+func clusterUIDs(tags []string, description string) []string {
 	uids := lists.Map(tags, func(tag string) string { return owner.TaggedCluster([]string{tag}) })
 	uids = lists.Filter(uids, func(uid string) bool { return uid != "" })
 	if uid := owner.DescribedCluster(description); uid != "" && len(uids) == 0 {
@@ -51,28 +51,28 @@ func identities(tags []string, description string) []string {
 	return lists.Unique(uids)
 }
 
-func markOfBalancer(b *tree.Balancer) mark {
-	return mark{uids: identities(b.Tags, b.Description), name: cmp.Or(owner.ClusterOfBalancerName(b.Name), describedMark(b.Description).name)}
+func ownerOfBalancer(b *tree.Balancer) ownerInfo {
+	return ownerInfo{uids: clusterUIDs(b.Tags, b.Description), clusterName: cmp.Or(owner.ClusterOfBalancerName(b.Name), ownerFromDescription(b.Description).clusterName)}
 }
 
 // ownerFromDescription parses the owner of a resource from its description.
-func describedMark(description string) mark {
+func ownerFromDescription(description string) ownerInfo {
 	name, service := owner.ParseDescription(description)
-	return mark{uids: identities(nil, description), name: name, service: service}
+	return ownerInfo{uids: clusterUIDs(nil, description), clusterName: name, service: service}
 }
 
-func markOfFloatingIP(f *tree.FloatingIP) mark {
+func ownerOfFloatingIP(f *tree.FloatingIP) ownerInfo {
 	if !strings.HasPrefix(f.Description, owner.FloatingIPPrefix) {
-		return mark{}
+		return ownerInfo{}
 	}
-	return describedMark(f.Description)
+	return ownerFromDescription(f.Description)
 }
 
-func markOfGroup(g *tree.SecurityGroup) mark {
+func ownerOfSecurityGroup(g *tree.SecurityGroup) ownerInfo {
 	if !strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) {
-		return mark{}
+		return ownerInfo{}
 	}
-	return describedMark(g.Description)
+	return ownerFromDescription(g.Description)
 }
 
 // servicesOf returns the generated Service names in the tags or name of a resource. It omits legacy names, which contain
@@ -87,32 +87,32 @@ func servicesOf(tags []string, name string) []string {
 type adopters map[string][]string
 
 func findAdopters(balancers []tree.Balancer) adopters {
-	h := adopters{}
+	result := adopters{}
 	for _, b := range lists.Pointers(balancers) {
 		if b.Provisioning == tree.Deleted {
 			continue
 		}
-		uids := markOfBalancer(b).uids
+		uids := ownerOfBalancer(b).uids
 		for _, name := range lists.Unique(append(servicesOf(b.Tags, ""), b.Name)) {
-			if _, twice := h[name]; twice || len(uids) > 1 {
-				h[name] = nil
+			if _, twice := result[name]; twice || len(uids) > 1 {
+				result[name] = nil
 			} else {
-				h[name] = uids
+				result[name] = uids
 			}
 		}
 	}
-	return h
+	return result
 }
 
 // withAdopter fills in a missing cluster UID with the UID of the cluster that owns the Service's load balancer.
-func (a adopters) withAdopter(m mark) mark {
-	if len(m.uids) == 0 && m.name != "" && m.service != "" {
-		m.uids = a[owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))]
+func (a adopters) withAdopter(info ownerInfo) ownerInfo {
+	if len(info.uids) == 0 && info.clusterName != "" && info.service != "" {
+		info.uids = a[owner.Cluster{Name: info.clusterName}.BalancerName(parseServiceName(info.service))]
 	}
-	return m
+	return info
 }
 
-func serviceOf(text string) owner.Service {
+func parseServiceName(text string) owner.Service {
 	namespace, name, _ := strings.Cut(text, "/")
 	return owner.Service{Namespace: namespace, Name: name}
 }

@@ -36,9 +36,9 @@ type Life struct {
 func (l Life) Servers() sets.Set[string] { return l.Members.Union(l.Carriers) }
 
 // backendServers returns the servers that receive traffic from the load balancers.
-func (l Life) served() sets.Set[string] { return l.Members.Union(l.Heirs) }
+func (l Life) backendServers() sets.Set[string] { return l.Members.Union(l.Heirs) }
 
-func (l Life) plus(other Life) Life {
+func (l Life) merge(other Life) Life {
 	older := !other.Created.IsZero() && other.Created.Before(l.Created)
 	if older || l.Created.IsZero() {
 		l.Created = other.Created
@@ -55,51 +55,51 @@ func (l Life) plus(other Life) Life {
 // Cluster.Selector.
 func Lives(p Project) map[Selector]Life {
 	lives, adopters, index := map[Selector]Life{}, findAdopters(p.Balancers), indexServers(p)
-	add := func(m mark, life Life) {
-		for _, cluster := range m.clusters() {
-			lives[cluster] = lives[cluster].plus(life)
+	add := func(info ownerInfo, life Life) {
+		for _, cluster := range info.clusters() {
+			lives[cluster] = lives[cluster].merge(life)
 		}
 	}
-	for _, b := range lists.Pointers(p.balancersWithParts()) {
-		add(markOfBalancer(b), Life{Created: p.Created[b.ID]})
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		add(ownerOfBalancer(b), Life{Created: p.Created[b.ID]})
 		for _, pool := range lists.Pointers(b.Pools) {
-			add(markOfPool(b, pool), index.ofPool(b, pool))
+			add(ownerOfPool(b, pool), index.serversOfPool(b, pool))
 		}
 	}
 	for _, address := range lists.Pointers(p.FloatingIPs) {
-		add(adopters.withAdopter(markOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
+		add(adopters.withAdopter(ownerOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
 	}
 	for _, group := range lists.Pointers(p.Groups) {
-		life := Life{Created: p.Created[group.ID], Carriers: index.carriers[group.ID], HadServers: true}
-		add(adopters.withAdopter(markOfGroup(group)), life)
+		life := Life{Created: p.Created[group.ID], Carriers: index.serversByGroup[group.ID], HadServers: true}
+		add(adopters.withAdopter(ownerOfSecurityGroup(group)), life)
 	}
 	return lives
 }
 
 // ownerOfPool returns the owner of the pool's load balancer, unless the pool belongs to a guest Service. For a guest's
 // pool, only the cluster name is known.
-func markOfPool(b *tree.Balancer, pool *tree.Pool) mark {
+func ownerOfPool(b *tree.Balancer, pool *tree.Pool) ownerInfo {
 	services := servicesOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
-		return markOfBalancer(b)
+		return ownerOfBalancer(b)
 	}
-	return mark{name: owner.ClusterOfBalancerName(services[0])}
+	return ownerInfo{clusterName: owner.ClusterOfBalancerName(services[0])}
 }
 
 // serverIndex finds the existing servers that are pool members or have a security group.
 type serverIndex struct {
-	created   map[string]time.Time
-	cidrs     map[string]netip.Prefix
-	byAddress map[string][]*tree.Port
-	byPair    map[netip.Prefix][]*tree.Port
-	networkOf map[string]string           // subnet ID to network ID
-	carriers  map[string]sets.Set[string] // security group ID to server IDs
+	created        map[string]time.Time
+	cidrs          map[string]netip.Prefix
+	byAddress      map[string][]*tree.Port
+	byAddressPair  map[netip.Prefix][]*tree.Port
+	networkOf      map[string]string           // subnet ID to network ID
+	serversByGroup map[string]sets.Set[string] // security group ID to server IDs
 }
 
 func indexServers(p Project) *serverIndex {
 	x := &serverIndex{
-		created: p.Created, cidrs: p.CIDRs, byAddress: map[string][]*tree.Port{}, byPair: map[netip.Prefix][]*tree.Port{},
-		networkOf: map[string]string{}, carriers: map[string]sets.Set[string]{},
+		created: p.Created, cidrs: p.CIDRs, byAddress: map[string][]*tree.Port{}, byAddressPair: map[netip.Prefix][]*tree.Port{},
+		networkOf: map[string]string{}, serversByGroup: map[string]sets.Set[string]{},
 	}
 	for _, port := range lists.Pointers(p.Ports) {
 		for _, ip := range port.FixedIPs {
@@ -113,20 +113,20 @@ func indexServers(p Project) *serverIndex {
 		}
 		for _, pair := range port.AddressPairs {
 			if prefix, err := netip.ParsePrefix(pair.IPAddress); err == nil && prefix.Bits() > 0 {
-				x.byPair[prefix] = append(x.byPair[prefix], port)
+				x.byAddressPair[prefix] = append(x.byAddressPair[prefix], port)
 			}
 		}
 		for _, group := range port.SecurityGroupIDs {
-			if x.carriers[group] == nil {
-				x.carriers[group] = sets.New[string]()
+			if x.serversByGroup[group] == nil {
+				x.serversByGroup[group] = sets.New[string]()
 			}
-			x.carriers[group].Insert(port.DeviceID)
+			x.serversByGroup[group].Insert(port.DeviceID)
 		}
 	}
 	return x
 }
 
-func (x *serverIndex) ofPool(b *tree.Balancer, pool *tree.Pool) Life {
+func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	life := Life{
 		Members: sets.New[string](), Heirs: sets.New[string](),
 		HadServers: len(pool.Members) > 0, Unread: pool.Members == nil && len(pool.MemberIDs) > 0,
@@ -151,15 +151,15 @@ func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
 	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]
 	if len(ports) == 0 {
-		for prefix, allowing := range x.byPair {
+		for prefix, allowing := range x.byAddressPair {
 			if prefix.Contains(address) {
 				ports = append(ports, allowing...)
 			}
 		}
 	}
-	near := lists.Filter(ports, func(port *tree.Port) bool { return port.NetworkID == x.networkOf[subnet] })
-	if len(near) > 0 || x.cidrs[subnet].Contains(address) {
-		return near
+	inNetwork := lists.Filter(ports, func(port *tree.Port) bool { return port.NetworkID == x.networkOf[subnet] })
+	if len(inNetwork) > 0 || x.cidrs[subnet].Contains(address) {
+		return inNetwork
 	}
 	return x.byAddress[member]
 }

@@ -13,72 +13,72 @@ import (
 )
 
 // selectedChildren has the listeners and pools of the Services that are selected for removal from a load balancer.
-type parts struct {
-	listeners []tree.Listener
-	pools     []tree.Pool
-	services  []string // generated names of the selected Services
-	others    []string // generated names of all other Services on the load balancer
+type selectedChildren struct {
+	listeners     []tree.Listener
+	pools         []tree.Pool
+	services      []string // generated names of the selected Services
+	otherServices []string // generated names of all other Services on the load balancer
 }
 
 // childrenOfCluster returns the selected cluster's Services on a load balancer, with their listeners and pools. They are
 // matched by cluster name, because their tags contain no UID. If the selector has no name, the name is taken from the
 // load balancer, provided that the cluster owns it.
-func (f *finder) partsOf(b *tree.Balancer) parts {
-	names, own := f.names(b), markOfBalancer(b).belongsTo(f.selector)
+func (f *finder) childrenOfCluster(b *tree.Balancer) selectedChildren {
+	names, own := f.clusterNamesOn(b), ownerOfBalancer(b).belongsTo(f.selector)
 	var repeated []string
-	if own && len(markOfBalancer(b).uids) == 1 {
+	if own && len(ownerOfBalancer(b).uids) == 1 {
 		repeated = owner.RepeatedTags(b.Name, b.Tags, b.ServicesOfParts(), names)
 	}
-	return groupParts(b, func(service string) bool {
+	return selectChildren(b, func(service string) bool {
 		return slices.Contains(names, owner.ClusterOfBalancerName(service)) || service == b.Name && own || slices.Contains(repeated, service)
 	})
 }
 
 // selectChildren splits the Services on a load balancer by isSelected, and collects the listeners and pools that only
 // selected Services use.
-func groupParts(b *tree.Balancer, ours func(service string) bool) parts {
-	var p parts
-	note := func(names []string) (all bool) {
+func selectChildren(b *tree.Balancer, isSelected func(service string) bool) selectedChildren {
+	var p selectedChildren
+	record := func(names []string) (all bool) {
 		all = len(names) > 0
 		for _, name := range names {
-			if ours(name) {
+			if isSelected(name) {
 				p.services = append(p.services, name)
 			} else {
-				p.others, all = append(p.others, name), false
+				p.otherServices, all = append(p.otherServices, name), false
 			}
 		}
 		return all
 	}
-	note(servicesOf(b.Tags, ""))
+	record(servicesOf(b.Tags, ""))
 	for _, l := range b.Listeners {
-		if note(servicesOf(l.Tags, l.Name)) {
+		if record(servicesOf(l.Tags, l.Name)) {
 			p.listeners = append(p.listeners, l)
 		}
 	}
 	for _, pool := range b.Pools {
-		if note(servicesOf(pool.Tags, pool.Name)) {
+		if record(servicesOf(pool.Tags, pool.Name)) {
 			p.pools = append(p.pools, pool)
 		}
 	}
-	p.services, p.others = lists.Unique(p.services), lists.Unique(p.others)
+	p.services, p.otherServices = lists.Unique(p.services), lists.Unique(p.otherServices)
 	return p
 }
 
 // clusterNamesOn returns the cluster names that identify the selected cluster on this load balancer.
-func (f *finder) names(b *tree.Balancer) []string {
-	m := markOfBalancer(b)
+func (f *finder) clusterNamesOn(b *tree.Balancer) []string {
+	info := ownerOfBalancer(b)
 	var names []string
-	if len(m.uids) == 0 || m.belongsTo(f.selector) {
+	if len(info.uids) == 0 || info.belongsTo(f.selector) {
 		names = append(names, f.selector.Name)
 	}
-	if m.belongsTo(f.selector) && len(m.uids) <= 1 {
-		names = append(names, cmp.Or(m.name, soleName(b.Tags)))
+	if info.belongsTo(f.selector) && len(info.uids) <= 1 {
+		names = append(names, cmp.Or(info.clusterName, commonClusterName(b.Tags)))
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 // commonClusterName returns the cluster name that all Service tags have in common, or "".
-func soleName(tags []string) string {
+func commonClusterName(tags []string) string {
 	if names := lists.Unique(lists.Map(servicesOf(tags, ""), owner.ClusterOfBalancerName)); len(names) == 1 {
 		return names[0]
 	}
@@ -87,27 +87,27 @@ func soleName(tags []string) string {
 
 // removeFromShared adds a job that removes the cluster's listeners, pools and tags from a shared load balancer. If the
 // cluster created the load balancer, it is still reported as a leftover.
-func (f *finder) removeFromShared(b *tree.Balancer, p parts) {
-	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: generated(b) && markOfBalancer(b).belongsTo(f.selector)}
-	if len(p.others) > 0 {
-		kept.Why = "it serves " + strings.Join(p.others, ", ")
-		if name := owner.ClusterOfBalancerName(p.others[0]); kept.Left && name != "" {
+func (f *finder) removeFromShared(b *tree.Balancer, p selectedChildren) {
+	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: createdByCluster(b) && ownerOfBalancer(b).belongsTo(f.selector)}
+	if len(p.otherServices) > 0 {
+		kept.Why = "it serves " + strings.Join(p.otherServices, ", ")
+		if name := owner.ClusterOfBalancerName(p.otherServices[0]); kept.Left && name != "" {
 			kept.Why += ". If that was this cluster under another name, add --cluster-name " + text.Quote(name) + " --by-name"
 		}
 	}
-	p, spared := f.withoutSpared(b, p)
+	p, spared := f.withoutProtected(b, p)
 	if spared != "" {
 		kept.Why, kept.Left = spared, true
 	}
 	f.found.Kept = append(f.found.Kept, kept)
-	if job := p.removal(b, owner.Cluster{UID: f.selector.UID}.Tag()); len(job.Steps) > 0 {
+	if job := p.removalJob(b, owner.Cluster{UID: f.selector.UID}.Tag()); len(job.Steps) > 0 {
 		f.found.Balancers = append(f.found.Balancers, job)
 	}
 }
 
 // removalJob returns a job that deletes the selected listeners and pools, and then removes their Services' tags and
 // moreTags from the load balancer.
-func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
+func (p selectedChildren) removalJob(b *tree.Balancer, moreTags ...string) Job {
 	job := Job{BalancerID: b.ID, Tags: b.Tags}
 	for _, l := range p.listeners {
 		job.Steps = append(job.Steps, plan.DeleteListener{ID: l.ID, Key: l.Key(), Why: "on the shared load balancer " + b.Label()})
@@ -124,11 +124,11 @@ func (p parts) removal(b *tree.Balancer, moreTags ...string) Job {
 
 // sharedClusterName returns a name of the selected cluster if a load balancer without a cluster UID has Services with
 // that cluster name. Otherwise it returns "". The name alone does not prove that the Services belong to the cluster.
-func (f *finder) sharedClusterName(m mark, p parts) string {
-	if len(m.uids) > 0 {
+func (f *finder) sharedClusterName(info ownerInfo, p selectedChildren) string {
+	if len(info.uids) > 0 {
 		return ""
 	}
-	for _, service := range p.others {
+	for _, service := range p.otherServices {
 		if name := owner.ClusterOfBalancerName(service); name != "" && slices.Contains(f.clusterNames, name) {
 			return name
 		}

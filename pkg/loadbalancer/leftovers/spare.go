@@ -17,24 +17,24 @@ import (
 // without a cluster UID that another cluster may need, and the floating IPs that another cluster requests or may request.
 // Spare makes no API calls.
 func Spare(p Project, owners Owners) map[string]string {
-	s := &sparing{
+	s := &protectionSearch{
 		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
-		sharedNames: sets.New[string](), kept: sets.New[string](), free: sets.New[string](), unread: sets.New[string](),
+		sharedNames: sets.New[string](), protected: sets.New[string](), deletable: sets.New[string](), unreadable: sets.New[string](),
 	}
-	for _, b := range lists.Pointers(p.balancersWithParts()) {
-		s.balancer(b)
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		s.checkBalancer(b)
 	}
 	for _, group := range lists.Pointers(p.Groups) {
-		s.group(group)
+		s.checkSecurityGroup(group)
 	}
 	for _, address := range lists.Pointers(p.FloatingIPs) {
-		s.floatingIP(address)
+		s.checkFloatingIP(address)
 	}
 	return s.reasons
 }
 
 // protectionSearch collects the resources that must not be deleted because another cluster may need them.
-type sparing struct {
+type protectionSearch struct {
 	Project
 	owners  Owners
 	index   *serverIndex
@@ -43,106 +43,106 @@ type sparing struct {
 	sharedNames sets.Set[string]
 	// protected has the generated names of the Services with a protected resource, and deletable has the names of the
 	// Services with an unprotected resource. A Service can be in both sets.
-	kept, free sets.Set[string]
+	protected, deletable sets.Set[string]
 	// unreadable has the Services whose members could not be read.
-	unread sets.Set[string]
+	unreadable sets.Set[string]
 }
 
-const onlyByName = "it matches only by cluster name, and "
+const onlyByNamePrefix = "it matches only by cluster name, and "
 
-func (s *sparing) balancer(b *tree.Balancer) {
-	m := markOfBalancer(b)
+func (s *protectionSearch) checkBalancer(b *tree.Balancer) {
+	info := ownerOfBalancer(b)
 	for _, pool := range lists.Pointers(b.Pools) {
-		if of := markOfPool(b, pool); len(of.uids) == 0 {
-			life, services := s.index.ofPool(b, pool), servicesOf(pool.Tags, pool.Name)
+		if poolOwner := ownerOfPool(b, pool); len(poolOwner.uids) == 0 {
+			life, services := s.index.serversOfPool(b, pool), servicesOf(pool.Tags, pool.Name)
 			if len(services) == 0 {
 				services = []string{b.Name}
 			}
 			if life.Unread {
-				s.unread.Insert(services...)
+				s.unreadable.Insert(services...)
 			}
-			s.note(pool.ID, s.poolReason(b, life), of.name, services...)
+			s.record(pool.ID, s.poolProtectionReason(b, life), poolOwner.clusterName, services...)
 		}
 	}
 	var why string
-	switch user := s.userOf(b, s.owners.witness.OtherServices); {
-	case len(m.uids) > 0:
+	switch user := s.serviceUsing(b, s.owners.kubeEvidence.OtherServices); {
+	case len(info.uids) > 0:
 	case user != nil:
-		why = onlyByName + "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig uses it"
-	case s.owners.whyMayBeUsed() != "":
-		why = onlyByName + s.owners.whyMayBeUsed()
+		why = onlyByNamePrefix + "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig uses it"
+	case s.owners.unknownUsageReason() != "":
+		why = onlyByNamePrefix + s.owners.unknownUsageReason()
 	}
-	s.note(b.ID, why, m.name, b.Name)
+	s.record(b.ID, why, info.clusterName, b.Name)
 }
 
 // record stores why a resource of the given Services is protected from deletion. An empty reason means that the resource
 // may be deleted.
-func (s *sparing) note(id, why, cluster string, services ...string) {
+func (s *protectionSearch) record(id, why, cluster string, services ...string) {
 	if why == "" {
-		s.free.Insert(services...)
+		s.deletable.Insert(services...)
 		return
 	}
 	s.reasons[id] = why
 	s.sharedNames.Insert(cluster)
-	s.kept.Insert(services...)
+	s.protected.Insert(services...)
 }
 
 // poolProtectionReason returns why a pool without a cluster UID must not be deleted, or "". If the load balancer has a
 // cluster UID, newer servers that have only reused a member's address are ignored.
-func (s *sparing) poolReason(b *tree.Balancer, life Life) string {
+func (s *protectionSearch) poolProtectionReason(b *tree.Balancer, life Life) string {
 	if life.Unread {
-		return onlyByName + "its members could not be read"
+		return onlyByNamePrefix + "its members could not be read"
 	}
-	served := life.served()
-	if len(markOfBalancer(b).uids) > 0 {
+	served := life.backendServers()
+	if len(ownerOfBalancer(b).uids) > 0 {
 		served = life.Members
 	}
-	if strangers := served.Difference(s.owners.Own); strangers.Len() > 0 {
-		return s.serves(strangers)
+	if otherServers := served.Difference(s.owners.Own); otherServers.Len() > 0 {
+		return s.otherServersReason(otherServers)
 	}
 	return ""
 }
 
-func (s *sparing) serves(strangers sets.Set[string]) string {
-	return onlyByName + "it serves " + s.DescribeServers(strangers) + ". They may belong to another cluster"
+func (s *protectionSearch) otherServersReason(otherServers sets.Set[string]) string {
+	return onlyByNamePrefix + "it serves " + s.DescribeServers(otherServers) + ". They may belong to another cluster"
 }
 
 // checkSecurityGroup protects a security group that is used by servers which may belong to another cluster, unless the
 // load balancer of its Service may be deleted.
-func (s *sparing) group(group *tree.SecurityGroup) {
-	m := markOfGroup(group)
-	if len(m.uids) > 0 || m.name == "" {
+func (s *protectionSearch) checkSecurityGroup(group *tree.SecurityGroup) {
+	info := ownerOfSecurityGroup(group)
+	if len(info.uids) > 0 || info.clusterName == "" {
 		return
 	}
-	service := owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))
-	strangers := s.index.carriers[group.ID].Difference(s.owners.Own)
+	service := owner.Cluster{Name: info.clusterName}.BalancerName(parseServiceName(info.service))
+	otherServers := s.index.serversByGroup[group.ID].Difference(s.owners.Own)
 	switch {
-	case s.kept.Has(service) && strangers.Len() > 0, s.unread.Has(service):
-		s.note(group.ID, "the load balancer of its Service is kept", m.name)
-	case !s.free.Has(service) && strangers.Len() > 0:
-		s.note(group.ID, s.serves(strangers), m.name)
+	case s.protected.Has(service) && otherServers.Len() > 0, s.unreadable.Has(service):
+		s.record(group.ID, "the load balancer of its Service is kept", info.clusterName)
+	case !s.deletable.Has(service) && otherServers.Len() > 0:
+		s.record(group.ID, s.otherServersReason(otherServers), info.clusterName)
 	}
 }
 
-func (s *sparing) floatingIP(address *tree.FloatingIP) {
-	m := markOfFloatingIP(address)
-	idle := len(m.uids) == 0 && address.PortID == ""
-	if why := cmp.Or(s.owners.whyAskedFor(address.Address), s.owners.whyMayBeUsed()); why != "" {
+func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
+	info := ownerOfFloatingIP(address)
+	unattached := len(info.uids) == 0 && address.PortID == ""
+	if why := cmp.Or(s.owners.describeRequester(address.Address), s.owners.unknownUsageReason()); why != "" {
 		s.reasons[address.ID] = why
-	} else if idle && s.sharedNames.Has(m.name) {
-		s.reasons[address.ID] = onlyByName + "another cluster may have that name"
+	} else if unattached && s.sharedNames.Has(info.clusterName) {
+		s.reasons[address.ID] = onlyByNamePrefix + "another cluster may have that name"
 	}
 }
 
 // serviceUsing returns the Service that refers to a load balancer or has its floating IP in the status, or nil. If the
 // load balancer has no members that could identify its cluster, a Service with a matching name also counts.
-func (p Project) userOf(b *tree.Balancer, services []*v1.Service) *v1.Service {
+func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Service {
 	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
 	public := lists.First(p.FloatingIPs, b.Behind)
 	return lists.Find(services, func(service *v1.Service) bool {
-		shows := public != nil && spec.ShownAddress(service) == public.Address
-		namesake := !hasMembers && spec.ServiceOf(service).MatchesBalancerName(b.Name)
-		return spec.BalancerID(service) == b.ID || shows || namesake
+		publishes := public != nil && spec.ShownAddress(service) == public.Address
+		nameMatches := !hasMembers && spec.ServiceOf(service).MatchesBalancerName(b.Name)
+		return spec.BalancerID(service) == b.ID || publishes || nameMatches
 	})
 }
 
@@ -150,12 +150,12 @@ func (p Project) userOf(b *tree.Balancer, services []*v1.Service) *v1.Service {
 // balancers belong to the cluster that has these nodes and Services.
 func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
 	index, found := indexServers(p), false
-	for _, b := range lists.Pointers(p.balancersWithParts()) {
-		if !markOfBalancer(b).belongsTo(Selector{Name: name}) {
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		if !ownerOfBalancer(b).belongsTo(Selector{Name: name}) {
 			continue
 		}
-		servesNodes := func(pool tree.Pool) bool { return index.ofPool(b, &pool).Members.Intersection(nodes).Len() > 0 }
-		if p.userOf(b, services) == nil && !slices.ContainsFunc(b.Pools, servesNodes) {
+		servesNodes := func(pool tree.Pool) bool { return index.serversOfPool(b, &pool).Members.Intersection(nodes).Len() > 0 }
+		if p.serviceUsing(b, services) == nil && !slices.ContainsFunc(b.Pools, servesNodes) {
 			return false
 		}
 		found = true

@@ -14,11 +14,11 @@ import (
 
 // vipDevicePrefix is the prefix of a VIP port's device ID. The load balancer's ID follows it.
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip.
-const vipDevice = "lb-"
+const vipDevicePrefix = "lb-"
 
 // minStrayPortAge is how old a VIP port without a load balancer must be before it is deleted. Octavia creates the port
 // before its load balancer becomes visible.
-const strayAge = 10 * time.Minute
+const minStrayPortAge = 10 * time.Minute
 
 // DeleteStrayPort deletes a VIP port whose load balancer was never created. Octavia leaves such a port behind whenever it
 // rejects a creation, and the port prevents the deletion of its subnet. Nothing on the port identifies a cluster.
@@ -32,7 +32,7 @@ func (s DeleteStrayPort) String() string {
 func StrayPorts(p Project) []DeleteStrayPort {
 	var strays []DeleteStrayPort
 	for _, port := range p.Ports {
-		id, vip := strings.CutPrefix(port.DeviceID, vipDevice)
+		id, vip := strings.CutPrefix(port.DeviceID, vipDevicePrefix)
 		if !vip || !createdByOctavia(port) || slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool { return b.ID == id }) {
 			continue
 		}
@@ -60,20 +60,20 @@ func createdByOctavia(port tree.Port) bool {
 // balancer on the port's network.
 func (s DeleteStrayPort) MayBeOf(p Project, cluster Selector) bool {
 	return cluster != Selector{} && !slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool {
-		return b.VIP.NetworkID == s.NetworkID && generated(&b) && !markOfBalancer(&b).belongsTo(cluster)
+		return b.VIP.NetworkID == s.NetworkID && createdByCluster(&b) && !ownerOfBalancer(&b).belongsTo(cluster)
 	})
 }
 
 // deleteStrayPort deletes the port after checking that it is old enough and still has no load balancer, because Octavia
 // may still have been creating the load balancer when the port was listed.
-func deleteStray(ctx context.Context, c Cloud, s DeleteStrayPort) error {
+func deleteStrayPort(ctx context.Context, c Cloud, s DeleteStrayPort) error {
 	age, err := c.PortAge(ctx, s.PortID)
 	if err != nil {
 		return err
 	}
-	if age < strayAge {
+	if age < minStrayPortAge {
 		return fmt.Errorf("the port is only %s old, and its load balancer may not be fully created yet: wait until it is older than %s: %w",
-			age.Round(time.Second), strayAge, cloud.ErrUnavailable)
+			age.Round(time.Second), minStrayPortAge, cloud.ErrUnavailable)
 	}
 	found, err := c.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: s.BalancerID, StatusOnly: true})
 	if err != nil {

@@ -21,8 +21,8 @@ type (
 )
 
 func (s StoreCertificate) String() string {
-	_, of, _ := strings.Cut(s.PendingRef, ":")
-	secret, _, _ := strings.Cut(of, "/")
+	_, secretAndDigest, _ := strings.Cut(s.PendingRef, ":")
+	secret, _, _ := strings.Cut(secretAndDigest, "/")
 	return "store the certificate of Secret " + secret + " in Barbican"
 }
 
@@ -33,7 +33,7 @@ func (s DeleteCertificate) String() string {
 // withCertificates adds the Barbican steps to a plan: new certificates are stored first, and certificates that no
 // listener uses afterwards are deleted last. A certificate in use is never deleted, because Octavia reads it again at
 // every later change.
-func (v *view) withCertificates(steps []step.Step) []step.Step {
+func (pl *planner) withCertificates(steps []step.Step) []step.Step {
 	var written []string
 	// Both are keyed by the ID of a listener or load balancer.
 	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{}
@@ -57,19 +57,19 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 		used.Insert(ref)
 	}
 	// Keep all desired certificates, even if only a later plan will use them.
-	used.Insert(Refs(CreateLoadBalancer{Desired: v.desired.Balancer})...)
-	used.Insert(v.actual.ServedElsewhere...)
-	for _, b := range append(lists.Pointers(v.actual.Former), v.actual.Balancer) {
+	used.Insert(Refs(CreateLoadBalancer{Desired: pl.desired.Balancer})...)
+	used.Insert(pl.actual.ServedElsewhere...)
+	for _, b := range append(lists.Pointers(pl.actual.Former), pl.actual.Balancer) {
 		if b == nil || deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
 			continue
 		}
 		for i := range b.Listeners {
 			if l := &b.Listeners[i]; !deleted.Has(l.ID) {
-				used.Insert(refsAfter(l.Settings, updates[l.ID])...)
+				used.Insert(refsAfterUpdate(l.Settings, updates[l.ID])...)
 			}
 		}
 	}
-	for _, c := range v.actual.Certificates {
+	for _, c := range pl.actual.Certificates {
 		if !used.Has(c.Ref) {
 			drop = append(drop, DeleteCertificate{Ref: c.Ref, Secret: c.Secret})
 		}
@@ -80,7 +80,7 @@ func (v *view) withCertificates(steps []step.Step) []step.Step {
 // deletesSupersededCertificate reports whether a step deletes an unused certificate other than the oldest of its
 // Secret. The oldest is excluded because it may be the last that worked. Such a step runs even if other steps have
 // failed, because otherwise each renewal would leave one more certificate in Barbican.
-func dropsInterim(s step.Step, actual *tree.Actual, targets Targets) bool {
+func deletesSupersededCertificate(s step.Step, actual *tree.Actual, targets Targets) bool {
 	drop, ok := s.(DeleteCertificate)
 	if !ok || targets.certificates.Has(drop.Ref) {
 		return false
@@ -108,7 +108,7 @@ func Refs(s step.Step) []string {
 }
 
 // refsAfterUpdate returns the certificate references that a listener has after update is applied to its settings.
-func refsAfter(settings, update tree.ListenerSettings) []string {
+func refsAfterUpdate(settings, update tree.ListenerSettings) []string {
 	settings.DefaultTLSContainerRef = cmp.Or(update.DefaultTLSContainerRef, settings.DefaultTLSContainerRef)
 	if update.SNIContainerRefs != nil {
 		settings.SNIContainerRefs = update.SNIContainerRefs

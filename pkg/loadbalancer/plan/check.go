@@ -34,33 +34,33 @@ var ErrBroken = errors.New("is in ERROR; only its owner can repair it")
 // nil if the plan reaches the desired state. The plan is safe to apply despite any of these errors; with ErrBroken it
 // is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
-	switch v := newView(desired, actual); {
+	switch pl := newPlanner(desired, actual); {
 	case desired.Gone:
 		return nil
-	case v.needsCreate():
-		return cloud.Join(v.checkVIPs(), v.addressActions().Problem)
-	case v.broken():
-		return fmt.Errorf("load balancer %s %w", v.balancer.Label(), ErrBroken)
+	case pl.needsCreate():
+		return cloud.Join(pl.checkVIPs(), pl.addressActions().Problem)
+	case pl.needsExternalRepair():
+		return fmt.Errorf("load balancer %s %w", pl.balancer.Label(), ErrBroken)
 	default:
-		return cloud.Join(append(v.checkKeys(), v.addressActions().Problem)...)
+		return cloud.Join(append(pl.portConflicts(), pl.addressActions().Problem)...)
 	}
 }
 
-func (v *view) checkKeys() []error {
+func (pl *planner) portConflicts() []error {
 	var problems []error
-	for i := range v.desired.Balancer.Listeners {
-		key := v.desired.Balancer.Listeners[i].Key()
-		if at := v.balancer.Listener(key); at != nil && !v.usable(at) {
-			problems = append(problems, &ConflictError{Key: key, Balancer: v.balancer.Label(), Holders: v.servicesOf(at.Tags, at.Name)})
+	for i := range pl.desired.Balancer.Listeners {
+		key := pl.desired.Balancer.Listeners[i].Key()
+		if existing := pl.balancer.Listener(key); existing != nil && !pl.mayUseListener(existing) {
+			problems = append(problems, &ConflictError{Key: key, Balancer: pl.balancer.Label(), Holders: pl.owningServices(existing.Tags, existing.Name)})
 		}
 	}
 	return problems
 }
 
 // checkVIPs returns an error if the load balancer would be created with an address that the Service may not use.
-func (v *view) checkVIPs() error {
-	for _, vip := range v.desired.Balancer.VIPs() {
-		if why := v.actual.Claims.To[vip.Address].Denied; why != "" {
+func (pl *planner) checkVIPs() error {
+	for _, vip := range pl.desired.Balancer.VIPs() {
+		if why := pl.actual.Claims.To[vip.Address].Denied; why != "" {
 			return fmt.Errorf("address %s: %s", vip.Address, why)
 		}
 	}
@@ -71,26 +71,26 @@ func (v *view) checkVIPs() error {
 //
 // Deprecated: The controller does not use it. Inspect the steps of the plan instead.
 func Recreates(desired tree.Desired, actual tree.Actual) bool {
-	return newView(desired, actual).recreate()
+	return newPlanner(desired, actual).shouldRecreate()
 }
 
 // CheckDeletion returns ErrBroken if a deleted Service still has resources on a load balancer that is in ERROR and not
 // managed by this cluster. Octavia rejects every change to that load balancer until its owner repairs it.
 func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
-	v := newView(desired, actual)
-	views := []*view{v}
+	pl := newPlanner(desired, actual)
+	planners := []*planner{pl}
 	for i := range actual.Former {
-		views = append(views, v.formerView(i))
+		planners = append(planners, pl.plannerForPrevious(i))
 	}
-	for _, on := range views {
-		if on.balancer != nil && !on.deletesBalancer() && on.broken() && on.usesBalancer() {
-			return fmt.Errorf("load balancer %s %w", on.balancer.Label(), ErrBroken)
+	for _, each := range planners {
+		if each.balancer != nil && !each.deletesBalancer() && each.needsExternalRepair() && each.usesBalancer() {
+			return fmt.Errorf("load balancer %s %w", each.balancer.Label(), ErrBroken)
 		}
 	}
 	return nil
 }
 
 // usesBalancer reports whether the Service has a tag, a listener or a pool on the load balancer.
-func (v *view) usesBalancer() bool {
-	return slices.ContainsFunc(v.balancer.Tags, v.isName) || len(v.ownListeners()) > 0 || slices.ContainsFunc(v.pools, v.ownsPool)
+func (pl *planner) usesBalancer() bool {
+	return slices.ContainsFunc(pl.balancer.Tags, pl.isOwnName) || len(pl.ownListeners()) > 0 || slices.ContainsFunc(pl.pools, pl.ownsPool)
 }

@@ -9,95 +9,95 @@ import (
 
 // cleanupSteps returns the steps that delete all cloud resources of the Service. The load balancer is deleted before
 // the floating IP, so that the Service keeps its address if Octavia rejects the deletion.
-func (v *view) deleteService() []step.Step {
+func (pl *planner) cleanupSteps() []step.Step {
 	// Clean up a previous load balancer first if it is healthier than the current one, so that its cleanup does not
 	// wait for a repair. A dead amphora is visible only in the statuses of the child resources.
-	early := func(b *tree.Balancer) bool {
-		if v.balancer == nil || v.deletesBalancer() || b.Provisioning == tree.Failed {
+	cleanUpFirst := func(b *tree.Balancer) bool {
+		if pl.balancer == nil || pl.deletesBalancer() || b.Provisioning == tree.Failed {
 			return false
 		}
-		healthier := len(v.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
-		return v.needsRepair() || healthier
+		healthier := len(pl.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
+		return pl.needsRepair() || healthier
 	}
-	return slices.Concat(v.removeFromFormer(early), v.removeFromBalancer("it is no longer used by any Service"), v.planFloatingIP(), v.pruneSecurityGroups(),
-		v.removeFromFormer(func(b *tree.Balancer) bool { return !early(b) }))
+	return slices.Concat(pl.removeFromPrevious(cleanUpFirst), pl.removeFromBalancer("it is no longer used by any Service"), pl.planFloatingIP(), pl.pruneSecurityGroups(),
+		pl.removeFromPrevious(func(b *tree.Balancer) bool { return !cleanUpFirst(b) }))
 }
 
 // removeFromBalancer returns the steps that delete the load balancer or, if it has to stay, only this Service's
 // listeners and pools. The Service's tag is removed last, because it shows that the cleanup is unfinished.
-func (v *view) removeFromBalancer(why string) []step.Step {
+func (pl *planner) removeFromBalancer(why string) []step.Step {
 	switch {
-	case v.balancer == nil:
+	case pl.balancer == nil:
 		return nil
-	case v.deletesBalancer():
-		return slices.Concat(v.vacate(), v.deleteBalancer(why))
-	case v.broken():
+	case pl.deletesBalancer():
+		return slices.Concat(pl.prepareFloatingIPsForDeletion(), pl.deleteBalancer(why))
+	case pl.needsExternalRepair():
 		return nil
 	}
-	steps := slices.Concat(v.markAbandonedPools(), v.dropParts())
-	tags := slices.DeleteFunc(slices.Clone(v.balancer.Tags), v.isName)
-	if len(tags) < len(v.balancer.Tags) {
+	steps := slices.Concat(pl.tagObsoletePools(), pl.deleteObsoleteChildren())
+	tags := slices.DeleteFunc(slices.Clone(pl.balancer.Tags), pl.isOwnName)
+	if len(tags) < len(pl.balancer.Tags) {
 		slices.Sort(tags)
-		steps = append(steps, UpdateLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Tags: tags, Why: "the Service no longer uses it"})
+		steps = append(steps, UpdateLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Tags: tags, Why: "the Service no longer uses it"})
 	}
 	if len(steps) == 0 {
 		return nil
 	}
-	return append(v.failover(), steps...)
+	return append(pl.failover(), steps...)
 }
 
 // deleteBalancer returns the steps that delete the load balancer, either by cascade or one child resource at a time. A
 // load balancer in ERROR always needs a cascade, because Octavia rejects every change to its child resources.
-func (v *view) deleteBalancer(why string) []step.Step {
-	b := v.balancer
-	whole := DeleteLoadBalancer{ID: b.ID, Label: v.balancer.Label(), Cascade: true, Why: why}
-	if v.desired.CascadeDelete || v.needsRepair() {
-		return []step.Step{whole}
+func (pl *planner) deleteBalancer(why string) []step.Step {
+	b := pl.balancer
+	deletion := DeleteLoadBalancer{ID: b.ID, Label: pl.balancer.Label(), Cascade: true, Why: why}
+	if pl.desired.CascadeDelete || pl.needsRepair() {
+		return []step.Step{deletion}
 	}
 	var steps []step.Step
 	for i := range b.Listeners {
 		steps = append(steps, DeleteListener{ID: b.Listeners[i].ID, Key: b.Listeners[i].Key(), Why: "its load balancer is being deleted"})
 	}
-	for _, p := range v.pools {
+	for _, p := range pl.pools {
 		steps = append(steps, DeletePool{ID: p.ID, Name: p.Name, Why: "its load balancer is being deleted"})
 	}
-	whole.Cascade = false
-	return append(steps, whole)
+	deletion.Cascade = false
+	return append(steps, deletion)
 }
 
 // failover returns a failover step if the load balancer is in ERROR or unresponsive, and so accepts no other change.
-func (v *view) failover() []step.Step {
-	if !v.needsRepair() {
+func (pl *planner) failover() []step.Step {
+	if !pl.needsRepair() {
 		return nil
 	}
-	return []step.Step{FailoverLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Why: "it is in ERROR"}}
+	return []step.Step{FailoverLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Why: "it is in ERROR"}}
 }
 
 // removeFromPrevious returns the steps that remove the Service from the matching load balancers that it no longer uses.
 // A shared load balancer in ERROR is skipped until it is repaired, unless the Service is being cleaned up.
-func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
+func (pl *planner) removeFromPrevious(matches func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
-	for i := range v.actual.Former {
-		former := v.formerView(i)
-		awaitsRepair := !v.desired.Gone && former.needsRepair() && !former.deletesBalancer()
-		if former.balancer == nil || awaitsRepair || !which(former.balancer) {
+	for i := range pl.actual.Former {
+		previous := pl.plannerForPrevious(i)
+		awaitsRepair := !pl.desired.Gone && previous.needsRepair() && !previous.deletesBalancer()
+		if previous.balancer == nil || awaitsRepair || !matches(previous.balancer) {
 			continue
 		}
-		steps = append(steps, v.vacateFormer(former.balancer)...)
-		steps = append(steps, former.removeFromBalancer("the Service uses another load balancer")...)
+		steps = append(steps, pl.cleanUpFloatingIPsOfPrevious(previous.balancer)...)
+		steps = append(steps, previous.removeFromBalancer("the Service uses another load balancer")...)
 	}
 	return steps
 }
 
 // plannerForPrevious returns a planner that removes the Service from the previous load balancer actual.Former[i]. The
 // Service owns that load balancer only if this cluster created it under the Service's name.
-func (v *view) formerView(i int) *view {
-	former := &v.actual.Former[i]
-	gone := tree.Desired{
-		Cluster: v.desired.Cluster, Service: v.desired.Service, BalancerName: v.desired.BalancerName,
-		Capabilities: v.desired.Capabilities, Gone: true,
-		KeepFloatingIP: v.desired.KeepFloatingIP, CascadeDelete: v.desired.CascadeDelete,
+func (pl *planner) plannerForPrevious(i int) *planner {
+	previous := &pl.actual.Former[i]
+	cleanup := tree.Desired{
+		Cluster: pl.desired.Cluster, Service: pl.desired.Service, BalancerName: pl.desired.BalancerName,
+		Capabilities: pl.desired.Capabilities, Gone: true,
+		KeepFloatingIP: pl.desired.KeepFloatingIP, CascadeDelete: pl.desired.CascadeDelete,
 	}
-	own := v.madeByCluster(former) && (v.isName(former.Name) || v.desired.Service.MatchesBalancerName(former.Name))
-	return newView(gone, tree.Actual{Balancer: former, Owned: own, Aliases: v.actual.Aliases})
+	own := pl.createdByCluster(previous) && (pl.isOwnName(previous.Name) || pl.desired.Service.MatchesBalancerName(previous.Name))
+	return newPlanner(cleanup, tree.Actual{Balancer: previous, Owned: own, Aliases: pl.actual.Aliases})
 }

@@ -15,9 +15,9 @@ type differences struct{ names []string }
 
 func (d *differences) add(name string) { d.names = append(d.names, name) }
 
-func (d *differences) none() bool { return len(d.names) == 0 }
+func (d *differences) empty() bool { return len(d.names) == 0 }
 
-func (d *differences) why() string { return strings.Join(d.names, ", ") }
+func (d *differences) summary() string { return strings.Join(d.names, ", ") }
 
 // differ reports whether both values are non-nil and differ.
 func differ[T comparable](desired, actual *T) bool {

@@ -17,83 +17,83 @@ type Certain struct{ Members, Ranges bool }
 // cover previous load balancers of the Service. The caller applies closing first, and then members even if closing
 // fails.
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (closing, members []step.Step) {
-	v := newView(desired, actual)
-	servedNowhere := v.balancer == nil && len(actual.Former) == 0
-	if servedNowhere || desired.Gone {
-		return v.inherit(), nil
+	pl := newPlanner(desired, actual)
+	hasNoBalancer := pl.balancer == nil && len(actual.Former) == 0
+	if hasNoBalancer || desired.Gone {
+		return pl.markInheritedFloatingIPs(), nil
 	}
 	var address []step.Step
 	if desired.FloatingIP == nil {
-		address = v.changeVIP()
+		address = pl.switchFloatingIP()
 	}
-	members, ranges := v.follow(certain)
-	for i, former := range lists.Pointers(v.actual.Former) {
-		if v.balancer != nil || i > 0 {
+	members, ranges := pl.memberAndRangeSteps(certain)
+	for i, previous := range lists.Pointers(pl.actual.Former) {
+		if pl.balancer != nil || i > 0 {
 			// All load balancers of the Service share one security group, which is updated with the first of them.
 			desired.SecurityGroup = nil
 		}
-		if v.exposes(former) {
+		if pl.exposesInternalService(previous) {
 			continue
 		}
-		there := tree.Actual{Balancer: former, Aliases: actual.Aliases}
+		previousState := tree.Actual{Balancer: previous, Aliases: actual.Aliases}
 		if desired.SecurityGroup != nil {
-			there.SecurityGroups = actual.SecurityGroups
-			there.Ports = actual.Ports
+			previousState.SecurityGroups = actual.SecurityGroups
+			previousState.Ports = actual.Ports
 		}
-		itsMembers, itsRanges := newView(desired, there).follow(certain)
+		itsMembers, itsRanges := newPlanner(desired, previousState).memberAndRangeSteps(certain)
 		members = append(members, itsMembers...)
 		ranges = append(ranges, itsRanges...)
 	}
-	return slices.Concat(v.inherit(), address, v.removeFromFormer(v.exposes), ranges), members
+	return slices.Concat(pl.markInheritedFloatingIPs(), address, pl.removeFromPrevious(pl.exposesInternalService), ranges), members
 }
 
 // memberAndRangeSteps returns the steps that update the members and the allowed source ranges of one load balancer.
-func (v *view) follow(certain Certain) (members, ranges []step.Step) {
-	usable := v.balancer != nil && v.balancer.Provisioning != tree.Failed
+func (pl *planner) memberAndRangeSteps(certain Certain) (members, ranges []step.Step) {
+	usable := pl.balancer != nil && pl.balancer.Provisioning != tree.Failed
 	if certain.Members && usable {
-		members = v.followNodes()
+		members = pl.updateMembersOnly()
 	}
 	if certain.Ranges && usable {
-		ranges = slices.Concat(v.closeListeners(), v.updateRules())
+		ranges = slices.Concat(pl.restrictListeners(), pl.updateRules())
 	}
 	return members, ranges
 }
 
 // updateMembersOnly returns the steps that add, remove and drain members of existing pools, and that add the managed
 // security group to the nodes' Neutron ports or remove it.
-func (v *view) followNodes() []step.Step {
+func (pl *planner) updateMembersOnly() []step.Step {
 	var members []step.Step
-	for _, l := range v.ownListeners() {
-		want := v.desired.Balancer.Listener(l.Key())
+	for _, l := range pl.ownListeners() {
+		want := pl.desired.Balancer.Listener(l.Key())
 		if want == nil || want.Pool == nil || len(want.Pool.Members) == 0 || l.Pool == nil {
 			continue
 		}
 		ref := PoolRef{ID: l.Pool.ID, Key: l.Key()}
-		members = append(members, setMembers(ref, keepSettings(want.Pool.Members, l.Pool.Members), l.Pool, v.balancer.VIP.SubnetID)...)
+		members = append(members, setMembers(ref, withCurrentMemberSettings(want.Pool.Members, l.Pool.Members), l.Pool, pl.balancer.VIP.SubnetID)...)
 	}
-	if group := v.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
+	if group := pl.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
 		return members
 	}
-	return slices.Concat(portGroups(v.ensureSecurityGroup()), members, portGroups(v.pruneSecurityGroups()))
+	return slices.Concat(onlyPortGroupUpdates(pl.ensureSecurityGroup()), members, onlyPortGroupUpdates(pl.pruneSecurityGroups()))
 }
 
 // withCurrentMemberSettings returns the desired members with the monitor port, name and subnet of the existing members,
 // so that only the weight of an existing member changes.
-func keepSettings(want, have []tree.Member) []tree.Member {
+func withCurrentMemberSettings(want, have []tree.Member) []tree.Member {
 	want = slices.Clone(want)
 	for i := range want {
 		if len(have) > 0 && want[i].MonitorPort != nil {
 			want[i].MonitorPort = have[0].MonitorPort
 		}
-		if at := memberAt(have, want[i].Target); at != nil {
-			want[i].Name, want[i].SubnetID = at.Name, at.SubnetID
+		if existing := findMember(have, want[i].Target); existing != nil {
+			want[i].Name, want[i].SubnetID = existing.Name, existing.SubnetID
 		}
 	}
 	return want
 }
 
 // onlyPortGroupUpdates keeps only the steps that add an existing security group to a port or remove one from it.
-func portGroups(steps []step.Step) []step.Step {
+func onlyPortGroupUpdates(steps []step.Step) []step.Step {
 	return slices.DeleteFunc(steps, func(s step.Step) bool {
 		set, ok := s.(SetPortGroups)
 		return !ok || set.Add != nil && set.Add.ID == ""
@@ -103,11 +103,11 @@ func portGroups(steps []step.Step) []step.Step {
 // restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners. A listener for a port
 // that was removed from the Service is kept until its replacement works, but is deleted if none of its members forwards
 // to the Service any more.
-func (v *view) closeListeners() []step.Step {
+func (pl *planner) restrictListeners() []step.Step {
 	targets := map[int]bool{}
 	var ranges []string // All listeners of a Service have the same source ranges.
-	for i := range v.desired.Balancer.Listeners {
-		if l := &v.desired.Balancer.Listeners[i]; l.Pool != nil {
+	for i := range pl.desired.Balancer.Listeners {
+		if l := &pl.desired.Balancer.Listeners[i]; l.Pool != nil {
 			ranges = l.Settings.AllowedCIDRs
 			for _, m := range l.Pool.Members {
 				targets[m.Port] = true
@@ -115,8 +115,8 @@ func (v *view) closeListeners() []step.Step {
 		}
 	}
 	var steps []step.Step
-	for _, l := range v.ownListeners() {
-		want, allowed := v.desired.Balancer.Listener(l.Key()), ranges
+	for _, l := range pl.ownListeners() {
+		want, allowed := pl.desired.Balancer.Listener(l.Key()), ranges
 		if want != nil {
 			allowed = want.Settings.AllowedCIDRs
 		}

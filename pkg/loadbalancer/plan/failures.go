@@ -30,15 +30,15 @@ var (
 //	restrict access                         changes to floating IPs
 //	apply any step                          deleting a security group, and cleaning up a previous load balancer
 func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) error) (run []step.Step, failures []error) {
-	b := blockers{ports: map[tree.Key]bool{}, targets: NewTargets(actual), replaced: map[tree.Key]bool{}}
+	b := blockers{failedListeners: map[tree.Key]bool{}, targets: NewTargets(actual), newListeners: map[tree.Key]bool{}}
 	for _, s := range steps {
 		if create, ok := s.(CreateListener); ok {
-			b.replaced[create.Desired.Key()] = true
+			b.newListeners[create.Desired.Key()] = true
 		}
 	}
 	for _, s := range steps {
-		if b.blocks(s) && !dropsInterim(s, actual, b.targets) {
-			b.note(s, nil)
+		if b.blocks(s) && !deletesSupersededCertificate(s, actual, b.targets) {
+			b.recordFailure(s, nil)
 			continue
 		}
 		switch err := failure(s); {
@@ -50,7 +50,7 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 			failures = append(failures, err)
 		default:
 			failures = append(failures, err)
-			b.note(s, err)
+			b.recordFailure(s, err)
 		}
 	}
 	return run, failures
@@ -60,101 +60,101 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 type blockers struct {
 	targets Targets
 	// newListeners contains the ports for which the plan creates a listener.
-	replaced map[tree.Key]bool
+	newListeners map[tree.Key]bool
 
-	all, some, postponed bool
-	ports                map[tree.Key]bool
-	address, group       bool
-	rules                bool
+	blockAll, anyFailed, postponed        bool
+	failedListeners                       map[tree.Key]bool
+	floatingIPFailed, securityGroupFailed bool
+	rulesFailed                           bool
 	// restrictionFailed is true if a step that restricts access has failed or is blocked.
-	open bool
+	restrictionFailed bool
 	// listenerQuotaHit and ruleQuotaHit are true if a step exceeded a quota, in Octavia or for security group rules
 	// respectively. Deletions are then allowed, because they may free quota.
-	portQuota, ruleQuota bool
+	listenerQuotaHit, ruleQuotaHit bool
 }
 
-func (b *blockers) note(s step.Step, err error) {
+func (b *blockers) recordFailure(s step.Step, err error) {
 	quota := errors.Is(err, cloud.ErrQuota)
-	b.some = true
-	if key, ok := keyOf(s); ok {
-		b.ports[key], b.portQuota = true, b.portQuota || quota
+	b.anyFailed = true
+	if key, ok := listenerKeyOf(s); ok {
+		b.failedListeners[key], b.listenerQuotaHit = true, b.listenerQuotaHit || quota
 	}
 	switch s := s.(type) {
 	case CreateLoadBalancer, UpdateLoadBalancer, DeleteLoadBalancer, FailoverLoadBalancer, DetachFloatingIP, DeleteFloatingIP:
-		b.all = true
+		b.blockAll = true
 	case CreateFloatingIP, AttachFloatingIP, DescribeFloatingIP:
-		b.address = true
+		b.floatingIPFailed = true
 	case CreateSecurityGroup:
-		b.group = true
+		b.securityGroupFailed = true
 	case CreateRules:
-		b.rules, b.ruleQuota = true, quota
+		b.rulesFailed, b.ruleQuotaHit = true, quota
 	case UpdateListener:
-		at := b.targets.listeners[s.ID]
-		b.open = b.open || at != nil && changedSet(&differences{}, "", s.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs) != nil
+		existing := b.targets.listeners[s.ID]
+		b.restrictionFailed = b.restrictionFailed || existing != nil && changedSet(&differences{}, "", s.Settings.AllowedCIDRs, existing.Settings.AllowedCIDRs) != nil
 	case DeleteListener:
-		b.open = true
+		b.restrictionFailed = true
 	case DeleteRule:
-		b.open = b.open || s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin]
+		b.restrictionFailed = b.restrictionFailed || s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin]
 	}
 	if b.targets.Former(s) {
-		b.all = true
+		b.blockAll = true
 	}
 }
 
 func (b *blockers) blocks(s step.Step) bool {
-	if b.all || b.holdsFormer(s) {
+	if b.blockAll || b.blocksLeavingPrevious(s) {
 		return true
 	}
-	key, _ := keyOf(s)
+	key, _ := listenerKeyOf(s)
 	switch s := s.(type) {
 	case UpdateListener:
-		return s.Pool != nil && b.ports[key]
+		return s.Pool != nil && b.failedListeners[key]
 	case DeleteListener:
-		return b.ports[key] || !b.replaced[key] && len(b.ports) > 0 && !b.portQuota
+		return b.failedListeners[key] || !b.newListeners[key] && len(b.failedListeners) > 0 && !b.listenerQuotaHit
 	case UpdateLoadBalancer:
 		// The update may remove the Service's tag, which must stay until the earlier steps have succeeded.
-		return b.some
+		return b.anyFailed
 	case DeletePool:
-		return b.some && b.targets.defaultPools[s.ID]
+		return b.anyFailed && b.targets.defaultPools[s.ID]
 	case CreateFloatingIP, AttachFloatingIP, DetachFloatingIP, DeleteFloatingIP:
-		return b.address || b.open
+		return b.floatingIPFailed || b.restrictionFailed
 	case CreateRules, SetPortGroups, DeleteRule, DeleteSecurityGroup:
-		return b.blocksGroup(s)
+		return b.blocksSecurityGroupStep(s)
 	case CreateMonitor:
-		mayFailAll := b.rules && b.targets.defaultPools[s.Pool.ID]
-		return mayFailAll || b.ports[key]
+		mayMarkAllDown := b.rulesFailed && b.targets.defaultPools[s.Pool.ID]
+		return mayMarkAllDown || b.failedListeners[key]
 	case DeleteCertificate:
-		return len(b.ports) > 0
+		return len(b.failedListeners) > 0
 	default:
-		return b.ports[key]
+		return b.failedListeners[key]
 	}
 }
 
 // blocksLeavingPrevious reports whether a step must wait because it removes a resource or a floating IP from a previous
 // load balancer, while a failed step has left the new load balancer incomplete.
-func (b *blockers) holdsFormer(s step.Step) bool {
+func (b *blockers) blocksLeavingPrevious(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
-	takes := attach.Moves || b.targets.Former(s)
-	return b.some && takes
+	takesFromPrevious := attach.Moves || b.targets.Former(s)
+	return b.anyFailed && takesFromPrevious
 }
 
 // blocksSecurityGroupStep reports whether an earlier failure blocks a step on a security group or its rules.
-func (b *blockers) blocksGroup(s step.Step) bool {
+func (b *blockers) blocksSecurityGroupStep(s step.Step) bool {
 	switch s := s.(type) {
 	case SetPortGroups:
-		return b.group || len(s.Remove) > 0 && (b.rules || s.Add == nil && len(b.ports) > 0)
+		return b.securityGroupFailed || len(s.Remove) > 0 && (b.rulesFailed || s.Add == nil && len(b.failedListeners) > 0)
 	case DeleteRule:
-		return !b.ruleQuota && (b.rules || len(b.ports) > 0)
+		return !b.ruleQuotaHit && (b.rulesFailed || len(b.failedListeners) > 0)
 	case DeleteSecurityGroup:
-		return b.some || b.postponed
+		return b.anyFailed || b.postponed
 	default:
-		return b.group
+		return b.securityGroupFailed
 	}
 }
 
 // listenerKeyOf returns the protocol and port of the listener that a step changes, directly or through its pool,
 // members or monitor.
-func keyOf(s step.Step) (key tree.Key, ok bool) {
+func listenerKeyOf(s step.Step) (key tree.Key, ok bool) {
 	switch s := s.(type) {
 	case CreateListener:
 		return s.Desired.Key(), true
@@ -173,18 +173,18 @@ func keyOf(s step.Step) (key tree.Key, ok bool) {
 // the settings. That step is nil if s did not change them. HAProxy has one configuration for all ports, so one rejected
 // setting blocks every other change. before and after are the states of the load balancer before and after s.
 func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
-	key, _ := keyOf(s)
+	key, _ := listenerKeyOf(s)
 	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
 		return nil, false
 	}
 	const why = "the load balancer refuses its TLS settings"
-	is := after.Listener(key)
-	if before == nil || before.Listener(key) == nil || before.Listener(key).ID != is.ID {
-		return DeleteListener{ID: is.ID, Key: key, Why: why}, true
+	listener := after.Listener(key)
+	if before == nil || before.Listener(key) == nil || before.Listener(key).ID != listener.ID {
+		return DeleteListener{ID: listener.ID, Key: key, Why: why}, true
 	}
-	d, old, now := differences{}, before.Listener(key).Settings.TLS(), is.Settings.TLS()
-	if back := listenerChange(&d, &old, &now); !d.none() {
-		return UpdateListener{ID: is.ID, Key: key, Settings: back, Why: why}, true
+	d, old, now := differences{}, before.Listener(key).Settings.TLS(), listener.Settings.TLS()
+	if back := listenerChange(&d, &old, &now); !d.empty() {
+		return UpdateListener{ID: listener.ID, Key: key, Settings: back, Why: why}, true
 	}
 	return nil, true
 }
@@ -195,7 +195,7 @@ const WhyProbe = "to see whether the load balancer takes any change"
 // Probe returns a no-op update of one of the Service's listeners, which tests whether the load balancer still applies
 // changes. It returns nil if the Service has no listener.
 func Probe(desired tree.Desired, actual tree.Actual) step.Step {
-	if l := cmp.Or(newView(desired, actual).ownListeners()...); l != nil {
+	if l := cmp.Or(newPlanner(desired, actual).ownListeners()...); l != nil {
 		return UpdateListener{ID: l.ID, Key: l.Key(), Name: &l.Name, Why: WhyProbe}
 	}
 	return nil
@@ -203,7 +203,7 @@ func Probe(desired tree.Desired, actual tree.Actual) step.Step {
 
 // Serves reports whether the load balancer has a listener that belongs to the Service.
 func Serves(desired tree.Desired, actual tree.Actual) bool {
-	return len(newView(desired, actual).ownListeners()) > 0
+	return len(newPlanner(desired, actual).ownListeners()) > 0
 }
 
 // Closes reports whether a step belongs to the removal of a floating IP from a Service that has become internal.

@@ -16,7 +16,7 @@ import (
 
 // managedGroups are the security groups of one Service.
 type managedGroups struct {
-	own []*tree.SecurityGroup
+	owned []*tree.SecurityGroup
 	// keep is the security group that stays in use. It is nil if no group exists, none is desired, or all groups are of
 	// a kind (stateful or stateless) that the ports do not accept.
 	keep *tree.SecurityGroup
@@ -24,15 +24,15 @@ type managedGroups struct {
 	ports sets.Set[string]
 }
 
-func (v *view) managedGroups() managedGroups {
-	m := managedGroups{own: slices.DeleteFunc(lists.Pointers(v.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !v.ownGroup(g) })}
-	intent := v.desired.SecurityGroup
+func (pl *planner) managedGroups() managedGroups {
+	m := managedGroups{owned: slices.DeleteFunc(lists.Pointers(pl.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !pl.ownsSecurityGroup(g) })}
+	intent := pl.desired.SecurityGroup
 	if intent == nil {
 		return m
 	}
 	m.ports = sets.New(intent.PortIDs...)
-	for _, g := range m.own {
-		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || v.groupRank(g) > v.groupRank(m.keep)) {
+	for _, g := range m.owned {
+		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || pl.groupRank(g) > pl.groupRank(m.keep)) {
 			m.keep = g
 		}
 	}
@@ -44,49 +44,49 @@ func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
 	if desired.SecurityGroup == nil {
 		return false
 	}
-	v := newView(desired, actual)
-	group := v.managedGroups().keep
-	return group == nil || len(v.createRules(group)) > 0
+	pl := newPlanner(desired, actual)
+	group := pl.managedGroups().keep
+	return group == nil || len(pl.createRules(group)) > 0
 }
 
 // updateRules returns the steps that add missing rules to the existing security group. With the ovn provider these
 // rules enforce the source ranges, so the rules for outdated ranges are deleted immediately.
-func (v *view) updateRules() []step.Step {
-	group := v.managedGroups().keep
+func (pl *planner) updateRules() []step.Step {
+	group := pl.managedGroups().keep
 	if group == nil {
 		return nil
 	}
-	sources, _ := v.dropRules(group)
-	return append(v.createRules(group), sources...)
+	sources, _ := pl.deleteObsoleteRules(group)
+	return append(pl.createRules(group), sources...)
 }
 
 // createRules returns the step that adds the missing rules to a security group.
-func (v *view) createRules(group *tree.SecurityGroup) []step.Step {
-	lacking := sets.New(v.desired.SecurityGroup.Rules...)
+func (pl *planner) createRules(group *tree.SecurityGroup) []step.Step {
+	missing := sets.New(pl.desired.SecurityGroup.Rules...)
 	for i := range group.Rules {
-		lacking.Delete(group.Rules[i].RuleMatch)
+		missing.Delete(group.Rules[i].RuleMatch)
 	}
-	if len(lacking) == 0 {
+	if len(missing) == 0 {
 		return nil
 	}
-	return []step.Step{CreateRules{Group: GroupRef{ID: group.ID}, Description: v.desired.Cluster.Tag(), Rules: slices.SortedFunc(maps.Keys(lacking), tree.RuleMatch.Compare)}}
+	return []step.Step{CreateRules{Group: GroupRef{ID: group.ID}, Description: pl.desired.Cluster.Tag(), Rules: slices.SortedFunc(maps.Keys(missing), tree.RuleMatch.Compare)}}
 }
 
 // ensureSecurityGroup lets the load balancer reach the nodes: it creates a missing group with its rules, and adds the
 // group to the ports.
-func (v *view) ensureSecurityGroup() (steps []step.Step) {
-	intent := v.desired.SecurityGroup
+func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
+	intent := pl.desired.SecurityGroup
 	if intent == nil {
 		return nil
 	}
-	groups, ref := v.managedGroups(), GroupRef{}
+	groups, ref := pl.managedGroups(), GroupRef{}
 	if groups.keep == nil {
 		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: ptr.Deref(intent.Stateless, false)})
-		steps = append(steps, v.createRules(&tree.SecurityGroup{})...)
+		steps = append(steps, pl.createRules(&tree.SecurityGroup{})...)
 	} else {
 		ref.ID = groups.keep.ID
 	}
-	for _, p := range lists.Pointers(v.actual.Ports) {
+	for _, p := range lists.Pointers(pl.actual.Ports) {
 		if groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
 				Add: &ref, Remove: groups.unwantedOn(p)})
@@ -98,13 +98,13 @@ func (v *view) ensureSecurityGroup() (steps []step.Step) {
 // missingOn reports whether the managed security group has to be added to the port. A port without port security is
 // skipped, because it filters nothing and Neutron rejects security groups on it.
 func (m managedGroups) missingOn(p *tree.Port) bool {
-	has := m.keep != nil && carries(p, m.keep.ID)
+	has := m.keep != nil && portHasGroup(p, m.keep.ID)
 	return p.PortSecurity && m.ports.Has(p.ID) && !has
 }
 
 // portHasGroup reports whether the port has the security group. A node's port has one group per Service, so the list
 // can be long. The cloud client sorts it, which lets a binary search succeed before the linear scan.
-func carries(p *tree.Port, groupID string) bool {
+func portHasGroup(p *tree.Port, groupID string) bool {
 	_, found := slices.BinarySearch(p.SecurityGroupIDs, groupID)
 	return found || slices.Contains(p.SecurityGroupIDs, groupID)
 }
@@ -119,22 +119,22 @@ func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
 
 // pruneSecurityGroups returns the steps that remove the Service's security groups from ports that no longer need them,
 // delete obsolete rules, and then delete duplicate and unused groups.
-func (v *view) pruneSecurityGroups() []step.Step {
-	if v.desired.SecurityGroup == nil && !v.desired.Gone {
+func (pl *planner) pruneSecurityGroups() []step.Step {
+	if pl.desired.SecurityGroup == nil && !pl.desired.Gone {
 		return nil
 	}
 	var steps []step.Step
-	groups := v.managedGroups()
-	for _, p := range lists.Pointers(v.actual.Ports) {
+	groups := pl.managedGroups()
+	for _, p := range lists.Pointers(pl.actual.Ports) {
 		if remove := groups.unwantedOn(p); len(remove) > 0 && !groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs, Remove: remove})
 		}
 	}
 	if groups.keep != nil {
-		_, others := v.dropRules(groups.keep)
+		_, others := pl.deleteObsoleteRules(groups.keep)
 		steps = append(steps, others...)
 	}
-	for _, g := range groups.own {
+	for _, g := range groups.owned {
 		if g != groups.keep {
 			steps = append(steps, DeleteSecurityGroup{ID: g.ID, Name: g.Name})
 		}
@@ -145,7 +145,7 @@ func (v *view) pruneSecurityGroups() []step.Step {
 // unwantedOn returns the IDs of the Service's security groups that have to be removed from the port.
 func (m managedGroups) unwantedOn(p *tree.Port) []string {
 	var remove []string
-	for _, g := range m.own {
+	for _, g := range m.owned {
 		stays := m.keep != nil && g.ID == m.keep.ID && m.ports.Has(p.ID)
 		if !stays && slices.Contains(p.SecurityGroupIDs, g.ID) {
 			remove = append(remove, g.ID)
@@ -157,16 +157,16 @@ func (m managedGroups) unwantedOn(p *tree.Port) []string {
 // deleteObsoleteRules returns the steps that delete managed rules that are no longer desired. Manually added rules are
 // preserved. The steps in sources revoke the access of clients to a port that the Service still has (ovn provider
 // only), and others has the remaining steps.
-func (v *view) dropRules(group *tree.SecurityGroup) (sources, others []step.Step) {
-	ports := sets.New(lists.Map(v.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
-	wanted := sets.New(v.desired.SecurityGroup.Rules...)
+func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, others []step.Step) {
+	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
+	wanted := sets.New(pl.desired.SecurityGroup.Rules...)
 	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
 	slices.SortFunc(rules, func(x, y tree.Rule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
-	keepsClients := v.desired.Capabilities.Provider == tree.OVN || v.balancer != nil && v.balancer.Provider == tree.OVN
+	preservesClientIP := pl.desired.Capabilities.Provider == tree.OVN || pl.balancer != nil && pl.balancer.Provider == tree.OVN
 	for _, r := range rules {
-		ours := group.Manages(v.desired.Cluster, &r)
+		ours := group.Manages(pl.desired.Cluster, &r)
 		switch drop := (DeleteRule{ID: r.ID, Rule: r.RuleMatch}); {
-		case ours && keepsClients && ports.Has(r.PortMin):
+		case ours && preservesClientIP && ports.Has(r.PortMin):
 			sources = append(sources, drop)
 		case ours:
 			others = append(others, drop)
@@ -177,16 +177,16 @@ func (v *view) dropRules(group *tree.SecurityGroup) (sources, others []step.Step
 
 // groupRank scores duplicate security groups to select the one to keep. The group on the most ports scores highest, and
 // the number of rules breaks ties.
-func (v *view) groupRank(g *tree.SecurityGroup) int {
-	return len(g.Rules) + len(lists.Filter(v.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
+func (pl *planner) groupRank(g *tree.SecurityGroup) int {
+	return len(g.Rules) + len(lists.Filter(pl.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
 }
 
 // ownsSecurityGroup reports whether the security group belongs to this Service. Either its description says so, or it
 // has the name generated from the Service's UID and its description refers to no other cluster.
-func (v *view) ownGroup(g *tree.SecurityGroup) bool {
+func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
 	uid := owner.DescribedCluster(g.Description)
-	return (uid == "" || uid == v.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(v.desired.Service) ||
-		v.desired.Cluster.CreatedSecurityGroup(v.desired.Service, g.Description)
+	return (uid == "" || uid == pl.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(pl.desired.Service) ||
+		pl.desired.Cluster.CreatedSecurityGroup(pl.desired.Service, g.Description)
 }
 
 // MatchGroups makes the desired security group stateful or stateless to match the other groups on its ports, because
@@ -203,29 +203,29 @@ func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*
 		return !wanted || !p.PortSecurity
 	})
 	lacksGroup := func(p tree.Port) bool {
-		return !slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return carries(&p, g.ID) })
+		return !slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return portHasGroup(&p, g.ID) })
 	}
 	if !slices.ContainsFunc(ports, lacksGroup) {
 		return nil
 	}
 	found := map[string]*tree.SecurityGroup{}
-	of := map[bool][]string{} // The key is true for ports with stateless groups.
+	portsByKind := map[bool][]string{} // The key is true for ports with stateless groups.
 	for _, p := range ports {
 		for _, id := range p.SecurityGroupIDs {
 			if _, searched := found[id]; !searched && !ours(id) {
 				found[id] = findGroup(all, id)
 			}
 			if g := found[id]; g != nil {
-				of[g.Stateless] = append(of[g.Stateless], p.ID)
+				portsByKind[g.Stateless] = append(portsByKind[g.Stateless], p.ID)
 				break
 			}
 		}
 	}
-	if len(of) == 0 {
+	if len(portsByKind) == 0 {
 		return nil
 	}
-	stateless := len(of[true]) > len(of[false])
-	intent.Stateless, leftOut = &stateless, of[!stateless]
+	stateless := len(portsByKind[true]) > len(portsByKind[false])
+	intent.Stateless, leftOut = &stateless, portsByKind[!stateless]
 	intent.PortIDs = slices.DeleteFunc(slices.Clone(intent.PortIDs), func(id string) bool { return slices.Contains(leftOut, id) })
 	return leftOut
 }

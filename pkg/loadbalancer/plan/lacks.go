@@ -17,68 +17,68 @@ import (
 //
 // A listener in ERROR counts as present, because a failed update of the load balancer puts every listener in ERROR.
 func Lacks(desired tree.Desired, actual tree.Actual) string {
-	v := newView(desired, actual)
-	if v.balancer == nil {
+	pl := newPlanner(desired, actual)
+	if pl.balancer == nil {
 		return "a load balancer"
 	}
-	groups := changedSet(&differences{}, "", desired.Balancer.VIPSecurityGroupIDs, v.balancer.VIPSecurityGroupIDs)
+	groups := changedSet(&differences{}, "", desired.Balancer.VIPSecurityGroupIDs, pl.balancer.VIPSecurityGroupIDs)
 	if actual.Owned && groups != nil {
 		return "the security groups of the VIP"
 	}
 	for _, want := range lists.Pointers(desired.Balancer.Listeners) {
-		if what := v.portLacks(want); what != "" {
+		if what := pl.missingFromListener(want); what != "" {
 			return what + " of port " + want.Key().String()
 		}
 	}
-	for _, l := range v.ownListeners() {
-		if !v.wanted(l) {
+	for _, l := range pl.ownListeners() {
+		if !pl.isPortDesired(l) {
 			return "the removal of port " + l.Key().String()
 		}
 	}
 	return ""
 }
 
-func (v *view) portLacks(want *tree.Listener) string {
-	at := v.balancer.Listener(want.Key())
+func (pl *planner) missingFromListener(want *tree.Listener) string {
+	existing := pl.balancer.Listener(want.Key())
 	switch {
-	case at == nil, at.Provisioning == tree.PendingCreate:
+	case existing == nil, existing.Provisioning == tree.PendingCreate:
 		return "the listener"
-	case !v.usable(at):
+	case !pl.mayUseListener(existing):
 		return "" // Another Service has the port, and a repair would not change that.
-	case at.Protocol != want.Protocol:
+	case existing.Protocol != want.Protocol:
 		return "the protocol"
-	case v.lacksRanges(want.Settings.AllowedCIDRs, at):
+	case pl.sourceRangesMayDiffer(want.Settings.AllowedCIDRs, existing):
 		return "the source ranges"
-	case lacksListenerSetting(&want.Settings, &at.Settings):
+	case isListenerSettingMissing(&want.Settings, &existing.Settings):
 		return "a setting"
 	case want.Pool == nil:
 		return ""
-	case at.Pool != nil && lacksMonitor(want.Pool, at.Pool):
+	case existing.Pool != nil && monitorMismatchAffectsTraffic(want.Pool, existing.Pool):
 		return "the health monitor"
 	default:
-		return poolLacks(want.Pool, at.Pool)
+		return missingFromPool(want.Pool, existing.Pool)
 	}
 }
 
 // sourceRangesMayDiffer reports whether a listener may allow different clients than desired. If an update of the
 // listener has failed, Octavia may report a restriction that is not in effect.
-func (v *view) lacksRanges(want []string, at *tree.Listener) bool {
-	if want == nil || at.Settings.AllowedCIDRs == nil {
+func (pl *planner) sourceRangesMayDiffer(want []string, existing *tree.Listener) bool {
+	if want == nil || existing.Settings.AllowedCIDRs == nil {
 		return false
 	}
-	wanted, shown := v.clients(want), v.clients(at.Settings.AllowedCIDRs)
-	ownUpdateFailed := at.Provisioning == tree.Failed && v.balancer.Provisioning != tree.Failed
-	if ownUpdateFailed && !covers(wanted, v.clients(nil)) {
+	wanted, reported := pl.allowedPrefixes(want), pl.allowedPrefixes(existing.Settings.AllowedCIDRs)
+	ownUpdateFailed := existing.Provisioning == tree.Failed && pl.balancer.Provisioning != tree.Failed
+	if ownUpdateFailed && !covers(wanted, pl.allowedPrefixes(nil)) {
 		return true
 	}
-	return !covers(wanted, shown) || !covers(shown, wanted)
+	return !covers(wanted, reported) || !covers(reported, wanted)
 }
 
 // allowedPrefixes parses the allowed CIDRs of a listener. An empty list allows all clients, so it yields a /0 prefix
 // for the IP family of each VIP.
-func (v *view) clients(allowed []string) (ranges []netip.Prefix) {
+func (pl *planner) allowedPrefixes(allowed []string) (ranges []netip.Prefix) {
 	if len(allowed) == 0 {
-		allowed = lists.Map(v.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
+		allowed = lists.Map(pl.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
 	}
 	for _, cidr := range allowed {
 		if prefix, err := netip.ParsePrefix(cidr); err == nil {
@@ -99,14 +99,14 @@ func covers(outer, inner []netip.Prefix) bool {
 	return true
 }
 
-func lacksListenerSetting(want, at *tree.ListenerSettings) bool {
-	change := listenerChange(&differences{}, want, at)
+func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
+	change := listenerChange(&differences{}, want, existing)
 	for header, value := range change.InsertHeaders {
-		if at.InsertHeaders[header] != value {
+		if existing.InsertHeaders[header] != value {
 			return true
 		}
 	}
-	if !containsAll(at.SNIContainerRefs, change.SNIContainerRefs) || turnsOn(change.HSTS) {
+	if !containsAll(existing.SNIContainerRefs, change.SNIContainerRefs) || isNonZero(change.HSTS) {
 		return true
 	}
 	change.InsertHeaders, change.SNIContainerRefs, change.HSTS = nil, nil, nil
@@ -116,42 +116,42 @@ func lacksListenerSetting(want, at *tree.ListenerSettings) bool {
 // monitorMismatchAffectsTraffic reports whether the pool's health monitor differs from the desired monitor in a way
 // that affects clients. A difference matters only if a member is marked as down, or if the monitor has to ask
 // kube-proxy which nodes have a pod.
-func lacksMonitor(want, at *tree.Pool) bool {
-	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return turnsOn(m.MonitorPort) })
-	if !at.HasMemberDown() && !asksKubeProxy {
+func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
+	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return isNonZero(m.MonitorPort) })
+	if !existing.HasMemberDown() && !asksKubeProxy {
 		return false
 	}
-	if want.Monitor == nil || at.Monitor == nil {
-		return (want.Monitor != nil) != (at.MonitorID != "")
+	if want.Monitor == nil || existing.Monitor == nil {
+		return (want.Monitor != nil) != (existing.MonitorID != "")
 	}
 	d := differences{}
-	monitorChange(&d, want.Monitor, at.Monitor)
-	return want.Monitor.Type != at.Monitor.Type || !d.none()
+	monitorChange(&d, want.Monitor, existing.Monitor)
+	return want.Monitor.Type != existing.Monitor.Type || !d.empty()
 }
 
-func poolLacks(want, at *tree.Pool) string {
-	if at == nil || at.Protocol != want.Protocol || at.Provisioning == tree.Failed {
+func missingFromPool(want, existing *tree.Pool) string {
+	if existing == nil || existing.Protocol != want.Protocol || existing.Provisioning == tree.Failed {
 		return "the pool"
 	}
-	change := poolChange(&differences{}, &want.Settings, &at.Settings)
-	if change.Method != nil || turnsOn(change.Persistence) || turnsOn(change.TLSEnabled) {
+	change := poolChange(&differences{}, &want.Settings, &existing.Settings)
+	if change.Method != nil || isNonZero(change.Persistence) || isNonZero(change.TLSEnabled) {
 		return "a setting"
 	}
-	monitored := at.MonitorID != ""
-	serves := func(want, at tree.Member) bool {
-		wrongCheck := monitored && differ(want.MonitorPort, at.MonitorPort)
-		wronglyDrained := turnsOn(want.Weight) && at.Weight != nil && *at.Weight == 0
-		inEffect := want.Target == at.Target && at.Provisioning != tree.Failed
+	monitored := existing.MonitorID != ""
+	serves := func(want, existing tree.Member) bool {
+		wrongCheck := monitored && differ(want.MonitorPort, existing.MonitorPort)
+		wronglyDrained := isNonZero(want.Weight) && existing.Weight != nil && *existing.Weight == 0
+		inEffect := want.Target == existing.Target && existing.Provisioning != tree.Failed
 		return inEffect && !wrongCheck && !wronglyDrained
 	}
-	if want.Members != nil && !slices.EqualFunc(want.Members, at.Members, serves) {
+	if want.Members != nil && !slices.EqualFunc(want.Members, existing.Members, serves) {
 		return "the members"
 	}
 	return ""
 }
 
 // isNonZero reports whether a setting is non-nil and not the zero value, which would disable it.
-func turnsOn[T comparable](setting *T) bool {
+func isNonZero[T comparable](setting *T) bool {
 	var none T
 	return setting != nil && *setting != none
 }

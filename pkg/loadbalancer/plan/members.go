@@ -13,21 +13,21 @@ import (
 // setMembers returns the steps that replace the members of a pool if any member differs. A member without a subnet is
 // in the subnet of the VIP.
 // Source: https://docs.openstack.org/api-ref/load-balancer/v2/#create-member
-func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, home string) []step.Step {
+func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID string) []step.Step {
 	set, have := SetMembers{Pool: ref, Members: want}, pool.Members
 	var moved []tree.Target
 	for i := range want {
-		switch m, at := &want[i], memberAt(have, want[i].Target); {
-		case at == nil:
+		switch m, existing := &want[i], findMember(have, want[i].Target); {
+		case existing == nil:
 			set.Added = append(set.Added, m.Target)
-		case subnetDiffers(m, at, home):
+		case subnetDiffers(m, existing, vipSubnetID):
 			set.Changed, moved = append(set.Changed, m.Target), append(moved, m.Target)
-		case memberDiffers(m, at):
+		case memberDiffers(m, existing):
 			set.Changed = append(set.Changed, m.Target)
 		}
 	}
 	for i := range have {
-		if memberAt(want, have[i].Target) == nil {
+		if findMember(want, have[i].Target) == nil {
 			set.Removed = append(set.Removed, have[i].Target)
 		}
 	}
@@ -43,18 +43,18 @@ func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, home string) [
 // removeMovedMembers returns the steps that remove the members whose subnet changes. They have to be recreated, because
 // the subnet of a member is immutable. If that would empty the pool, they move in two halves.
 func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
-	without := func(gone, still []tree.Target) step.Step {
+	without := func(removed, movedLater []tree.Target) step.Step {
 		var members []tree.Member
 		for _, m := range want {
 			// A member that moves in a later step keeps its old subnet for now.
-			if _, stays := slices.BinarySearchFunc(still, m.Target, tree.Target.Compare); stays {
-				m.SubnetID = memberAt(have, m.Target).SubnetID
+			if _, stays := slices.BinarySearchFunc(movedLater, m.Target, tree.Target.Compare); stays {
+				m.SubnetID = findMember(have, m.Target).SubnetID
 			}
-			if _, goes := slices.BinarySearchFunc(gone, m.Target, tree.Target.Compare); !goes {
+			if _, goes := slices.BinarySearchFunc(removed, m.Target, tree.Target.Compare); !goes {
 				members = append(members, m)
 			}
 		}
-		return SetMembers{Pool: ref, Members: members, Removed: gone}
+		return SetMembers{Pool: ref, Members: members, Removed: removed}
 	}
 	if len(moved) < len(want) || len(moved) == 1 {
 		return []step.Step{without(moved, nil)}
@@ -64,7 +64,7 @@ func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Targ
 }
 
 // findMember returns the member with the given address and port from a sorted list, or nil.
-func memberAt(members []tree.Member, target tree.Target) *tree.Member {
+func findMember(members []tree.Member, target tree.Target) *tree.Member {
 	i, found := sort.Find(len(members), func(i int) int { return target.Compare(members[i].Target) })
 	if !found {
 		return nil
@@ -73,15 +73,15 @@ func memberAt(members []tree.Member, target tree.Target) *tree.Member {
 }
 
 // subnetDiffers reports whether the member is in another subnet than it should be.
-func subnetDiffers(want, at *tree.Member, home string) bool {
-	return want.SubnetID != nil && at.SubnetID != nil && cmp.Or(*want.SubnetID, home) != cmp.Or(*at.SubnetID, home)
+func subnetDiffers(want, existing *tree.Member, vipSubnetID string) bool {
+	return want.SubnetID != nil && existing.SubnetID != nil && cmp.Or(*want.SubnetID, vipSubnetID) != cmp.Or(*existing.SubnetID, vipSubnetID)
 }
 
 // memberDiffers reports whether a member has to be updated. The actual name only has to contain the desired name,
 // because kubernetes/cloud-provider-openstack names members member_NODE_ADDRESS_PORT when it creates them one by one
 // (pkg/openstack/loadbalancer_serial.go).
-func memberDiffers(want, at *tree.Member) bool {
-	otherWeight := differ(want.Weight, at.Weight) || want.DrainedFrom != at.DrainedFrom
-	otherSetting := otherWeight || differ(want.MonitorPort, at.MonitorPort)
-	return otherSetting || !strings.Contains(at.Name, want.Name) || at.Provisioning == tree.Failed
+func memberDiffers(want, existing *tree.Member) bool {
+	otherWeight := differ(want.Weight, existing.Weight) || want.DrainedFrom != existing.DrainedFrom
+	otherSetting := otherWeight || differ(want.MonitorPort, existing.MonitorPort)
+	return otherSetting || !strings.Contains(existing.Name, want.Name) || existing.Provisioning == tree.Failed
 }

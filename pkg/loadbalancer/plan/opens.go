@@ -11,8 +11,8 @@ import (
 // Opens describes an access restriction of the Service's load balancer that its replacement, next, would not have. It
 // returns "" if there is none. A restriction that the Service's own settings remove does not count.
 func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string {
-	v := newView(desired, actual)
-	b := v.balancer
+	pl := newPlanner(desired, actual)
+	b := pl.balancer
 	switch {
 	case b == nil:
 		return ""
@@ -22,29 +22,29 @@ func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string
 		return "its VIP has the security groups " + strings.Join(b.VIPSecurityGroupIDs, ", ")
 	}
 	for _, l := range lists.Pointers(next.Listeners) {
-		if what := v.portOpens(l); what != "" {
+		if what := pl.lostListenerRestriction(l); what != "" {
 			return fmt.Sprintf("port %s %s", l.Key(), what)
 		}
 	}
 	return ""
 }
 
-func (v *view) portOpens(next *tree.Listener) string {
-	at := v.balancer.Listener(next.Key())
-	if at == nil || !v.usable(at) {
+func (pl *planner) lostListenerRestriction(next *tree.Listener) string {
+	existing := pl.balancer.Listener(next.Key())
+	if existing == nil || !pl.mayUseListener(existing) {
 		return ""
 	}
-	if disabled(at.Settings.AdminUp) || at.Pool != nil && disabled(at.Pool.Settings.AdminUp) {
+	if disabled(existing.Settings.AdminUp) || existing.Pool != nil && disabled(existing.Pool.Settings.AdminUp) {
 		return "is disabled"
 	}
-	if at.RequiresClientCertificate && next.Protocol == at.Protocol {
+	if existing.RequiresClientCertificate && next.Protocol == existing.Protocol {
 		return "requires a client certificate"
 	}
-	allowed := at.Settings.AllowedCIDRs
-	if want := v.desired.Balancer.Listener(next.Key()); want != nil && want.Settings.AllowedCIDRs != nil {
+	allowed := existing.Settings.AllowedCIDRs
+	if want := pl.desired.Balancer.Listener(next.Key()); want != nil && want.Settings.AllowedCIDRs != nil {
 		allowed = want.Settings.AllowedCIDRs
 	}
-	if clients := v.clients(allowed); covers(clients, v.clients(nil)) || covers(clients, v.clients(next.Settings.AllowedCIDRs)) {
+	if clients := pl.allowedPrefixes(allowed); covers(clients, pl.allowedPrefixes(nil)) || covers(clients, pl.allowedPrefixes(next.Settings.AllowedCIDRs)) {
 		return ""
 	}
 	return "allows only " + strings.Join(lists.Abridged(allowed, 3), ", ")

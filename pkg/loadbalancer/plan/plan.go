@@ -16,54 +16,54 @@ import (
 // Changes for which Check returns an error are skipped, and the rest of the plan remains valid. A field that is nil in
 // the desired or the actual state causes no change.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
-	v := newView(desired, actual)
-	return v.withCertificates(append(v.inherit(), v.steps()...))
+	pl := newPlanner(desired, actual)
+	return pl.withCertificates(append(pl.markInheritedFloatingIPs(), pl.steps()...))
 }
 
-func (v *view) steps() []step.Step {
+func (pl *planner) steps() []step.Step {
 	switch {
-	case v.desired.Gone:
-		return v.deleteService()
-	case v.unusable():
+	case pl.desired.Gone:
+		return pl.cleanupSteps()
+	case pl.cannotUseBalancer():
 		return nil
 	}
-	first := v.removeFromFormer(v.exposes)
-	last := v.removeFromFormer(func(b *tree.Balancer) bool { return !v.exposes(b) && !v.stillServes(b) })
-	var closing, opening []step.Step
-	if v.desired.FloatingIP == nil && !v.recreate() {
-		closing = v.planFloatingIP()
+	first := pl.removeFromPrevious(pl.exposesInternalService)
+	last := pl.removeFromPrevious(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPrevious(b) })
+	var removeFloatingIP, attachFloatingIP []step.Step
+	if pl.desired.FloatingIP == nil && !pl.shouldRecreate() {
+		removeFloatingIP = pl.planFloatingIP()
 	} else {
-		opening = v.planFloatingIP()
+		attachFloatingIP = pl.planFloatingIP()
 	}
-	if v.needsCreate() {
-		if v.desired.ReplacementListeners != nil {
-			v.desired.Balancer.Listeners = v.desired.ReplacementListeners
+	if pl.needsCreate() {
+		if pl.desired.ReplacementListeners != nil {
+			pl.desired.Balancer.Listeners = pl.desired.ReplacementListeners
 		}
-		return slices.Concat(first, closing, v.makeBalancer(), v.updateRules(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
+		return slices.Concat(first, removeFloatingIP, pl.createBalancer(), pl.updateRules(), attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
 	}
-	return slices.Concat(first, closing, v.failover(), v.changeBalancer(), v.updateAllowedCIDRs(), v.updateRules(),
-		v.ensureSecurityGroup(), v.ensureListeners(), v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
+	return slices.Concat(first, removeFloatingIP, pl.failover(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateRules(),
+		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)
 }
 
 // exposesInternalService reports whether the Service has become internal while its published address is still a
 // floating IP that is attached to b.
-func (v *view) exposes(b *tree.Balancer) bool {
-	return v.desired.FloatingIP == nil && slices.ContainsFunc(v.actual.FloatingIPs, func(f tree.FloatingIP) bool {
-		return f.PortID == b.Public().PortID && f.Address == v.desired.KnownAddress
+func (pl *planner) exposesInternalService(b *tree.Balancer) bool {
+	return pl.desired.FloatingIP == nil && slices.ContainsFunc(pl.actual.FloatingIPs, func(f tree.FloatingIP) bool {
+		return f.PortID == b.Public().PortID && f.Address == pl.desired.KnownAddress
 	})
 }
 
 // cannotUseBalancer reports whether the Service can neither use nor create a load balancer. That is the case if the
 // load balancer that it refers to does not exist, if a new one would take the address of another Service, or if the
 // load balancer needs a repair that this cluster may not perform.
-func (v *view) unusable() bool {
-	if v.balancer == nil {
-		return v.desired.Shared != "" || v.checkVIPs() != nil
+func (pl *planner) cannotUseBalancer() bool {
+	if pl.balancer == nil {
+		return pl.desired.Shared != "" || pl.checkVIPs() != nil
 	}
-	return v.broken()
+	return pl.needsExternalRepair()
 }
 
 // needsExternalRepair reports whether the load balancer is in ERROR or unresponsive, and not managed by this cluster.
-func (v *view) broken() bool {
-	return v.needsRepair() && !v.actual.Owned && !v.madeByCluster(v.balancer)
+func (pl *planner) needsExternalRepair() bool {
+	return pl.needsRepair() && !pl.actual.Owned && !pl.createdByCluster(pl.balancer)
 }

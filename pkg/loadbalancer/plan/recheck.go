@@ -61,17 +61,17 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 	actual := planned
 	actual.FloatingIPs = now.FloatingIPs
 	actual.Claims = now.Claims
-	fates := newView(desired, actual).addressActions()
+	actions := newPlanner(desired, actual).addressActions()
 	ip, _ := floatingIPOf(s)
-	a := fates.Find(ip)
+	a := actions.Find(ip)
 	if a == nil {
-		return step.Is[CreateFloatingIP](s) && fates.Create
+		return step.Is[CreateFloatingIP](s) && actions.Create
 	}
 	switch s.(type) {
 	case AttachFloatingIP:
 		return a.Action == address.Attach
 	case DetachFloatingIP:
-		return a.Action.GivesUp()
+		return a.Action.RemovesAddress()
 	case DeleteFloatingIP:
 		return a.Action == address.Release
 	case DescribeFloatingIP:

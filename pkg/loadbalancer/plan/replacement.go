@@ -20,20 +20,20 @@ func (s MoveFloatingIP) String() string {
 
 // Alone reports whether the Service owns the load balancer and shares it with no other Service.
 func Alone(desired tree.Desired, actual tree.Actual) bool {
-	return actual.Owned && len(newView(desired, actual).others) == 0
+	return actual.Owned && len(newPlanner(desired, actual).otherServices) == 0
 }
 
 // AtAddressesOf returns the desired load balancer with the VIP addresses of old, unless it specifies different VIPs.
 func AtAddressesOf(desired tree.Balancer, old *tree.Balancer) tree.Balancer {
-	desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
+	desired.VIP, desired.AdditionalVIPs = replacementVIPs(&desired, old)
 	return desired
 }
 
 // AvailableListeners returns the desired listeners whose ports are not taken by another Service.
 func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listener {
-	v := newView(desired, actual)
+	pl := newPlanner(desired, actual)
 	return slices.DeleteFunc(slices.Clone(desired.Balancer.Listeners), func(l tree.Listener) bool {
-		return v.balancer != nil && v.balancer.Listener(l.Key()) != nil && !v.usable(v.balancer.Listener(l.Key()))
+		return pl.balancer != nil && pl.balancer.Listener(l.Key()) != nil && !pl.mayUseListener(pl.balancer.Listener(l.Key()))
 	})
 }
 
@@ -41,24 +41,24 @@ func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listene
 // TLS or that the provider requires to be created separately. Prepare adds them later.
 func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
 	b := desired.Balancer
-	b.Listeners = lists.Filter(newView(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
+	b.Listeners = lists.Filter(newPlanner(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
 	return CreateLoadBalancer{Desired: b, Why: why}
 }
 
 // Prepare returns the steps that make actual.Balancer, a replacement load balancer, ready to serve the Service's
 // traffic. The steps remove nothing that the old load balancer needs.
 func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
-	v := newView(desired, actual)
-	steps := slices.Concat(v.updateAllowedCIDRs(), v.allowBalancer(), v.ensureListeners(), v.dropParts())
-	return slices.DeleteFunc(v.withCertificates(steps), step.Is[DeleteCertificate])
+	pl := newPlanner(desired, actual)
+	steps := slices.Concat(pl.updateAllowedCIDRs(), pl.allowTrafficToNodes(), pl.ensureListeners(), pl.deleteObsoleteChildren())
+	return slices.DeleteFunc(pl.withCertificates(steps), step.Is[DeleteCertificate])
 }
 
 // allowTrafficToNodes returns the steps that add the managed security group and its rules where they are missing.
-func (v *view) allowBalancer() (steps []step.Step) {
-	if group := v.managedGroups().keep; group != nil {
-		steps = v.createRules(group)
+func (pl *planner) allowTrafficToNodes() (steps []step.Step) {
+	if group := pl.managedGroups().keep; group != nil {
+		steps = pl.createRules(group)
 	}
-	return append(steps, v.ensureSecurityGroup()...)
+	return append(steps, pl.ensureSecurityGroup()...)
 }
 
 // ReplacementLacks is like Lacks, but checks actual.Balancer as the replacement of old. It ignores a missing listener
@@ -72,7 +72,7 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 		desired.Balancer.Listeners = wanted
 	}
 	sameSources := actual.Balancer.Provider == old.Provider && actual.Balancer.VIP.SubnetID == old.VIP.SubnetID
-	if !sameSources && len(newView(desired, actual).allowBalancer()) > 0 {
+	if !sameSources && len(newPlanner(desired, actual).allowTrafficToNodes()) > 0 {
 		return "the rules of the security group"
 	}
 	return Lacks(desired, actual)
@@ -83,7 +83,7 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 // these floating IPs to the Service.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
 	desired.Recreate, actual.Unresponsive = true, true
-	return newView(desired, actual).vacate()
+	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
 }
 
 // DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that one of its Services

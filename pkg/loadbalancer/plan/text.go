@@ -29,7 +29,7 @@ func (s CreateLoadBalancer) String() string {
 		text += " at " + b.VIP.Address
 	}
 	if len(listeners) > 0 {
-		text += ": " + list(listeners)
+		text += ": " + formatList(listeners)
 	}
 	if s.Why != "" {
 		text += " (" + s.Why + ")"
@@ -38,18 +38,18 @@ func (s CreateLoadBalancer) String() string {
 }
 
 func (s UpdateLoadBalancer) String() string {
-	return "change load balancer " + s.Label + why(s.Why)
+	return "change load balancer " + s.Label + reasonSuffix(s.Why)
 }
 
 func (s DeleteLoadBalancer) String() string {
 	if s.Cascade {
-		return "delete load balancer " + s.Label + " with its listeners, pools and members" + why(s.Why)
+		return "delete load balancer " + s.Label + " with its listeners, pools and members" + reasonSuffix(s.Why)
 	}
-	return "delete load balancer " + s.Label + why(s.Why)
+	return "delete load balancer " + s.Label + reasonSuffix(s.Why)
 }
 
 func (s FailoverLoadBalancer) String() string {
-	return "fail over load balancer " + s.Label + why(s.Why)
+	return "fail over load balancer " + s.Label + reasonSuffix(s.Why)
 }
 
 func (s CreateListener) String() string {
@@ -61,20 +61,22 @@ func (s CreateListener) String() string {
 }
 
 func (s UpdateListener) String() string {
-	return fmt.Sprintf("change listener %s%s", s.Key, why(s.Why))
+	return fmt.Sprintf("change listener %s%s", s.Key, reasonSuffix(s.Why))
 }
 
 func (s DeleteListener) String() string {
-	return fmt.Sprintf("delete listener %s%s", s.Key, why(s.Why))
+	return fmt.Sprintf("delete listener %s%s", s.Key, reasonSuffix(s.Why))
 }
 
 func (s CreatePool) String() string {
 	return fmt.Sprintf("create pool %s for %s on %s", s.Desired.Protocol, s.Key, s.Label)
 }
 
-func (s UpdatePool) String() string { return fmt.Sprintf("change pool %s%s", s.Pool, why(s.Why)) }
+func (s UpdatePool) String() string {
+	return fmt.Sprintf("change pool %s%s", s.Pool, reasonSuffix(s.Why))
+}
 
-func (s DeletePool) String() string { return "delete pool " + s.Name + why(s.Why) }
+func (s DeletePool) String() string { return "delete pool " + s.Name + reasonSuffix(s.Why) }
 
 func (s SetMembers) String() string {
 	changes := slices.Concat(prefixTargets("+", s.Added), prefixTargets("-", s.Removed), prefixTargets("~", s.Changed))
@@ -90,11 +92,11 @@ func (s CreateMonitor) String() string {
 }
 
 func (s UpdateMonitor) String() string {
-	return fmt.Sprintf("change monitor of pool %s%s", s.Pool, why(s.Why))
+	return fmt.Sprintf("change monitor of pool %s%s", s.Pool, reasonSuffix(s.Why))
 }
 
 func (s DeleteMonitor) String() string {
-	return fmt.Sprintf("delete monitor of pool %s%s", s.Pool, why(s.Why))
+	return fmt.Sprintf("delete monitor of pool %s%s", s.Pool, reasonSuffix(s.Why))
 }
 
 // String returns the key of the pool's listener, such as "TCP/80", or the pool's ID if it has no listener.
@@ -109,14 +111,14 @@ func prefixTargets(sign string, targets []tree.Target) []string {
 	return lists.Map(targets, func(t tree.Target) string { return sign + t.String() })
 }
 
-func why(reason string) string {
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}
 	return ": " + reason
 }
 
-func list(items []string) string { return strings.Join(lists.Abridged(items, maxListed), ", ") }
+func formatList(items []string) string { return strings.Join(lists.Abridged(items, maxListed), ", ") }
 
 // Describe returns a one-line summary of the first five steps.
 func Describe(steps []step.Step) string {
@@ -141,31 +143,33 @@ func (s CreateFloatingIP) String() string {
 func (s AttachFloatingIP) String() string { return "attach floating IP " + s.Address + " to the VIP" }
 
 func (s DetachFloatingIP) String() string {
-	return "detach floating IP " + s.Address + why(s.Why)
+	return "detach floating IP " + s.Address + reasonSuffix(s.Why)
 }
 
 func (s DescribeFloatingIP) String() string {
 	return "mark floating IP " + s.Address + " as " + strconv.Quote(text.Short(s.Description))
 }
 
-func (s DeleteFloatingIP) String() string { return "delete floating IP " + s.Address + why(s.Why) }
+func (s DeleteFloatingIP) String() string {
+	return "delete floating IP " + s.Address + reasonSuffix(s.Why)
+}
 
 func (s CreateSecurityGroup) String() string { return "create security group " + s.Name }
 
 func (s CreateRules) String() string {
-	return fmt.Sprintf("add %s to %s: %s", step.Count(len(s.Rules), "rule"), s.Group, list(lists.Map(s.Rules, rule)))
+	return fmt.Sprintf("add %s to %s: %s", step.Count(len(s.Rules), "rule"), s.Group, formatList(lists.Map(s.Rules, formatRule)))
 }
 
-func (s DeleteRule) String() string { return "delete rule " + rule(s.Rule) }
+func (s DeleteRule) String() string { return "delete rule " + formatRule(s.Rule) }
 
 func (s SetPortGroups) String() string {
 	switch {
 	case s.Add == nil:
-		return fmt.Sprintf("remove security group %s from port %s", list(s.Remove), s.PortID)
+		return fmt.Sprintf("remove security group %s from port %s", formatList(s.Remove), s.PortID)
 	case len(s.Remove) == 0:
 		return fmt.Sprintf("add %s to port %s", s.Add, s.PortID)
 	default:
-		return fmt.Sprintf("add %s to port %s in place of %s", s.Add, s.PortID, list(s.Remove))
+		return fmt.Sprintf("add %s to port %s in place of %s", s.Add, s.PortID, formatList(s.Remove))
 	}
 }
 
@@ -184,7 +188,7 @@ func (r GroupRef) String() string {
 }
 
 // formatRule returns a text such as "ingress IPv4 tcp/30080 from 10.0.0.0/24".
-func rule(r tree.RuleMatch) string {
+func formatRule(r tree.RuleMatch) string {
 	text := r.Direction + " " + r.EtherType + " " + cmp.Or(r.Protocol, "any protocol")
 	switch {
 	case r.PortMin != 0 && r.PortMin == r.PortMax:

@@ -26,7 +26,7 @@ func anyUnready(all []*discovery.EndpointSlice) bool {
 
 // markGatedPodsReady returns copies of the EndpointSlices in which pods that wait only for the readiness gate are ready.
 // The members then need no update when the gate opens.
-func amend(all []*discovery.EndpointSlice, find func(name string) *pod) []*discovery.EndpointSlice {
+func markGatedPodsReady(all []*discovery.EndpointSlice, find func(name string) *pod) []*discovery.EndpointSlice {
 	var amended []*discovery.EndpointSlice
 	for _, original := range all {
 		slice := *original
@@ -35,7 +35,7 @@ func amend(all []*discovery.EndpointSlice, find func(name string) *pod) []*disco
 			if !unready(e) {
 				continue
 			}
-			if p := find(e.TargetRef.Name); p != nil && p.serves() && slices.Contains(p.addresses, e.Addresses[0]) {
+			if p := find(e.TargetRef.Name); p != nil && p.shouldBeMember() && slices.Contains(p.addresses, e.Addresses[0]) {
 				slice.Endpoints[i].Conditions.Ready, slice.Endpoints[i].Conditions.Serving = new(true), new(true)
 			}
 		}
@@ -51,7 +51,7 @@ func WithGatedPodsReady(ctx context.Context, client kubernetes.Interface, servic
 	if err != nil || len(pods) == 0 {
 		return all, err
 	}
-	return amend(all, func(name string) *pod { return pods[name] }), nil
+	return markGatedPodsReady(all, func(name string) *pod { return pods[name] }), nil
 }
 
 // readPods returns the Service's pods by name. It returns nil without an API call if no endpoint is unready.
@@ -82,7 +82,7 @@ func Waiting(ctx context.Context, client kubernetes.Interface, service *v1.Servi
 	pods, err := readPods(ctx, client, service, all)
 	var found []WaitingPod
 	for _, p := range pods {
-		if p.waits() {
+		if p.waitsForGate() {
 			found = append(found, WaitingPod{p.Name, p.since})
 		}
 	}

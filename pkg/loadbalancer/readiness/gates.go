@@ -51,7 +51,7 @@ const (
 	// maxChecks bounds how many load balancers are read at the same time.
 	maxChecks = 8
 	// waitingIndex is the name of the informer index that lists, by namespace, the pods that wait for the gate.
-	waiting = "waiting"
+	waitingIndex = "waiting"
 )
 
 // Options configure Gates.
@@ -97,29 +97,29 @@ type membership struct {
 	// firstObserved is when this process first observed the pod as a member. After a restart the wait begins again, so a
 	// gate never opens too early.
 	// stableSince is when memberIDs, the IDs of all members of the load balancer, last changed.
-	first, since time.Time
-	others       string
-	joined       bool
+	firstObserved, stableSince time.Time
+	memberIDs                  string
+	joined                     bool
 }
 
 // New returns a Gates controller. It makes no API calls.
 func New(o Options) *Gates {
 	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{}}
 	g.start = sync.OnceFunc(func() { close(g.started) })
-	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waiting: func(object any) ([]string, error) {
-		if p, ok := object.(*pod); ok && p.waits() {
+	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waitingIndex: func(object any) ([]string, error) {
+		if p, ok := object.(*pod); ok && p.waitsForGate() {
 			return []string{p.Namespace}, nil
 		}
 		return nil, nil
 	}})
 	_, errHandler := g.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(is any) { g.podChanged(nil, is) },
+		AddFunc:    func(cur any) { g.podChanged(nil, cur) },
 		UpdateFunc: g.podChanged,
-		DeleteFunc: func(was any) {
-			if gone, ok := was.(cache.DeletedFinalStateUnknown); ok {
-				was = gone.Obj
+		DeleteFunc: func(old any) {
+			if gone, ok := old.(cache.DeletedFinalStateUnknown); ok {
+				old = gone.Obj
 			}
-			g.podChanged(was, nil)
+			g.podChanged(old, nil)
 		},
 	})
 	errTransform := g.informer.SetTransform(func(object any) (any, error) {
@@ -141,10 +141,10 @@ func New(o Options) *Gates {
 func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 	g.start()
 	all, err := g.options.Endpoints(ctx, service)
-	if err != nil || !anyUnready(all) || !g.synced(ctx) {
+	if err != nil || !anyUnready(all) || !g.waitForCacheSync(ctx) {
 		return all, err
 	}
-	return amend(all, func(name string) *pod {
+	return markGatedPodsReady(all, func(name string) *pod {
 		object, _, _ := g.informer.GetIndexer().GetByKey(service.Namespace + "/" + name)
 		p, _ := object.(*pod)
 		return p
@@ -153,7 +153,7 @@ func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discover
 
 // waitForCacheSync waits for the initial list of pods. It returns false if the list fails or times out. Pods with the
 // gate then stay unready, as in their EndpointSlices.
-func (g *Gates) synced(ctx context.Context) bool {
+func (g *Gates) waitForCacheSync(ctx context.Context) bool {
 	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, syncTimeout, true, func(context.Context) (bool, error) {
 		return g.informer.HasSynced() || g.watchFailed.Load(), nil
 	})
@@ -162,36 +162,36 @@ func (g *Gates) synced(ctx context.Context) bool {
 
 // podChanged triggers an update of the members of a pod's Services.
 func (g *Gates) podChanged(before, after any) {
-	was, _ := before.(*pod)
-	is, _ := after.(*pod)
+	old, _ := before.(*pod)
+	cur, _ := after.(*pod)
 	switch {
-	case was == nil:
-		was = &pod{}
-	case is == nil:
-		is = &pod{ObjectMeta: was.ObjectMeta}
+	case old == nil:
+		old = &pod{}
+	case cur == nil:
+		cur = &pod{ObjectMeta: old.ObjectMeta}
 	// The pod was recreated with the same name, as in a StatefulSet.
-	case was.UID != is.UID:
-		g.podChanged(was, nil)
-		was = &pod{}
+	case old.UID != cur.UID:
+		g.podChanged(old, nil)
+		old = &pod{}
 	}
-	if was.waits() && !is.waits() {
+	if old.waitsForGate() && !cur.waitsForGate() {
 		g.mu.Lock()
-		delete(g.members, was.UID)
+		delete(g.members, old.UID)
 		g.mu.Unlock()
 		// Trigger a check, so that the metric of waiting pods is updated.
-		g.checks.Add(is.Namespace + "/")
+		g.checks.Add(cur.Namespace + "/")
 	}
-	if was.complete == is.complete || is.ready {
+	if old.readyIgnoringGate == cur.readyIgnoringGate || cur.ready {
 		// Either nothing relevant changed, or the pod is ready and the EndpointSlice change triggers the update.
 		return
 	}
-	services := lists.Filter(g.options.Services(), is.selectedBy)
+	services := lists.Filter(g.options.Services(), cur.selectedBy)
 	for _, service := range services {
 		g.options.Changed(service.Namespace, service.Name)
 		g.checks.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
 	}
-	if len(services) == 0 && is.waits() {
-		g.checks.AddAfter(is.Namespace+"/", serviceGracePeriod)
+	if len(services) == 0 && cur.waitsForGate() {
+		g.checks.AddAfter(cur.Namespace+"/", serviceGracePeriod)
 	}
 }
 
@@ -207,15 +207,15 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	if delete(g.failures, key); err != nil {
 		g.failures[key] = err.Error()
 	}
-	if len(g.waiting(namespace)) > 0 {
+	if len(g.waitingPods(namespace)) > 0 {
 		g.checks.Add(key)
 	}
 }
 
 // waitingPods returns the pods in a namespace that wait only for the readiness gate.
-func (g *Gates) waiting(namespace string) []*pod {
+func (g *Gates) waitingPods(namespace string) []*pod {
 	// ByIndex fails only for an unknown index.
-	objects, _ := g.informer.GetIndexer().ByIndex(waiting, namespace)
+	objects, _ := g.informer.GetIndexer().ByIndex(waitingIndex, namespace)
 	pods := make([]*pod, 0, len(objects))
 	for _, object := range objects {
 		if p, ok := object.(*pod); ok {
@@ -242,7 +242,7 @@ func (g *Gates) Run(ctx context.Context) {
 		workers.Go(func() {
 			for key, stop := g.checks.Get(); !stop && ctx.Err() == nil; key, stop = g.checks.Get() {
 				g.check(ctx, key)
-				g.count()
+				g.updateWaitingMetric()
 				g.checks.Done(key)
 			}
 		})
@@ -255,29 +255,29 @@ func (g *Gates) Run(ctx context.Context) {
 // that has joined the load balancers of all its Services.
 func (g *Gates) check(ctx context.Context, key string) {
 	namespace, name, _ := strings.Cut(key, "/")
-	pods := g.waiting(namespace)
+	pods := g.waitingPods(namespace)
 	if len(pods) == 0 {
 		return
 	}
 	services := lists.Filter(g.options.Services(), func(s *v1.Service) bool { return s.Namespace == namespace })
-	var late []*pod
+	var stillWaiting []*pod
 	if at := slices.IndexFunc(services, func(s *v1.Service) bool { return s.Name == name }); at >= 0 {
-		late = g.checkMembers(ctx, services[at], lists.Filter(pods, func(p *pod) bool { return p.selectedBy(services[at]) }))
+		stillWaiting = g.checkMembers(ctx, services[at], lists.Filter(pods, func(p *pod) bool { return p.selectedBy(services[at]) }))
 	}
 	for _, p := range pods {
 		switch wanted := lists.Filter(services, p.selectedBy); {
-		case slices.Contains(late, p):
+		case slices.Contains(stillWaiting, p):
 		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
 			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
 		case len(wanted) == 0:
-			g.open(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
-		case g.hasAll(p, wanted):
-			g.open(ctx, p, wanted[0], "Member", "The pod is a member of the load balancers of its Services")
+			g.openGate(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
+		case g.hasJoinedAll(p, wanted):
+			g.openGate(ctx, p, wanted[0], "Member", "The pod is a member of the load balancers of its Services")
 		}
 	}
 }
 
-func (g *Gates) hasAll(p *pod, services []*v1.Service) bool {
+func (g *Gates) hasJoinedAll(p *pod, services []*v1.Service) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.members[p.UID][s.UID].joined })
@@ -298,37 +298,37 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 	}
 	ports := spec.PodPorts(spec.Input{Service: service, Config: g.options.Config, Endpoints: endpoints})
 	ids := lists.Map(slices.Concat(slices.Collect(maps.Values(pools))...), func(m tree.Member) string { return m.ID })
-	others := strings.Join(lists.Unique(ids), " ")
-	var late []*pod
+	memberIDs := strings.Join(lists.Unique(ids), " ")
+	var stillWaiting []*pod
 	worst, pause, overdue := joined, recheckInterval, false
 	for _, p := range pods {
-		found, age := missing, time.Duration(0)
+		state, age := missing, time.Duration(0)
 		if err == nil {
-			found, age = g.observe(p, service, ports, pools, others)
+			state, age = g.observe(p, service, ports, pools, memberIDs)
 		}
 		switch {
-		case found == joined:
+		case state == joined:
 			continue
-		case found == unproven:
-			pause = min(pause, proofTime(ports)-age)
-		case found < missing && age < 2*monitorTimeout:
+		case state == onlineUnconfirmed:
+			pause = min(pause, confirmationDelay(ports)-age)
+		case state < missing && age < 2*monitorTimeout:
 			pause = min(pause, monitorPollInterval)
 		}
-		late, worst = append(late, p), max(worst, found)
-		overdue = overdue || found >= failing && time.Since(p.since) >= waitingEventDelay
+		stillWaiting, worst = append(stillWaiting, p), max(worst, state)
+		overdue = overdue || state >= failing && time.Since(p.since) >= waitingEventDelay
 	}
-	if len(late) > 0 {
+	if len(stillWaiting) > 0 {
 		g.checks.AddAfter(service.Namespace+"/"+service.Name, pause)
 	}
 	if overdue {
-		g.recordWaiting(service, late, worst, err)
+		g.recordWaiting(service, stillWaiting, worst, err)
 	}
-	return late
+	return stillWaiting
 }
 
 // observe records and returns the state of a pod in a Service's load balancer. It also returns how long health checks
 // have had to evaluate the pod.
-func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, others string) (verdict, time.Duration) {
+func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.members[p.UID] == nil {
@@ -336,26 +336,26 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	}
 	m, known := g.members[p.UID][service.UID]
 	if !known {
-		m.first, m.since = time.Now(), time.Now()
+		m.firstObserved, m.stableSince = time.Now(), time.Now()
 	}
 	// Restart the wait when the members change. Each change reloads HAProxy, which then counts a server as up again if
 	// its first health check had not finished.
-	if m.others != others && !m.joined && time.Since(m.first) < maxReloadWait {
-		m.since, m.others = time.Now(), others
+	if m.memberIDs != memberIDs && !m.joined && time.Since(m.firstObserved) < maxReloadWait {
+		m.stableSince, m.memberIDs = time.Now(), memberIDs
 	}
-	age := time.Since(m.since)
-	found := evaluateMembers(p.Name, ports, pools, age)
-	if found == missing {
+	age := time.Since(m.stableSince)
+	state := evaluateMembers(p.Name, ports, pools, age)
+	if state == missing {
 		delete(g.members[p.UID], service.UID)
 	} else {
-		m.joined = found == joined
+		m.joined = state == joined
 		g.members[p.UID][service.UID] = m
 	}
-	return found, age
+	return state, age
 }
 
 // recordWaiting records an event on a Service whose pods have waited a long time.
-func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, err error) {
+func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst memberState, err error) {
 	g.mu.Lock()
 	reason := g.failures[service.Namespace+"/"+service.Name]
 	g.mu.Unlock()
@@ -370,7 +370,7 @@ func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, e
 
 // openGate sets the pod's readiness gate condition to True. A failure is reported as an event on service, which is nil if
 // no Service selects the pod.
-func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, message string) {
+func (g *Gates) openGate(ctx context.Context, p *pod, service *v1.Service, reason, message string) {
 	// Marshaling these plain values cannot fail.
 	patch, _ := json.Marshal(map[string]any{
 		// The UID makes the patch fail on a new pod with the same name.
@@ -400,13 +400,13 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 }
 
 // updateWaitingMetric sets the gauge of pods that wait for the readiness gate.
-func (g *Gates) count() {
+func (g *Gates) updateWaitingMetric() {
 	// The lock prevents another worker from overwriting the gauge with an older count.
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := 0
-	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waiting) {
-		all += len(g.waiting(namespace))
+	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waitingIndex) {
+		all += len(g.waitingPods(namespace))
 	}
 	signals.SetWaitingPods(all)
 }

@@ -218,7 +218,7 @@ func TestGate_ReplacedPod(t *testing.T) {
 		c.addPod()
 		old := &pod{}
 		old.Namespace, old.Name, old.UID = "shop", "web-a", "uid-of-the-old-pod"
-		c.gates.open(t.Context(), old, web("web"), "Member", "it is a member")
+		c.gates.openGate(t.Context(), old, web("web"), "Member", "it is a member")
 		c.want("the old pod was a member", 0, "")
 		if len(c.events.Events) > 0 {
 			c.t.Errorf("got the event %q", <-c.events.Events)

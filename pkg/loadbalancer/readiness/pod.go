@@ -31,8 +31,8 @@ type pod struct {
 	addresses []string
 	// readyIgnoringGate is true if the pod meets all readiness conditions other than Gate. since is when its containers
 	// became ready.
-	complete bool
-	since    time.Time
+	readyIgnoringGate bool
+	since             time.Time
 	// openedAt is when the gate was opened, zero while it is closed; ready is the readiness that the kubelet reports.
 	openedAt time.Time
 	ready    bool
@@ -40,25 +40,25 @@ type pod struct {
 
 // newPod converts a v1.Pod to its cached form.
 func newPod(p *v1.Pod) *pod {
-	few := &pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion}}
+	cached := &pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion}}
 	if !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool { return g.ConditionType == Gate }) {
-		return few
+		return cached
 	}
-	few.Labels = p.Labels
-	few.addresses = lists.Map(p.Status.PodIPs, func(ip v1.PodIP) string { return ip.IP })
+	cached.Labels = p.Labels
+	cached.addresses = lists.Map(p.Status.PodIPs, func(ip v1.PodIP) string { return ip.IP })
 	if c := conditionOf(p, Gate); c.Status == v1.ConditionTrue {
-		few.openedAt = cmp.Or(c.LastTransitionTime.Time, time.Unix(0, 0))
+		cached.openedAt = cmp.Or(c.LastTransitionTime.Time, time.Unix(0, 0))
 	}
 	containers, ready := conditionOf(p, v1.ContainersReady), conditionOf(p, v1.PodReady)
 	if p.DeletionTimestamp != nil || ready.Type == "" || containers.Status != v1.ConditionTrue {
-		return few
+		return cached
 	}
-	few.since = containers.LastTransitionTime.Time
-	few.ready = ready.Status == v1.ConditionTrue
-	few.complete = few.ready || ready.Reason == gatesNotReady && !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool {
+	cached.since = containers.LastTransitionTime.Time
+	cached.ready = ready.Status == v1.ConditionTrue
+	cached.readyIgnoringGate = cached.ready || ready.Reason == gatesNotReady && !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool {
 		return g.ConditionType != Gate && conditionOf(p, g.ConditionType).Status != v1.ConditionTrue
 	})
-	return few
+	return cached
 }
 
 // conditionOf returns a condition of the pod, or the zero value.
@@ -67,12 +67,12 @@ func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
 }
 
 // waitsForGate reports whether the closed readiness gate is all that keeps the pod from being ready.
-func (p *pod) waits() bool { return p.complete && p.openedAt.IsZero() }
+func (p *pod) waitsForGate() bool { return p.readyIgnoringGate && p.openedAt.IsZero() }
 
 // shouldBeMember reports whether the pod should be a member although its EndpointSlices list it as unready. That is the
 // case if it waits only for the gate, or if the gate is open and the EndpointSlices have not caught up.
-func (p *pod) serves() bool {
-	return p.complete && (p.ready || p.openedAt.IsZero() || time.Since(p.openedAt) < kubeletTimeout)
+func (p *pod) shouldBeMember() bool {
+	return p.readyIgnoringGate && (p.ready || p.openedAt.IsZero() || time.Since(p.openedAt) < kubeletTimeout)
 }
 
 // selectedBy reports whether the Service selects the pod.

@@ -52,8 +52,8 @@ func TestPodServes(t *testing.T) {
 		"it is ready":                            {gatedPod("a", v1.PodCondition{Status: v1.ConditionTrue}, opened(time.Hour)), true, false},
 		"its node is lost":                       {gatedPod("a", v1.PodCondition{Status: v1.ConditionFalse}, opened(time.Hour)), false, false},
 	} {
-		if p := newPod(tc.pod); p.serves() != tc.serves || p.waits() != tc.waits {
-			t.Errorf("%s: got that it serves: %t, waits: %t; want %t, %t", name, p.serves(), p.waits(), tc.serves, tc.waits)
+		if p := newPod(tc.pod); p.shouldBeMember() != tc.serves || p.waitsForGate() != tc.waits {
+			t.Errorf("%s: got that it serves: %t, waits: %t; want %t, %t", name, p.shouldBeMember(), p.waitsForGate(), tc.serves, tc.waits)
 		}
 	}
 }

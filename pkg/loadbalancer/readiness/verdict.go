@@ -12,20 +12,20 @@ import (
 const (
 	// heartbeatInterval is how long an amphora may take to report a health check result to Octavia.
 	// Source: octavia/common/config.py, heartbeat_interval.
-	heartbeat = 10 * time.Second
+	heartbeatInterval = 10 * time.Second
 	// monitorTimeout is how long a pod waits if the health monitor has no result or fails for all members. The wait is
 	// longer if the monitor needs more time to detect a failure.
 	monitorTimeout = time.Minute
 )
 
 // memberState is the state of a pod in a load balancer. Higher values are further from ready.
-type verdict int
+type memberState int
 
 const (
-	joined verdict = iota
+	joined memberState = iota
 	// onlineUnconfirmed means that the member is ONLINE, but too new for that to be reliable: every new member is ONLINE
 	// until its health checks fail.
-	unproven
+	onlineUnconfirmed
 	// unchecked means that the health monitor has no result for the member yet.
 	unchecked
 	// failing means that the member fails its health checks, and either is new or other members pass.
@@ -33,7 +33,7 @@ const (
 	missing
 )
 
-func (v verdict) String() string {
+func (v memberState) String() string {
 	return [...]string{
 		"it is a member",
 		"it is a new member, and Octavia's health checks have no reliable result yet",
@@ -45,12 +45,12 @@ func (v verdict) String() string {
 
 // confirmationDelay returns how long a new member must exist before ONLINE proves that it passes the health checks of all
 // these ports.
-func proofTime(ports []spec.PodPort) time.Duration {
+func confirmationDelay(ports []spec.PodPort) time.Duration {
 	var longest time.Duration
 	for _, port := range ports {
 		longest = max(longest, port.Detection)
 	}
-	return longest + heartbeat
+	return longest + heartbeatInterval
 }
 
 // evaluateMembers returns the state of a waiting pod in a load balancer. pools holds the members by pool ID, and is nil
@@ -63,30 +63,30 @@ func proofTime(ports []spec.PodPort) time.Duration {
 //	joined             otherwise
 //
 // A health monitor that fails for all members, or never has a result, therefore blocks a pod only until the timeout.
-func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.Member, age time.Duration) verdict {
+func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.Member, age time.Duration) memberState {
 	ports = slices.DeleteFunc(slices.Clone(ports), func(port spec.PodPort) bool { return len(port.Targets[pod]) == 0 })
 	if len(ports) == 0 || pools == nil {
 		return missing
 	}
 	worst := joined
 	// Match each pool only once, because ports with the same target have separate pools.
-	free := maps.Clone(pools)
+	unmatched := maps.Clone(pools)
 	// Ports that need a TLS Secret are matched last, because they may not have a pool yet.
 	for _, needsSecret := range []bool{false, true} {
 		for _, port := range ports {
 			if port.NeedsSecret != needsSecret {
 				continue
 			}
-			switch id, at := findMember(free, port.Targets[pod]); {
+			switch id, at := findMember(unmatched, port.Targets[pod]); {
 			case at >= 0:
-				worst = max(worst, health(free[id], at, age, proofTime(ports)))
-				delete(free, id)
-			case !needsSecret || hasPool(free, port):
+				worst = max(worst, evaluateHealth(unmatched[id], at, age, confirmationDelay(ports)))
+				delete(unmatched, id)
+			case !needsSecret || hasPool(unmatched, port):
 				return missing
 			}
 		}
 	}
-	if len(pools) > 0 && len(free) == len(pools) {
+	if len(pools) > 0 && len(unmatched) == len(pools) {
 		return missing
 	}
 	return worst
@@ -118,14 +118,14 @@ func hasPool(pools map[string][]tree.Member, port spec.PodPort) bool {
 }
 
 // evaluateHealth returns the state of members[at] according to its operating status.
-func health(members []tree.Member, at int, age, proof time.Duration) verdict {
-	patient := age < max(monitorTimeout, proof)
+func evaluateHealth(members []tree.Member, at int, age, confirmAfter time.Duration) memberState {
+	withinTimeout := age < max(monitorTimeout, confirmAfter)
 	switch status := members[at].Operating; {
-	case status == tree.Online && age < proof:
-		return unproven
-	case status == tree.Offline && patient:
+	case status == tree.Online && age < confirmAfter:
+		return onlineUnconfirmed
+	case status == tree.Offline && withinTimeout:
 		return unchecked
-	case status == tree.Unhealthy && (patient || slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == tree.Online })):
+	case status == tree.Unhealthy && (withinTimeout || slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == tree.Online })):
 		return failing
 	default:
 		return joined

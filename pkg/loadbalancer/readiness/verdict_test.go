@@ -23,7 +23,7 @@ func TestJudge(t *testing.T) {
 		waited time.Duration
 		// secret is the number of ports, from the first, that need a Secret.
 		secret int
-		want   verdict
+		want   memberState
 	}{
 		"a member":                             {ports: one, pools: map[string][]tree.Member{"a": {member("10.244.0.2", 8080, tree.NoMonitor)}}, want: joined},
 		"no load balancer":                     {ports: one, waited: time.Hour, want: missing},
@@ -37,7 +37,7 @@ func TestJudge(t *testing.T) {
 		"one IP family of two":                 {ports: [][]tree.Target{{{Address: "fd00::2", Port: 8080}, one[0][0]}}, pools: map[string][]tree.Member{"a": {member("10.244.0.2", 8080, tree.Online)}}, waited: time.Minute, want: joined},
 		"two ports, one pool":                  {ports: [][]tree.Target{one[0], one[0]}, pools: map[string][]tree.Member{"a": {member("10.244.0.2", 8080, tree.Online)}}, want: missing},
 		"two ports with the same pods":         {ports: [][]tree.Target{one[0], one[0]}, pools: map[string][]tree.Member{"a": {member("10.244.0.2", 8080, tree.Online)}, "b": {member("10.244.0.2", 8080, tree.Online)}}, waited: time.Minute, want: joined},
-		"ONLINE before its checks":             {ports: one, pools: map[string][]tree.Member{"a": {member("10.244.0.2", 8080, tree.Online)}}, waited: 27 * time.Second, want: unproven},
+		"ONLINE before its checks":             {ports: one, pools: map[string][]tree.Member{"a": {member("10.244.0.2", 8080, tree.Online)}}, waited: 27 * time.Second, want: onlineUnconfirmed},
 		"a port without a certificate":         {ports: two, secret: 1, pools: map[string][]tree.Member{"a": {ours, old}}, want: joined},
 		"and a pool of another Service":        {ports: two, secret: 1, pools: map[string][]tree.Member{"a": {ours}, "b": {foreign}}, want: joined},
 		"the only port has none":               {ports: one, secret: 1, pools: map[string][]tree.Member{}, want: joined},

@@ -22,7 +22,7 @@ type Adoptions struct {
 	current string
 	waiting []string
 	// pausedBy is the ID of the load balancer that caused the pause. It is exempt from the pause itself.
-	suspect     string
+	pausedBy    string
 	pausedUntil time.Time
 }
 
@@ -30,7 +30,7 @@ type Adoptions struct {
 func (a *Adoptions) Begin(service, balancerID string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if time.Now().Before(a.pausedUntil) && balancerID != a.suspect {
+	if time.Now().Before(a.pausedUntil) && balancerID != a.pausedBy {
 		return false
 	}
 	if a.current == "" {
@@ -58,14 +58,14 @@ func (a *Adoptions) End() (next string) {
 func (a *Adoptions) Pause(balancerID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.suspect, a.pausedUntil = balancerID, time.Now().Add(adoptionPause)
+	a.pausedBy, a.pausedUntil = balancerID, time.Now().Add(adoptionPause)
 }
 
 // Resume ends the pause if this load balancer caused it. Call it when the load balancer turns out to be ACTIVE.
 func (a *Adoptions) Resume(balancerID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.suspect == balancerID {
-		a.suspect, a.pausedUntil = "", time.Time{}
+	if a.pausedBy == balancerID {
+		a.pausedBy, a.pausedUntil = "", time.Time{}
 	}
 }

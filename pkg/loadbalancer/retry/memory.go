@@ -48,20 +48,20 @@ func ScheduleOf(err error) Schedule {
 // Memory records the failed requests of one Service and their backoff. The zero value is ready to use. It is not safe for
 // concurrent use.
 type Memory struct {
-	holds  map[string]*hold
-	parts  partWatch
-	resets map[tree.Key]resets
+	backoffs       map[string]*requestBackoff
+	childResources childResourceWatch
+	resets         map[tree.Key]tlsResets
 	// repair is the backoff for repairs of the load balancer. failedSince is when it was first observed in ERROR.
 	repair      backoff.Entry
 	failedSince time.Time
 }
 
 // requestBackoff is the backoff state of one failed request.
-type hold struct {
+type requestBackoff struct {
 	backoff.Entry
 	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile is true if the current
 	// reconcile has sent or checked the request, so that End keeps the entry.
-	current, asked bool
+	failedThisReconcile, neededThisReconcile bool
 }
 
 // Key returns the backoff key of a step. It ignores fields that only describe the step to users, and the listeners and
@@ -83,24 +83,24 @@ func Key(s step.Step) string {
 
 // Hold records that the request with this key has failed, and starts or extends its backoff according to the schedule.
 func (m *Memory) Hold(key string, err error, schedule Schedule) {
-	if m.holds == nil {
-		m.holds = map[string]*hold{}
+	if m.backoffs == nil {
+		m.backoffs = map[string]*requestBackoff{}
 	}
-	if m.holds[key] == nil {
-		m.holds[key] = &hold{}
+	if m.backoffs[key] == nil {
+		m.backoffs[key] = &requestBackoff{}
 	}
-	h := m.holds[key]
-	h.current, h.asked = true, true
+	h := m.backoffs[key]
+	h.failedThisReconcile, h.neededThisReconcile = true, true
 	h.Fail(err, backoff.Delay(schedule.First, schedule.Limit, h.Count))
 }
 
 // Held returns the last error of a request that is still backing off, or nil if the request may be sent.
 func (m *Memory) Held(key string) error {
-	h := m.holds[key]
+	h := m.backoffs[key]
 	if h == nil {
 		return nil
 	}
-	if h.asked = true; h.current || h.Wait() > 0 {
+	if h.neededThisReconcile = true; h.failedThisReconcile || h.Wait() > 0 {
 		return h.Err
 	}
 	return nil
@@ -108,7 +108,7 @@ func (m *Memory) Held(key string) error {
 
 // StepHeld returns the last error of a step that is still backing off, or nil if the step may run.
 func (m *Memory) StepHeld(s step.Step) error {
-	if len(m.holds) == 0 {
+	if len(m.backoffs) == 0 {
 		return nil
 	}
 	return m.Held(Key(s))
@@ -116,7 +116,7 @@ func (m *Memory) StepHeld(s step.Step) error {
 
 // Failures returns how often a request has failed, and its last error.
 func (m *Memory) Failures(key string) (int, error) {
-	if h := m.holds[key]; h != nil {
+	if h := m.backoffs[key]; h != nil {
 		return h.Count, h.Err
 	}
 	return 0, nil
@@ -124,19 +124,19 @@ func (m *Memory) Failures(key string) (int, error) {
 
 // Release clears the backoff of all requests whose last error matches.
 func (m *Memory) Release(matches func(error) bool) {
-	maps.DeleteFunc(m.holds, func(_ string, h *hold) bool { return matches(h.Err) })
+	maps.DeleteFunc(m.backoffs, func(_ string, h *requestBackoff) bool { return matches(h.Err) })
 }
 
 // End is called at the end of a reconcile. It returns the time until the earliest backoff expires, or 0 if there is none.
 // If planned is true, the reconcile has computed its steps, and End drops the requests that were no longer needed.
 func (m *Memory) End(planned bool) (next time.Duration) {
-	for key, h := range m.holds {
-		if planned && !h.asked {
-			delete(m.holds, key)
+	for key, h := range m.backoffs {
+		if planned && !h.neededThisReconcile {
+			delete(m.backoffs, key)
 		} else if wait := h.Wait(); wait > 0 && (next == 0 || wait < next) {
 			next = wait
 		}
-		h.current, h.asked = false, false
+		h.failedThisReconcile, h.neededThisReconcile = false, false
 	}
 	return next
 }

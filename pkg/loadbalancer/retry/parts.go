@@ -13,11 +13,11 @@ import (
 // It cannot be shorter, because the ovn provider reports a load balancer as ACTIVE while its child resources still wait
 // in the driver's queue (ovn_octavia_provider/helper.py, request_handler). On a busy cloud they wait for more than a
 // minute. A resource that is deleted while it is queued is still created in OVN, and leaks.
-const partLimit = 2 * time.Minute
+const childResourceTimeout = 2 * time.Minute
 
 // childResourceWatch records since when each child resource has been PENDING or in ERROR, and the TLS settings with which
 // all listeners were last ACTIVE.
-type partWatch struct {
+type childResourceWatch struct {
 	since   map[tree.Part]time.Time
 	goodTLS string
 }
@@ -45,18 +45,18 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 	}
 	since, unsettled := map[tree.Part]time.Time{}, b.Unsettled()
 	// Fewer unfinished resources than last time mean that the provider driver is working through its queue.
-	progress := len(unsettled) < len(m.parts.since)
+	progress := len(unsettled) < len(m.childResources.since)
 	for _, part := range unsettled {
 		failed := part.Provisioning == tree.Failed
-		if since[part] = m.parts.since[part]; since[part].IsZero() || progress && !failed {
+		if since[part] = m.childResources.since[part]; since[part].IsZero() || progress && !failed {
 			since[part] = time.Now()
 		}
 		age := time.Since(since[part])
 		p.Failed = p.Failed || failed
 		switch {
-		case age < partLimit && !failed:
+		case age < childResourceTimeout && !failed:
 			p.Pending = max(p.Pending, age+time.Nanosecond)
-		case age < partLimit:
+		case age < childResourceTimeout:
 		case failed:
 			p.Suspect = b.Provider != tree.OVN
 		case part.Provisioning == tree.PendingCreate && !part.IsMember:
@@ -64,10 +64,10 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 		}
 	}
 	tls := tlsOf(b)
-	if m.parts.since = since; len(since) == 0 {
-		m.parts.goodTLS = tls
+	if m.childResources.since = since; len(since) == 0 {
+		m.childResources.goodTLS = tls
 	}
-	p.TLSProven = tls == "" || tls == m.parts.goodTLS
+	p.TLSProven = tls == "" || tls == m.childResources.goodTLS
 	return p
 }
 

@@ -143,7 +143,7 @@ func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, er
 	switch {
 	case err == nil:
 		// Requests that failed on the old amphorae may succeed now.
-		m.holds, m.parts.since = nil, nil
+		m.backoffs, m.childResources.since = nil, nil
 	case b.Serves() && !errors.Is(err, cloud.ErrAmbiguous):
 		// The load balancer was not deleted, so no recreation is running.
 		delete(r.underWay, m)

@@ -10,7 +10,7 @@ import (
 // returns the default value, which the controller does not know. So a reset cannot be verified, and is written only once.
 
 // tlsResets records which TLS settings of a listener were reset to Octavia's default by their last write.
-type resets struct{ versions, ciphers, protocols bool }
+type tlsResets struct{ versions, ciphers, protocols bool }
 
 // Applied is called for each successful step. It records which TLS settings the step has reset to their defaults.
 func (m *Memory) Applied(s step.Step) {
@@ -23,7 +23,7 @@ func (m *Memory) Applied(s step.Step) {
 		return
 	}
 	if m.resets == nil {
-		m.resets = map[tree.Key]resets{}
+		m.resets = map[tree.Key]tlsResets{}
 	}
 	r, wrote := m.resets[update.Key], &update.Settings
 	if wrote.TLSVersions != nil {

@@ -23,26 +23,26 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	}
 	// Underlay tags the pools that it creates.
 	return slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
-		return l.Pool != nil && !slices.ContainsFunc(l.Pool.Tags, intent.isOwnName) && intent.ownsPart(l.Tags, l.Name, l.Pool)
+		return l.Pool != nil && !slices.ContainsFunc(l.Pool.Tags, intent.isOwnBalancerName) && intent.ownsChildResource(l.Tags, l.Name, l.Pool)
 	})
 }
 
 // isOwnBalancerName reports whether a load balancer's name is the Service's, under any --cluster-name.
-func (intent *Intent) isOwnName(name string) bool {
+func (intent *Intent) isOwnBalancerName(name string) bool {
 	return intent.service.MatchesBalancerName(name) || name == intent.cluster.BalancerName(intent.service) || name == owner.LegacyBalancerName(intent.service)
 }
 
 // ownsChildResource reports whether a listener or pool belongs to the Service according to its tags or name. If these
 // identify no Service, the pool must have a legacy name or forward to the Service's NodePorts.
-func (intent *Intent) ownsPart(tags []string, name string, pool *tree.Pool) bool {
+func (intent *Intent) ownsChildResource(tags []string, name string, pool *tree.Pool) bool {
 	if services := owner.ServicesOfPart(tags, name); len(services) > 0 {
-		return slices.ContainsFunc(services, intent.isOwnName)
+		return slices.ContainsFunc(services, intent.isOwnBalancerName)
 	}
-	return pool != nil && (owner.IsLegacyPoolName(pool.Name) || intent.leadsToNodePorts(pool))
+	return pool != nil && (owner.IsLegacyPoolName(pool.Name) || intent.targetsOwnNodePorts(pool))
 }
 
 // targetsOwnNodePorts reports whether the pool has members and all of them use NodePorts of the Service.
-func (intent *Intent) leadsToNodePorts(pool *tree.Pool) bool {
+func (intent *Intent) targetsOwnNodePorts(pool *tree.Pool) bool {
 	for _, m := range pool.Members {
 		if !slices.ContainsFunc(intent.ports, func(p portIntent) bool { return int(p.port.NodePort) == m.Port }) {
 			return false

@@ -24,33 +24,33 @@ import (
 // These names identify settings that come from the Service's spec and so have no annotation name. Release 0.3.0 stored
 // them in the settings annotation, together with every annotation that was set.
 const (
-	rangesEntry        = stored.SourceRanges
-	affinityEntry      = "session-affinity"
-	affinityLimitEntry = "session-affinity-timeout"
+	sourceRangesSetting    = stored.SourceRanges
+	affinitySetting        = "session-affinity"
+	affinityTimeoutSetting = "session-affinity-timeout"
 )
 
 // withManualSettings returns a copy of the intent with the current manual settings of the load balancer. It captures
 // them at adoption, and refreshes them afterwards. It uses only Version, Balancer, Shared and Exposed of f.
-func (intent Intent) withNotes(f Facts) Intent {
-	adopts := intent.adopts(f.Balancer, f.Shared)
-	upToDate := !adopts && (intent.notes == nil || intent.notesCurrent)
+func (intent Intent) withManualSettings(f Facts) Intent {
+	adopts := intent.needsAdoption(f.Balancer, f.Shared)
+	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
 	if upToDate || intent.oversized {
 		return intent
 	}
-	r := intent.resolver(Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})
+	r := intent.newResolver(Facts{Version: f.Version, Balancer: f.Balancer, Shared: f.Shared, Exposed: f.Exposed})
 	r.adopting = adopts
 	if f.Balancer != nil {
-		r.balancer()
+		r.resolveBalancer()
 	}
-	k := r.keeper()
+	builder := r.newListenerBuilder()
 	if adopts {
-		k.takeNotes()
-	} else if anyFollowsCloud(k.notes) {
-		k.refreshNotes()
+		builder.captureManualSettings()
+	} else if anyRefreshedFromCloud(builder.manualSettings) {
+		builder.refreshManualSettings()
 	}
-	updateManualRanges(k)
-	intent.notes, intent.notesCurrent = k.notes, true
-	if setsRanges := intent.hasRanges || f.Exposed; setsRanges {
+	updateManualRanges(builder)
+	intent.manualSettings, intent.manualSettingsCurrent = builder.manualSettings, true
+	if setsRanges := intent.hasSourceRanges || f.Exposed; setsRanges {
 		intent.applied.SourceRanges.Set(stored.Named)
 	}
 	intent.adopting = intent.adopting || adopts
@@ -59,159 +59,159 @@ func (intent Intent) withNotes(f Facts) Intent {
 
 // withManualSettingsFromActual calls withManualSettings for callers that do not know the Octavia API version. It
 // assumes the newest version.
-func (intent Intent) withNotesOf(actual tree.Actual) Intent {
-	return intent.withNotes(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
+func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
+	return intent.withManualSettings(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
 }
 
 // needsAdoption reports whether b comes from another controller and its manual settings have yet to be captured. A load
 // balancer with a new ID and this cluster's tag needs no adoption, because it is a replacement that was created from
 // the saved settings. The exception is a load balancer that is being handed over to this cluster.
-func (intent *Intent) adopts(b *tree.Balancer, shared bool) bool {
+func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	switch {
 	case intent.adopting, len(intent.ports) == 0, !intent.Adopted(b, shared):
 		return false
-	case intent.notes == nil:
+	case intent.manualSettings == nil:
 		return true
 	}
 	replacement := intent.cluster.Marked(b.Tags, b.Description) && !intent.cluster.Awaits(b.Tags)
 	return !intent.lastApplied.Adopted.Is(b.ID) && !replacement
 }
 
-func (k *keeper) takeNotes() {
-	k.notes = stored.Notes{}
-	for _, p := range lists.Pointers(k.ports) {
-		k.notePort(p)
+func (builder *listenerBuilder) captureManualSettings() {
+	builder.manualSettings = stored.Notes{}
+	for _, p := range lists.Pointers(builder.ports) {
+		builder.capturePortSettings(p)
 	}
-	k.noteService()
-	k.dropEndedNotes()
+	builder.captureUpstreamBehavior()
+	builder.dropObsoleteManualSettings()
 }
 
 // saveManualSetting saves a value as a manual setting of the port. It does nothing if the Service or cloud.conf
 // specifies the setting, or if the last reconcile applied it from an annotation.
-func (k *keeper) note(p *portIntent, name, value string) {
-	if !k.names(p, name) && !slices.ContainsFunc(decidedBy(name), p.annotations.wasApplied) {
-		k.notes[stored.NoteKey{Name: name, Port: p.key.String()}] = value
+func (builder *listenerBuilder) saveManualSetting(p *portIntent, name, value string) {
+	if !builder.specifies(p, name) && !slices.ContainsFunc(controllingSettings(name), p.annotations.wasApplied) {
+		builder.manualSettings[stored.NoteKey{Name: name, Port: p.key.String()}] = value
 	}
 }
 
 // capturePortSettings saves the settings in which the port's actual listener, pool and monitor differ from the desired
 // state. It saves the protocols and the monitor type first, because the other settings depend on them.
-func (k *keeper) notePort(p *portIntent) {
-	own, plain := k.byKey[p.key], k.listener(*p)
-	if plain == nil {
+func (builder *listenerBuilder) capturePortSettings(p *portIntent) {
+	actual, desired := builder.existingByKey[p.key], builder.buildListener(*p)
+	if desired == nil {
 		return
 	}
-	if own == nil {
-		own = &tree.Listener{Protocol: plain.Protocol, Settings: k.lastApplied.ReplacedListener(p.key), Pool: k.ownPool(p)}
+	if actual == nil {
+		actual = &tree.Listener{Protocol: desired.Protocol, Settings: builder.lastApplied.ReplacedListener(p.key), Pool: builder.existingPool(p)}
 	}
-	k.noteProtocols(p, own, plain)
-	k.noteAllowedCIDRs(p, own)
-	if own.Pool != nil {
-		k.notePool(p, own.Pool, plain.Pool)
-		k.noteCheck(p, own.Pool)
+	builder.captureListenerProtocol(p, actual, desired)
+	builder.captureAllowedCIDRs(p, actual)
+	if actual.Pool != nil {
+		builder.capturePoolSettings(p, actual.Pool, desired.Pool)
+		builder.captureMonitorSettings(p, actual.Pool)
 	}
 
-	plain = k.listener(*p)
+	desired = builder.buildListener(*p)
 	for _, row := range lists.Pointers(portSettings()) {
-		have, known := row.get(own)
-		want, _ := row.get(plain)
-		if known && have != want && row.appliesTo(plain, k.caps) {
-			k.note(p, row.name, have)
+		have, known := row.get(actual)
+		want, _ := row.get(desired)
+		if known && have != want && row.appliesTo(desired, builder.caps) {
+			builder.saveManualSetting(p, row.name, have)
 		}
 	}
 }
 
-func (k *keeper) noteProtocols(p *portIntent, own, plain *tree.Listener) {
+func (builder *listenerBuilder) captureListenerProtocol(p *portIntent, actual, desired *tree.Listener) {
 	switch {
-	case own.Protocol == plain.Protocol, own.Protocol == tree.Prometheus:
-	case terminates(own):
-		k.note(p, tlsContainer, ptr.Deref(own.Settings.DefaultTLSContainerRef, ""))
+	case actual.Protocol == desired.Protocol, actual.Protocol == tree.Prometheus:
+	case isTerminatedHTTPS(actual):
+		builder.saveManualSetting(p, tlsContainer, ptr.Deref(actual.Settings.DefaultTLSContainerRef, ""))
 	default:
-		k.note(p, protocol, string(own.Protocol))
+		builder.saveManualSetting(p, protocol, string(actual.Protocol))
 	}
 }
 
-func (k *keeper) noteAllowedCIDRs(p *portIntent, own *tree.Listener) {
-	allowed := parseRanges(own.Settings.AllowedCIDRs)
-	if allowed.restricted(k.vipFamilies...) && !k.lastApplied.GlobalIPv6.Is(stored.Confined) {
-		k.note(p, rangesEntry, strings.Join(own.Settings.AllowedCIDRs, ","))
+func (builder *listenerBuilder) captureAllowedCIDRs(p *portIntent, actual *tree.Listener) {
+	allowed := parseRanges(actual.Settings.AllowedCIDRs)
+	if allowed.restricted(builder.vipFamilies...) && !builder.lastApplied.GlobalIPv6.Is(stored.Confined) {
+		builder.saveManualSetting(p, sourceRangesSetting, strings.Join(actual.Settings.AllowedCIDRs, ","))
 	}
 }
 
-func (k *keeper) notePool(p *portIntent, own, plain *tree.Pool) {
-	if isProxy(own.Protocol) && own.Protocol != plain.Protocol {
-		k.note(p, proxyProtocol, string(own.Protocol))
+func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desired *tree.Pool) {
+	if isProxy(actual.Protocol) && actual.Protocol != desired.Protocol {
+		builder.saveManualSetting(p, proxyProtocol, string(actual.Protocol))
 	}
-	if has := own.Settings.Method; has != nil && *has != *plain.Settings.Method {
-		k.note(p, method, *has)
+	if has := actual.Settings.Method; has != nil && *has != *desired.Settings.Method {
+		builder.saveManualSetting(p, method, *has)
 	}
-	tuned := slices.ContainsFunc(own.Members, func(m tree.Member) bool {
-		checkedApart := m.MonitorAddress != "" || !ptr.Equal(m.MonitorPort, monitorPortOf(own))
-		return k.weightOf(&m) != 1 || m.Backup || checkedApart
+	tuned := slices.ContainsFunc(actual.Members, func(m tree.Member) bool {
+		hasOwnMonitorTarget := m.MonitorAddress != "" || !ptr.Equal(m.MonitorPort, monitorPortOf(actual))
+		return builder.undrainedWeight(&m) != 1 || m.Backup || hasOwnMonitorTarget
 	})
-	if tuned && !p.servedByPods {
-		k.note(p, stored.TunedMembers, "weights and roles")
+	if tuned && !p.usesPodMembers {
+		builder.saveManualSetting(p, stored.TunedMembers, "weights and roles")
 	}
 }
 
 // captureMonitorSettings saves the pool's health monitor as a manual setting if the Service would otherwise get no
 // monitor, or a monitor with another type or port.
-func (k *keeper) noteCheck(p *portIntent, own *tree.Pool) {
-	if own.Monitor == nil || k.probesFormerPort(p, own) {
+func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tree.Pool) {
+	if actual.Monitor == nil || builder.probesStaleHealthCheckPort(p, actual) {
 		return
 	}
-	onlyPathTells := asksKubeProxyPath(own) && len(own.Members) == 0
-	asksKubeProxy := p.checkPort != 0 && (probedPort(own) == p.checkPort || onlyPathTells)
-	if asksKubeProxy || k.mustAskKubeProxy(p) {
+	kubeProxyPathWithoutMembers := probesKubeProxyPath(actual) && len(actual.Members) == 0
+	probesKubeProxy := p.healthCheckNodePort != 0 && (probedPort(actual) == p.healthCheckNodePort || kubeProxyPathWithoutMembers)
+	if probesKubeProxy || builder.mustProbeKubeProxy(p) {
 		return
 	}
-	if !p.monitor.enabled.value && !p.holds(enableMonitor) {
-		k.note(p, enableMonitor, "true")
+	if !p.monitor.enabled.value && !p.isDeferred(enableMonitor) {
+		builder.saveManualSetting(p, enableMonitor, "true")
 	}
-	plain, _ := k.chooseMonitor(new(*p))
-	if plain == nil || k.checkSource(p) != nil {
+	desired, _ := builder.chooseMonitor(new(*p))
+	if desired == nil || builder.fallbackMonitorPool(p) != nil {
 		return
 	}
-	if plain.Type != own.Monitor.Type {
-		k.note(p, monitorProtocol, own.Monitor.Type)
+	if desired.Type != actual.Monitor.Type {
+		builder.saveManualSetting(p, monitorProtocol, actual.Monitor.Type)
 	}
-	port := ptr.Deref(monitorPortOf(own), 0)
-	if port != 0 || p.checkPort != 0 && own.Monitor.Type == "HTTP" {
-		k.note(p, stored.CheckedPort, strconv.Itoa(port))
+	port := ptr.Deref(monitorPortOf(actual), 0)
+	if port != 0 || p.healthCheckNodePort != 0 && actual.Monitor.Type == "HTTP" {
+		builder.saveManualSetting(p, stored.CheckedPort, strconv.Itoa(port))
 	}
 }
 
 // captureUpstreamBehavior saves the Service-wide behavior in which kubernetes/cloud-provider-openstack differs from
 // Underlay, so that adoption does not change it.
-func (k *keeper) noteService() {
-	note := func(is bool, name, value string) {
-		if is {
-			k.notes[stored.NoteKey{Name: name}] = value
+func (builder *listenerBuilder) captureUpstreamBehavior() {
+	saveIf := func(condition bool, name, value string) {
+		if condition {
+			builder.manualSettings[stored.NoteKey{Name: name}] = value
 		}
 	}
-	unwatched := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
-	note(slices.ContainsFunc(k.existing, unwatched), stored.UnwatchedPorts, "true")
+	unmonitored := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
+	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.UnwatchedPorts, "true")
 	// With IP mode VIP, clients in the cluster bypass the load balancer's TLS termination. They may depend on that.
-	namedMode, _ := k.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
-	bypassed := k.shownMode() == "vip" && namedMode == ""
-	note(bypassed && slices.ContainsFunc(k.existing, terminates), ipMode, "vip")
-	showsVIP := k.facts.Balancer.HasVIP(k.knownAddresses[v1.IPv4Protocol])
-	note(k.families[0] == v1.IPv6Protocol && showsVIP, stored.WithoutFloatingIP, "true")
-	note(k.groupLimits(), stored.OnlyNamedSources, "true")
-	note(true, stored.PaddedKeys, strings.Join(k.padded, ","))
+	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
+	bypassed := builder.publishedIPMode() == "vip" && annotatedMode == ""
+	saveIf(bypassed && slices.ContainsFunc(builder.existing, isTerminatedHTTPS), ipMode, "vip")
+	publishesVIP := builder.facts.Balancer.HasVIP(builder.publishedAddresses[v1.IPv4Protocol])
+	saveIf(builder.families[0] == v1.IPv6Protocol && publishesVIP, stored.WithoutFloatingIP, "true")
+	saveIf(builder.managedGroupEnforcesRanges(), stored.OnlyNamedSources, "true")
+	saveIf(true, stored.PaddedKeys, strings.Join(builder.whitespaceIgnoredKeys, ","))
 }
 
 // isRefreshedFromCloud reports whether a saved manual setting is updated from the listener's current value. This
 // applies to certificates, which operators renew in Octavia, to settings whose Octavia default cannot be distinguished
 // from a manual value, and to values that are saved only as the placeholder stored.InCloud.
-func followsCloud(name, value string) bool {
+func isRefreshedFromCloud(name, value string) bool {
 	isCertificate := name == tlsContainer || name == sniContainers
-	return isCertificate || declared[name].Default == octaviasDefault || value == stored.InCloud
+	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.InCloud
 }
 
-func anyFollowsCloud(all stored.Notes) bool {
+func anyRefreshedFromCloud(all stored.Notes) bool {
 	for key, value := range all {
-		if followsCloud(key.Name, value) {
+		if isRefreshedFromCloud(key.Name, value) {
 			return true
 		}
 	}
@@ -220,19 +220,19 @@ func anyFollowsCloud(all stored.Notes) bool {
 
 // refreshManualSettings updates the manual settings that isRefreshedFromCloud selects with the current values of the
 // listeners.
-func (k *keeper) refreshNotes() {
-	k.notes = maps.Clone(k.notes)
+func (builder *listenerBuilder) refreshManualSettings() {
+	builder.manualSettings = maps.Clone(builder.manualSettings)
 	rows := append(slices.Clone(portSettings()),
 		portSetting{name: tlsContainer, onlyTLS: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.DefaultTLSContainerRef })},
-		portSetting{name: rangesEntry, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
-	for _, l := range k.existing {
+		portSetting{name: sourceRangesSetting, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
+	for _, l := range builder.existing {
 		for _, row := range rows {
 			key := stored.NoteKey{Name: row.name, Port: l.Key().String()}
-			if value, noted := k.notes[key]; !noted || !followsCloud(row.name, value) {
+			if value, saved := builder.manualSettings[key]; !saved || !isRefreshedFromCloud(row.name, value) {
 				continue
 			}
-			if now, known := row.get(l); known && (terminates(l) || !row.onlyTLS) {
-				k.notes[key] = now
+			if now, known := row.get(l); known && (isTerminatedHTTPS(l) || !row.onlyTLS) {
+				builder.manualSettings[key] = now
 			}
 		}
 	}
@@ -242,8 +242,8 @@ func (k *keeper) refreshNotes() {
 // "connection-limit=77 (TCP/80)". It returns "" if there are none.
 func (intent Intent) ManualSettings() string {
 	var all []string
-	for _, group := range intent.notes.Grouped() {
-		if group.Ports[0] != "" && declared[group.Name].Default != octaviasDefault {
+	for _, group := range intent.manualSettings.Grouped() {
+		if group.Ports[0] != "" && annotationsByName[group.Name].Default != octaviasDefault {
 			all = append(all, group.Name+"="+text.Short(group.Value)+" ("+strings.Join(lists.Abridged(group.Ports, 5), ", ")+")")
 		}
 	}
@@ -253,12 +253,12 @@ func (intent Intent) ManualSettings() string {
 // noticeManualSettings advises the user to move manually set allowed CIDRs and PROXY protocol settings into the
 // Service, because they determine whether clients can connect.
 func (r *resolver) noticeManualSettings() {
-	for _, group := range r.notes.Grouped() {
+	for _, group := range r.manualSettings.Grouped() {
 		ports := strings.Join(lists.Abridged(group.Ports, 5), ", ")
 		switch group.Name {
-		case rangesEntry:
+		case sourceRangesSetting:
 			r.advise(ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
-				ports, strings.Join(lists.Abridged(split(group.Value), 10), ", "), sourceRangesField)
+				ports, strings.Join(lists.Abridged(splitCommas(group.Value), 10), ", "), sourceRangesField)
 		case proxyProtocol:
 			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.Value) == tree.ProxyV2]
 			r.advise(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
@@ -271,8 +271,8 @@ func (r *resolver) noticeManualSettings() {
 // its settings annotation. It returns nil if there are none.
 func NotedClients(service *v1.Service, port tree.Key) []string {
 	last := Input{Service: service}.lastApplied()
-	if allowed, found := last.Notes(service.Namespace+"/"+service.Name).Of(port, rangesEntry); found {
-		return split(allowed)
+	if allowed, found := last.Notes(service.Namespace+"/"+service.Name).Of(port, sourceRangesSetting); found {
+		return splitCommas(allowed)
 	}
 	return nil
 }

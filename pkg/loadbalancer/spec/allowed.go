@@ -10,12 +10,12 @@ import (
 
 // desiredAllowedCIDRs returns the allowed CIDRs for the Service's listeners. It returns nil if Octavia does not support
 // them; checkRanges reports that case to the user.
-func (r *resolver) allowed() []string {
+func (r *resolver) desiredAllowedCIDRs() []string {
 	switch {
-	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs), r.openWithoutCIDRs(r.ranges):
+	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
 		return []string{}
 	case r.caps.Has(tree.AllowedCIDRs):
-		ranges := r.ranges.of(r.vipFamilies...)
+		ranges := r.ranges.forFamilies(r.vipFamilies...)
 		if len(ranges) == 0 {
 			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
 		}
@@ -27,7 +27,7 @@ func (r *resolver) allowed() []string {
 // needsEmptyAllowedCIDRs reports whether a dual-stack load balancer must allow all clients with an empty list, because
 // this Octavia version may reject a list with both IPv4 and IPv6 CIDRs. If an existing listener already has CIDRs of
 // both families, Octavia evidently accepts them, and the result is false so that the listener is not rewritten.
-func (r *resolver) openWithoutCIDRs(ranges rangesIntent) bool {
+func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
 	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
 	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.restricted(r.vipFamilies...) {
 		return false

@@ -92,15 +92,15 @@ var (
 	// Groups lists the annotations by topic, in the order of the annotation reference.
 	Groups = []*Group{addressGroup, balancerGroup, listenerGroup, tlsGroup, poolGroup, monitorGroup}
 	// Annotations lists the annotations of all groups.
-	Annotations []Annotation
-	declared    = map[string]Annotation{}
+	Annotations       []Annotation
+	annotationsByName = map[string]Annotation{}
 	// listenerFieldSettings are the settings that map directly to one listener field. See declareListenerField.
-	plainSettings []portSetting
+	listenerFieldSettings []portSetting
 )
 
 // declare adds an annotation to the group, and returns the name by which it is read.
 func (g *Group) declare(a Annotation) string {
-	g.Annotations, Annotations, declared[a.Name] = append(g.Annotations, a), append(Annotations, a), a
+	g.Annotations, Annotations, annotationsByName[a.Name] = append(g.Annotations, a), append(Annotations, a), a
 	return a.Name
 }
 
@@ -108,18 +108,18 @@ const portPrefix = Prefix + "port."
 
 // splitPortKey splits the key of a per-port annotation into the port's name or number and the annotation's name. It can
 // split at the first dot, because port names and numbers contain none.
-func splitPort(key string) (token, name string, ok bool) {
+func splitPortKey(key string) (portRef, name string, ok bool) {
 	rest, ok := strings.CutPrefix(key, portPrefix)
 	if !ok {
 		return "", "", false
 	}
-	token, name, _ = strings.Cut(rest, ".")
-	return token, name, true
+	portRef, name, _ = strings.Cut(rest, ".")
+	return portRef, name, true
 }
 
 // annotationName returns the annotation name in a Service-wide or per-port key, or "" if the key lacks Prefix.
-func nameOf(key string) string {
-	if _, name, ok := splitPort(key); ok {
+func annotationName(key string) string {
+	if _, name, ok := splitPortKey(key); ok {
 		return name
 	}
 	if name, ok := strings.CutPrefix(key, Prefix); ok {

@@ -7,13 +7,13 @@ import (
 
 // intendedKey returns the correct key for an annotation whose prefix is missing or wrong, and "" for any other key. It
 // ignores the prefixes of other programs: external-dns, for example, also has an annotation named hostname.
-func meantKey(key string) string {
+func intendedKey(key string) string {
 	prefix, name := path.Split(key)
 	mayBeOurs := prefix == "" || strings.Contains(prefix, "openstack") || prefix == "service.beta.kubernetes.io/"
 	if !mayBeOurs {
 		return ""
 	}
-	if _, ofPort, ok := splitPort(Prefix + name); ok && declared[ofPort].PerPort {
+	if _, perPortName, ok := splitPortKey(Prefix + name); ok && annotationsByName[perPortName].PerPort {
 		return Prefix + name
 	}
 	for _, a := range Annotations {

@@ -23,25 +23,25 @@ import (
 const (
 	// maxTextLength is the maximum length of names, descriptions and references in Octavia and Neutron.
 	// Source: octavia/api/v2/types; neutron_lib/db/constants.py.
-	maxText = 255
+	maxTextLength = 255
 	// maxRecordedBytes limits the total size of the annotations that are copied into the LoadBalancerSettings
 	// annotation. Kubernetes allows 256 KiB for all annotations of an object.
-	maxRecorded = 96 << 10
+	maxRecordedBytes = 96 << 10
 )
 
 // reader parses the annotations of one Service and collects the validation problems.
 type reader struct {
 	problems
-	texts map[string]string
-	ports portIndex
+	rawValues map[string]string
+	ports     portIndex
 	// lastApplied holds the settings that the last reconcile stored in the settings annotation.
 	lastApplied stored.Settings
 	// hasIngress is true if the Service has a load balancer ingress in its status.
-	served bool
+	hasIngress bool
 	// deferred holds the invalid annotations that were removed from rawValues, so that the rest of the Service can be
 	// applied. blockingKeys lists the annotations that make the whole Service invalid if they have a problem.
-	held    heldBack
-	refused []string
+	deferred     deferredSettings
+	blockingKeys []string
 	// exemptions are the values that the Service already uses, and may keep despite the restrict option of cloud.conf.
 	exemptions exemptions
 	// oversized is true if the Service exceeds a size limit. See checkSize.
@@ -50,109 +50,109 @@ type reader struct {
 
 // rejectBlocking records a problem that makes the whole Service invalid. It is for well-formed values that must be
 // neither applied nor ignored.
-func (r *reader) refuse(key, value, message, advice string) {
+func (r *reader) rejectBlocking(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
-	r.refused = append(r.refused, key)
+	r.blockingKeys = append(r.blockingKeys, key)
 }
 
 // rejectMismatch records a problem for a value that conflicts with other settings. If the Service has no address yet,
 // the problem makes the whole Service invalid, because there is no previous value to keep.
 func (r *reader) rejectMismatch(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
-	if !r.served {
-		r.refused = append(r.refused, key)
+	if !r.hasIngress {
+		r.blockingKeys = append(r.blockingKeys, key)
 	}
 }
 
 // annotationScope looks up annotations for one port or for the whole Service. It tries the per-port key for each of
 // portRefs (the port's name, then its number), and then the Service-wide key. Without portRefs it tries only the
 // latter.
-type scope struct {
+type annotationScope struct {
 	*reader
-	tokens []string
+	portRefs []string
 }
 
 // setting is a parsed value together with the annotation that set it.
 type setting[T any] struct {
 	value T
 	// key is the annotation that sets the value, or "" for a default. perPort is true if that is a per-port annotation.
-	key string
-	own bool
+	key     string
+	perPort bool
 }
 
-func (r *reader) service() scope { return scope{reader: r} }
+func (r *reader) serviceScope() annotationScope { return annotationScope{reader: r} }
 
 // sanitizeAnnotations trims the annotation values. It rejects values that cloud.conf forbids, or that are too long for
 // the cloud or for the LoadBalancerSettings annotation. Rejected annotations count as unset afterwards, so that they
 // cannot influence the member updates that an invalid Service still gets.
-func (r *reader) screen(in Input) {
-	texts, room := make(map[string]string, len(r.texts)), maxRecorded
-	for _, key := range slices.Sorted(maps.Keys(r.texts)) {
-		a, text, size := declared[nameOf(key)], strings.TrimSpace(r.texts[key]), 0
-		if a.Name == tags || slices.Contains(tagLists, a.Name) || resetsOnRemoval(a.Name) {
+func (r *reader) sanitizeAnnotations(in Input) {
+	texts, remainingBytes := make(map[string]string, len(r.rawValues)), maxRecordedBytes
+	for _, key := range slices.Sorted(maps.Keys(r.rawValues)) {
+		a, text, size := annotationsByName[annotationName(key)], strings.TrimSpace(r.rawValues[key]), 0
+		if a.Name == tags || slices.Contains(tagAnnotations, a.Name) || resetsOnRemoval(a.Name) {
 			encoded, _ := json.Marshal(text) // strings always marshal
 			size = len(key) + len(encoded)
 		}
 		switch {
 		case !r.exemptions.allows(&in.Config, a.Name, text):
-			r.refuse(key, text, notAllowed(a.Restriction()), restrictionAdvice[a.Restriction()])
+			r.rejectBlocking(key, text, notAllowedMessage(a.Restriction()), restrictionAdvice[a.Restriction()])
 		case a.MaxLength > 0 && utf8.RuneCountInString(text) > a.MaxLength:
 			r.reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
-		case size > room:
-			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records are limited to %d KiB in total", LoadBalancerSettings, maxRecorded>>10))
-		case ignoredPadding(in, key):
-			r.reject(key, r.texts[key], "has leading or trailing whitespace", "remove the whitespace to apply it")
+		case size > remainingBytes:
+			r.reject(key, text, "is too long", fmt.Sprintf("the annotations that %s records are limited to %d KiB in total", LoadBalancerSettings, maxRecordedBytes>>10))
+		case isIgnoredForWhitespace(in, key):
+			r.reject(key, r.rawValues[key], "has leading or trailing whitespace", "remove the whitespace to apply it")
 		default:
-			texts[key], room = text, room-size
+			texts[key], remainingBytes = text, remainingBytes-size
 		}
 	}
-	r.texts = texts
+	r.rawValues = texts
 }
 
 // isSet reports whether the annotation is set under the key. An empty bool or number counts as unset, because Helm
 // charts write such values and kubernetes/cloud-provider-openstack uses the default for them.
-func (r *reader) has(a Annotation, key string) bool {
-	text, ok := r.texts[key]
+func (r *reader) isSet(a Annotation, key string) bool {
+	text, ok := r.rawValues[key]
 	return ok && (text != "" || a.Kind != Bool && a.Kind != Int)
 }
 
 // text returns the unparsed value of an annotation. An empty text value counts as set, and so overrides the default.
-func (s scope) text(name, defaultValue string) setting[string] {
-	a := declared[name]
-	for _, token := range s.tokens {
-		if key := portPrefix + token + "." + name; a.PerPort && s.has(a, key) {
-			return setting[string]{s.texts[key], key, true}
+func (s annotationScope) text(name, defaultValue string) setting[string] {
+	a := annotationsByName[name]
+	for _, portRef := range s.portRefs {
+		if key := portPrefix + portRef + "." + name; a.PerPort && s.isSet(a, key) {
+			return setting[string]{s.rawValues[key], key, true}
 		}
 	}
-	if !a.OnlyPort && s.has(a, a.Key()) {
-		return setting[string]{s.texts[a.Key()], a.Key(), false}
+	if !a.OnlyPort && s.isSet(a, a.Key()) {
+		return setting[string]{s.rawValues[a.Key()], a.Key(), false}
 	}
 	return setting[string]{value: defaultValue}
 }
 
 // parseAnnotation parses an annotation with convert, and returns the default if it is unset or invalid. convert signals
 // an invalid value by returning advice for the user, which is recorded in a Problem.
-func read[T any](s scope, name string, defaultValue T, convert func(text string) (T, string)) setting[T] {
+func parseAnnotation[T any](s annotationScope, name string, defaultValue T, convert func(text string) (T, string)) setting[T] {
 	found := s.text(name, "")
 	if found.key == "" {
 		return setting[T]{value: defaultValue}
 	}
 	got, advice := convert(found.value)
 	if advice != "" {
-		kind := declared[name].Kind
-		s.reject(found.key, found.value, "is not a "+cmp.Or(expected[kind], string(kind)), advice)
+		kind := annotationsByName[name].Kind
+		s.reject(found.key, found.value, "is not a "+cmp.Or(kindDescriptions[kind], string(kind)), advice)
 		got = defaultValue
 	}
-	return setting[T]{got, found.key, found.own}
+	return setting[T]{got, found.key, found.perPort}
 }
 
 // kindDescriptions has the wording for error messages of the kinds whose own name is unsuitable there.
-var expected = map[Kind]string{
+var kindDescriptions = map[Kind]string{
 	Bool: "bool", Int: "valid number for this annotation", Enum: "valid value for this annotation", List: "valid value for this annotation",
 }
 
-func (s scope) boolean(name string, defaultValue bool) setting[bool] {
-	return read(s, name, defaultValue, func(text string) (bool, string) {
+func (s annotationScope) boolean(name string, defaultValue bool) setting[bool] {
+	return parseAnnotation(s, name, defaultValue, func(text string) (bool, string) {
 		if text != "true" && text != "false" {
 			return false, "use true or false"
 		}
@@ -160,10 +160,10 @@ func (s scope) boolean(name string, defaultValue bool) setting[bool] {
 	})
 }
 
-func (s scope) integer(name string, defaultValue int) setting[int] {
-	return read(s, name, defaultValue, func(text string) (int, string) {
+func (s annotationScope) integer(name string, defaultValue int) setting[int] {
+	return parseAnnotation(s, name, defaultValue, func(text string) (int, string) {
 		got, err := strconv.Atoi(text)
-		switch a := declared[name]; {
+		switch a := annotationsByName[name]; {
 		case err == nil && got >= a.Min && (a.Max == 0 || got <= a.Max):
 			return got, ""
 		case a.Max > 0:
@@ -175,17 +175,17 @@ func (s scope) integer(name string, defaultValue int) setting[int] {
 }
 
 // enum parses an annotation as one of its declared values, in canonical spelling. An empty value yields the default.
-func (s scope) enum(name, defaultValue string) setting[string] {
-	return read(s, name, defaultValue, func(text string) (string, string) {
-		if got, ok := declared[name].value(text); ok || text == "" {
+func (s annotationScope) enum(name, defaultValue string) setting[string] {
+	return parseAnnotation(s, name, defaultValue, func(text string) (string, string) {
+		if got, ok := annotationsByName[name].canonicalValue(text); ok || text == "" {
 			return cmp.Or(got, defaultValue), ""
 		}
-		return "", "use " + config.Alternatives(declared[name].Values)
+		return "", "use " + config.Alternatives(annotationsByName[name].Values)
 	})
 }
 
 // canonicalValue returns the declared value that matches text. An annotation without declared values accepts any text.
-func (a Annotation) value(text string) (string, bool) {
+func (a Annotation) canonicalValue(text string) (string, bool) {
 	if got := lists.First(a.Values, func(v string) bool { return v == text || !a.Exact && strings.EqualFold(v, text) }); got != nil {
 		return *got, true
 	}
@@ -193,18 +193,18 @@ func (a Annotation) value(text string) (string, bool) {
 }
 
 // list parses a comma-separated annotation. If the annotation declares values, each item must be one of them.
-func (s scope) list(name string) setting[[]string] {
-	return read(s, name, nil, func(text string) ([]string, string) {
-		if items, ok := parseList(text, declared[name].value); ok {
+func (s annotationScope) list(name string) setting[[]string] {
+	return parseAnnotation(s, name, nil, func(text string) ([]string, string) {
+		if items, ok := parseList(text, annotationsByName[name].canonicalValue); ok {
 			return items, ""
 		}
-		return nil, "use " + config.Alternatives(declared[name].Values) + ", separated by commas"
+		return nil, "use " + config.Alternatives(annotationsByName[name].Values) + ", separated by commas"
 	})
 }
 
 // parseList splits text at commas and parses each item. It returns false if an item is invalid.
 func parseList(text string, parse func(string) (string, bool)) (items []string, ok bool) {
-	items = split(text)
+	items = splitCommas(text)
 	for i := range items {
 		if items[i], ok = parse(items[i]); !ok {
 			return nil, false
@@ -214,13 +214,13 @@ func parseList(text string, parse func(string) (string, bool)) (items []string, 
 }
 
 // splitCommas splits text at commas, trims the items and drops empty ones. The result is never nil.
-func split(text string) []string {
+func splitCommas(text string) []string {
 	return lists.Filter(lists.Map(strings.Split(text, ","), strings.TrimSpace), func(item string) bool { return item != "" })
 }
 
 // uuid parses an annotation as an OpenStack ID. An empty value yields the default.
-func (s scope) uuid(name, defaultValue string) setting[string] {
-	return read(s, name, defaultValue, func(text string) (string, string) {
+func (s annotationScope) uuid(name, defaultValue string) setting[string] {
+	return parseAnnotation(s, name, defaultValue, func(text string) (string, string) {
 		if id, ok := config.ParseUUID(text); ok || text == "" {
 			return cmp.Or(id, defaultValue), ""
 		}
@@ -228,8 +228,8 @@ func (s scope) uuid(name, defaultValue string) setting[string] {
 	})
 }
 
-func (s scope) uuids(name string) setting[[]string] {
-	return read(s, name, nil, func(text string) ([]string, string) {
+func (s annotationScope) uuids(name string) setting[[]string] {
+	return parseAnnotation(s, name, nil, func(text string) ([]string, string) {
 		if ids, ok := parseList(text, config.ParseUUID); ok {
 			return lists.Unique(ids), ""
 		}
@@ -239,8 +239,8 @@ func (s scope) uuids(name string) setting[[]string] {
 
 // cidrs parses an annotation as a list of CIDRs, and returns them masked and sorted. Commas and white space both
 // separate items, as in kubernetes/cloud-provider-openstack.
-func (s scope) cidrs(name string) setting[[]netip.Prefix] {
-	return read(s, name, nil, func(text string) ([]netip.Prefix, string) {
+func (s annotationScope) cidrs(name string) setting[[]netip.Prefix] {
+	return parseAnnotation(s, name, nil, func(text string) ([]netip.Prefix, string) {
 		got, err := parsePrefixes(strings.Fields(strings.ReplaceAll(text, ",", " ")))
 		if err != nil {
 			return nil, "use address/length, such as 192.0.2.0/24, separated by commas"
@@ -267,8 +267,8 @@ func sortPrefixes(all []netip.Prefix) []netip.Prefix {
 }
 
 // pattern parses an annotation as a glob or regular expression for subnet names, with the same rules as cloud.conf.
-func (s scope) pattern(name string) setting[string] {
-	return read(s, name, "", func(text string) (string, string) {
+func (s annotationScope) pattern(name string) setting[string] {
+	return parseAnnotation(s, name, "", func(text string) (string, string) {
 		pattern, isExpression := strings.CutPrefix(strings.TrimPrefix(text, "!"), "~")
 		if _, err := regexp.Compile(pattern); isExpression && err != nil {
 			return "", "use a valid regular expression after ~, see https://pkg.go.dev/regexp/syntax"
@@ -281,9 +281,9 @@ func (s scope) pattern(name string) setting[string] {
 }
 
 // labels parses an annotation as a map from label names to values. An empty value matches any value of the label.
-func (s scope) labels(name, defaultValue string) setting[map[string]string] {
+func (s annotationScope) labels(name, defaultValue string) setting[map[string]string] {
 	fallback, _ := parseLabels(defaultValue)
-	return read(s, name, fallback, func(text string) (map[string]string, string) {
+	return parseAnnotation(s, name, fallback, func(text string) (map[string]string, string) {
 		got, ok := parseLabels(text)
 		if !ok {
 			return nil, "use name=value or name, separated by commas"
@@ -294,7 +294,7 @@ func (s scope) labels(name, defaultValue string) setting[map[string]string] {
 
 func parseLabels(text string) (map[string]string, bool) {
 	all := map[string]string{}
-	for _, item := range split(text) {
+	for _, item := range splitCommas(text) {
 		name, value, _ := strings.Cut(item, "=")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if len(validation.IsQualifiedName(name)) > 0 || len(validation.IsValidLabelValue(value)) > 0 {
@@ -305,8 +305,8 @@ func parseLabels(text string) (map[string]string, bool) {
 	return all, true
 }
 
-func (s scope) hostname(name string) setting[string] {
-	return read(s, name, "", func(text string) (string, string) {
+func (s annotationScope) hostname(name string) setting[string] {
+	return parseAnnotation(s, name, "", func(text string) (string, string) {
 		if _, err := netip.ParseAddr(text); err == nil {
 			return "", "use a DNS name: the Service publishes its IP address by default"
 		}

@@ -13,7 +13,7 @@ var (
 		Meaning: "Subnet of the VIP. For an external Service with a class, the subnet of the class takes precedence. Applies only when the load balancer is created."})
 	networkID = addressGroup.declare(Annotation{Name: "network-id", Kind: UUID, Default: "class, `network-id`", Upstream: true,
 		Meaning: "Network of the VIP; any of its subnets may be used. For an external Service with a class, the network of the class takes precedence. Applies only when the load balancer is created."})
-	additionalID = addressGroup.declare(Annotation{Name: "additional-subnet-id", Kind: UUID, Default: "a subnet of the other IP family in the same network", Needs: "Octavia 2.26 (2.28 with `ovn`)",
+	additionalSubnetID = addressGroup.declare(Annotation{Name: "additional-subnet-id", Kind: UUID, Default: "a subnet of the other IP family in the same network", Needs: "Octavia 2.26 (2.28 with `ovn`)",
 		Meaning: "Subnet of the second VIP of a dual-stack Service, in the network of the first. Applies only when the load balancer is created."})
 	portID = addressGroup.declare(Annotation{Name: "port-id", Kind: UUID, Upstream: true,
 		Meaning: "An existing Neutron port to use as the VIP port; subnet and network are then ignored. Applies only when the load balancer is created. The provider `ovn` ignores floating IPs on such a port, so none is attached."})
@@ -29,7 +29,7 @@ var (
 		Meaning: "Tags of the subnets that the floating IP may come from: any of them, all of them after `&`; a leading `!` negates."})
 	keepFloatingIP = addressGroup.declare(Annotation{Name: "keep-floatingip", Kind: Bool, Default: "`false`", Upstream: true,
 		Meaning: "Keep the floating IP when the Service is deleted or becomes internal. See the [release rules](../explanation/addresses.md#when-a-floating-ip-is-released)."})
-	portDescription = addressGroup.declare(Annotation{Name: "port-description", Kind: Text, MaxLength: maxText,
+	portDescription = addressGroup.declare(Annotation{Name: "port-description", Kind: Text, MaxLength: maxTextLength,
 		Meaning: "Description of the VIP port, to which the floating IP is attached. At most 255 characters."})
 	hostname = addressGroup.declare(Annotation{Name: "hostname", Kind: Hostname, Upstream: true,
 		Meaning: "Hostname to publish in the Service's status instead of the IP addresses."})
@@ -51,7 +51,7 @@ var (
 		Meaning: "Octavia provider driver. Applies only when the load balancer is created."})
 	flavorID = balancerGroup.declare(Annotation{Name: "flavor-id", Kind: UUID, Default: "class, `flavor-id`", Upstream: true, Needs: "Octavia 2.6, not `ovn`",
 		Meaning: "Octavia flavor. Applies only when the load balancer is created."})
-	zone = balancerGroup.declare(Annotation{Name: "availability-zone", Kind: Text, MaxLength: maxText, Default: "class, `availability-zone`", Upstream: true, Needs: "Octavia 2.14, not `ovn`",
+	zone = balancerGroup.declare(Annotation{Name: "availability-zone", Kind: Text, MaxLength: maxTextLength, Default: "class, `availability-zone`", Upstream: true, Needs: "Octavia 2.14, not `ovn`",
 		Meaning: "Octavia availability zone. Applies only when the load balancer is created."})
 	replace = balancerGroup.declare(Annotation{Name: "replace", Kind: Text,
 		Meaning: "Each new value, such as a date, requests one [replacement of the load balancer](../how-to/replace-a-load-balancer.md) with the current provider, flavor and availability zone. " +

@@ -24,46 +24,46 @@ var (
 		Meaning: "Add `http` or `https` as `X-Forwarded-Proto`. TCP ports then default to `http`."})
 	proxyProtocol = listenerGroup.declare(Annotation{Name: "proxy-protocol", Kind: Enum, Values: []string{"true", "false", "v1", "v2"}, Exact: true, PerPort: true, Default: "`false`", Upstream: true, Needs: "not `ovn`; `v2`: Octavia 2.22",
 		Meaning: "Send the client's address to the members with the PROXY protocol, version 1 (`true`, `v1`) or 2 (`v2`). UDP and SCTP ports are left as they are. Cannot be combined with `x-forwarded-…` on one port."})
-	_ = listenerGroup.declarePlain(
+	_ = listenerGroup.declareListenerField(
 		portSetting{field: numberField(func(l *tree.Listener) **int { return &l.Settings.ConnectionLimit })},
 		Annotation{Name: "connection-limit", Kind: Int, Min: -1, PerPort: true, Default: "-1", Upstream: true,
 			Meaning: "Maximum concurrent connections of a listener; -1 means no limit."})
-	_ = listenerGroup.declarePlain(
-		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutClientData })},
+	_ = listenerGroup.declareListenerField(
+		portSetting{requiredFeature: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutClientData })},
 		Annotation{Name: "timeout-client-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Client idle timeout in milliseconds. 0 selects the cloud's default rather than disabling the timeout."})
-	_ = listenerGroup.declarePlain(
-		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberConnect })},
+	_ = listenerGroup.declareListenerField(
+		portSetting{requiredFeature: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberConnect })},
 		Annotation{Name: "timeout-member-connect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "5000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Milliseconds to connect to a member. With 0 an amphora uses the cloud's default, usually 5000."})
-	_ = listenerGroup.declarePlain(
-		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberData })},
+	_ = listenerGroup.declareListenerField(
+		portSetting{requiredFeature: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutMemberData })},
 		Annotation{Name: "timeout-member-data", Kind: Int, Max: maxTimeout, PerPort: true, Default: "50000", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Backend idle timeout in milliseconds. 0 selects the cloud's default rather than disabling the timeout."})
-	_ = listenerGroup.declarePlain(
-		portSetting{needs: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutTCPInspect })},
+	_ = listenerGroup.declareListenerField(
+		portSetting{requiredFeature: tree.Timeouts, field: numberField(func(l *tree.Listener) **int { return &l.Settings.TimeoutTCPInspect })},
 		Annotation{Name: "timeout-tcp-inspect", Kind: Int, Max: maxTimeout, PerPort: true, Default: "0", Upstream: true, Needs: "Octavia 2.1, not `ovn`",
 			Meaning: "Milliseconds to wait for more packets when content is inspected."})
 )
 
 var (
-	tlsContainer = tlsGroup.declare(Annotation{Name: "default-tls-container-ref", Kind: Text, MaxLength: maxText, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
+	tlsContainer = tlsGroup.declare(Annotation{Name: "default-tls-container-ref", Kind: Text, MaxLength: maxTextLength, PerPort: true, Default: "`default-tls-container-ref`", Upstream: true, Needs: "not `ovn`",
 		Meaning: "Reference to the certificate's Barbican container or secret. TCP ports then default to `terminated-https`. An empty value means no certificate and overrides cloud.conf."})
 	sniContainers = tlsGroup.declare(Annotation{Name: "sni-container-refs", Kind: List, PerPort: true, Needs: "not `ovn`",
 		Meaning: "Barbican references of additional certificates, selected by SNI. The first is the default unless you set `default-tls-container-ref`."})
 	tlsSecrets = tlsGroup.declare(Annotation{Name: "tls-secrets", Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
 		Meaning: "Names of [TLS Secrets](../how-to/end-tls-at-the-load-balancer.md) in the Service's namespace. TCP ports then default to `terminated-https`. " +
 			"Cannot be combined with Barbican references on one port."})
-	tlsVersions = tlsGroup.declarePlain(
-		portSetting{onlyTLS: true, needs: tree.TLSVersions, protects: true, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.TLSVersions })},
+	tlsVersions = tlsGroup.declareListenerField(
+		portSetting{onlyTLS: true, requiredFeature: tree.TLSVersions, securityCritical: true, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.TLSVersions })},
 		Annotation{Name: "tls-versions", Kind: List, Values: []string{"SSLv3", "TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.17, not `ovn`",
 			Meaning: "TLS versions that clients may use."})
-	tlsCiphers = tlsGroup.declarePlain(
-		portSetting{onlyTLS: true, needs: tree.TLSCiphers, protects: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.TLSCiphers })},
+	tlsCiphers = tlsGroup.declareListenerField(
+		portSetting{onlyTLS: true, requiredFeature: tree.TLSCiphers, securityCritical: true, field: textField(func(l *tree.Listener) **string { return &l.Settings.TLSCiphers })},
 		Annotation{Name: "tls-ciphers", Kind: Text, MaxLength: 2048, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.15, not `ovn`",
 			Meaning: "Ciphers in OpenSSL's notation, separated by colons; at most 2048 characters. In an amphora they apply up to TLS 1.2, and the list must select one of those."})
-	alpnProtocols = tlsGroup.declarePlain(
-		portSetting{onlyTLS: true, needs: tree.ALPN, field: listField(func(l *tree.Listener) *[]string { return &l.Settings.ALPNProtocols })},
+	alpnProtocols = tlsGroup.declareListenerField(
+		portSetting{onlyTLS: true, requiredFeature: tree.ALPN, field: listField(func(l *tree.Listener) *[]string { return &l.Settings.ALPNProtocols })},
 		Annotation{Name: "alpn-protocols", Kind: List, Values: []string{"h2", "http/1.1", "http/1.0"}, PerPort: true, Default: octaviasDefault, Needs: "Octavia 2.20, not `ovn`",
 			Meaning: "Protocols that ALPN offers, the preferred one first."})
 	hstsMaxAge = tlsGroup.declare(Annotation{Name: "hsts-max-age", Kind: Int, PerPort: true, Default: "0", Needs: "Octavia 2.27, not `ovn`",
@@ -107,7 +107,7 @@ var (
 		Meaning: "Seconds after which a check times out."})
 	monitorRetries = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries`", Upstream: true,
 		Meaning: "Consecutive successful checks that mark a member healthy."})
-	monitorDown = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries-down", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
+	monitorRetriesDown = monitorGroup.declare(Annotation{Name: "health-monitor-max-retries-down", Kind: Int, Min: 1, Max: 10, PerPort: true, Default: "`monitor-max-retries-down`", Upstream: true,
 		Meaning: "Consecutive failed checks that mark a member unhealthy. An amphora resets the count at every update. " +
 			"After you enable `externalTrafficPolicy: Local` or a pool is replaced, requests can be slow for up to a minute while it retries other nodes. " +
 			"A value of 1 shortens this, but also removes a node briefly when kube-proxy restarts."})

@@ -21,19 +21,19 @@ type Checks struct {
 // Checks returns the optional facts that the caller should read for this Service. f must contain the facts that Needs
 // selects, and the subnets if they can be read.
 func (intent Intent) Checks(f Facts) Checks {
-	r := intent.resolver(f)
-	r.balancer()
+	r := intent.newResolver(f)
+	r.resolveBalancer()
 	ovn := r.caps.Provider == tree.OVN
-	global := r.internalAtGlobalVIP() || len(findLegacyConfinement(r)) > 0
+	global := r.needsIPv6Restriction() || len(findLegacyIPv6Restriction(r)) > 0
 	restricted := r.ranges.restricted(r.vipFamilies...)
-	mayBeConfined := r.internal && f.UsableNetworks != nil
-	byManagedGroup := r.groupLimits() && (restricted || mayBeConfined)
+	mayBeInternalOnly := r.internal && f.UsableNetworks != nil
+	byManagedGroup := r.managedGroupEnforcesRanges() && (restricted || mayBeInternalOnly)
 	byAnyGroup := global && (ovn || r.hasVIPGroups())
 	filters := byManagedGroup || byAnyGroup
-	limitsClients := restricted || global || mayBeConfined
+	limitsClients := restricted || global || mayBeInternalOnly
 	return Checks{
 		UsableNetworks: global,
-		Ports:          filters || r.membersMayBeElsewhere(),
+		Ports:          filters || r.needsPortsForMemberSubnets(),
 		Filters:        filters,
 		GroupAPI:       tree.IsAmphora(r.caps.Provider) && limitsClients,
 	}
@@ -41,9 +41,9 @@ func (intent Intent) Checks(f Facts) Checks {
 
 // needsPortsForMemberSubnets reports whether the configured member subnet may be wrong for some nodes, so that their
 // Neutron ports are needed to find the right subnet. See memberSubnet and isWrongMemberSubnet.
-func (r *resolver) membersMayBeElsewhere() bool {
-	public := r.facts.external(r.chosenSubnet()) || r.facts.sharedPublic(r.chosenSubnet())
-	chosen := r.facts.subnet(r.chosenSubnet())
+func (r *resolver) needsPortsForMemberSubnets() bool {
+	public := r.facts.isExternalSubnet(r.configuredMemberSubnet()) || r.facts.isSharedPublicSubnet(r.configuredMemberSubnet())
+	chosen := r.facts.subnet(r.configuredMemberSubnet())
 	if chosen == nil {
 		return public
 	}

@@ -50,7 +50,7 @@ func ClaimOf(in Input) Claim {
 	in.Endpoints = nil
 	in.PodRoutes = true
 	intent, err := Read(in)
-	shown := ShownAddresses(in.Service)
+	published := ShownAddresses(in.Service)
 	c := Claim{
 		Valid:      err == nil,
 		Internal:   intent.internal,
@@ -58,15 +58,15 @@ func ClaimOf(in Input) Claim {
 		VIP:        intent.vip.addresses[v1.IPv4Protocol].value,
 		VIP6:       intent.vip.addresses[v1.IPv6Protocol].value,
 		PortID:     intent.vip.port.value,
-		Ignored:    intent.ignoredBefore(),
-		Shown:      cmp.Or(shown...),
+		Ignored:    intent.addressRequestWasIgnored(),
+		Shown:      cmp.Or(published...),
 		SharedWith: intent.lastApplied.SharedWith.Value(),
 		Replaces:   intent.lastApplied.Replaces.Value(),
 	}
 	if len(in.Service.Status.LoadBalancer.Ingress) > 0 { // without a status, the annotations may be copied from another Service
 		recorded := in.Service.Annotations[LoadBalancerAddress]
 		c.HadPortID = cmp.Or(intent.lastApplied.PortID.Value(), intent.lastApplied.SharedPortID.Value())
-		c.Recorded = recorded == c.Shown || slices.Contains(shown, recorded)
+		c.Recorded = recorded == c.Shown || slices.Contains(published, recorded)
 	}
 	for i := range intent.ports {
 		c.Keys = append(c.Keys, intent.ports[i].key)
@@ -86,7 +86,7 @@ type Mentions struct {
 // MentionsOf returns the addresses, VIP port and shared load balancer that a Service refers to.
 func MentionsOf(service *v1.Service) Mentions {
 	m := Mentions{Addresses: ShownAddresses(service)}
-	for _, text := range split(AskedAddress(service)) {
+	for _, text := range splitCommas(AskedAddress(service)) {
 		m.Addresses = append(m.Addresses, canonicalIP(text))
 	}
 	if text := strings.TrimSpace(service.Annotations[PortID]); text != "" {
@@ -99,12 +99,12 @@ func MentionsOf(service *v1.Service) Mentions {
 
 // ShownAddresses returns the published addresses of a Service, at most one per IP family and IPv4 first.
 func ShownAddresses(service *v1.Service) []string {
-	known := knownAddresses(service)
+	known := publishedAddresses(service)
 	return slices.DeleteFunc([]string{known[v1.IPv4Protocol], known[v1.IPv6Protocol]}, func(address string) bool { return address == "" })
 }
 
 // ShownAddress returns the published IPv4 address of a Service, or "".
-func ShownAddress(service *v1.Service) string { return knownAddresses(service)[v1.IPv4Protocol] }
+func ShownAddress(service *v1.Service) string { return publishedAddresses(service)[v1.IPv4Protocol] }
 
 // AskedAddress returns the unparsed address request of a Service: its load-balancer-ip annotation if that is set, and
 // otherwise spec.loadBalancerIP.
@@ -118,8 +118,8 @@ func PinnedAddress(service *v1.Service) string {
 	if DeclinesToKeep(service) {
 		return ""
 	}
-	isIPv4 := func(text string) bool { return familyOfText(text) == v1.IPv4Protocol }
-	return canonicalIP(cmp.Or(lists.Filter(split(AskedAddress(service)), isIPv4)...))
+	isIPv4 := func(text string) bool { return familyOfAddress(text) == v1.IPv4Protocol }
+	return canonicalIP(cmp.Or(lists.Filter(splitCommas(AskedAddress(service)), isIPv4)...))
 }
 
 // AsksToKeep reports whether keep-floatingip is set, and is not false.
@@ -135,8 +135,8 @@ func DeclinesToKeep(service *v1.Service) bool {
 // WithoutKnownAddresses returns a copy of the intent that disregards the given published addresses. It is used when the
 // Service's status still lists addresses that now belong to another Service.
 func (intent Intent) WithoutKnownAddresses(lost []string) Intent {
-	intent.knownAddresses = maps.Clone(intent.knownAddresses)
-	maps.DeleteFunc(intent.knownAddresses, func(_ v1.IPFamily, address string) bool { return slices.Contains(lost, address) })
+	intent.publishedAddresses = maps.Clone(intent.publishedAddresses)
+	maps.DeleteFunc(intent.publishedAddresses, func(_ v1.IPFamily, address string) bool { return slices.Contains(lost, address) })
 	return intent
 }
 
@@ -152,18 +152,18 @@ func BalancerID(service *v1.Service) string {
 // Internal reports whether the Service must not be reachable from outside: its annotation or internal-lb says so. An
 // invalid annotation counts as unset, as in Read.
 func Internal(service *v1.Service, conf config.LoadBalancer) bool {
-	return Input{Service: service, Config: conf}.internal()
+	return Input{Service: service, Config: conf}.isInternal()
 }
 
 // Differs reports whether two versions of a Service differ in UID, deletion state, spec or annotations. It ignores the
 // address and settings annotations, which the controller writes.
 func Differs(a, b *v1.Service) bool {
-	asked := func(s *v1.Service) map[string]string {
+	userAnnotations := func(s *v1.Service) map[string]string {
 		all := map[string]string{}
 		maps.Copy(all, s.Annotations)
 		delete(all, LoadBalancerAddress)
 		delete(all, LoadBalancerSettings)
 		return all
 	}
-	return a.UID != b.UID || (a.DeletionTimestamp == nil) != (b.DeletionTimestamp == nil) || !reflect.DeepEqual(a.Spec, b.Spec) || !maps.Equal(asked(a), asked(b))
+	return a.UID != b.UID || (a.DeletionTimestamp == nil) != (b.DeletionTimestamp == nil) || !reflect.DeepEqual(a.Spec, b.Spec) || !maps.Equal(userAnnotations(a), userAnnotations(b))
 }

@@ -6,7 +6,7 @@ import "underlay/internal/telemetry"
 var Events []telemetry.Event
 
 // declareWarning adds a Warning event to Events, and returns its reason.
-func warning(e telemetry.Event) string {
+func declareWarning(e telemetry.Event) string {
 	e.Type, e.Object = "Warning", "Service"
 	Events = append(Events, e)
 	return e.Reason
@@ -26,69 +26,69 @@ func (n Notice) NotAsAsked() bool {
 
 // These are the event reasons that a Notice can have.
 var (
-	UnknownAnnotation = warning(telemetry.Event{Reason: "UnknownAnnotation",
+	UnknownAnnotation = declareWarning(telemetry.Event{Reason: "UnknownAnnotation",
 		Meaning: "An annotation is ignored because its name or prefix is wrong, or because it tunes a port that the Service does not have.",
 		Advice:  "Use the suggested name, add the port, or remove the annotation."})
-	SettingNotSupported = warning(telemetry.Event{Reason: "SettingNotSupported",
+	SettingNotSupported = declareWarning(telemetry.Event{Reason: "SettingNotSupported",
 		Meaning: "Octavia or the provider does not support a setting. The Service works without it.",
 		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."})
-	SettingIsFixed = warning(telemetry.Event{Reason: "SettingIsFixed",
+	SettingIsFixed = declareWarning(telemetry.Event{Reason: "SettingIsFixed",
 		Meaning: "A setting cannot be changed on an existing load balancer, or an adopted Service requests a different address than it has.",
 		Advice:  "Remove the setting, or apply it as the message says, for example by [a replacement](../how-to/replace-a-load-balancer.md)."})
-	UnwatchedTraffic = warning(telemetry.Event{Reason: "UnwatchedTraffic",
+	UnwatchedTraffic = declareWarning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "With `externalTrafficPolicy: Local`, nodes without a pod drop traffic because the health monitor is missing or has only just started.",
 		Advice: "If the monitor is new, wait. Otherwise, allow the load balancer to reach `healthCheckNodePort` and set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. " +
 			"With `ovn`, this [works only for TCP](../how-to/choose-a-provider.md#client-source-ip-with-ovn)."})
-	ManualSettingKept = warning(telemetry.Event{Reason: "ManualSettingKept",
+	ManualSettingKept = declareWarning(telemetry.Event{Reason: "ManualSettingKept",
 		Meaning: "An adopted load balancer keeps allowed CIDRs or a PROXY protocol setting that the Service does not specify.",
 		Advice:  "Set the value that you want in the Service."})
-	NoFloatingNetwork = warning(telemetry.Event{Reason: "NoFloatingNetwork",
+	NoFloatingNetwork = declareWarning(telemetry.Event{Reason: "NoFloatingNetwork",
 		Meaning: "No external IPv4 network is visible or connected to the load balancer's subnet, or `floating-network-id` is its own private network. " +
 			"The Service publishes its internal address.",
 		Advice: "Connect the subnet to a router with an external gateway, and wait up to 30 minutes. Alternatively, set `floating-network-id` or make the Service internal."})
-	OnExternalNetwork = warning(telemetry.Event{Reason: "OnExternalNetwork",
+	OnExternalNetwork = declareWarning(telemetry.Event{Reason: "OnExternalNetwork",
 		Meaning: "The Service is internal, but its load balancer is on an external network or a shared network with public addresses. It is reachable there without a floating IP. " +
 			"A shared network may also be private, so the Service stays ready there, and source ranges end the warning.",
 		Advice: "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
-	OpenAtGlobalAddress = warning(telemetry.Event{Reason: "OpenAtGlobalAddress",
+	OpenAtGlobalAddress = declareWarning(telemetry.Event{Reason: "OpenAtGlobalAddress",
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",
 		Advice:  "[Set source ranges](../how-to/use-ipv6.md#internal-ipv6-services) for both IP families."})
-	IPv6ClientsRestricted = warning(telemetry.Event{Reason: "IPv6ClientsRestricted",
+	IPv6ClientsRestricted = declareWarning(telemetry.Event{Reason: "IPv6ClientsRestricted",
 		Meaning: "Release 0.3.0 restricted this internal Service, or some of its ports, to IPv6 clients inside the project, even if the source ranges contain `::/0`. The restriction stays after an upgrade.",
 		Advice:  "Replace `::/0` in `spec.loadBalancerSourceRanges` with the ranges of the clients. To allow all IPv6 clients, use `2000::/3` and `fc00::/7`."})
-	SourceRangesNotEnforced = warning(telemetry.Event{Reason: "SourceRangesNotEnforced",
+	SourceRangesNotEnforced = declareWarning(telemetry.Event{Reason: "SourceRangesNotEnforced",
 		Meaning: "With `ovn`, a security group rule or port allows clients outside the source ranges, or cannot be checked.",
 		Advice:  "[Narrow the rule or enable port security](../how-to/choose-a-provider.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
-	AddressAdmitsNobody = warning(telemetry.Event{Reason: "AddressAdmitsNobody",
+	AddressAdmitsNobody = declareWarning(telemetry.Event{Reason: "AddressAdmitsNobody",
 		Meaning: "The load balancer is dual-stack, but the source ranges cover only one IP family. No client can reach the other address.",
 		Advice:  "Add a range for the other family. `::/0` or `0.0.0.0/0` allows everyone."})
-	WrongMemberSubnet = warning(telemetry.Event{Reason: "WrongMemberSubnet",
+	WrongMemberSubnet = declareWarning(telemetry.Event{Reason: "WrongMemberSubnet",
 		Meaning: "The load balancer may not reach its members. Their subnet is on an external network or, with `ovn` health monitors, on a different network than the node.",
 		Advice:  "Set the annotation `loadbalancer.openstack.org/member-subnet-id` to the subnet of the nodes. The members are then replaced, which interrupts their connections."})
-	SubnetNotFound = warning(telemetry.Event{Reason: "SubnetNotFound",
+	SubnetNotFound = declareWarning(telemetry.Event{Reason: "SubnetNotFound",
 		Meaning: "An annotation refers to a subnet that is not visible to the project. The load balancer will probably fail.",
 		Advice:  "Compare the ID with `openstack subnet list`."})
-	SingleStack = warning(telemetry.Event{Reason: "SingleStack",
+	SingleStack = declareWarning(telemetry.Event{Reason: "SingleStack",
 		Meaning: "The load balancer has no address of one of the Service's IP families.",
 		Advice:  "Check the [dual-stack requirements](../how-to/use-ipv6.md)."})
-	NodesShutOut = warning(telemetry.Event{Reason: "NodesShutOut",
+	NodesShutOut = declareWarning(telemetry.Event{Reason: "NodesShutOut",
 		Meaning: "The Service's security group cannot be added to some nodes, so the load balancer may not reach them.",
 		Advice:  "Do not mix stateful and stateless security groups, or allow the NodePorts in the nodes' own groups."})
-	SecurityGroupStays = warning(telemetry.Event{Reason: "SecurityGroupStays",
+	SecurityGroupStays = declareWarning(telemetry.Event{Reason: "SecurityGroupStays",
 		Meaning: "`manage-security-groups` was disabled. The Service's group is kept because traffic may depend on it, but it is no longer updated.",
 		Advice: "Enable the setting again, or [add your own rules](../how-to/admit-load-balancers.md). " +
 			"In that case, run `openstack port unset --security-group GROUP PORT` for each node and delete the group."})
-	CertificateNotUsed = warning(telemetry.Event{Reason: "CertificateNotUsed",
+	CertificateNotUsed = declareWarning(telemetry.Event{Reason: "CertificateNotUsed",
 		Meaning: "A certificate from `tls-secrets` is inaccessible or invalid.",
 		Advice:  "See [certificate errors](../how-to/load-balancers-do-not-work.md#certificatenotused)."})
-	EndpointsLeftOut = warning(telemetry.Event{Reason: "EndpointsLeftOut",
+	EndpointsLeftOut = declareWarning(telemetry.Event{Reason: "EndpointsLeftOut",
 		Meaning: "Endpoints that are neither pods nor nodes get no traffic, because `restrict` in cloud.conf includes `members`.",
 		Advice:  "Remove them from the EndpointSlices, and use a separate load balancer for external servers."})
-	PodsOutsidePodCIDR = warning(telemetry.Event{Reason: "PodsOutsidePodCIDR",
+	PodsOutsidePodCIDR = declareWarning(telemetry.Event{Reason: "PodsOutsidePodCIDR",
 		Meaning: "The load balancer sends directly to pods whose addresses are outside the pod CIDRs of their nodes, so pod routes do not lead to them. The pods stay members.",
 		Advice: "[Make the network plugin use the nodes' pod CIDRs](../how-to/keep-your-cni-plugin.md), or enable `allocateLoadBalancerNodePorts`. " +
 			"Ignore the warning if you route these addresses yourself."})
-	NoMembers = warning(telemetry.Event{Reason: "NoMembers",
+	NoMembers = declareWarning(telemetry.Event{Reason: "NoMembers",
 		Meaning: "The Service or port has no backends. All nodes are excluded or lack an address of its IP family, or there is no NodePort and pod backends are unavailable.",
 		Advice:  "Check `node-selector` and the nodes' labels and addresses. Enable `allocateLoadBalancerNodePorts` if you use `ovn` or have no pod routes."})
 )

@@ -69,7 +69,7 @@ func (in Input) exemptions() exemptions {
 }
 
 func (e exemptions) has(value exemption) bool {
-	if e.stored.Has(value) || e.hasFloatingIP && slices.Contains(floatingSelectors, value.Name) {
+	if e.stored.Has(value) || e.hasFloatingIP && slices.Contains(floatingSubnetAnnotations, value.Name) {
 		return true
 	}
 	return e.inUse().Has(value)
@@ -91,8 +91,8 @@ func storedExemptions(service *v1.Service) sets.Set[exemption] {
 // HadAddress reports whether the status of a Service proves that the Service has used the address. It ignores the
 // LoadBalancerAddress annotation, which users can write.
 func HadAddress(service *v1.Service, address string) bool {
-	shown := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && canonicalIP(i.IP) == address }
-	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, shown) || storedExemptions(service).Has(exemption{exemptFloatingIP, address})
+	hasAddress := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && canonicalIP(i.IP) == address }
+	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || storedExemptions(service).Has(exemption{exemptFloatingIP, address})
 }
 
 // valuesInUse returns the setting values of the Service's load balancer and of the Service's listeners on it. The
@@ -105,7 +105,7 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 	identity := Intent{cluster: in.Cluster, service: ServiceOf(in.Service)}
 	listeners := lists.Filter(lists.Pointers(b.Listeners), func(l *tree.Listener) bool {
 		services := owner.ServicesOfPart(l.Tags, l.Name)
-		return len(services) == 0 && in.actual.Owned || slices.ContainsFunc(services, identity.isOwnName)
+		return len(services) == 0 && in.actual.Owned || slices.ContainsFunc(services, identity.isOwnBalancerName)
 	})
 	if len(listeners) == 0 && !in.actual.Owned {
 		return all
@@ -122,7 +122,7 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 	add(vipGroups, b.VIPSecurityGroupIDs...)
 	for _, vip := range b.VIPs() {
 		add(subnetID, vip.SubnetID)
-		add(additionalID, vip.SubnetID)
+		add(additionalSubnetID, vip.SubnetID)
 		add(memberSubnetID, vip.SubnetID)
 	}
 	for _, f := range lists.Filter(in.actual.FloatingIPs, b.Behind) {
@@ -146,7 +146,7 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 // addresses that the Service may use only because it already has them.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all := lists.Map(floatingIPs, func(address string) exemption { return exemption{exemptFloatingIP, address} })
-	all = append(all, lists.Filter(slices.Concat(intent.restrictedValues(), intent.invalidNotedValues()), intent.exemptions.has)...)
+	all = append(all, lists.Filter(slices.Concat(intent.restrictedValues(), intent.invalidManualValues()), intent.exemptions.has)...)
 	if len(all) == 0 {
 		return nil
 	}

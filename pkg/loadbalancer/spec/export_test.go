@@ -1,7 +1,7 @@
 package spec
 
 // Names gives every annotation by the name under which Read looks for it.
-var Names = declared
+var Names = annotationsByName
 
 // MatchName and MatchTags select subnets.
 var (

@@ -65,17 +65,17 @@ type Needs struct {
 // Needs returns the lists that Resolve will use.
 func (intent Intent) Needs() Needs {
 	public := !intent.internal && slices.Contains(intent.families, v1.IPv4Protocol)
-	search := public && intent.floating.network.value == ""
-	asked := len(intent.vip.addresses) > 0 && intent.vip.port.value == ""
-	choose := public && intent.floating.address.value == "" && intent.floating.subnets != selector{}
-	named := intent.vip.subnet.key != "" || intent.vip.memberSetting.key != ""
-	forFloatingIP := search || choose
-	forVIP := asked || named || slices.Contains(intent.families, v1.IPv6Protocol)
-	forMembers := intent.choosesAddresses() || intent.config.ManageSecurityGroups
+	searchesNetwork := public && intent.floating.network.value == ""
+	requestsVIP := len(intent.vip.addresses) > 0 && intent.vip.port.value == ""
+	selectsSubnet := public && intent.floating.address.value == "" && intent.floating.subnets != subnetSelector{}
+	hasSubnetAnnotation := intent.vip.subnet.key != "" || intent.vip.memberSubnetSetting.key != ""
+	forFloatingIP := searchesNetwork || selectsSubnet
+	forVIP := requestsVIP || hasSubnetAnnotation || slices.Contains(intent.families, v1.IPv6Protocol)
+	forMembers := intent.needsNodeAddressSelection() || intent.config.ManageSecurityGroups
 	return Needs{
-		ExternalNetworks: search || intent.checksInternal(),
+		ExternalNetworks: searchesNetwork || intent.needsInternalVIPCheck(),
 		Subnets:          forFloatingIP || forVIP || forMembers,
-		Ports:            intent.needsPorts() || intent.config.InternalLB && intent.checksInternal(),
+		Ports:            intent.needsPorts() || intent.config.InternalLB && intent.needsInternalVIPCheck(),
 		Port:             intent.vip.port.value,
 	}
 }
@@ -83,16 +83,16 @@ func (intent Intent) Needs() Needs {
 // needsPorts reports whether the nodes' ports or a user-created port have to be looked up.
 func (intent Intent) needsPorts() bool {
 	placed := intent.vip.subnet.value != "" || intent.vip.network.value != "" // else the VIP is in the subnet of a node
-	return !intent.subnetChosen() || !placed || intent.config.ManageSecurityGroups || intent.choosesSubnets() || intent.vip.port.value != ""
+	return !intent.hasConfiguredMemberSubnet() || !placed || intent.config.ManageSecurityGroups || intent.needsVIPSubnetSearch() || intent.vip.port.value != ""
 }
 
 // hasConfiguredMemberSubnet reports whether the members' subnet is configured.
-func (intent Intent) subnetChosen() bool {
+func (intent Intent) hasConfiguredMemberSubnet() bool {
 	return intent.vip.memberSubnet != "" || intent.vip.subnet.value != ""
 }
 
 // needsVIPSubnetSearch reports whether the VIP's network has to be searched for a subnet of a particular IP family.
-func (intent Intent) choosesSubnets() bool {
+func (intent Intent) needsVIPSubnetSearch() bool {
 	if intent.vip.port.value != "" {
 		return false
 	}
@@ -102,8 +102,8 @@ func (intent Intent) choosesSubnets() bool {
 
 // needsNodeAddressSelection reports whether a member subnet is configured and a node has several addresses, so that the
 // address in that subnet has to be selected.
-func (intent Intent) choosesAddresses() bool {
-	return intent.subnetChosen() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
+func (intent Intent) needsNodeAddressSelection() bool {
+	return intent.hasConfiguredMemberSubnet() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
 }
 
 // subnet returns the subnet with the ID, or nil if it is not visible to the project.
@@ -134,17 +134,17 @@ func (f Facts) networkOf(vip tree.VIP) string {
 // floatingNetworks returns the IDs of the external networks that may provide floating IPs. Networks with a visible IPv4
 // subnet come first, followed by networks whose subnets are hidden from the project.
 func (f Facts) floatingNetworks() []string {
-	var seen, unseen []string
+	var visible, hidden []string
 	for _, n := range f.ExternalNetworks {
 		switch {
 		case !n.External:
 		case len(f.subnetsIn(n.ID, v1.IPv4Protocol)) > 0:
-			seen = append(seen, n.ID)
+			visible = append(visible, n.ID)
 		case len(f.subnetsIn(n.ID, v1.IPv6Protocol)) == 0 && len(n.SubnetIDs) > 0:
-			unseen = append(unseen, n.ID)
+			hidden = append(hidden, n.ID)
 		}
 	}
-	return append(lists.Unique(seen), lists.Unique(unseen)...)
+	return append(lists.Unique(visible), lists.Unique(hidden)...)
 }
 
 // reachable returns the networks whose floating IPs can reach the load balancer, best first. It uses the gateways of
@@ -158,6 +158,6 @@ func (g Gateways) reachable(networks []string) []string {
 }
 
 // isExternalSubnet reports whether the subnet belongs to an external network.
-func (f Facts) external(subnetID string) bool {
+func (f Facts) isExternalSubnet(subnetID string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && slices.Contains(n.SubnetIDs, subnetID) })
 }

@@ -19,40 +19,40 @@ import (
 type floatingIntent struct {
 	// If network is empty, Resolve searches for an external network. If address is empty, any address is acceptable.
 	network, address setting[string]
-	subnets          selector
+	subnets          subnetSelector
 	portDescription  *string
 }
 
 // readFloatingIntent reads the network and subnets of the floating IP. The class takes precedence over the annotations,
 // and these over cloud.conf. All subnet settings come from the first of these sources that has any.
-func (s scope) floating(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
-	w := floatingIntent{network: s.uuid(floatNetworkID, conf.FloatingNetworkID)}
+func (s annotationScope) readFloatingIntent(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
+	result := floatingIntent{network: s.uuid(floatNetworkID, conf.FloatingNetworkID)}
 	if class.FloatingNetworkID != "" {
-		w.network = setting[string]{value: class.FloatingNetworkID}
+		result.network = setting[string]{value: class.FloatingNetworkID}
 	}
-	w.subnets = cmp.Or(
-		selector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags},
-		selector{s.uuid(floatSubnetID, "").value, s.pattern(floatSubnet).value, s.text(floatSubnetTags, "").value},
-		selector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags})
+	result.subnets = cmp.Or(
+		subnetSelector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags},
+		subnetSelector{s.uuid(floatSubnetID, "").value, s.pattern(floatSubnet).value, s.text(floatSubnetTags, "").value},
+		subnetSelector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags})
 	if text := s.text(portDescription, ""); text.key != "" || s.wasApplied(portDescription) {
-		w.portDescription = &text.value
+		result.portDescription = &text.value
 	}
-	return w
+	return result
 }
 
 // FloatingSubnet returns the subnet ID of the VIP to which the Service's floating IP will be attached. It returns "" if
 // the Service needs no floating IP, or if the subnet is unknown.
 func (intent Intent) FloatingSubnet(f Facts) string {
-	r := intent.resolver(f)
-	r.balancer()
-	if !r.public() || r.needsNoFloatingIP(r.floatingSubnet()) {
+	r := intent.newResolver(f)
+	r.resolveBalancer()
+	if !r.wantsFloatingIP() || r.needsNoFloatingIP(r.ipv4VIPSubnet()) {
 		return ""
 	}
-	return r.floatingSubnet()
+	return r.ipv4VIPSubnet()
 }
 
 // wantsFloatingIP reports whether the Service is external and has an IPv4 VIP to attach a floating IP to.
-func (r *resolver) public() bool {
+func (r *resolver) wantsFloatingIP() bool {
 	return !r.internal && slices.Contains(r.vipFamilies, v1.IPv4Protocol)
 }
 
@@ -66,17 +66,17 @@ func (r *resolver) needsNoFloatingIP(subnetID string) bool {
 }
 
 // ipv4VIPSubnet returns the subnet ID of the load balancer's IPv4 VIP, or "".
-func (r *resolver) floatingSubnet() string {
+func (r *resolver) ipv4VIPSubnet() string {
 	if r.facts.Balancer != nil {
 		return r.facts.Balancer.Public().SubnetID
 	}
 	vip := r.desired.Balancer.VIP
 	if vip.PortID == "" {
-		return cmp.Or(r.vipSubnet(v1.IPv4Protocol), r.subnetIn(vip.NetworkID, v1.IPv4Protocol))
+		return cmp.Or(r.vipSubnet(v1.IPv4Protocol), r.preferredSubnet(vip.NetworkID, v1.IPv4Protocol))
 	}
 	if p := r.facts.port(vip.PortID); p != nil {
 		for _, ip := range p.FixedIPs {
-			if vip.Address == ip.Address || vip.Address == "" && familyOfText(ip.Address) == v1.IPv4Protocol {
+			if vip.Address == ip.Address || vip.Address == "" && familyOfAddress(ip.Address) == v1.IPv4Protocol {
 				return ip.SubnetID
 			}
 		}
@@ -85,51 +85,51 @@ func (r *resolver) floatingSubnet() string {
 }
 
 // resolveFloatingIP sets the desired floating IP if there is an IPv4 VIP for it.
-func (r *resolver) floatingIP() {
+func (r *resolver) resolveFloatingIP() {
 	if r.internal {
 		return
 	}
-	if !r.public() {
+	if !r.wantsFloatingIP() {
 		r.desired.ReservedAddress = r.floating.address.value
 		return
 	}
-	intent := &tree.DesiredFloatingIP{
+	desired := &tree.DesiredFloatingIP{
 		Address: r.floating.address.value, Unreachable: r.facts.Gateways.Refused,
 		Description: r.cluster.FloatingIPDescription(r.service),
 	}
-	r.desired.FloatingIP = intent
-	if r.floatingIPIsUnusable(intent) {
+	r.desired.FloatingIP = desired
+	if r.floatingIPIsUnusable(desired) {
 		return
 	}
 	if r.keepsPublishedVIP() {
-		intent.Unusable = true
+		desired.Unusable = true
 		return
 	}
-	if r.inVIPNetwork(intent.Address) {
-		r.rejectFloatingIP(intent, Problem{r.floating.address.key, intent.Address, "is in the load balancer's network, which has no floating IPs",
+	if r.inVIPNetwork(desired.Address) {
+		r.rejectFloatingIP(desired, Problem{r.floating.address.key, desired.Address, "is in the load balancer's network, which has no floating IPs",
 			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})
 	}
 	networks := r.facts.floatingNetworks()
-	intent.NetworkID = r.floatingNetwork(networks)
-	intent.Optional = intent.Address == "" && len(r.facts.Gateways.NetworkIDs) == 0 && r.facts.sharedPublic(r.floatingSubnet())
+	desired.NetworkID = r.floatingNetwork(networks)
+	desired.Optional = desired.Address == "" && len(r.facts.Gateways.NetworkIDs) == 0 && r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 	switch {
-	case intent.Optional && (intent.NetworkID == "" || slices.Contains(intent.Unreachable, intent.NetworkID)):
-		intent.Unusable, intent.NetworkID = true, ""
-	case intent.NetworkID != "":
-		r.floatingSubnets(intent)
+	case desired.Optional && (desired.NetworkID == "" || slices.Contains(desired.Unreachable, desired.NetworkID)):
+		desired.Unusable, desired.NetworkID = true, ""
+	case desired.NetworkID != "":
+		r.resolveFloatingSubnets(desired)
 	case len(networks) == 0:
 		r.notice(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
 	default:
-		intent.Unusable = true
+		desired.Unusable = true
 		r.notice(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service publishes its private address; "+
-			"to get one, connect the subnet to a router with an external gateway", r.floatingSubnet())
+			"to get one, connect the subnet to a router with an external gateway", r.ipv4VIPSubnet())
 	}
 }
 
 // inVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
 func (r *resolver) inVIPNetwork(address string) bool {
-	own := r.facts.subnet(r.floatingSubnet())
-	return own != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == own.NetworkID && s.Contains(address) })
+	vipSubnet := r.facts.subnet(r.ipv4VIPSubnet())
+	return vipSubnet != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == vipSubnet.NetworkID && s.Contains(address) })
 }
 
 // floatingNetwork returns the network to allocate the floating IP from. In order of preference, that is the configured
@@ -139,8 +139,8 @@ func (r *resolver) floatingNetwork(networks []string) string {
 		return r.floating.network.value
 	}
 	for _, s := range r.facts.Subnets {
-		asked := r.floating.address.value != "" && s.Contains(r.floating.address.value) || s.ID == r.floating.subnets.id
-		if asked && slices.Contains(networks, s.NetworkID) {
+		requested := r.floating.address.value != "" && s.Contains(r.floating.address.value) || s.ID == r.floating.subnets.id
+		if requested && slices.Contains(networks, s.NetworkID) {
 			return s.NetworkID
 		}
 	}
@@ -153,20 +153,20 @@ func (r *resolver) floatingNetwork(networks []string) string {
 
 // floatingIPIsUnusable reports whether a floating IP cannot work for the load balancer, and marks it as unusable if so.
 // That is the case if the VIP is itself on the floating network, or on a user-created port with the ovn provider.
-func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
+func (r *resolver) floatingIPIsUnusable(desired *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
-	named := r.floating.network
-	inNamedNetwork := named.value != "" && r.facts.networkOf(vip) == named.value
-	isPublic := r.facts.externalNetwork(named.value) || r.facts.sharedPublic(r.floatingSubnet())
-	if inNamedNetwork && len(r.facts.ExternalNetworks) > 0 && !isPublic {
+	configured := r.floating.network
+	inConfiguredNetwork := configured.value != "" && r.facts.networkOf(vip) == configured.value
+	isPublic := r.facts.isExternalNetwork(configured.value) || r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
+	if inConfiguredNetwork && len(r.facts.ExternalNetworks) > 0 && !isPublic {
 		r.notice(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service publishes its private address; "+
-			"specify an external network, or make the Service internal", named.from(floatNetworkID), named.value)
+			"specify an external network, or make the Service internal", configured.describeSource(floatNetworkID), configured.value)
 	}
-	if inNamedNetwork || r.needsNoFloatingIP(r.floatingSubnet()) {
-		if b := r.facts.Balancer; b != nil && intent.Address != "" && intent.Address != b.Public().Address {
-			r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.key, intent.Address, b.Public().Address)
+	if inConfiguredNetwork || r.needsNoFloatingIP(r.ipv4VIPSubnet()) {
+		if b := r.facts.Balancer; b != nil && desired.Address != "" && desired.Address != b.Public().Address {
+			r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.key, desired.Address, b.Public().Address)
 		}
-		intent.Unusable, intent.Address = true, ""
+		desired.Unusable, desired.Address = true, ""
 		return true
 	}
 	if r.caps.Provider != tree.OVN || r.vip.port.value == "" || vip.PortID != r.vip.port.value {
@@ -175,60 +175,60 @@ func (r *resolver) floatingIPIsUnusable(intent *tree.DesiredFloatingIP) bool {
 	if p := r.facts.port(vip.PortID); p != nil && strings.HasPrefix(p.Name, tree.OVNPort) {
 		return false
 	}
-	intent.Unusable = true
+	desired.Unusable = true
 	const why = "names a user-created port, on which the provider ovn ignores floating IPs"
-	if intent.Address != "" {
-		r.rejectFloatingIP(intent, Problem{r.vip.port.key, "", why, "remove it, or make the Service internal"})
+	if desired.Address != "" {
+		r.rejectFloatingIP(desired, Problem{r.vip.port.key, "", why, "remove it, or make the Service internal"})
 	}
-	if intent.Address == "" || r.served {
+	if desired.Address == "" || r.hasIngress {
 		r.notice(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
 	}
 	return true
 }
 
 // resolveFloatingSubnets chooses the subnets of the network that the floating IP may come from.
-func (r *resolver) floatingSubnets(intent *tree.DesiredFloatingIP) {
-	choice, network := r.floating.subnets, intent.NetworkID
+func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
+	choice, network := r.floating.subnets, desired.NetworkID
 	switch {
 	case choice.id != "":
-		intent.SubnetIDs = []string{choice.id}
-		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network && intent.Address == "" {
-			r.rejectSubnetChoice(intent, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
+		desired.SubnetIDs = []string{choice.id}
+		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network && desired.Address == "" {
+			r.rejectSubnetChoice(desired, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
 		}
-	case choice != selector{} && intent.Address == "":
-		if intent.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(intent.SubnetIDs) == 0 {
-			r.rejectSubnetChoice(intent, Problem{choice.from(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
+	case choice != subnetSelector{} && desired.Address == "":
+		if desired.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(desired.SubnetIDs) == 0 {
+			r.rejectSubnetChoice(desired, Problem{choice.settingName(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
 		}
 	}
-	for _, id := range intent.SubnetIDs {
+	for _, id := range desired.SubnetIDs {
 		if s := r.facts.subnet(id); s != nil {
-			intent.CIDRs = append(intent.CIDRs, s.CIDR)
+			desired.CIDRs = append(desired.CIDRs, s.CIDR)
 		}
 	}
 }
 
 // rejectSubnetChoice records that the floating subnet settings match no subnet. If the annotated network is not
 // external, it reports that instead, because it is the real cause.
-func (r *resolver) rejectSubnetChoice(intent *tree.DesiredFloatingIP, p Problem) {
-	if named := r.floating.network; named.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.externalNetwork(intent.NetworkID) {
-		p = Problem{named.key, intent.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}
+func (r *resolver) rejectSubnetChoice(desired *tree.DesiredFloatingIP, p Problem) {
+	if configured := r.floating.network; configured.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.isExternalNetwork(desired.NetworkID) {
+		p = Problem{configured.key, desired.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}
 	}
-	r.rejectFloatingIP(intent, p)
+	r.rejectFloatingIP(desired, p)
 }
 
 // rejectFloatingIP records why no floating IP can be created. This makes the Service invalid only if it has no
 // published address yet.
-func (r *resolver) rejectFloatingIP(intent *tree.DesiredFloatingIP, p Problem) {
-	if intent.BlockedReason = p.Error(); !r.served {
+func (r *resolver) rejectFloatingIP(desired *tree.DesiredFloatingIP, p Problem) {
+	if desired.BlockedReason = p.Error(); !r.hasIngress {
 		r.problems = append(r.problems, p)
 	}
 }
 
 // subnetSelector selects subnets by ID or, if no ID is set, by name pattern and tags.
-type selector struct{ id, name, tags string }
+type subnetSelector struct{ id, name, tags string }
 
 // settingName returns the name of the setting that selects the subnets, for use in messages.
-func (s selector) from() string {
+func (s subnetSelector) settingName() string {
 	switch {
 	case s.id != "":
 		return floatSubnetID
@@ -240,7 +240,7 @@ func (s selector) from() string {
 }
 
 // String describes the name pattern and tags for use in messages.
-func (s selector) String() string {
+func (s subnetSelector) String() string {
 	var parts []string
 	if s.name != "" {
 		parts = append(parts, fmt.Sprintf("name %q", text.Short(s.name)))
@@ -252,7 +252,7 @@ func (s selector) String() string {
 }
 
 // match returns the IDs of the matching subnets, ordered by subnet name.
-func (s selector) match(subnets []tree.Subnet) (ids []string) {
+func (s subnetSelector) match(subnets []tree.Subnet) (ids []string) {
 	slices.SortStableFunc(subnets, func(a, b tree.Subnet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, subnet := range subnets {
 		if matchName(s.name, subnet.Name) && matchTags(s.tags, subnet.Tags) {
@@ -313,7 +313,7 @@ func matchTags(choice string, tags []string) bool {
 	}
 	text, negated := strings.CutPrefix(choice, "!")
 	if all, ok := strings.CutPrefix(text, "&"); ok {
-		return sets.New(tags...).HasAll(split(all)...) != negated
+		return sets.New(tags...).HasAll(splitCommas(all)...) != negated
 	}
-	return sets.New(tags...).HasAny(split(text)...) != negated
+	return sets.New(tags...).HasAny(splitCommas(text)...) != negated
 }

@@ -39,22 +39,22 @@ func (r *resolver) hasGlobalVIP() bool {
 			known = append(known, lists.Map(port.Addresses(), tree.ParseRange)...)
 		}
 	}
-	known = ofFamily(known, v1.IPv6Protocol)
+	known = prefixesOfFamily(known, v1.IPv6Protocol)
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
 // needsIPv6Restriction reports whether the Service is internal, has a global IPv6 VIP and specifies no source ranges.
 // It is also true despite source ranges if release 0.3.0 restricted the whole Service (see legacyIPv6Restriction).
-func (r *resolver) internalAtGlobalVIP() bool {
-	if r.hasRanges {
-		return findLegacyConfinement(r).coversService()
+func (r *resolver) needsIPv6Restriction() bool {
+	if r.hasSourceRanges {
+		return findLegacyIPv6Restriction(r).coversAllPorts()
 	}
 	return r.internal && r.hasGlobalVIP()
 }
 
 // listenersCanRestrictClients reports whether allowed CIDRs can restrict clients in all IP families of the load
 // balancer.
-func (r *resolver) listenersLimit() bool {
+func (r *resolver) listenersCanRestrictClients() bool {
 	inAllFamilies := len(r.vipFamilies) == 1 || r.caps.Has(tree.DualStackCIDRs)
 	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups() && inAllFamilies
 }
@@ -62,39 +62,39 @@ func (r *resolver) listenersLimit() bool {
 // keepsPublicIPv6Access reports whether the Service was already reachable from the IPv6 internet before Underlay began
 // to restrict internal Services. It uses the settings annotation or, if nothing is recorded there yet, the cloud's
 // state. findBackends must have run.
-func (r *resolver) staysOpen() bool {
+func (r *resolver) keepsPublicIPv6Access() bool {
 	listeners := r.ownListeners()
 	last := &r.lastApplied
-	neverShown := !r.served && (!last.Exists() || last.CopiedTo(r.namespacedName()))
+	neverPublished := !r.hasIngress && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
-		return r.served || len(listeners) > 0 && r.isOpenInCloud() // the entry alone may be copied from another Service
-	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasRanges:
+		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet() // the entry alone may be copied from another Service
+	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
 	case len(listeners) == 0: // the load balancer no longer exists
-		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
-	case neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared):
+		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
+	case neverPublished && !r.Adopted(r.facts.Balancer, r.facts.Shared):
 		return false // the Service became internal while its load balancer was being created
 	}
-	return r.isOpenInCloud()
+	return r.currentlyAllowsIPv6Internet()
 }
 
 // currentlyAllowsIPv6Internet reports whether the existing listeners or, with ovn, the nodes' security groups allow
 // clients from the IPv6 internet.
-func (r *resolver) isOpenInCloud() bool {
+func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	switch {
-	case r.groupLimits():
-		return slices.ContainsFunc(r.facts.Groups, r.groupAdmitsIPv6Internet)
+	case r.managedGroupEnforcesRanges():
+		return slices.ContainsFunc(r.facts.Groups, r.groupAllowsIPv6Internet)
 	case r.caps.Provider == tree.OVN:
 		return r.nodesLeak(v1.IPv6Protocol, notInternet).certain
 	default:
-		return slices.ContainsFunc(r.ownListeners(), admitsIPv6Internet)
+		return slices.ContainsFunc(r.ownListeners(), listenerAllowsIPv6Internet)
 	}
 }
 
 func notInternet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
 
-func (r *resolver) groupAdmitsIPv6Internet(g tree.SecurityGroup) bool {
+func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
 	return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
 		return IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
 	})
@@ -102,14 +102,14 @@ func (r *resolver) groupAdmitsIPv6Internet(g tree.SecurityGroup) bool {
 
 // listenerAllowsIPv6Internet reports whether the listener allows clients from the IPv6 internet. It is false for the
 // Prometheus listener.
-func admitsIPv6Internet(l *tree.Listener) bool {
+func listenerAllowsIPv6Internet(l *tree.Listener) bool {
 	return parseRanges(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 
 // restrictsIPv6 reports whether the controller restricts the Service's global IPv6 address to internal clients.
-func (r *resolver) confinesIPv6() bool {
-	can := r.listenersLimit() || r.groupLimits()
-	return can && r.internalAtGlobalVIP() && !r.staysOpen()
+func (r *resolver) restrictsIPv6() bool {
+	canRestrict := r.listenersCanRestrictClients() || r.managedGroupEnforcesRanges()
+	return canRestrict && r.needsIPv6Restriction() && !r.keepsPublicIPv6Access()
 }
 
 // recordGlobalIPv6 stores whether access to the load balancer's global IPv6 address is restricted, if it has such an
@@ -124,11 +124,11 @@ func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 		return
 	}
 	r.findBackends()
-	findLegacyConfinement(r).record(applied, r.internetRanges)
+	findLegacyIPv6Restriction(r).record(applied, r.internetRanges)
 	switch {
-	case r.staysOpen():
+	case r.keepsPublicIPv6Access():
 		applied.IPv6Clients.Set(stored.Open)
-	case r.confinesIPv6():
+	case r.restrictsIPv6():
 		applied.GlobalIPv6.Set(stored.Confined)
 	default:
 		applied.IPv6Clients.Set(stored.AsAsked)
@@ -136,26 +136,26 @@ func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 }
 
 // restrictIPv6Ranges returns the source ranges with every internet-wide IPv6 range narrowed to the internal clients.
-func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
-	inner := r.innerRanges(v1.IPv6Protocol)
-	own := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
-	inner = append(inner, cidrsOf(lists.Filter(r.facts.Subnets, own))...) // even if they are on an external network
-	wasConfined := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.confined) > 0
-	if r.facts.UsableNetworks == nil && wasConfined {
-		inner = append(inner, r.admittedToday()...) // a failure to list the networks must not lock out clients
+func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
+	internal := r.internalClientRanges(v1.IPv6Protocol)
+	hasVIPOrNode := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
+	internal = append(internal, cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...) // even if they are on an external network
+	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
+	if r.facts.UsableNetworks == nil && wasRestricted {
+		internal = append(internal, r.currentlyAllowedSubnets()...) // a failure to list the networks must not lock out clients
 	}
-	inner = lists.Filter(inner, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
-	inner = append(inner, ofFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
+	internal = lists.Filter(internal, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
+	internal = append(internal, prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
-	allowed := ranges.of(v1.IPv4Protocol)
-	for _, asked := range ranges.of(v1.IPv6Protocol) {
-		if IPv6Internet(asked) {
-			allowed = append(allowed, intersect(asked, inner)...)
+	allowed := ranges.forFamilies(v1.IPv4Protocol)
+	for _, requested := range ranges.forFamilies(v1.IPv6Protocol) {
+		if IPv6Internet(requested) {
+			allowed = append(allowed, intersect(requested, internal)...)
 		} else {
-			allowed = append(allowed, asked)
+			allowed = append(allowed, requested)
 		}
 	}
-	if len(ofFamily(allowed, v1.IPv6Protocol)) == 0 {
+	if len(prefixesOfFamily(allowed, v1.IPv6Protocol)) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("::1/128")) // no range at all would allow every client
 	}
 	ranges.value = sortPrefixes(allowed)
@@ -164,37 +164,37 @@ func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
 
 // currentlyAllowedSubnets returns the CIDRs of the visible subnets that the Service's existing listeners or managed
 // security groups list as allowed sources.
-func (r *resolver) admittedToday() []netip.Prefix {
-	var named []string
+func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
+	var cidrs []string
 	for _, l := range r.ownListeners() {
-		named = append(named, l.Settings.AllowedCIDRs...)
+		cidrs = append(cidrs, l.Settings.AllowedCIDRs...)
 	}
 	for _, g := range r.facts.Groups {
-		named = append(named, lists.Map(g.Rules, func(rule tree.Rule) string { return rule.RemotePrefix })...)
+		cidrs = append(cidrs, lists.Map(g.Rules, func(rule tree.Rule) string { return rule.RemotePrefix })...)
 	}
-	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(named, s.CIDR) }))
+	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
 }
 
 // globalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after the
 // controller has applied its restrictions.
-func (r *resolver) globalLeak() leak {
+func (r *resolver) globalIPv6Leak() accessLeak {
 	ovn := r.caps.Provider == tree.OVN
-	byUsersGroups := !r.groupLimits() && (ovn || r.hasVIPGroups())
+	byUsersGroups := !r.managedGroupEnforcesRanges() && (ovn || r.hasVIPGroups())
 	switch {
-	case !r.internalAtGlobalVIP(), ovn && !slices.Contains(r.families, v1.IPv6Protocol):
-		return leak{}
+	case !r.needsIPv6Restriction(), ovn && !slices.Contains(r.families, v1.IPv6Protocol):
+		return accessLeak{}
 	case byUsersGroups && r.facts.Filters == nil && !r.facts.NoSecurityGroups:
-		return leak{cause: "the security groups cannot be read"}
-	case r.groupLimits() && r.staysOpen():
-		return leak{cause: "its security group allows all clients", certain: true}
+		return accessLeak{cause: "the security groups cannot be read"}
+	case r.managedGroupEnforcesRanges() && r.keepsPublicIPv6Access():
+		return accessLeak{cause: "its security group allows all clients", certain: true}
 	case ovn:
 		return r.nodesLeak(v1.IPv6Protocol, notInternet)
 	case r.hasVIPGroups():
 		return r.vipGroupsLeak(notInternet)
-	case !r.listenersLimit():
-		return leak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
-	case r.staysOpen():
-		return leak{cause: "its listeners allow all clients", certain: true}
+	case !r.listenersCanRestrictClients():
+		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
+	case r.keepsPublicIPv6Access():
+		return accessLeak{cause: "its listeners allow all clients", certain: true}
 	default:
 		return r.amphoraLeak()
 	}
@@ -202,9 +202,9 @@ func (r *resolver) globalLeak() leak {
 
 // vipGroupsLeak searches the user's security groups on the VIP port for a rule that allows IPv6 sources that isAllowed
 // rejects.
-func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
+func (r *resolver) vipGroupsLeak(isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
-		return leak{cause: noGroups}
+		return accessLeak{cause: causeNoSecurityGroups}
 	}
 	ids := r.desired.Balancer.VIPSecurityGroupIDs
 	if len(ids) == 0 && r.facts.Balancer != nil {
@@ -213,29 +213,29 @@ func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
 	filter := r.facts.Filters.OfGroups(ids...)
 	for _, p := range lists.Pointers(r.ports) {
 		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, anyAddressPrefix[v1.IPv6Protocol])
-		found = worse(found, r.filterLeak(filter, flow, wanted))
+		found = worseLeak(found, r.filterLeak(filter, flow, isAllowed))
 	}
 	return found
 }
 
 // toleratesPublicIPv6 reports whether an internal Service is accepted even though its global IPv6 address is publicly
 // reachable.
-func (r *resolver) mayStayOpenInIPv6() bool {
-	hadAddress := r.facts.Balancer != nil || r.knownAddresses[v1.IPv6Protocol] != ""
-	return r.staysOpen() || r.servedAlike() && hadAddress || r.config.AllowUnenforcedRanges
+func (r *resolver) toleratesPublicIPv6() bool {
+	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
+	return r.keepsPublicIPv6Access() || r.addsNoExposure() && hadAddress || r.config.AllowUnenforcedRanges
 }
 
 // withoutExposedIPv6 reduces the intent of an internal dual-stack Service to IPv4 if creating its load balancer would
 // newly expose the Service at a global IPv6 address.
-func (intent Intent) withoutOpenIPv6(f Facts) Intent {
+func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
 	}
-	r := intent.resolver(f)
-	r.balancer()
-	r.vipSecurityGroups()
+	r := intent.newResolver(f)
+	r.resolveBalancer()
+	r.resolveVIPSecurityGroups()
 	r.findBackends()
-	if found := r.globalLeak(); found.certain && !r.mayStayOpenInIPv6() {
+	if found := r.globalIPv6Leak(); found.certain && !r.toleratesPublicIPv6() {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
 		intent.noticeSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
@@ -245,21 +245,21 @@ func (intent Intent) withoutOpenIPv6(f Facts) Intent {
 
 // restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
 // possible, it adds a notice, or rejects the Service if the Service would be newly exposed.
-func (r *resolver) confineIPv6() {
-	switch found := r.globalLeak(); {
+func (r *resolver) restrictIPv6Access() {
+	switch found := r.globalIPv6Leak(); {
 	case found.cause == "":
 	case !found.certain:
 		r.advise(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
-	case r.mayStayOpenInIPv6():
-		r.noticeOrAdvise(!r.staysOpen(), OpenAtGlobalAddress,
+	case r.toleratesPublicIPv6():
+		r.noticeOrAdvise(!r.keepsPublicIPv6Access(), OpenAtGlobalAddress,
 			"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
 		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
-			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllow)
+			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllowUnenforced)
 	}
-	r.confined = findLegacyConfinement(r)
-	r.confined.advise(&r.Intent)
-	if r.confinesIPv6() {
-		r.ranges = r.confinedRanges(r.ranges)
+	r.legacyRestriction = findLegacyIPv6Restriction(r)
+	r.legacyRestriction.advise(&r.Intent)
+	if r.restrictsIPv6() {
+		r.ranges = r.restrictIPv6Ranges(r.ranges)
 	}
 }

@@ -22,12 +22,12 @@ import (
 // A proxying provider such as amphora connects from its own address in the member subnet, so the group allows that
 // subnet. ovn preserves the client's address, so the group allows the source ranges, the cluster's pods, and the member
 // subnet, from which health checks come.
-func (r *resolver) securityGroup() {
+func (r *resolver) resolveSecurityGroup() {
 	if !r.config.ManageSecurityGroups || r.facts.NoSecurityGroups {
 		return
 	}
-	intent := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(r.service), Description: r.cluster.SecurityGroupDescription(r.service)}
-	r.desired.SecurityGroup = intent
+	desired := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(r.service), Description: r.cluster.SecurityGroupDescription(r.service)}
+	r.desired.SecurityGroup = desired
 	var families []v1.IPFamily // the IP families of the members of all pools
 	for i := range r.ports {
 		families = lists.Unique(append(families, r.memberFamilies(&r.ports[i])...))
@@ -38,7 +38,7 @@ func (r *resolver) securityGroup() {
 		}
 		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
 			for _, source := range sources {
-				intent.Rules = append(intent.Rules, tree.RuleMatch{
+				desired.Rules = append(desired.Rules, tree.RuleMatch{
 					Direction: "ingress", EtherType: string(family), Protocol: strings.ToLower(string(transport)),
 					PortMin: port, PortMax: port, RemotePrefix: source.String(),
 				})
@@ -53,28 +53,28 @@ func (r *resolver) securityGroup() {
 			for _, port := range r.targetPorts(&r.ports[i]) {
 				allow(p.key.Transport, port, sources)
 			}
-			if p.checkPort != 0 {
-				allow(tree.TCP, p.checkPort, subnets)
+			if p.healthCheckNodePort != 0 {
+				allow(tree.TCP, p.healthCheckNodePort, subnets)
 			}
 		}
 	}
-	slices.SortFunc(intent.Rules, tree.RuleMatch.Compare)
-	intent.Rules = slices.Compact(intent.Rules)
+	slices.SortFunc(desired.Rules, tree.RuleMatch.Compare)
+	desired.Rules = slices.Compact(desired.Rules)
 	for _, port := range r.memberPorts(families) {
 		if port != nil && port.PortSecurity {
-			intent.PortIDs = append(intent.PortIDs, port.ID)
+			desired.PortIDs = append(desired.PortIDs, port.ID)
 		}
 	}
-	intent.PortIDs = lists.Unique(intent.PortIDs)
+	desired.PortIDs = lists.Unique(desired.PortIDs)
 }
 
 // memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a notice
 // reports such nodes. If pods are members, the ports of all nodes are included, because a pod may run on any node.
 func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
-	if r.servesPods() {
+	if r.hasPodMembers() {
 		for _, n := range r.allNodes {
 			for _, address := range n.addresses {
-				if slices.Contains(families, familyOfText(address)) {
+				if slices.Contains(families, familyOfAddress(address)) {
 					ports = append(ports, r.facts.portOf(n, address).port)
 				}
 			}
@@ -84,7 +84,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	for _, m := range r.backends {
 		if slices.Contains(families, m.family) {
 			ports = append(ports, m.port)
-			if m.port == nil && m.initialized && !m.leaving {
+			if m.port == nil && m.initialized && !m.drainingOrDown {
 				unknown = append(unknown, m.name)
 			}
 		}
@@ -99,19 +99,19 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 // memberSubnets returns the subnet IDs of the desired members, which may differ from the subnets of the nodes. Pod
 // members have no subnet ID. For them it returns the VIP's subnet or, while that is unknown, the nodes' subnets.
 func (r *resolver) memberSubnets(family v1.IPFamily) []string {
-	ids, home, pods := sets.New[string](), r.vipSubnet(family), r.servesPods()
+	ids, vipSubnetID, pods := sets.New[string](), r.vipSubnet(family), r.hasPodMembers()
 	for _, l := range r.desired.Balancer.Listeners {
 		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
-			if id := cmp.Or(ptr.Deref(m.SubnetID, ""), home); !ids.Has(id) && (m.SubnetID != nil || !pods) && familyOfText(m.Address) == family {
+			if id := cmp.Or(ptr.Deref(m.SubnetID, ""), vipSubnetID); !ids.Has(id) && (m.SubnetID != nil || !pods) && familyOfAddress(m.Address) == family {
 				ids.Insert(id)
 			}
 		}
 	}
-	if pods && home != "" {
-		ids.Insert(home)
+	if pods && vipSubnetID != "" {
+		ids.Insert(vipSubnetID)
 	}
 	for _, m := range r.backends {
-		if pods && home == "" && m.family == family && m.subnet != "" {
+		if pods && vipSubnetID == "" && m.family == family && m.subnet != "" {
 			ids.Insert(m.subnet)
 		}
 	}
@@ -133,7 +133,7 @@ func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
 
 // clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
 func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []netip.Prefix {
-	all := r.ranges.of(family)
+	all := r.ranges.forFamilies(family)
 	if !r.ranges.restricted(family) {
 		return all
 	}
@@ -141,16 +141,16 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	if monitored {
 		all = append(all, subnets...)
 	}
-	cluster := append(ofFamily(r.clusterRanges(), family), subnets...)
-	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAdmitUnasked)...))
+	cluster := append(prefixesOfFamily(r.clusterRanges(), family), subnets...)
+	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAllowImplicitSource)...))
 }
 
 // mayAllowImplicitSource reports whether the Service's security group may allow a source that is not in the source
 // ranges, such as the pod CIDR. A group that was adopted with source ranges keeps such rules, but gets no new ones.
-func (r *resolver) mayAdmitUnasked(source netip.Prefix) bool {
-	theirs := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
-	if theirs == nil || !r.notes.Has(stored.OnlyNamedSources) {
+func (r *resolver) mayAllowImplicitSource(source netip.Prefix) bool {
+	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
+	if adopted == nil || !r.manualSettings.Has(stored.OnlyNamedSources) {
 		return true
 	}
-	return slices.ContainsFunc(theirs.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })
+	return slices.ContainsFunc(adopted.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })
 }

@@ -21,22 +21,22 @@ var (
 	// monitorPathPattern matches the URL paths that reach HAProxy unchanged. Octavia accepts more, but it HTML-escapes
 	// the HAProxy configuration, and HAProxy treats # as a comment
 	// (octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py).
-	checkPath = regexp.MustCompile(`^/(?:[\w.~!$()*+,;=:@?%-][\w.~!$()*+,;=:@?%/-]*)?$`)
+	monitorPathPattern = regexp.MustCompile(`^/(?:[\w.~!$()*+,;=:@?%-][\w.~!$()*+,;=:@?%/-]*)?$`)
 	// monitorCodesPattern matches the expected_codes that Octavia accepts (octavia/api/v2/types/health_monitor.py),
 	// limited to the status codes 100 to 599.
-	checkCodes = regexp.MustCompile(`^[1-5]\d\d(?:(?:,[1-5]\d\d)*|-[1-5]\d\d)$`)
+	monitorCodesPattern = regexp.MustCompile(`^[1-5]\d\d(?:(?:,[1-5]\d\d)*|-[1-5]\d\d)$`)
 )
 
 func parseCheckPath(text string) (path, advice string) {
-	if text != "" && !checkPath.MatchString(text) {
+	if text != "" && !monitorPathPattern.MatchString(text) {
 		return "", "start with a single slash, and percent-encode spaces, quotes, & and #"
 	}
 	return text, ""
 }
 
 func parseCheckCodes(text string) (codes, advice string) {
-	codes = strings.Join(split(text), ",")
-	if first, last, isRange := strings.Cut(codes, "-"); text != "" && !checkCodes.MatchString(codes) || isRange && first > last {
+	codes = strings.Join(splitCommas(text), ",")
+	if first, last, isRange := strings.Cut(codes, "-"); text != "" && !monitorCodesPattern.MatchString(codes) || isRange && first > last {
 		return "", "use one status code, a list such as 200,204, or a range such as 200-299"
 	}
 	return codes, ""
@@ -44,19 +44,19 @@ func parseCheckCodes(text string) (codes, advice string) {
 
 // readHTTPCheck reads the annotations for the port's HTTP health check. Service-wide annotations apply only to TCP
 // ports. chooseProtocols must have run.
-func (p *portIntent) readHTTPCheck(s scope) {
-	path, codes := read(s, monitorPath, "", parseCheckPath), read(s, monitorCodes, "", parseCheckCodes)
+func (p *portIntent) readHTTPCheck(s annotationScope) {
+	path, codes := parseAnnotation(s, monitorPath, "", parseCheckPath), parseAnnotation(s, monitorCodes, "", parseCheckCodes)
 	method, protocol := s.enum(monitorMethod, ""), s.enum(monitorProtocol, "")
 	key := ""
-	for _, asked := range []setting[string]{protocol, method, codes, path} {
-		if asked.value != "" && asked.own && !isTCP(p.port) {
-			s.rejectMismatch(asked.key, asked.value, "is only for TCP ports", "remove it, or set it for another port")
+	for _, requested := range []setting[string]{protocol, method, codes, path} {
+		if requested.value != "" && requested.perPort && !isTCP(p.port) {
+			s.rejectMismatch(requested.key, requested.value, "is only for TCP ports", "remove it, or set it for another port")
 		}
-		if asked.value != "" {
-			key = asked.key
+		if requested.value != "" {
+			key = requested.key
 		}
 	}
-	if key == "" || !isTCP(p.port) || path.own && path.value == "" {
+	if key == "" || !isTCP(p.port) || path.perPort && path.value == "" {
 		return
 	}
 	if p.monitor.enabled.key == "" {
@@ -73,8 +73,8 @@ func (p *portIntent) readHTTPCheck(s scope) {
 // memberProtocol returns the protocol that the port's members are assumed to use, "http" or "https".
 func (p *portIntent) memberProtocol() string {
 	app := strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))
-	passesTLS := p.listener == tree.TCP && (appProtocols[app] == tree.HTTPS || app == "" && p.port.Port == 443)
-	if passesTLS || p.listener == tree.HTTPS || ptr.Deref(p.tlsToMembers, false) {
+	passesTLS := p.listenerProtocol == tree.TCP && (appProtocols[app] == tree.HTTPS || app == "" && p.port.Port == 443)
+	if passesTLS || p.listenerProtocol == tree.HTTPS || ptr.Deref(p.tlsToMembers, false) {
 		return "https"
 	}
 	return "http"
@@ -86,7 +86,7 @@ func (r *resolver) noticeHTTPCheck(p *portIntent, monitor *tree.Monitor) {
 	case check == nil || monitor == nil:
 	case !r.caps.Has(tree.Layer7):
 		r.advise(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
-	case p.checkPort != 0:
+	case p.healthCheckNodePort != 0:
 		r.advise(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
 			"set the path in the pods' readinessProbe", check.key, p.key)
 	}

@@ -14,9 +14,9 @@ import (
 
 // immutableSetting is a setting that applies only when the load balancer, or its floating IP, is created.
 type immutableSetting struct {
-	name   string
-	wanted setting[string]
-	actual string
+	name      string
+	requested setting[string]
+	actual    string
 }
 
 func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
@@ -28,10 +28,10 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 		network.value = ""
 	}
 	all := []immutableSetting{{flavorID, intent.creation.flavor, b.FlavorID}, {zone, intent.creation.zone, b.AvailabilityZone}}
-	ofVIP := []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}}
-	all = append(all, lists.Filter(ofVIP, func(p immutableSetting) bool { return p.actual != "" })...)
+	vipSettings := []immutableSetting{{subnetID, subnet, b.VIP.SubnetID}, {networkID, network, b.VIP.NetworkID}, {portID, intent.vip.port, b.VIP.PortID}}
+	all = append(all, lists.Filter(vipSettings, func(p immutableSetting) bool { return p.actual != "" })...)
 	if len(b.AdditionalVIPs) > 0 {
-		all = append(all, immutableSetting{additionalID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
+		all = append(all, immutableSetting{additionalSubnetID, intent.vip.additionalSubnet, b.AdditionalVIPs[0].SubnetID})
 	}
 	if ip := lists.First(actual.FloatingIPs, actual.Balancer.Behind); ip != nil {
 		all = append(all, immutableSetting{floatNetworkID, intent.floating.network, ip.NetworkID})
@@ -41,23 +41,23 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 
 // storedEntry returns the entry of the settings annotation that records the requested value of this setting. It returns
 // nil for the provider, which is not recorded.
-func (p immutableSetting) entry(s *stored.Settings) *stored.Entry[string] {
+func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] {
 	return map[string]*stored.Entry[string]{
 		flavorID: &s.FlavorID, zone: &s.AvailabilityZone, subnetID: &s.SubnetID, networkID: &s.NetworkID, portID: &s.PortID,
-		additionalID: &s.AdditionalSubnetID, floatNetworkID: &s.FloatingNetworkID,
+		additionalSubnetID: &s.AdditionalSubnetID, floatNetworkID: &s.FloatingNetworkID,
 	}[p.name]
 }
 
 // wasRequested reports whether the settings annotation records that the setting's actual value was once requested.
 func (intent *Intent) wasRequested(p immutableSetting) bool {
-	entry := p.entry(&intent.lastApplied)
+	entry := p.storedEntry(&intent.lastApplied)
 	return entry != nil && entry.Is(p.actual)
 }
 
 const adviceNewAddress = "an attached floating IP is not replaced; make the Service internal and then external again to get a new one"
 
 // describeSource returns the annotation or cloud.conf key that the setting comes from, for use in messages.
-func (s setting[T]) from(name string) string {
+func (s setting[T]) describeSource(name string) string {
 	if s.key != "" {
 		return "annotation " + s.key
 	}
@@ -67,20 +67,20 @@ func (s setting[T]) from(name string) string {
 // noticeImmutableMismatch adds a notice if an immutable setting was changed or removed after the load balancer was
 // created. The notice is only advice unless an annotation requests the value, because cloud.conf merely has the
 // defaults for new load balancers.
-func (r *resolver) noticeIgnored(p immutableSetting) {
-	sameProvider := p.name == provider && p.wanted.key == "" && tree.IsAmphora(p.wanted.value) && tree.IsAmphora(p.actual)
+func (r *resolver) noticeImmutableMismatch(p immutableSetting) {
+	sameProvider := p.name == provider && p.requested.key == "" && tree.IsAmphora(p.requested.value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == provider && p.actual == ""
-	if p.wanted.value == p.actual || sameProvider || unknownProvider || r.annotations.held.has(p.name) {
+	if p.requested.value == p.actual || sameProvider || unknownProvider || r.annotations.deferred.has(p.name) {
 		return
 	}
 	unsupported := p.name == flavorID && !r.caps.Has(tree.Flavors) || p.name == zone && !r.caps.Has(tree.AvailabilityZones)
 	switch {
 	case unsupported: // a new load balancer would ignore it too
-		r.ignoreUnsupported(p.name, p.wanted.key)
-	case r.replacementApplies(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the pending replacement is reported instead
-	case p.wanted.value != "":
-		r.noticeOrAdvise(p.wanted.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
-			p.wanted.from(p.name), text.Short(p.wanted.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
+		r.ignoreUnsupported(p.name, p.requested.key)
+	case r.replacementCanApply(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the pending replacement is reported instead
+	case p.requested.value != "":
+		r.noticeOrAdvise(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
+			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
 	case r.wasRequested(p):
 		r.advise(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.howToApply(p.name))
 	}
@@ -88,15 +88,15 @@ func (r *resolver) noticeIgnored(p immutableSetting) {
 
 // replacementCanApply reports whether replacing the load balancer would apply the setting and keep the published
 // addresses. The controller checks the other preconditions when the user requests the replacement.
-func (r *resolver) replacementApplies(name string) bool {
+func (r *resolver) replacementCanApply(name string) bool {
 	ofNetwork := name == subnetID || name == networkID
-	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.knownAddresses)), r.facts.Balancer.HasVIP)
+	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.publishedAddresses)), r.facts.Balancer.HasVIP)
 	return slices.Contains([]string{flavorID, zone, provider}, name) || ofNetwork && !publishesVIP
 }
 
 func (r *resolver) howToApply(name string) string {
 	const fixed = "which cannot be changed after creation; to apply the change, "
-	if r.replacementApplies(name) {
+	if r.replacementCanApply(name) {
 		return fixed + "request a replacement with a new value of the annotation " + Replace
 	}
 	return fixed + "create another Service, and move the clients to its address"
@@ -104,7 +104,7 @@ func (r *resolver) howToApply(name string) string {
 
 // AddressNotices returns notices for floating IP settings that have no effect because the existing floating IP is kept.
 func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
-	if public := intent.publicNotice(actual); public != nil || len(intent.annotations.held.among(chooseAddress)) > 0 {
+	if public := intent.invalidInternalNotice(actual); public != nil || len(intent.annotations.deferred.problemsFor(addressSettings)) > 0 {
 		return public
 	}
 	floating := desired.FloatingIP
@@ -119,23 +119,23 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 		s := Facts{Subnets: subnets}.subnet(id)
 		return s == nil || s.Contains(ip.Address)
 	}
-	demands := slices.ContainsFunc([]string{floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}, func(name string) bool {
+	annotated := slices.ContainsFunc([]string{floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}, func(name string) bool {
 		return intent.annotations.annotation(name).value != ""
 	})
-	say := func(format string, args ...any) []Notice {
-		return []Notice{{Reason: SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !demands}}
+	newNotice := func(format string, args ...any) []Notice {
+		return []Notice{{Reason: SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !annotated}}
 	}
 	network := intent.floating.network
 	removed := network.value == "" && intent.lastApplied.FloatingNetworkID.Is(ip.NetworkID)
 	switch {
 	case ip.NetworkID != "" && network.value != "" && network.value != ip.NetworkID:
-		return say("%s requests %s, but floating IP %s is in network %s", network.from(floatNetworkID), network.value, ip.Address, ip.NetworkID)
+		return newNotice("%s requests %s, but floating IP %s is in network %s", network.describeSource(floatNetworkID), network.value, ip.Address, ip.NetworkID)
 	case ip.NetworkID != "" && removed && floating.NetworkID != ip.NetworkID:
-		return say("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
+		return newNotice("%s was removed, but floating IP %s is still in network %s", floatNetworkID, ip.Address, ip.NetworkID)
 	case floating.BlockedReason != "":
-		return say("%s", floating.BlockedReason)
+		return newNotice("%s", floating.BlockedReason)
 	case len(floating.SubnetIDs) > 0 && !slices.ContainsFunc(floating.SubnetIDs, mayContain):
-		return say("%s requests a subnet other than that of floating IP %s", intent.floating.subnets.from(), ip.Address)
+		return newNotice("%s requests a subnet other than that of floating IP %s", intent.floating.subnets.settingName(), ip.Address)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func ofFamily(all []netip.Prefix, family v1.IPFamily) []netip.Prefix {
+func prefixesOfFamily(all []netip.Prefix, family v1.IPFamily) []netip.Prefix {
 	return lists.Filter(all, func(p netip.Prefix) bool { return p.IsValid() && familyOf(p.Addr()) == family })
 }
 
@@ -20,48 +20,48 @@ func cidrsOf(subnets []tree.Subnet) []netip.Prefix {
 	return lists.Map(subnets, func(s tree.Subnet) netip.Prefix { return tree.ParseRange(s.CIDR) })
 }
 
-func (f Facts) externalNetwork(id string) bool {
+func (f Facts) isExternalNetwork(id string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == id })
 }
 
 // externalRanges returns the CIDRs of the subnets of external networks.
-func (f Facts) outerRanges() []netip.Prefix {
-	return cidrsOf(lists.Filter(f.Subnets, func(s tree.Subnet) bool { return f.externalNetwork(s.NetworkID) }))
+func (f Facts) externalRanges() []netip.Prefix {
+	return cidrsOf(lists.Filter(f.Subnets, func(s tree.Subnet) bool { return f.isExternalNetwork(s.NetworkID) }))
 }
 
 // internalClientRanges returns the CIDRs of the clients within the project: its non-external subnets and the pods.
 // Subnets of other projects, which admin credentials also list, count only if the load balancer or its members use
 // them.
-func (r *resolver) innerRanges(family v1.IPFamily) []netip.Prefix {
+func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	networks := sets.New(r.facts.UsableNetworks...)
 	if b := r.facts.Balancer; b != nil {
 		networks.Insert(b.VIP.NetworkID)
 	}
-	inner := cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool {
+	internal := cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool {
 		used := networks.Has(s.NetworkID) || s.ID == r.vip.memberSubnet
-		return used && !r.facts.externalNetwork(s.NetworkID)
+		return used && !r.facts.isExternalNetwork(s.NetworkID)
 	}))
-	inner = append(inner, r.clusterRanges()...)
+	internal = append(internal, r.clusterRanges()...)
 	// Pods connect from their own addresses if these are routed. The per-node ranges are omitted with ovn, where each
 	// range would count against the project's quota of security group rules.
 	routed := r.podRoutes || family == v1.IPv6Protocol
 	if routed && r.caps.Provider != tree.OVN {
-		inner = append(inner, r.strayPodRanges()...)
+		internal = append(internal, r.podRangesOutsideClusterCIDR()...)
 	}
-	return ofFamily(inner, family)
+	return prefixesOfFamily(internal, family)
 }
 
 // clusterRanges returns the cluster CIDRs, except CIDRs that cover the internet or overlap a public external subnet.
 func (r *resolver) clusterRanges() []netip.Prefix {
 	return lists.Filter(lists.Map(r.clusterCIDRs, netip.Prefix.Masked), func(p netip.Prefix) bool {
-		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.outerRanges(), p.Overlaps)
+		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.externalRanges(), p.Overlaps)
 		return neutron.Private(p) || !outside
 	})
 }
 
 // podRangesOutsideClusterCIDR returns the nodes' pod CIDRs that --cluster-cidr does not cover, with adjacent CIDRs
 // merged.
-func (r *resolver) strayPodRanges() []netip.Prefix {
+func (r *resolver) podRangesOutsideClusterCIDR() []netip.Prefix {
 	known := r.clusterRanges()
 	var stray, merged []netip.Prefix
 	for _, n := range r.allNodes {
@@ -86,8 +86,8 @@ func (r *resolver) strayPodRanges() []netip.Prefix {
 }
 
 // clusterAddresses returns the address ranges of the cluster's nodes and pods. findBackends must have run.
-func (r *resolver) inside() *neutron.Inside {
-	in := &neutron.Inside{ClusterCIDRs: r.clusterRanges(), Pods: r.strayPodRanges(), CloudSubnets: cidrsOf(r.facts.Subnets)}
+func (r *resolver) clusterAddresses() *neutron.Inside {
+	in := &neutron.Inside{ClusterCIDRs: r.clusterRanges(), Pods: r.podRangesOutsideClusterCIDR(), CloudSubnets: cidrsOf(r.facts.Subnets)}
 	subnets := sets.New[string]()
 	for _, m := range r.backends {
 		subnets.Insert(m.subnet)
@@ -100,10 +100,10 @@ func (r *resolver) inside() *neutron.Inside {
 }
 
 // intersect returns the intersections of prefix with each of the other prefixes.
-func intersect(asked netip.Prefix, others []netip.Prefix) (parts []netip.Prefix) {
-	for _, p := range lists.Filter(others, asked.Overlaps) {
-		if p.Bits() < asked.Bits() {
-			p = asked
+func intersect(prefix netip.Prefix, others []netip.Prefix) (parts []netip.Prefix) {
+	for _, p := range lists.Filter(others, prefix.Overlaps) {
+		if p.Bits() < prefix.Bits() {
+			p = prefix
 		}
 		parts = append(parts, p)
 	}

@@ -56,27 +56,27 @@ type Intent struct {
 	// families lists the Service's IP families, the preferred family first. It is never empty.
 	families []v1.IPFamily
 	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
-	prefersFamilies bool
+	prefersDualStack bool
 	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if Confined has
 	// narrowed the ranges because the Service is internal but its load balancer has a floating IP.
-	hasRanges, exposed bool
+	hasSourceRanges, internalBehindFloatingIP bool
 	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
 	internetRanges string
 	hostname       string
 	// hasIngress is true if the Service has a load balancer ingress in its status. publishedAddresses holds the
 	// published address of each IP family.
-	served         bool
-	knownAddresses map[v1.IPFamily]string
+	hasIngress         bool
+	publishedAddresses map[v1.IPFamily]string
 	// ipMode is the value of the ip-mode annotation, or "".
 	ipMode string
 	// publishedIngress is the first load balancer ingress in the Service's status, if there is one.
-	shownIngress v1.LoadBalancerIngress
+	publishedIngress v1.LoadBalancerIngress
 	// annotations looks up the Service-wide annotations. class is the Service's load balancer class, and is never nil.
-	annotations scope
+	annotations annotationScope
 	class       *config.LoadBalancerClass
 
 	creation   creationIntent
-	addedTags  addedTags
+	addedTags  tagsByAnnotation
 	vip        vipIntent
 	floating   floatingIntent
 	ranges     rangesIntent
@@ -89,7 +89,7 @@ type Intent struct {
 	nodes, allNodes []node
 	// These fields are set only if nodes is empty. noNodesReason explains why it is empty. anyNodeInitialized is true
 	// if any node of the cluster is initialized, even an excluded node.
-	whyNoNodes         string
+	noNodesReason      string
 	anyNodeInitialized bool
 	// unroutedPods lists the pods that no pod route reaches, including pods that restrict=members omits from the pools.
 	unroutedPods []unroutedPod
@@ -98,13 +98,13 @@ type Intent struct {
 	// lastApplied is the content of the settings annotation from the last reconcile, and applied is the content that
 	// this reconcile will store. manualSettings are the preserved settings that were made manually in Octavia.
 	lastApplied, applied stored.Settings
-	notes                stored.Notes
+	manualSettings       stored.Notes
 	// adopting is true if the manual settings were just captured, and are not yet in lastApplied.
 	adopting bool
 	// manualSettingsCurrent is true if the manual settings have been updated from the load balancer.
-	notesCurrent bool
+	manualSettingsCurrent bool
 	// whitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
-	padded []string
+	whitespaceIgnoredKeys []string
 	// exemptions and oversized are copied from the reader fields of the same names.
 	exemptions exemptions
 	oversized  bool
@@ -114,7 +114,7 @@ type Intent struct {
 
 // reservedTagPrefix is the prefix of the tags that the controller itself writes. A user's tag with this prefix is kept
 // if the load balancer already has it, but is never added.
-const reservedPrefix = "underlay_"
+const reservedTagPrefix = "underlay_"
 
 // creationIntent has the settings that are fixed when a load balancer is created, and its tags.
 type creationIntent struct {
@@ -129,77 +129,77 @@ type creationIntent struct {
 // Problem for each of the other invalid values, which the Intent treats as unset. After an error, the caller may only
 // restrict access and update members (see plan.Essentials).
 func Read(in Input) (Intent, error) {
-	held, exempt := heldBack{}, in.exemptions()
-	padded := lists.Filter(paddingMatters, func(key string) bool { return ignoredPadding(in, key) })
+	deferred, exempt := deferredSettings{}, in.exemptions()
+	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
 	for { // parse again after removing invalid values, because other settings may depend on them
-		r := &reader{texts: in.Service.Annotations, lastApplied: in.lastApplied(), held: held, served: len(in.Service.Status.LoadBalancer.Ingress) > 0}
+		r := &reader{rawValues: in.Service.Annotations, lastApplied: in.lastApplied(), deferred: deferred, hasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0}
 		r.exemptions = exempt
-		intent := r.intent(in)
-		more := lists.Filter(r.problems, func(p Problem) bool { return !held.has(p.Key) && r.mayHold(in, p.Key) })
-		if len(more) == 0 {
-			intent.padded = padded
-			intent.readNotes()
-			intent.holdBack(held)
-			if !r.served && len(r.problems) > 0 { // a rejected new Service gets no notices, so report everything in the error
-				r.problems = slices.AppendSeq(r.problems, maps.Values(held))
+		intent := r.parseIntent(in)
+		deferrable := lists.Filter(r.problems, func(p Problem) bool { return !deferred.has(p.Key) && r.canDefer(in, p.Key) })
+		if len(deferrable) == 0 {
+			intent.whitespaceIgnoredKeys = whitespaceIgnoredKeys
+			intent.loadManualSettings()
+			intent.preserveDeferredSettings(deferred)
+			if !r.hasIngress && len(r.problems) > 0 { // a rejected new Service gets no notices, so report everything in the error
+				r.problems = slices.AppendSeq(r.problems, maps.Values(deferred))
 			}
 			return intent, r.join()
 		}
-		for _, p := range more {
-			held[p.Key] = cmp.Or(held[p.Key], p)
+		for _, p := range deferrable {
+			deferred[p.Key] = cmp.Or(deferred[p.Key], p)
 		}
-		in.Service = held.removeFrom(in.Service)
+		in.Service = deferred.removeFrom(in.Service)
 	}
 }
 
 // parseIntent makes one parsing pass over the Service, and collects the problems in r.
-func (r *reader) intent(in Input) Intent {
-	r.screen(in)
+func (r *reader) parseIntent(in Input) Intent {
+	r.sanitizeAnnotations(in)
 	r.checkSize(&in)
-	s := r.service()
-	w := Intent{
+	s := r.serviceScope()
+	intent := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
 		keepFloatingIP: s.boolean(keepFloatingIP, false).value,
 		pinnedAddress:  PinnedAddress(in.Service),
-		served:         r.served, annotations: s,
-		families: families(in.Service), knownAddresses: knownAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
+		hasIngress:     r.hasIngress, annotations: s,
+		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
 	}
-	if w.served {
-		w.shownIngress = in.Service.Status.LoadBalancer.Ingress[0]
+	if intent.hasIngress {
+		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
 	}
-	w.internal = in.internal()
-	if internal := s.boolean(internalLB, in.Config.InternalLB); w.internal && !internal.value {
-		w.advise(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
+	intent.internal = in.isInternal()
+	if internal := s.boolean(internalLB, in.Config.InternalLB); intent.internal && !internal.value {
+		intent.advise(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
 	s.uuid(balancerID, "")
-	class := r.class(in)
-	w.class = class
-	w.creation = s.creation(in.Config, class, w.served)
-	w.addedTags = s.addedTags()
-	w.vip = s.vip(in.Config, class, !w.internal)
-	w.floating = s.floating(in.Config, class)
-	r.addresses(in.Service, &w)
-	w.ranges = s.ranges(in.Service)
-	w.hasRanges = len(w.ranges.value) > 0
-	w.internetRanges = strings.Join(lists.Map(lists.Filter(w.ranges.value, IPv6Internet), netip.Prefix.String), ",")
-	w.prefersFamilies = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
-	w.unroutedPods = findUnroutedPods(in)
-	in.Endpoints = w.endpoints(in)
-	w.readPorts(r, in, class)
-	w.prometheus = s.prometheus(in.Service)
-	w.readNodes(s, in)
-	r.checkNodeCount(&w)
-	w.exemptions, w.oversized = r.exemptions, r.oversized
-	w.affinitySeconds = affinitySeconds(in.Service)
-	r.unknown(in.Service, &w)
-	w.applied = w.asked(r.texts)
-	w.noticeUnmanagedGroup()
-	return w
+	class := r.readClass(in)
+	intent.class = class
+	intent.creation = s.readCreationIntent(in.Config, class, intent.hasIngress)
+	intent.addedTags = s.readAddedTags()
+	intent.vip = s.readVIPIntent(in.Config, class, !intent.internal)
+	intent.floating = s.readFloatingIntent(in.Config, class)
+	r.readRequestedAddresses(in.Service, &intent)
+	intent.ranges = s.readSourceRanges(in.Service)
+	intent.hasSourceRanges = len(intent.ranges.value) > 0
+	intent.internetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.value, IPv6Internet), netip.Prefix.String), ",")
+	intent.prefersDualStack = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
+	intent.unroutedPods = findUnroutedPods(in)
+	in.Endpoints = intent.allowedEndpoints(in)
+	intent.readPorts(r, in, class)
+	intent.prometheus = s.readPrometheusIntent(in.Service)
+	intent.readNodes(s, in)
+	r.checkNodeCount(&intent)
+	intent.exemptions, intent.oversized = r.exemptions, r.oversized
+	intent.affinitySeconds = affinitySeconds(in.Service)
+	r.checkUnknownAnnotations(in.Service, &intent)
+	intent.applied = intent.settingsToRecord(r.rawValues)
+	intent.noticeUnmanagedGroup()
+	return intent
 }
 
 // isInternal reports whether the Service's annotation or internal-lb in cloud.conf makes the Service internal.
-func (in Input) internal() bool {
-	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !ignoredPadding(in, internalLB)
+func (in Input) isInternal() bool {
+	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !isIgnoredForWhitespace(in, internalLB)
 	return annotated || in.Config.InternalLB
 }
 
@@ -209,7 +209,7 @@ func ServiceOf(service *v1.Service) owner.Service {
 }
 
 // serviceFamilies returns the Service's IP families. The API server normally fills them in; the fallback is IPv4.
-func families(service *v1.Service) []v1.IPFamily {
+func serviceFamilies(service *v1.Service) []v1.IPFamily {
 	if len(service.Spec.IPFamilies) == 0 {
 		return []v1.IPFamily{v1.IPv4Protocol}
 	}
@@ -219,11 +219,11 @@ func families(service *v1.Service) []v1.IPFamily {
 // publishedAddresses returns the first address of each IP family in the Service's status. If the status has a hostname
 // instead, the address comes from the LoadBalancerAddress annotation. The annotation is ignored if the status is empty,
 // because it may have been copied from another Service.
-func knownAddresses(service *v1.Service) map[v1.IPFamily]string {
+func publishedAddresses(service *v1.Service) map[v1.IPFamily]string {
 	all := map[v1.IPFamily]string{}
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
 		address := cmp.Or(canonicalIP(ingress.IP), canonicalIP(service.Annotations[LoadBalancerAddress]))
-		if family := familyOfText(address); family != "" && all[family] == "" {
+		if family := familyOfAddress(address); family != "" && all[family] == "" {
 			all[family] = address
 		}
 	}
@@ -231,8 +231,8 @@ func knownAddresses(service *v1.Service) map[v1.IPFamily]string {
 }
 
 // readClass returns the load balancer class that the Service specifies, or an empty class. It never returns nil.
-func (r *reader) class(in Input) *config.LoadBalancerClass {
-	name := r.service().text(class, "")
+func (r *reader) readClass(in Input) *config.LoadBalancerClass {
+	name := r.serviceScope().text(class, "")
 	if name.value == "" {
 		return &config.LoadBalancerClass{}
 	}
@@ -247,35 +247,35 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 	return &config.LoadBalancerClass{}
 }
 
-func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClass, served bool) creationIntent {
-	k := creationIntent{
+func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, hasIngress bool) creationIntent {
+	result := creationIntent{
 		provider:  s.text(provider, ""),
 		flavor:    s.uuid(flavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
 		zone:      s.text(zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
-		tags:      split(cmp.Or(class.Tags, conf.Tags)),
+		tags:      splitCommas(cmp.Or(class.Tags, conf.Tags)),
 		vipGroups: s.uuids(vipGroups),
 	}
-	k.provider.value = cmp.Or(k.provider.value, class.LBProvider, conf.LBProvider)
+	result.provider.value = cmp.Or(result.provider.value, class.LBProvider, conf.LBProvider)
 	if f := s.text(flavorID, ""); f.key != "" && f.value == "" {
-		k.flavor.value = "" // an empty annotation overrides the flavor in cloud.conf
+		result.flavor.value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
-	if k.vipGroups.key == "" && s.wasApplied(vipGroups) {
-		k.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
+	if result.vipGroups.key == "" && s.wasApplied(vipGroups) {
+		result.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
 	}
-	if own := s.list(tags); own.key != "" {
-		k.tags = own.value
-		k.reservedTags = lists.Filter(own.value, func(tag string) bool { return strings.HasPrefix(tag, reservedPrefix) })
+	if annotated := s.list(tags); annotated.key != "" {
+		result.tags = annotated.value
+		result.reservedTags = lists.Filter(annotated.value, func(tag string) bool { return strings.HasPrefix(tag, reservedTagPrefix) })
 	}
-	for _, tag := range k.tags {
-		if isOwnershipTag(tag) || !served && slices.Contains(k.reservedTags, tag) {
+	for _, tag := range result.tags {
+		if isOwnershipTag(tag) || !hasIngress && slices.Contains(result.reservedTags, tag) {
 			s.rejectMismatch(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {
 			s.reject(Prefix+tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
 		}
 	}
-	k.tags = lists.Unique(k.tags)
-	return k
+	result.tags = lists.Unique(result.tags)
+	return result
 }
 
 // isOwnershipTag reports whether a tag identifies a Service or a cluster.
@@ -286,7 +286,7 @@ func isOwnershipTag(tag string) bool {
 // checkUnknownAnnotations reports unknown annotations that have Prefix, and known annotation names with a wrong prefix.
 // An unknown Service-wide key causes only a notice, because other programs may use the prefix. An unknown per-port key
 // makes the Service invalid.
-func (r *reader) unknown(service *v1.Service, w *Intent) {
+func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
 	var names, perPort []string
 	for _, a := range Annotations {
 		if !a.FullKey && !a.OnlyPort {
@@ -297,20 +297,20 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 		}
 	}
 	for key, value := range service.Annotations {
-		if token, name, ok := splitPort(key); ok {
-			r.checkToken(w, key, token)
-			if !declared[name].PerPort {
-				r.refuse(key, value, "is not a per-port annotation", suggest(name, perPort))
+		if portRef, name, ok := splitPortKey(key); ok {
+			r.checkPortRef(intent, key, portRef)
+			if !annotationsByName[name].PerPort {
+				r.rejectBlocking(key, value, "is not a per-port annotation", suggestAnnotation(name, perPort))
 			}
 		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
-			w.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggest(name, names))
-		} else if meant := meantKey(key); meant != "" && service.Annotations[meant] == "" {
-			w.notice(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, meant)
+			intent.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggestAnnotation(name, names))
+		} else if intended := intendedKey(key); intended != "" && service.Annotations[intended] == "" {
+			intent.notice(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, intended)
 		}
 	}
 }
 
-func suggest(name string, names []string) string {
+func suggestAnnotation(name string, names []string) string {
 	if near := config.Nearest(name, names); near != "" {
 		return "did you mean " + near + "?"
 	}
@@ -327,12 +327,12 @@ func (intent *Intent) advise(reason, format string, args ...any) {
 	intent.noticeOrAdvise(false, reason, format, args...)
 }
 
-func (intent *Intent) noticeOrAdvise(lacks bool, reason, format string, args ...any) {
-	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !lacks})
+func (intent *Intent) noticeOrAdvise(affectsService bool, reason, format string, args ...any) {
+	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
 // noticeSingleStack adds the notice that the load balancer has no address of the Service's second family.
 func (intent *Intent) noticeSingleStack(missing v1.IPFamily, format string, args ...any) {
-	asksForAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
-	intent.noticeOrAdvise(!intent.prefersFamilies || asksForAddress, SingleStack, format, args...)
+	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
+	intent.noticeOrAdvise(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)
 }

@@ -19,93 +19,93 @@ import (
 //	invalid annotation   its current value     the value of a similar port
 //	manual setting       the saved value       the default (for allowed CIDRs, see manualRanges)
 //	any other            the requested value   the requested value
-type keeper struct {
+type listenerBuilder struct {
 	*resolver
 	adopted bool
 	// existing lists the Service's current listeners. A listener's pool is omitted if it does not belong to the
 	// Service. existingByKey indexes the list.
-	existing []*tree.Listener
-	byKey    map[tree.Key]*tree.Listener
-	portAt   map[tree.Key]*portIntent
+	existing      []*tree.Listener
+	existingByKey map[tree.Key]*tree.Listener
+	portsByKey    map[tree.Key]*portIntent
 	// unattachedPools holds the Service's pools that have no listener, by the port number of their members.
-	idle map[int][]*tree.Pool
+	unattachedPools map[int][]*tree.Pool
 }
 
-func (r *resolver) keeper() *keeper {
-	k := &keeper{
+func (r *resolver) newListenerBuilder() *listenerBuilder {
+	builder := &listenerBuilder{
 		resolver: r, adopted: r.Adopted(r.facts.Balancer, r.facts.Shared),
-		byKey: map[tree.Key]*tree.Listener{}, portAt: map[tree.Key]*portIntent{}, idle: map[int][]*tree.Pool{},
+		existingByKey: map[tree.Key]*tree.Listener{}, portsByKey: map[tree.Key]*portIntent{}, unattachedPools: map[int][]*tree.Pool{},
 	}
 	if r.facts.Balancer == nil {
-		return k
+		return builder
 	}
 	for _, p := range lists.Pointers(r.ports) {
-		k.portAt[p.key] = p
+		builder.portsByKey[p.key] = p
 	}
 	for _, pool := range lists.Pointers(r.facts.Balancer.Pools) {
-		if len(pool.Members) > 0 && r.isOwnName(owner.BalancerOfPartName(pool.Name)) {
+		if len(pool.Members) > 0 && r.isOwnBalancerName(owner.BalancerOfPartName(pool.Name)) {
 			port := pool.Members[0].Port
-			k.idle[port] = append(k.idle[port], pool)
+			builder.unattachedPools[port] = append(builder.unattachedPools[port], pool)
 		}
 	}
 	for _, l := range r.facts.Balancer.Listeners {
-		if !r.ownsPart(l.Tags, l.Name, l.Pool) {
+		if !r.ownsChildResource(l.Tags, l.Name, l.Pool) {
 			continue
 		}
-		if l.Pool != nil && !r.ownsPart(l.Pool.Tags, l.Pool.Name, l.Pool) {
+		if l.Pool != nil && !r.ownsChildResource(l.Pool.Tags, l.Pool.Name, l.Pool) {
 			l.Pool = nil
 		}
-		k.existing = append(k.existing, &l)
-		k.byKey[l.Key()] = &l
+		builder.existing = append(builder.existing, &l)
+		builder.existingByKey[l.Key()] = &l
 	}
-	return k
+	return builder
 }
 
 // setAdoptedDescription records in the description that the load balancer was adopted, if Octavia does not support
 // tags. The cluster's marker then overwrites the original description, which would otherwise show the origin.
-func (k *keeper) markAdopted() {
-	if k.adopted && !k.caps.Has(tree.Tags) {
-		k.desired.Balancer.Description = k.cluster.AdoptedBalancerDescription(k.service)
+func (builder *listenerBuilder) setAdoptedDescription() {
+	if builder.adopted && !builder.caps.Has(tree.Tags) {
+		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
 	}
 }
 
 // isDeferred reports whether any of the settings must stay unchanged for the port because its annotation is invalid.
-func (p *portIntent) holds(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.heldKey(name) != "" })
+func (p *portIntent) isDeferred(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.deferredKey(name) != "" })
 }
 
 // fallbackListener returns the existing listener from which a port copies a setting whose annotation is invalid. That
 // is the port's own listener or, for a new port, a similar listener. It returns nil if the annotation is not invalid.
-func (k *keeper) source(p *portIntent, name string) *tree.Listener {
-	switch own := k.byKey[p.key]; {
-	case !p.holds(name):
+func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
+	switch actual := builder.existingByKey[p.key]; {
+	case !p.isDeferred(name):
 		return nil
-	case own == nil:
-		return k.sibling(p, name)
+	case actual == nil:
+		return builder.similarListener(p, name)
 	default:
-		return own
+		return actual
 	}
 }
 
 // fallbackPool returns the existing pool from which a port copies a pool or monitor setting whose annotation is
 // invalid, or nil.
-func (k *keeper) sourcePool(p *portIntent, name string) *tree.Pool {
-	from := k.source(p, name)
+func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.Pool {
+	from := builder.fallbackListener(p, name)
 	if from != nil && from.Pool == nil {
-		from = k.sibling(p, name)
+		from = builder.similarListener(p, name)
 	}
 	return ptr.Deref(from, tree.Listener{}).Pool
 }
 
 // preserveSettings copies two kinds of values into a desired listener, its pool and its monitor: manual settings, and
 // the current values of settings whose annotation is invalid.
-func (k *keeper) keepSettings(p *portIntent, l *tree.Listener) {
-	if len(k.notes) == 0 && len(k.annotations.held) == 0 {
+func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener) {
+	if len(builder.manualSettings) == 0 && len(builder.annotations.deferred) == 0 {
 		return
 	}
 	for _, row := range lists.Pointers(portSettings()) {
-		text, stays := k.staying(p, row)
-		if stays && row.appliesTo(l, k.caps) && k.fits(p, l, row.name, text) {
+		text, preserved := builder.preservedValue(p, row)
+		if preserved && row.appliesTo(l, builder.caps) && builder.isCompatible(p, l, row.name, text) {
 			row.set(l, text)
 		}
 	}
@@ -113,23 +113,23 @@ func (k *keeper) keepSettings(p *portIntent, l *tree.Listener) {
 
 // preservedValue returns the value that a setting keeps although the Service does not request it. That is the current
 // value if the annotation is invalid, and otherwise the saved manual setting.
-func (k *keeper) staying(p *portIntent, row *portSetting) (text string, stays bool) {
-	if from := k.source(p, row.name); from != nil && (terminates(from) || !row.onlyTLS) {
-		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: k.sourcePool(p, row.name)}); ok {
+func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) (text string, preserved bool) {
+	if from := builder.fallbackListener(p, row.name); from != nil && (isTerminatedHTTPS(from) || !row.onlyTLS) {
+		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: builder.fallbackPool(p, row.name)}); ok {
 			return text, true
 		}
 	}
-	return k.notes.Of(p.key, row.name)
+	return builder.manualSettings.Of(p.key, row.name)
 }
 
 // isCompatible reports whether a preserved value works with the other settings of the desired listener.
-func (k *keeper) fits(p *portIntent, l *tree.Listener, name, text string) bool {
+func (builder *listenerBuilder) isCompatible(p *portIntent, l *tree.Listener, name, text string) bool {
 	switch name {
 	case monitorCodes:
-		return p.checkPort == 0 || strings.Contains(text, "200") // kube-proxy answers any request with 200
-	case affinityEntry:
-		return text == sourceIP || parsesHTTP(l.Protocol) || hasCookies(k.ownPool(p), l.Pool.Protocol)
-	case affinityLimitEntry, affinityGranularity:
+		return p.healthCheckNodePort == 0 || strings.Contains(text, "200") // kube-proxy answers any request with 200
+	case affinitySetting:
+		return text == sourceIP || parsesHTTP(l.Protocol) || hasCookiePersistence(builder.existingPool(p), l.Pool.Protocol)
+	case affinityTimeoutSetting, affinityGranularity:
 		return l.Pool.Settings.Persistence.Type == sourceIP
 	default:
 		return true
@@ -138,7 +138,7 @@ func (k *keeper) fits(p *portIntent, l *tree.Listener, name, text string) bool {
 
 // hasCookiePersistence reports whether the pool, which may be nil, has the protocol and uses cookie-based session
 // persistence.
-func hasCookies(pool *tree.Pool, protocol tree.Protocol) bool {
+func hasCookiePersistence(pool *tree.Pool, protocol tree.Protocol) bool {
 	if pool == nil || pool.Protocol != protocol {
 		return false
 	}
@@ -147,43 +147,43 @@ func hasCookies(pool *tree.Pool, protocol tree.Protocol) bool {
 
 // existingPool returns the pool of the port's listener, or nil. While the listener is being recreated, it returns the
 // unattached pool whose members use the port's NodePort.
-func (k *keeper) ownPool(p *portIntent) *tree.Pool {
-	if l := k.byKey[p.key]; l != nil {
+func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
+	if l := builder.existingByKey[p.key]; l != nil {
 		return l.Pool
 	}
-	return lists.Find(k.idle[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.pool })
+	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
 }
 
 // similarListener returns an existing listener to which the same invalid annotation applies as to p, or nil. It prefers
 // a listener with the protocol of p. Listeners of removed ports qualify too, because p may be such a port with a new
 // number.
-func (k *keeper) sibling(p *portIntent, name string) *tree.Listener {
-	key := p.annotations.heldKey(name)
-	alike := lists.Filter(k.existing, func(l *tree.Listener) bool {
+func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
+	key := p.annotations.deferredKey(name)
+	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
 		if l.Pool == nil || l.Key().Transport != p.key.Transport {
 			return false
 		}
-		other := k.portAt[l.Key()]
-		return other == nil || other.annotations.heldKey(name) == key
+		other := builder.portsByKey[l.Key()]
+		return other == nil || other.annotations.deferredKey(name) == key
 	})
-	return cmp.Or(lists.Find(alike, func(l *tree.Listener) bool { return l.Protocol == p.listener }), cmp.Or(alike...))
+	return cmp.Or(lists.Find(similar, func(l *tree.Listener) bool { return l.Protocol == p.listenerProtocol }), cmp.Or(similar...))
 }
 
 // withEffectiveProtocols returns a copy of the intent with the protocols of the desired listeners and the IP mode that
 // was preserved at adoption. The Service's status depends on these, and they can differ from the annotations.
-func (intent Intent) asServed(desired tree.Desired, actual tree.Actual) Intent {
-	intent = intent.withNotesOf(actual)
+func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Actual) Intent {
+	intent = intent.withManualSettingsFromActual(actual)
 	intent.ports = slices.Clone(intent.ports)
 	needsProxy := false
 	for _, p := range lists.Pointers(intent.ports) {
 		l := desired.Balancer.Listener(p.key)
 		if l != nil && l.Pool != nil && len(p.secrets) == 0 {
-			p.listener = l.Protocol
-			p.pool = l.Pool.Protocol
+			p.listenerProtocol = l.Protocol
+			p.poolProtocol = l.Pool.Protocol
 		}
-		needsProxy = needsProxy || isProxy(p.pool) || len(p.secrets) > 0
+		needsProxy = needsProxy || isProxy(p.poolProtocol) || len(p.secrets) > 0
 	}
-	if intent.notes.Has(ipMode) && !needsProxy {
+	if intent.manualSettings.Has(ipMode) && !needsProxy {
 		intent.ipMode = "vip"
 	}
 	return intent

@@ -13,54 +13,54 @@ import (
 
 // preserveMethod keeps the port's load balancing algorithm if it was set manually or its annotation is invalid. The
 // value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
-func (k *keeper) keepMethod(p *portIntent) {
-	kept, stays := k.notes.Of(p.key, method)
-	if pool := k.sourcePool(p, method); pool != nil && pool.Settings.Method != nil {
-		kept, stays = *pool.Settings.Method, true
+func (builder *listenerBuilder) preserveMethod(p *portIntent) {
+	value, preserved := builder.manualSettings.Of(p.key, method)
+	if pool := builder.fallbackPool(p, method); pool != nil && pool.Settings.Method != nil {
+		value, preserved = *pool.Settings.Method, true
 	}
-	if stays {
-		p.method = setting[string]{value: kept, key: Prefix + method}
+	if preserved {
+		p.method = setting[string]{value: value, key: Prefix + method}
 	}
 }
 
 // reuseAdoptedPool gives the desired pool the ID of the existing pool on an adopted load balancer. Otherwise a pool
 // that was renamed or created manually would be replaced.
-func (k *keeper) claimPool(p *portIntent, desired *tree.Pool) {
-	if own := k.ownPool(p); k.adopted && own != nil && len(own.ListenerIDs) == 1 {
-		desired.ID = own.ID
+func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Pool) {
+	if actual := builder.existingPool(p); builder.adopted && actual != nil && len(actual.ListenerIDs) == 1 {
+		desired.ID = actual.ID
 	}
 }
 
 // preserveMemberSettings copies settings that a Service cannot specify, such as weights, from the existing members to
 // the desired members. A disabled member stays disabled even if the load balancer was not adopted. Members are matched
 // by address, so that the settings survive a NodePort change. monitorPort is the monitor port to preserve, or nil.
-func (k *keeper) keepMembers(p *portIntent, members []tree.Member, monitorPort *int) {
-	existing := ptr.Deref(k.ownPool(p), tree.Pool{}).Members
-	_, tuned := k.notes.Of(p.key, stored.TunedMembers)
+func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []tree.Member, monitorPort *int) {
+	existing := ptr.Deref(builder.existingPool(p), tree.Pool{}).Members
+	_, tuned := builder.manualSettings.Of(p.key, stored.TunedMembers)
 	for _, m := range lists.Pointers(members) {
-		i, found := slices.BinarySearchFunc(existing, m.Address, func(at tree.Member, address string) int { return cmp.Compare(at.Address, address) })
-		at := &tree.Member{}
+		i, found := slices.BinarySearchFunc(existing, m.Address, func(actual tree.Member, address string) int { return cmp.Compare(actual.Address, address) })
+		actual := &tree.Member{}
 		if found {
-			at = &existing[i]
+			actual = &existing[i]
 		}
-		m.Disabled = at.Disabled
-		if p.servedByPods {
+		m.Disabled = actual.Disabled
+		if p.usesPodMembers {
 			continue
 		}
 		if m.MonitorPort != nil && monitorPort != nil {
 			m.MonitorPort = monitorPort
 		}
-		if k.adopted {
-			m.Name = cmp.Or(at.Name, m.Name)
+		if builder.adopted {
+			m.Name = cmp.Or(actual.Name, m.Name)
 			setWeight(m, 1)
 		}
 		if tuned {
-			m.Backup = at.Backup
-			m.MonitorAddress = at.MonitorAddress
-			setWeight(m, k.weightOf(at))
+			m.Backup = actual.Backup
+			m.MonitorAddress = actual.MonitorAddress
+			setWeight(m, builder.undrainedWeight(actual))
 		}
 		if tuned && m.MonitorPort != nil && monitorPort != nil {
-			m.MonitorPort = cmp.Or(at.MonitorPort, monitorPort)
+			m.MonitorPort = cmp.Or(actual.MonitorPort, monitorPort)
 		}
 	}
 }
@@ -76,9 +76,9 @@ func setWeight(m *tree.Member, weight int) {
 }
 
 // undrainedWeight returns the weight of an existing member or, if it is draining, the weight that it had before.
-func (k *keeper) weightOf(m *tree.Member) int {
+func (builder *listenerBuilder) undrainedWeight(m *tree.Member) int {
 	weight := cmp.Or(ptr.Deref(m.Weight, 1), m.DrainedFrom)
-	drainedByOlderRelease := weight == 0 && k.lastApplied.PredatesAdoptedEntry()
+	drainedByOlderRelease := weight == 0 && builder.lastApplied.PredatesAdoptedEntry()
 	if drainedByOlderRelease {
 		return 1
 	}

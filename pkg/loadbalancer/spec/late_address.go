@@ -19,14 +19,14 @@ import (
 // applying it now would change the address that clients use. The field stays without effect until its value changes or
 // the Service loses its floating IP.
 func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
-	asked, held := intent.floating.address, intent.heldFloatingIP(actual)
-	differs := intent.asksByField() && held != nil && held.Address != asked.value
-	if differs && intent.cameWithRequest(actual, held) {
+	requested, current := intent.floating.address, intent.currentFloatingIP(actual)
+	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.value
+	if differs && intent.addressRequestPredatesAdoption(actual, current) {
 		intent.floating.address = setting[string]{}
-		intent.applied.IgnoredAddress.Set(asked.value)
+		intent.applied.IgnoredAddress.Set(requested.value)
 		intent.notices = slices.Clone(intent.notices)
 		intent.notice(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
-			asked.key, asked.value, held.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+asked.value))
+			requested.key, requested.value, current.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+requested.value))
 	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
 		intent.lastApplied.IgnoredAddress.Remove()
 	}
@@ -35,37 +35,37 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 
 // requestsAddressInSpec reports whether the Service requests its floating IP in spec.loadBalancerIP rather than in the
 // load-balancer-ip annotation.
-func (intent *Intent) asksByField() bool {
+func (intent *Intent) requestsAddressInSpec() bool {
 	return intent.floating.address.value != "" && intent.floating.address.key != Prefix+balancerIP
 }
 
 // addressRequestWasIgnored reports whether the last reconcile ignored the current value of spec.loadBalancerIP.
-func (intent *Intent) ignoredBefore() bool {
-	return intent.asksByField() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
+func (intent *Intent) addressRequestWasIgnored() bool {
+	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
 }
 
 // addressRequestPredatesAdoption reports whether spec.loadBalancerIP had its current value before the adoption. Without
 // a settings annotation, it assumes so if another controller created the floating IP or the load balancer, even if the
 // load balancer has this cluster's tag by now.
-func (intent *Intent) cameWithRequest(actual tree.Actual, held *tree.FloatingIP) bool {
+func (intent *Intent) addressRequestPredatesAdoption(actual tree.Actual, current *tree.FloatingIP) bool {
 	if intent.lastApplied.Exists() {
-		return intent.ignoredBefore()
+		return intent.addressRequestWasIgnored()
 	}
-	unmarkedAddress := strings.HasPrefix(held.Description, owner.FloatingIPPrefix) && !owner.HasClusterMark(held.Description)
+	unmarkedAddress := strings.HasPrefix(current.Description, owner.FloatingIPPrefix) && !owner.HasClusterMark(current.Description)
 	return unmarkedAddress || intent.Adopted(actual.Balancer, !actual.Owned)
 }
 
 // currentFloatingIP returns the floating IP that clients use for the Service, or nil.
-func (intent *Intent) heldFloatingIP(actual tree.Actual) *tree.FloatingIP {
-	if !intent.served && !actual.Owned {
+func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
+	if !intent.hasIngress && !actual.Owned {
 		return nil
 	}
-	shown := func(f tree.FloatingIP) bool { return f.Address == intent.knownAddresses[v1.IPv4Protocol] }
+	isPublished := func(f tree.FloatingIP) bool { return f.Address == intent.publishedAddresses[v1.IPv4Protocol] }
 	attached := lists.Filter(actual.FloatingIPs, func(f tree.FloatingIP) bool { return actual.Balancer != nil && actual.Balancer.Behind(f) })
 	if len(attached) > 0 {
-		return cmp.Or(lists.First(attached, shown), &attached[0])
+		return cmp.Or(lists.First(attached, isPublished), &attached[0])
 	}
-	return lists.First(actual.FloatingIPs, func(f tree.FloatingIP) bool { return shown(f) && f.PortID == "" })
+	return lists.First(actual.FloatingIPs, func(f tree.FloatingIP) bool { return isPublished(f) && f.PortID == "" })
 }
 
 // StaysPrivate returns a notice if an external Service was adopted without a floating IP and must not get one, and nil
@@ -73,11 +73,11 @@ func (intent *Intent) heldFloatingIP(actual tree.Actual) *tree.FloatingIP {
 // is an IPv4 address.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
-	noted := b != nil && actual.Owned && intent.withNotesOf(actual).notes.Has(stored.WithoutFloatingIP)
-	if !noted || intent.floating.address.key == Prefix+balancerIP {
+	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.Has(stored.WithoutFloatingIP)
+	if !adoptedWithoutFloatingIP || intent.floating.address.key == Prefix+balancerIP {
 		return nil
 	}
-	if !b.HasVIP(intent.knownAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {
+	if !b.HasVIP(intent.publishedAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {
 		return nil
 	}
 	return &Notice{Reason: SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was adopted without a floating IP, so it keeps the address " +

@@ -18,42 +18,42 @@ import (
 // and that the current rules would expose. That release interpreted ::/0 as "clients inside the project", and
 // restricted ports that were added to an unrestricted Service. These ports stay restricted until the user changes the
 // internet-wide IPv6 source ranges.
-type legacyConfinement []string
+type legacyIPv6Restriction []string
 
-func (c legacyConfinement) coversService() bool { return slices.Contains(c, stored.EveryPort) }
+func (c legacyIPv6Restriction) coversAllPorts() bool { return slices.Contains(c, stored.EveryPort) }
 
-func (c legacyConfinement) covers(port tree.Key) bool {
-	return c.coversService() || slices.Contains(c, port.String())
+func (c legacyIPv6Restriction) covers(port tree.Key) bool {
+	return c.coversAllPorts() || slices.Contains(c, port.String())
 }
 
 // findLegacyIPv6Restriction returns the ports that release 0.3.0 restricted. It reads them from the settings annotation
 // or, on the first reconcile after the upgrade, derives them from the cloud's state.
-func findLegacyConfinement(r *resolver) legacyConfinement {
-	if !r.internal || r.hasRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
+func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
+	if !r.internal || r.hasSourceRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
 		return nil
 	}
 	last := &r.lastApplied
 	if last.WrittenSince040() {
-		recorded := legacyConfinement(last.ConfinedPorts.Value().Items())
-		openedSince := recorded.coversService() && last.IPv6Clients.HasValue()
-		if openedSince || !last.ConfinedRanges.Is(stored.List(r.internetRanges)) {
+		recorded := legacyIPv6Restriction(last.ConfinedPorts.Value().Items())
+		liftedSince := recorded.coversAllPorts() && last.IPv6Clients.HasValue()
+		if liftedSince || !last.ConfinedRanges.Is(stored.List(r.internetRanges)) {
 			return nil
 		}
 		return recorded
 	}
-	if r.hasRanges && last.GlobalIPv6.Is(stored.Confined) && !r.isOpenInCloud() {
-		return legacyConfinement{stored.EveryPort}
+	if r.hasSourceRanges && last.GlobalIPv6.Is(stored.Confined) && !r.currentlyAllowsIPv6Internet() {
+		return legacyIPv6Restriction{stored.EveryPort}
 	}
-	confinedByDefault := !r.hasRanges && !r.staysOpen()
-	newlyInternal := !r.served || last.GlobalIPv6.Is(stored.Public)
-	if confinedByDefault || newlyInternal {
+	restrictedByDefault := !r.hasSourceRanges && !r.keepsPublicIPv6Access()
+	newlyInternal := !r.hasIngress || last.GlobalIPv6.Is(stored.Public)
+	if restrictedByDefault || newlyInternal {
 		return nil
 	}
-	return lists.Map(lists.Filter(r.ownListeners(), looksConfined), func(l *tree.Listener) string { return l.Key().String() })
+	return lists.Map(lists.Filter(r.ownListeners(), hasInternalIPv6Restriction), func(l *tree.Listener) string { return l.Key().String() })
 }
 
 // record stores the restricted ports, if there are any, together with the current internet-wide source ranges.
-func (c legacyConfinement) record(applied *stored.Settings, internetRanges string) {
+func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
 		applied.ConfinedPorts.Set(stored.ListOf(c))
 		applied.ConfinedRanges.Set(stored.List(internetRanges))
@@ -61,12 +61,12 @@ func (c legacyConfinement) record(applied *stored.Settings, internetRanges strin
 }
 
 // advise adds a notice that explains how to lift the restriction.
-func (c legacyConfinement) advise(intent *Intent) {
+func (c legacyIPv6Restriction) advise(intent *Intent) {
 	if len(c) == 0 {
 		return
 	}
 	remedy := "list them in " + sourceRangesField
-	if intent.hasRanges {
+	if intent.hasSourceRanges {
 		remedy = "replace " + intent.internetRanges + " in " + cmp.Or(intent.ranges.key, sourceRangesField) + " with their ranges"
 	}
 	everybody := "::/0"
@@ -79,10 +79,10 @@ func (c legacyConfinement) advise(intent *Intent) {
 
 // hasInternalIPv6Restriction reports whether a listener allows all private IPv6 ranges but not the IPv6 internet, which
 // is the result of restrictIPv6Ranges.
-func looksConfined(l *tree.Listener) bool {
+func hasInternalIPv6Restriction(l *tree.Listener) bool {
 	allowed := parseRanges(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
-	allowsPrivate := !slices.ContainsFunc(ofFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
+	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
 	return allowsPrivate && !allowed.allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 

@@ -12,13 +12,13 @@ import (
 )
 
 // resolveListeners sets the desired listener, pool, members and monitor of each port.
-func (r *resolver) listeners() {
-	k := r.keeper()
-	k.markAdopted()
-	k.holdBackNodes()
-	all := k.keptMetrics()
+func (r *resolver) resolveListeners() {
+	builder := r.newListenerBuilder()
+	builder.setAdoptedDescription()
+	builder.skipNewNodesIfSelectorInvalid()
+	all := builder.preservedMetricsListeners()
 	for i := range r.ports {
-		if l := k.listener(r.ports[i]); l != nil {
+		if l := builder.buildListener(r.ports[i]); l != nil {
 			all = append(all, *l)
 		}
 	}
@@ -37,26 +37,26 @@ func (r *resolver) listeners() {
 
 // buildListener returns the desired listener of a port, with its pool. It returns nil if the listener cannot be created
 // yet, because its certificate is missing or the Service is too large.
-func (k *keeper) listener(port portIntent) *tree.Listener {
+func (builder *listenerBuilder) buildListener(port portIntent) *tree.Listener {
 	p := &port
-	if k.oversized {
-		return k.unchangedListener(p)
+	if builder.oversized {
+		return builder.unchangedListener(p)
 	}
-	k.keepProtocols(p)
-	if !k.supported(p) { // the Service is rejected, but the port's members must still be updated
-		p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
+	builder.preserveProtocols(p)
+	if !builder.checkProtocolSupport(p) { // the Service is rejected, but the port's members must still be updated
+		p.listenerProtocol, p.poolProtocol, p.secrets = p.key.Transport, p.key.Transport, nil
 	}
-	if len(p.secrets) > 0 && !k.setCertificates(p) {
+	if len(p.secrets) > 0 && !builder.setCertificates(p) {
 		return nil
 	}
-	l := &tree.Listener{Name: p.listenerName, Protocol: p.listener, Port: p.key.Port, Settings: k.settings(p)}
-	l.Pool = k.pool(p)
-	k.keepSettings(p, l)
-	k.keepAllowedCIDRs(p, l)
-	if k.caps.Has(tree.Tags) {
-		l.Tags, l.Pool.Tags = []string{k.name}, []string{k.name}
+	l := &tree.Listener{Name: p.listenerName, Protocol: p.listenerProtocol, Port: p.key.Port, Settings: builder.listenerSettings(p)}
+	l.Pool = builder.buildPool(p)
+	builder.preserveSettings(p, l)
+	builder.preserveAllowedCIDRs(p, l)
+	if builder.caps.Has(tree.Tags) {
+		l.Tags, l.Pool.Tags = []string{builder.balancerName}, []string{builder.balancerName}
 	}
-	k.keepNames(l)
+	builder.preserveNames(l)
 	return l
 }
 
@@ -72,9 +72,9 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 // old names identify the Service just as well, and each update would block other changes in Octavia. If neither its
 // name nor a tag identifies the existing pool, the desired pool keeps its generated name and tag, which a replacement
 // needs.
-func (r *resolver) keepNames(l *tree.Listener) {
+func (r *resolver) preserveNames(l *tree.Listener) {
 	actual := r.actualListener(l.Key())
-	if actual == nil || !slices.Contains(actual.Tags, r.name) && !strings.HasSuffix(actual.Name, "_"+r.name) {
+	if actual == nil || !slices.Contains(actual.Tags, r.balancerName) && !strings.HasSuffix(actual.Name, "_"+r.balancerName) {
 		return
 	}
 	l.Name = cmp.Or(actual.Name, l.Name)
@@ -82,8 +82,8 @@ func (r *resolver) keepNames(l *tree.Listener) {
 	if l.Pool == nil || pool == nil {
 		return
 	}
-	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.name)) == 0
-	if untagged && !r.namesService(pool.Name) {
+	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.balancerName)) == 0
+	if untagged && !r.isOwnPoolName(pool.Name) {
 		return
 	}
 	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // pool names must be unique within the load balancer
@@ -95,29 +95,29 @@ func (r *resolver) keepNames(l *tree.Listener) {
 }
 
 // isOwnPoolName reports whether a pool name identifies the pool as belonging to the Service.
-func (r *resolver) namesService(name string) bool {
-	whose := owner.BalancerOfPartName(name)
-	return whose == r.name || whose == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
+func (r *resolver) isOwnPoolName(name string) bool {
+	balancerName := owner.BalancerOfPartName(name)
+	return balancerName == r.balancerName || balancerName == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
 }
 
 // checkProtocolSupport reports whether Octavia and the provider support the port's protocols, and records a problem if
 // not.
-func (r *resolver) supported(p *portIntent) bool {
+func (r *resolver) checkProtocolSupport(p *portIntent) bool {
 	before := len(r.problems)
 	where := "port " + cmp.Or(p.port.Name, p.key.String())
 	if p.key.Transport == tree.SCTP && !r.caps.Has(tree.SCTPListeners) {
 		r.reject(where, "SCTP", "needs Octavia 2.23, but this is "+r.describeOctavia(), "remove the port")
 	}
-	if p.pool == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
+	if p.poolProtocol == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
 		r.rejectUnsupported(proxyProtocol, p.requestedBy[proxyProtocol])
 	}
-	if !r.caps.Has(tree.Layer7) && (p.listener != p.key.Transport || p.pool != p.key.Transport) {
-		asked := lists.Filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
-		for _, name := range asked {
+	if !r.caps.Has(tree.Layer7) && (p.listenerProtocol != p.key.Transport || p.poolProtocol != p.key.Transport) {
+		requested := lists.Filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
+		for _, name := range requested {
 			r.rejectUnsupported(name, p.requestedBy[name])
 		}
-		if len(asked) == 0 {
-			r.reject(where, string(p.listener), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
+		if len(requested) == 0 {
+			r.reject(where, string(p.listenerProtocol), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
 		}
 	}
 	return len(r.problems) == before
@@ -125,14 +125,14 @@ func (r *resolver) supported(p *portIntent) bool {
 
 // listenerSettings returns the port's listener settings that the API version and provider support. It adds a notice or
 // a problem for each requested setting that is unsupported.
-func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
+func (r *resolver) listenerSettings(p *portIntent) tree.ListenerSettings {
 	l := &tree.Listener{Settings: p.settings}
-	for _, row := range plainSettings {
-		if r.caps.Has(row.needs) {
+	for _, row := range listenerFieldSettings {
+		if r.caps.Has(row.requiredFeature) {
 			continue
 		}
 		row.clear(l)
-		if key := p.requestedBy[row.name]; key != "" && row.protects {
+		if key := p.requestedBy[row.name]; key != "" && row.securityCritical {
 			r.rejectUnsupported(row.name, key)
 		} else {
 			r.ignoreUnsupported(row.name, key)
@@ -146,7 +146,7 @@ func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 	}
 	r.checkCiphers(p)
 	if r.allowedCIDRs == nil {
-		r.allowedCIDRs = r.allowed()
+		r.allowedCIDRs = r.desiredAllowedCIDRs()
 	}
 	l.Settings.AllowedCIDRs = r.allowedCIDRs
 	return l.Settings

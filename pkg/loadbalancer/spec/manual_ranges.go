@@ -17,7 +17,7 @@ import (
 // operator maintains these lists in Octavia, so a restriction found on a listener replaces the saved list. If a
 // listener allows all clients, however, the saved list is restored.
 type manualRanges struct {
-	keeper *keeper
+	builder *listenerBuilder
 	// allowed maps each restricted port to its comma-separated CIDRs. It includes ports just removed from the Service.
 	allowed map[string]string
 	// previous and current map each port to its NodePort (or 0), before and after the latest edit of the Service.
@@ -26,31 +26,31 @@ type manualRanges struct {
 
 // updateManualRanges replaces the builder's manual settings with a copy that has the current manually set allowed
 // CIDRs.
-func updateManualRanges(k *keeper) {
-	m := manualRanges{keeper: k, allowed: map[string]string{}, previous: k.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(k.ports)}
-	if !k.adopting {
-		m.allowed = k.lastApplied.Notes(k.namespacedName()).Ranges()
+func updateManualRanges(builder *listenerBuilder) {
+	m := manualRanges{builder: builder, allowed: map[string]string{}, previous: builder.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(builder.ports)}
+	if !builder.adopting {
+		m.allowed = builder.lastApplied.Notes(builder.namespacedName()).Ranges()
 	}
-	maps.Copy(m.allowed, k.notes.Ranges())
-	if !k.adopted && len(m.allowed) == 0 {
+	maps.Copy(m.allowed, builder.manualSettings.Ranges())
+	if !builder.adopted && len(m.allowed) == 0 {
 		return
 	}
 	m.readListeners()
-	k.notes = maps.Clone(k.notes)
-	for _, p := range lists.Pointers(k.ports) {
+	builder.manualSettings = maps.Clone(builder.manualSettings)
+	for _, p := range lists.Pointers(builder.ports) {
 		allowed := m.allowed[p.key.String()]
-		if k.byKey[p.key] == nil {
-			allowed = cmp.Or(m.inherited(p), allowed)
+		if builder.existingByKey[p.key] == nil {
+			allowed = cmp.Or(m.inheritedCIDRs(p), allowed)
 		}
-		if allowed != "" && !k.names(p, rangesEntry) {
-			k.notes[stored.NoteKey{Name: rangesEntry, Port: p.key.String()}] = allowed
+		if allowed != "" && !builder.specifies(p, sourceRangesSetting) {
+			builder.manualSettings[stored.NoteKey{Name: sourceRangesSetting, Port: p.key.String()}] = allowed
 		}
 	}
 }
 
 // readListeners records the NodePort and the manually set allowed CIDRs of each existing listener.
 func (m manualRanges) readListeners() {
-	for _, l := range m.keeper.existing {
+	for _, l := range m.builder.existing {
 		if l.Protocol == tree.Prometheus {
 			continue
 		}
@@ -60,8 +60,8 @@ func (m manualRanges) readListeners() {
 			nodePort = l.Pool.Members[0].Port
 		}
 		m.previous[port] = cmp.Or(m.previous[port], nodePort)
-		restricted := parseRanges(l.Settings.AllowedCIDRs).restricted(m.keeper.vipFamilies...)
-		if restricted && !m.controllerSetRanges() && !m.controllerConfined(l) {
+		restricted := parseRanges(l.Settings.AllowedCIDRs).restricted(m.builder.vipFamilies...)
+		if restricted && !m.controllerSetRanges() && !m.controllerRestrictedIPv6(l) {
 			m.allowed[port] = strings.Join(l.Settings.AllowedCIDRs, ",")
 		}
 	}
@@ -69,23 +69,23 @@ func (m manualRanges) readListeners() {
 
 // controllerSetRanges reports whether the listeners may have source ranges that the controller wrote.
 func (m manualRanges) controllerSetRanges() bool {
-	k := m.keeper
-	return k.facts.Exposed || k.lastApplied.ControllerSetRanges(k.listenersLimit())
+	builder := m.builder
+	return builder.facts.Exposed || builder.lastApplied.ControllerSetRanges(builder.listenersCanRestrictClients())
 }
 
 // controllerRestrictedIPv6 reports whether a listener's allowed CIDRs come from restrictIPv6Ranges, not from a manual
 // edit.
-func (m manualRanges) controllerConfined(l *tree.Listener) bool {
-	noted, actual := parseRanges(split(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
-	needsConfinement := m.keeper.lastApplied.GlobalIPv6.Is(stored.Confined) && noted.allowsIPv6Internet()
-	restrictsIPv4 := slices.Contains(m.keeper.vipFamilies, v1.IPv4Protocol) && actual.restricted(v1.IPv4Protocol)
-	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.of(v1.IPv4Protocol), noted.of(v1.IPv4Protocol))
-	return needsConfinement && looksConfined(l) && !editedIPv4
+func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
+	saved, actual := parseRanges(splitCommas(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
+	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && saved.allowsIPv6Internet()
+	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.restricted(v1.IPv4Protocol)
+	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.forFamilies(v1.IPv4Protocol), saved.forFamilies(v1.IPv4Protocol))
+	return needsRestriction && hasInternalIPv6Restriction(l) && !editedIPv4
 }
 
 // inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". It first
 // looks for a port that had the same NodePort, then for a removed port, and finally for a list that all ports share.
-func (m manualRanges) inherited(p *portIntent) string {
+func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	port := p.key.String()
 	if renumbered := findByNodePort(m.previous, port, m.current[port]); renumbered != "" {
 		return m.allowed[renumbered]
@@ -99,7 +99,7 @@ func (m manualRanges) inherited(p *portIntent) string {
 		}
 	}
 	distinct := lists.Unique(lists.Map(slices.Collect(maps.Keys(m.previous)), func(old string) string { return m.allowed[old] }))
-	if knownToBeNew := m.keeper.lastApplied.NotedPorts.HasValue(); knownToBeNew && len(distinct) == 1 {
+	if knownToBeNew := m.builder.lastApplied.NotedPorts.HasValue(); knownToBeNew && len(distinct) == 1 {
 		return distinct[0]
 	}
 	return ""
@@ -127,7 +127,7 @@ func nodePortsOf(ports []portIntent) map[string]int {
 // recordPorts stores the NodePort of each port if the Service has manually set allowed CIDRs. A later reconcile uses
 // them to recognize a renumbered port.
 func (intent *Intent) recordPorts(applied *stored.Settings) {
-	if len(intent.notes.Ranges()) == 0 {
+	if len(intent.manualSettings.Ranges()) == 0 {
 		applied.NotedPorts.Remove()
 		return
 	}
@@ -145,8 +145,8 @@ func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 	if notes == nil {
 		return next
 	}
-	for port, allowed := range intent.notes.Ranges() {
-		notes[stored.NoteKey{Name: rangesEntry, Port: port}] = allowed
+	for port, allowed := range intent.manualSettings.Ranges() {
+		notes[stored.NoteKey{Name: sourceRangesSetting, Port: port}] = allowed
 	}
 	next.SetNotes(intent.namespacedName(), notes)
 	if intent.applied.SourceRanges.HasValue() {

@@ -31,16 +31,16 @@ func (r *resolver) findBackends() {
 		r.backends = append(r.backends, withWeights(r.backendsOf(family))...)
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
-	early := r.facts.Balancer == nil && r.awaitsNodes()
-	if len(r.backends) == 0 && !early && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.servedByPods }) {
-		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.whyNoNodes, "no node has an address of its IP families"))
+	awaitsFirstNode := r.facts.Balancer == nil && r.awaitsNodes()
+	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
+		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
 	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation or that setting changed.
-	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSetting.key == "" && !r.memberSubnetChanged() {
-		r.keptSubnets = map[tree.Target]*string{}
+	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSubnetSetting.key == "" && !r.memberSubnetChanged() {
+		r.preservedMemberSubnets = map[tree.Target]*string{}
 		for _, l := range b.Listeners {
 			for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
-				r.keptSubnets[m.Target] = m.SubnetID
+				r.preservedMemberSubnets[m.Target] = m.SubnetID
 			}
 		}
 	}
@@ -68,10 +68,10 @@ func withWeights(backends []backend) []backend {
 // backendsOf returns a backend for each node that has an address of the IP family. If several nodes have the same
 // address, it prefers the first node that is not being removed or down.
 func (r *resolver) backendsOf(family v1.IPFamily) []backend {
-	chosen := r.facts.subnet(r.chosenSubnet())
+	chosen := r.facts.subnet(r.configuredMemberSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
-	configured, home := r.memberSubnet(family, chosen), r.vipSubnet(family)
-	corrects := r.correctsSubnet(configured)
+	configured, vipSubnetID := r.memberSubnet(family, chosen), r.vipSubnet(family)
+	mayOverride := r.mayOverrideMemberSubnet(configured)
 	adopted := r.adoptedAddresses(family)
 	for i, n := range r.nodes {
 		m := backend{node: &r.nodes[i], address: n.addressIn(family, chosen), family: family}
@@ -81,16 +81,16 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		if m.address == "" {
 			continue
 		}
-		held := r.facts.portOf(n, m.address)
-		m.port = held.port
-		m.subnet = cmp.Or(configured, held.subnet, home)
-		if corrects && (r.misplaced(m.subnet, m.port) || r.mayBeUnrouted(m.subnet, m.port)) {
-			m.subnet = held.subnet
+		found := r.facts.portOf(n, m.address)
+		m.port = found.port
+		m.subnet = cmp.Or(configured, found.subnet, vipSubnetID)
+		if mayOverride && (r.isWrongMemberSubnet(m.subnet, m.port) || r.mayBeUnrouted(m.subnet, m.port)) {
+			m.subnet = found.subnet
 		}
 		switch at, taken := index[m.address]; {
 		case !taken:
 			all, index[m.address] = append(all, m), len(all)
-		case all[at].leaving && !m.leaving, m.state < all[at].state:
+		case all[at].drainingOrDown && !m.drainingOrDown, m.state < all[at].state:
 			all[at] = m
 		}
 	}
@@ -105,7 +105,7 @@ func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 	}
 	all := sets.New[string]()
 	for _, m := range r.existingMembers() {
-		if familyOfText(m.Address) == family {
+		if familyOfAddress(m.Address) == family {
 			all.Insert(m.Address)
 		}
 	}
@@ -116,12 +116,12 @@ func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 // on another network. There are two cases. An external network usually has no route to the node's network. And the ovn
 // provider looks for the port of a monitored member in the subnet's network (ovn_octavia_provider/helper.py,
 // _get_member_lsp).
-func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
+func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 	if !outsideSubnet(port, subnetID) {
 		return false
 	}
-	if r.facts.external(subnetID) {
-		return !r.facts.externalNetwork(port.NetworkID)
+	if r.facts.isExternalSubnet(subnetID) {
+		return !r.facts.isExternalNetwork(port.NetworkID)
 	}
 	subnet := r.facts.subnet(subnetID)
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
@@ -130,7 +130,7 @@ func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
 // mayBeUnrouted reports whether the subnet is a shared subnet with public addresses that does not contain the node's
 // port. Like an external subnet, it may have no route to the node, whereas the port's own subnet always works.
 func (r *resolver) mayBeUnrouted(subnetID string, port *tree.Port) bool {
-	return outsideSubnet(port, subnetID) && r.facts.sharedPublic(subnetID) && !r.facts.externalNetwork(port.NetworkID)
+	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
 
 // outsideSubnet reports whether a port is known to have no address in the subnet.
@@ -142,8 +142,8 @@ func outsideSubnet(port *tree.Port, subnetID string) bool {
 // is unsuitable. An explicit member-subnet-id is never overridden. Neither is a subnet that existing members of a
 // proxying provider use: the proxy would get a port in the nodes' subnet, and connect to all members from a different
 // address.
-func (r *resolver) correctsSubnet(configured string) bool {
-	if configured == "" || r.vip.memberSetting.value != "" {
+func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
+	if configured == "" || r.vip.memberSubnetSetting.value != "" {
 		return false
 	}
 	return r.caps.Provider == tree.OVN || !slices.ContainsFunc(r.existingMembers(), func(m *tree.Member) bool {
@@ -163,7 +163,7 @@ func (r *resolver) existingMembers() (all []*tree.Member) {
 
 // checkMemberSubnets warns about the first desired member whose subnet may not reach its node. resolveListeners must
 // have run.
-func (r *resolver) noticeMisplacedMembers() {
+func (r *resolver) checkMemberSubnets() {
 	for _, l := range r.desired.Balancer.Listeners {
 		if l.Pool == nil || (r.caps.Provider == tree.OVN && l.Pool.Monitor == nil) {
 			continue
@@ -173,8 +173,8 @@ func (r *resolver) noticeMisplacedMembers() {
 			if !isNode || m.SubnetID == nil {
 				continue
 			}
-			if b := &r.backends[at]; r.misplaced(*m.SubnetID, b.port) || r.mayBeUnrouted(*m.SubnetID, b.port) {
-				r.noticeMemberSubnet(b, *m.SubnetID)
+			if b := &r.backends[at]; r.isWrongMemberSubnet(*m.SubnetID, b.port) || r.mayBeUnrouted(*m.SubnetID, b.port) {
+				r.noticeWrongMemberSubnet(b, *m.SubnetID)
 				return
 			}
 		}
@@ -184,21 +184,21 @@ func (r *resolver) noticeMisplacedMembers() {
 // noticeWrongMemberSubnet warns that a member may be unreachable from its subnet. Except with ovn, the warning is
 // omitted if any member is ONLINE. If the subnet is only suspected to be wrong, the warning is merely advice, and is
 // given only when health checks fail.
-func (r *resolver) noticeMemberSubnet(b *backend, subnetID string) {
+func (r *resolver) noticeWrongMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
-	answers := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
-	fails := !answers && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
-	say := func(lacks bool) {
-		r.noticeOrAdvise(lacks, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
+	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
+	fails := !anyOnline && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
+	addNotice := func(affectsService bool) {
+		r.noticeOrAdvise(affectsService, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
 			b.name, subnetID, b.port.NetworkID, Prefix+memberSubnetID)
 	}
-	switch certain := r.misplaced(subnetID, b.port); {
+	switch certain := r.isWrongMemberSubnet(subnetID, b.port); {
 	case certain && r.caps.Provider == tree.OVN:
-		say(true)
-	case certain && !answers:
-		say(fails)
+		addNotice(true)
+	case certain && !anyOnline:
+		addNotice(fails)
 	case fails:
-		say(false)
+		addNotice(false)
 	}
 }
 
@@ -206,14 +206,14 @@ func (r *resolver) noticeMemberSubnet(b *backend, subnetID string) {
 // visible is assumed to have the Service's preferred family.
 func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
-		return r.chosenSubnet()
+		return r.configuredMemberSubnet()
 	}
 	return ""
 }
 
 // configuredMemberSubnet returns the subnet that is configured for the members or else for the VIP, or "". In the
 // second case, the actual VIP subnet of an existing load balancer takes precedence.
-func (r *resolver) chosenSubnet() string {
+func (r *resolver) configuredMemberSubnet() string {
 	if r.vip.memberSubnet != "" || r.vip.subnet.value == "" {
 		return r.vip.memberSubnet
 	}
@@ -223,11 +223,11 @@ func (r *resolver) chosenSubnet() string {
 // vipSubnet returns the subnet ID of the desired VIP of the IP family, or "".
 func (r *resolver) vipSubnet(family v1.IPFamily) string {
 	for i, vip := range r.desired.Balancer.VIPs() {
-		own := familyOfText(vip.Address)
-		if own == "" && i < len(r.vipFamilies) {
-			own = r.vipFamilies[i]
+		vipFamily := familyOfAddress(vip.Address)
+		if vipFamily == "" && i < len(r.vipFamilies) {
+			vipFamily = r.vipFamilies[i]
 		}
-		if own == family && vip.SubnetID != "" {
+		if vipFamily == family && vip.SubnetID != "" {
 			return vip.SubnetID
 		}
 	}
@@ -235,15 +235,15 @@ func (r *resolver) vipSubnet(family v1.IPFamily) string {
 }
 
 // desiredMembers returns the sorted members of the port's pool. The result is never nil.
-func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
+func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	var monitorPort *int
 	if r.caps.Has(tree.MonitorPort) {
 		monitorPort = new(0)
 		if monitor != nil && monitor.Type == "HTTP" {
-			monitorPort = new(p.checkPort)
+			monitorPort = new(p.healthCheckNodePort)
 		}
 	}
-	if p.servedByPods {
+	if p.usesPodMembers {
 		return r.podMembers(p, monitorPort)
 	}
 	members, families := make([]tree.Member, 0, len(r.backends)), r.memberFamilies(p)
@@ -253,7 +253,7 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 			continue
 		}
 		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: m.name, Weight: &m.weight, MonitorPort: monitorPort}
-		if kept, ok := r.keptSubnets[member.Target]; ok {
+		if kept, ok := r.preservedMemberSubnets[member.Target]; ok {
 			member.SubnetID = kept
 		} else if m.subnet != "" {
 			member.SubnetID = &m.subnet
@@ -266,12 +266,12 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 // memberFamilies returns the IP families of a pool's members. A TCP proxy can forward clients of both families to
 // members of one family. LVS, which carries UDP and SCTP, and ovn need members of the client's own family.
 func (r *resolver) memberFamilies(p *portIntent) []v1.IPFamily {
-	served := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
-	if p.servedByPods && len(served) == 1 {
-		return served // the load balancer reaches pods only from the subnet of a VIP
+	common := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
+	if p.usesPodMembers && len(common) == 1 {
+		return common // the load balancer reaches pods only from the subnet of a VIP
 	}
-	if p.key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(served) == 0 {
+	if p.key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(common) == 0 {
 		return r.families[:1]
 	}
-	return served
+	return common
 }

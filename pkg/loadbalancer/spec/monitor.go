@@ -21,13 +21,13 @@ type monitorIntent struct {
 	http *httpCheck
 }
 
-func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
+func (s annotationScope) readMonitorIntent(conf config.LoadBalancer) monitorIntent {
 	return monitorIntent{
 		enabled:     s.boolean(enableMonitor, conf.CreateMonitor),
 		delay:       s.integer(monitorDelay, int(conf.MonitorDelay/time.Second)).value,
 		timeout:     s.integer(monitorTimeout, int(conf.MonitorTimeout/time.Second)).value,
 		retries:     s.integer(monitorRetries, conf.MonitorMaxRetries).value,
-		retriesDown: s.integer(monitorDown, conf.MonitorMaxRetriesDown).value,
+		retriesDown: s.integer(monitorRetriesDown, conf.MonitorMaxRetriesDown).value,
 	}
 }
 
@@ -35,26 +35,26 @@ func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
 const kubeProxyPath = "/healthz"
 
 // canProbeKubeProxy reports whether the monitor can probe kube-proxy, by HTTP on a separate port.
-func canProbeKubeProxy(transport tree.Protocol, can tree.Capabilities) bool {
-	return can.Has(tree.MonitorPort) && can.Has(tree.Layer7) && (transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor))
+func canProbeKubeProxy(transport tree.Protocol, caps tree.Capabilities) bool {
+	return caps.Has(tree.MonitorPort) && caps.Has(tree.Layer7) && (transport != tree.UDP || caps.Has(tree.UDPWithHTTPMonitor))
 }
 
 // healthMonitor returns the port's health monitor, or nil. With externalTrafficPolicy=Local, nodes without a pod drop
 // the traffic, so the port gets a monitor by default if kube-proxy can be probed. An annotation can disable it. The ovn
 // provider monitors only TCP and UDP.
 // Source: ovn_octavia_provider/driver.py, _validate_hm_support.
-func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
-	local := p.checkPort > 0 && canProbeKubeProxy(p.key.Transport, can)
+func (p *portIntent) healthMonitor(caps tree.Capabilities) *tree.Monitor {
+	local := p.healthCheckNodePort > 0 && canProbeKubeProxy(p.key.Transport, caps)
 	m := p.monitor
-	if !m.enabled.value && (!local || m.enabled.key != "") || can.Provider == tree.OVN && p.key.Transport == tree.SCTP {
+	if !m.enabled.value && (!local || m.enabled.key != "") || caps.Provider == tree.OVN && p.key.Transport == tree.SCTP {
 		return nil
 	}
-	desired := p.timedMonitor(string(p.key.Transport))
+	desired := p.newMonitor(string(p.key.Transport))
 	switch {
 	case local:
 		desired.Type = "HTTP"
 		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = new("GET"), new(kubeProxyPath), new("200")
-	case m.http != nil && can.Has(tree.Layer7):
+	case m.http != nil && caps.Has(tree.Layer7):
 		desired.Type = m.http.protocol
 		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = &m.http.method, &m.http.path, &m.http.codes
 	case p.key.Transport == tree.UDP:
@@ -64,7 +64,7 @@ func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
 }
 
 // newMonitor returns a monitor of the given type with the port's monitor name, delay, timeout and retry counts.
-func (p *portIntent) timedMonitor(kind string) *tree.Monitor {
+func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 	m := p.monitor
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
 }
@@ -72,11 +72,11 @@ func (p *portIntent) timedMonitor(kind string) *tree.Monitor {
 // tagIfUnmonitored tags an adopted load balancer if a port with externalTrafficPolicy=Local has no monitor. The tag
 // stops older releases from adding a monitor after a rollback. With managed security groups they add it regardless of
 // the tag.
-func (k *keeper) markUnwatched(p *portIntent, monitor *tree.Monitor) {
-	unwatched := p.checkPort != 0 && monitor == nil && p.monitor.enabled.key == ""
-	heeded := k.caps.Has(tree.Tags) && !k.config.ManageSecurityGroups
-	if k.adopted && unwatched && heeded {
-		k.desired.Balancer.Tags = append(k.desired.Balancer.Tags, owner.UnwatchedTag)
+func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
+	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
+	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
+	if builder.adopted && unmonitored && tagHasEffect {
+		builder.desired.Balancer.Tags = append(builder.desired.Balancer.Tags, owner.UnwatchedTag)
 	}
 }
 
@@ -87,7 +87,7 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 		r.advise(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
 	r.noticeHTTPCheck(p, monitor)
-	if p.checkPort == 0 || monitor != nil && monitor.Type == "HTTP" {
+	if p.healthCheckNodePort == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}
 	if !canProbeKubeProxy(p.key.Transport, r.caps) {
@@ -96,15 +96,15 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	}
 	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
 	switch {
-	case p.holds(enableMonitor):
-		why = "annotation " + p.annotations.heldKey(enableMonitor) + " cannot be read"
+	case p.isDeferred(enableMonitor):
+		why = "annotation " + p.annotations.deferredKey(enableMonitor) + " cannot be read"
 	case p.monitor.enabled.key != "":
 	case r.caps.ThirdParty():
 		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",
 			text.Short(r.caps.Provider), Prefix+enableMonitor)
 	default:
 		why = fmt.Sprintf("another controller created the load balancer without a health monitor that queries kube-proxy, and Underlay does not add one; allow the load balancer to reach the nodes' TCP port %d "+
-			"(healthCheckNodePort), then set annotation %s: \"true\"", p.checkPort, Prefix+enableMonitor)
+			"(healthCheckNodePort), then set annotation %s: \"true\"", p.healthCheckNodePort, Prefix+enableMonitor)
 	}
 	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }

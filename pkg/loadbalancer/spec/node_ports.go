@@ -9,23 +9,23 @@ import (
 )
 
 // portAndSubnet holds the Neutron port and the subnet ID of a node address.
-type addressPort struct {
+type portAndSubnet struct {
 	port   *tree.Port
 	subnet string
 }
 
 // portOf returns the Neutron port of the node's server that has the address. If the server is unknown, it returns a
 // port only if exactly one server port has the address.
-func (f *Facts) portOf(n node, address string) addressPort {
+func (f *Facts) portOf(n node, address string) portAndSubnet {
 	server := n.identity.Server(f.PortIndex.HasDevice)
-	var found addressPort
+	var found portAndSubnet
 	for _, port := range f.PortIndex.WithAddress(address) {
 		switch {
 		case server == "" && !port.OfServer(), server != "" && port.DeviceID != server:
 		case found.port == nil, server != "" && port.ID < found.port.ID:
-			found = addressPort{port, lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.Address == address }).SubnetID}
+			found = portAndSubnet{port, lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.Address == address }).SubnetID}
 		case server == "":
-			return addressPort{}
+			return portAndSubnet{}
 		}
 	}
 	return found
@@ -34,14 +34,14 @@ func (f *Facts) portOf(n node, address string) addressPort {
 // NodeSubnets maps each node address to its subnet IDs. It omits addresses whose Neutron port is not in ports.
 func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
 	nodes := lists.Map(all, newNode)
-	seen := Facts{PortIndex: neutron.IndexPorts(ports)}
-	homes := map[string][]string{}
+	facts := Facts{PortIndex: neutron.IndexPorts(ports)}
+	subnetsByAddress := map[string][]string{}
 	for _, n := range nodes {
 		for _, address := range n.addresses {
-			if held := seen.portOf(n, address); held.port != nil {
-				homes[address] = append(homes[address], held.subnet)
+			if found := facts.portOf(n, address); found.port != nil {
+				subnetsByAddress[address] = append(subnetsByAddress[address], found.subnet)
 			}
 		}
 	}
-	return homes
+	return subnetsByAddress
 }

@@ -26,10 +26,10 @@ type node struct {
 	addresses []string
 	podCIDRs  []string
 	// drainingOrDown is true if the node is being removed, is shut off or is out of service.
-	leaving     bool
-	state       nodeState
-	initialized bool
-	notReady    bool
+	drainingOrDown bool
+	state          nodeState
+	initialized    bool
+	notReady       bool
 }
 
 // nodeState ranks the nodes of a Service; lower is better. New connections go only to the best-ranked nodes.
@@ -43,13 +43,13 @@ const (
 
 // ErrNoNodes is the Problem that Resolve returns if it must derive the VIP subnet from a node, but no node is
 // initialized yet. It does not indicate an invalid setting.
-var ErrNoNodes error = noNodes
+var ErrNoNodes error = noNodesProblem
 
-var noNodes = Problem{Key: "nodes", Message: "none is initialized yet", Advice: "the load balancer is created in the subnet of the first node"}
+var noNodesProblem = Problem{Key: "nodes", Message: "none is initialized yet", Advice: "the load balancer is created in the subnet of the first node"}
 
 // isInitialized reports whether the cloud provider has initialized a node. It also checks the addresses, because the
 // cloud node controller removes the taint first and writes the addresses afterwards.
-func initialized(n *v1.Node) bool {
+func isInitialized(n *v1.Node) bool {
 	return !nodestate.Uninitialized(n) && slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP })
 }
 
@@ -63,7 +63,7 @@ func (intent *Intent) awaitsNodes() bool {
 
 // readNodes sets intent.nodes and intent.allNodes, sorted by name. Nodes that are excluded from load balancers are
 // added to allNodes only if pods are members, because a pod may run on any node.
-func (intent *Intent) readNodes(s scope, in Input) {
+func (intent *Intent) readNodes(s annotationScope, in Input) {
 	selector, usesPods := s.labels(nodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
 	withPods := nodesWithPods(in)
 	intent.nodes, intent.allNodes = make([]node, 0, len(in.Nodes)), make([]node, 0, len(in.Nodes))
@@ -75,17 +75,17 @@ func (intent *Intent) readNodes(s scope, in Input) {
 		switch {
 		case Down(n):
 			member.state = nodeDown
-		case member.leaving && !servesLocalPods(in, n, withPods):
+		case member.drainingOrDown && !servesLocalPods(in, n, withPods):
 			member.state = nodeDraining
 		}
 		intent.allNodes = append(intent.allNodes, member)
-		if !Excluded(n) && selected(n, selector.value) {
+		if !Excluded(n) && matchesSelector(n, selector.value) {
 			intent.nodes = append(intent.nodes, member)
 		}
 	}
 	if len(intent.nodes) == 0 {
-		intent.whyNoNodes = whyNoNodes(in.Nodes, selector)
-		intent.anyNodeInitialized = slices.ContainsFunc(in.Nodes, initialized)
+		intent.noNodesReason = explainNoNodes(in.Nodes, selector)
+		intent.anyNodeInitialized = slices.ContainsFunc(in.Nodes, isInitialized)
 	}
 }
 
@@ -114,16 +114,16 @@ func nodesWithPods(in Input) map[string]bool {
 }
 
 // explainNoNodes returns a message that explains why no node qualifies as a member.
-func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
-	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.from(nodeSelector))
+func explainNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
+	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.describeSource(nodeSelector))
 	switch {
 	case len(all) == 0:
 		return "the cluster has no node"
-	case !slices.ContainsFunc(all, initialized):
+	case !slices.ContainsFunc(all, isInitialized):
 		return "no node is initialized yet"
 	case !slices.ContainsFunc(all, func(n *v1.Node) bool { return !Excluded(n) }):
 		return "every node has the label " + v1.LabelNodeExcludeBalancers
-	case slices.ContainsFunc(all, func(n *v1.Node) bool { return selected(n, selector.value) }):
+	case slices.ContainsFunc(all, func(n *v1.Node) bool { return matchesSelector(n, selector.value) }):
 		return "every node with " + wanted + " also has the label " + v1.LabelNodeExcludeBalancers
 	default:
 		return "no node has " + wanted
@@ -132,11 +132,11 @@ func whyNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
 
 // Selects reports whether the Service's node selector matches the node.
 func Selects(service *v1.Service, conf config.LoadBalancer, n *v1.Node) bool {
-	r := &reader{texts: service.Annotations}
-	return selected(n, r.service().labels(nodeSelector, conf.NodeSelector).value)
+	r := &reader{rawValues: service.Annotations}
+	return matchesSelector(n, r.serviceScope().labels(nodeSelector, conf.NodeSelector).value)
 }
 
-func selected(n *v1.Node, selector map[string]string) bool {
+func matchesSelector(n *v1.Node, selector map[string]string) bool {
 	for name, value := range selector {
 		if got, ok := n.Labels[name]; !ok || value != "" && got != value {
 			return false
@@ -146,10 +146,10 @@ func selected(n *v1.Node, selector map[string]string) bool {
 }
 
 func newNode(n *v1.Node) node {
-	out := node{name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, leaving: Draining(n), initialized: initialized(n), notReady: nodestate.NotReady(n)}
+	out := node{name: n.Name, identity: nodeidentity.Of(n), podCIDRs: n.Spec.PodCIDRs, drainingOrDown: Draining(n), initialized: isInitialized(n), notReady: nodestate.NotReady(n)}
 	for _, kind := range []v1.NodeAddressType{v1.NodeInternalIP, v1.NodeExternalIP} {
 		for _, a := range n.Status.Addresses {
-			if a.Type == kind && familyOfText(a.Address) != "" {
+			if a.Type == kind && familyOfAddress(a.Address) != "" {
 				out.addresses = append(out.addresses, canonicalIP(a.Address))
 			}
 		}
@@ -158,7 +158,7 @@ func newNode(n *v1.Node) node {
 }
 
 func (n node) addressesOf(family v1.IPFamily) []string {
-	return lists.Filter(n.addresses, func(address string) bool { return familyOfText(address) == family })
+	return lists.Filter(n.addresses, func(address string) bool { return familyOfAddress(address) == family })
 }
 
 // addressIn returns the node's first address of the IP family, or "". If subnet is not nil, it prefers an address in

@@ -15,26 +15,26 @@ import (
 // therefore pass the same validation as the setting's own annotation, unless the load balancer already uses it.
 
 // isValidManualValue reports whether the annotation of that name would accept the value.
-func (intent *Intent) validNote(name, value string) bool {
+func (intent *Intent) isValidManualValue(name, value string) bool {
 	switch name {
 	case tlsContainer, sniContainers:
-		return validRef(value, intent.config.ContainerStore)
+		return isValidCertificateRef(value, intent.config.ContainerStore)
 	case protocol:
 		return tree.Protocol(value).Transport() == tree.TCP
 	case tlsCiphers:
-		return cipherList.MatchString(value) && !noCipher.MatchString(value)
+		return cipherListPattern.MatchString(value) && !noCipherPattern.MatchString(value)
 	case monitorPath:
-		return checkPath.MatchString(value)
+		return monitorPathPattern.MatchString(value)
 	case monitorCodes:
 		_, advice := parseCheckCodes(value)
 		return advice == ""
 	}
-	isRow := slices.ContainsFunc(portSettings(), func(row portSetting) bool { return row.name == name })
-	if a := declared[name]; !isRow || a.Kind == Bool {
+	isPortSetting := slices.ContainsFunc(portSettings(), func(row portSetting) bool { return row.name == name })
+	if a := annotationsByName[name]; !isPortSetting || a.Kind == Bool {
 		return true // these settings have few valid values, and Octavia validates them
 	}
-	r := &reader{texts: map[string]string{Prefix + name: value}}
-	r.service().canonical(name)
+	r := &reader{rawValues: map[string]string{Prefix + name: value}}
+	r.serviceScope().canonicalText(name)
 	return len(r.problems) == 0
 }
 
@@ -43,12 +43,12 @@ func (intent *Intent) invalidValues(name, value string) []exemption {
 	if value == "" || value == stored.InCloud {
 		return nil
 	}
-	return lists.Filter(valuesOf(name, value), func(v exemption) bool { return !intent.validNote(name, v.Value) })
+	return lists.Filter(exemptionValues(name, value), func(v exemption) bool { return !intent.isValidManualValue(name, v.Value) })
 }
 
 // invalidManualValues returns the invalid values of all saved manual settings.
-func (intent *Intent) invalidNotedValues() (all []exemption) {
-	for _, group := range intent.notes.Grouped() {
+func (intent *Intent) invalidManualValues() (all []exemption) {
+	for _, group := range intent.manualSettings.Grouped() {
 		all = append(all, intent.invalidValues(group.Name, group.Value)...)
 	}
 	return all
@@ -56,12 +56,12 @@ func (intent *Intent) invalidNotedValues() (all []exemption) {
 
 // checkManualSettings drops each saved manual setting that is invalid and not in use on the load balancer, and adds a
 // notice. An invalid default certificate is an error instead, because dropping it would turn off TLS on the port.
-func (r *resolver) checkNotes() {
-	groups := lists.Filter(r.notes.Grouped(), func(group stored.NoteGroup) bool {
+func (r *resolver) checkManualSettings() {
+	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.NoteGroup) bool {
 		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))
 	})
 	if len(groups) > 0 {
-		r.notes = maps.Clone(r.notes)
+		r.manualSettings = maps.Clone(r.manualSettings)
 	}
 	for _, group := range groups {
 		if group.Name == tlsContainer {
@@ -69,7 +69,7 @@ func (r *resolver) checkNotes() {
 			continue
 		}
 		for _, port := range group.Ports {
-			delete(r.notes, stored.NoteKey{Name: group.Name, Port: port})
+			delete(r.manualSettings, stored.NoteKey{Name: group.Name, Port: port})
 		}
 		r.advise(SettingNotSupported, "%s: the value %q of %s is invalid, and has no effect on port %s; set the annotation %s",
 			LoadBalancerSettings, text.Short(group.Value), group.Name, strings.Join(lists.Abridged(group.Ports, 5), ", "), Prefix+group.Name)

@@ -9,9 +9,9 @@ import (
 )
 
 // loadManualSettings loads the manual settings from the settings annotation, and drops obsolete entries.
-func (intent *Intent) readNotes() {
-	intent.notes = intent.lastApplied.Notes(intent.namespacedName())
-	intent.dropEndedNotes()
+func (intent *Intent) loadManualSettings() {
+	intent.manualSettings = intent.lastApplied.Notes(intent.namespacedName())
+	intent.dropObsoleteManualSettings()
 }
 
 // namespacedName returns "namespace/name", which ties the saved manual settings to this Service.
@@ -21,43 +21,43 @@ func (intent *Intent) namespacedName() string {
 
 // dropObsoleteManualSettings removes the manual settings that the Service or cloud.conf now specifies, that belong to a
 // removed port, or that no longer apply.
-func (intent *Intent) dropEndedNotes() {
-	if len(intent.notes) == 0 {
+func (intent *Intent) dropObsoleteManualSettings() {
+	if len(intent.manualSettings) == 0 {
 		return
 	}
 	ports := map[string]*portIntent{}
 	for i := range intent.ports {
 		ports[intent.ports[i].key.String()] = &intent.ports[i]
 	}
-	maps.DeleteFunc(intent.notes, func(key stored.NoteKey, _ string) bool {
+	maps.DeleteFunc(intent.manualSettings, func(key stored.NoteKey, _ string) bool {
 		if key.Port == "" {
-			return !intent.serviceNoteHolds(key.Name)
+			return !intent.upstreamBehaviorStillApplies(key.Name)
 		}
-		return ports[key.Port] == nil || intent.names(ports[key.Port], key.Name)
+		return ports[key.Port] == nil || intent.specifies(ports[key.Port], key.Name)
 	})
 }
 
 // upstreamBehaviorStillApplies reports whether a Service-wide behavior that was saved at adoption is still relevant to
 // the Service's current settings. See captureUpstreamBehavior.
-func (intent *Intent) serviceNoteHolds(name string) bool {
+func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 	switch name {
 	case stored.UnwatchedPorts:
-		return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.checkPort != 0 && !intent.names(&p, enableMonitor) })
+		return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.healthCheckNodePort != 0 && !intent.specifies(&p, enableMonitor) })
 	case ipMode:
 		return intent.ipMode == ""
 	case stored.WithoutFloatingIP:
 		return !intent.internal
 	case stored.OnlyNamedSources:
-		return intent.hasRanges
+		return intent.hasSourceRanges
 	case stored.PaddedKeys:
-		return len(intent.padded) > 0
+		return len(intent.whitespaceIgnoredKeys) > 0
 	default:
 		return false
 	}
 }
 
 // controllingSettings returns the names of all settings that can determine the value of the given setting.
-func decidedBy(name string) []string {
+func controllingSettings(name string) []string {
 	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
 	switch name {
 	case tlsContainer:
@@ -67,28 +67,28 @@ func decidedBy(name string) []string {
 	case sniContainers:
 		return []string{sniContainers, tlsSecrets}
 	case monitorProtocol, stored.CheckedPort:
-		return httpCheckNames
+		return httpCheckAnnotations
 	case enableMonitor:
-		return append([]string{enableMonitor}, httpCheckNames...)
-	case rangesEntry:
-		return []string{rangesEntry, vipGroups}
+		return append([]string{enableMonitor}, httpCheckAnnotations...)
+	case sourceRangesSetting:
+		return []string{sourceRangesSetting, vipGroups}
 	default:
 		return []string{name}
 	}
 }
 
 // specifies reports whether the Service or cloud.conf explicitly determines a setting of the port.
-func (intent *Intent) names(p *portIntent, name string) bool {
-	return slices.ContainsFunc(decidedBy(name), func(name string) bool {
-		return p.annotations.annotation(name).key != "" || intent.namesElsewhere(name)
+func (intent *Intent) specifies(p *portIntent, name string) bool {
+	return slices.ContainsFunc(controllingSettings(name), func(name string) bool {
+		return p.annotations.annotation(name).key != "" || intent.specifiesWithoutAnnotation(name)
 	})
 }
 
 // annotation returns the annotation that specifies a setting. The key of the result is "" if the annotation is unset,
 // or is an enum with an empty value.
-func (s scope) annotation(name string) setting[string] {
+func (s annotationScope) annotation(name string) setting[string] {
 	found := s.text(name, "")
-	if found.value == "" && declared[name].Kind == Enum {
+	if found.value == "" && annotationsByName[name].Kind == Enum {
 		return setting[string]{}
 	}
 	return found
@@ -96,11 +96,11 @@ func (s scope) annotation(name string) setting[string] {
 
 // specifiesWithoutAnnotation reports whether cloud.conf, the class or the Service's spec specifies a setting for all
 // ports.
-func (intent *Intent) namesElsewhere(name string) bool {
+func (intent *Intent) specifiesWithoutAnnotation(name string) bool {
 	switch conf := &intent.config; name {
 	case method:
 		return intent.class.LBMethod != "" || conf.Names("lb-method")
-	case monitorDelay, monitorTimeout, monitorRetries, monitorDown:
+	case monitorDelay, monitorTimeout, monitorRetries, monitorRetriesDown:
 		return conf.Names(strings.TrimPrefix(name, "health-"))
 	case enableMonitor:
 		return conf.CreateMonitor
@@ -108,12 +108,12 @@ func (intent *Intent) namesElsewhere(name string) bool {
 		return conf.UseAppProtocol
 	case tlsContainer:
 		return conf.DefaultTLSContainerRef != ""
-	case rangesEntry:
-		return intent.hasRanges
-	case affinityEntry:
+	case sourceRangesSetting:
+		return intent.hasSourceRanges
+	case affinitySetting:
 		return intent.affinitySeconds > 0
-	case affinityLimitEntry:
-		return intent.affinitySeconds > 0 && intent.affinitySeconds != defaultAffinity
+	case affinityTimeoutSetting:
+		return intent.affinitySeconds > 0 && intent.affinitySeconds != defaultAffinitySeconds
 	default:
 		return false
 	}

@@ -27,10 +27,10 @@ type pod struct {
 // Source: https://kubernetes.io/docs/concepts/services-networking/service/#load-balancer-nodeport-allocation
 func UsesPodMembers(service *v1.Service) bool {
 	return service.Spec.Type == v1.ServiceTypeLoadBalancer &&
-		slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return !byNode(p) })
+		slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return !hasNodePort(p) })
 }
 
-func byNode(port v1.ServicePort) bool { return port.NodePort != 0 }
+func hasNodePort(port v1.ServicePort) bool { return port.NodePort != 0 }
 
 // podsByPort returns the serving pods, by the name of the Service port.
 func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
@@ -70,11 +70,11 @@ func distinctPods(pods []pod) []pod {
 // Source: https://kubernetes.io/docs/reference/kubernetes-api/service-resources/endpoint-slice-v1/
 func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 	ready := ptr.Deref(e.Conditions.Ready, true)
-	ending := ptr.Deref(e.Conditions.Serving, false) && ptr.Deref(e.Conditions.Terminating, false)
-	if !ready && !ending || len(e.Addresses) == 0 {
+	terminating := ptr.Deref(e.Conditions.Serving, false) && ptr.Deref(e.Conditions.Terminating, false)
+	if !ready && !terminating || len(e.Addresses) == 0 {
 		return pod{}, false
 	}
-	p := pod{Target: tree.Target{Address: canonicalIP(e.Addresses[0]), Port: port}, family: familyOfText(e.Addresses[0])}
+	p := pod{Target: tree.Target{Address: canonicalIP(e.Addresses[0]), Port: port}, family: familyOfAddress(e.Addresses[0])}
 	if ready {
 		p.weight = 1
 	}
@@ -88,7 +88,7 @@ func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 // the router, which has a route to each node's pod CIDR.
 func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 	members, families := []tree.Member{}, r.memberFamilies(p)
-	if !r.reachesPods() {
+	if !r.canReachPods() {
 		why := "a load balancer cannot reach pods without pod routes on the router"
 		if r.podRoutes {
 			why = "the provider " + r.caps.Provider + " cannot reach pods"
@@ -106,15 +106,15 @@ func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 
 // canReachPods reports whether the load balancer can send traffic directly to pod addresses. ovn cannot, because it
 // preserves the client's address, so replies would take another path.
-func (r *resolver) reachesPods() bool { return r.podRoutes && r.caps.Provider != tree.OVN }
+func (r *resolver) canReachPods() bool { return r.podRoutes && r.caps.Provider != tree.OVN }
 
 // targetPorts returns the ports at which the load balancer connects to nodes for a Service port: the NodePort, or the
 // pods' ports. A numeric targetPort is known before any pod exists.
 func (r *resolver) targetPorts(p *portIntent) []int {
-	if !p.servedByPods {
+	if !p.usesPodMembers {
 		return []int{int(p.port.NodePort)}
 	}
-	if !r.reachesPods() {
+	if !r.canReachPods() {
 		return nil
 	}
 	var all []int
@@ -128,8 +128,8 @@ func (r *resolver) targetPorts(p *portIntent) []int {
 }
 
 // hasPodMembers reports whether the members of any port are pods.
-func (r *resolver) servesPods() bool {
-	return r.reachesPods() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.servedByPods })
+func (r *resolver) hasPodMembers() bool {
+	return r.canReachPods() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.usesPodMembers })
 }
 
 // PodPort is a port of a Service whose members are pods.
@@ -148,7 +148,7 @@ func PodPorts(in Input) []PodPort {
 	intent, _ := Read(in) // members are updated even if a setting is invalid
 	var all []PodPort
 	for _, p := range lists.Pointers(intent.ports) {
-		if !p.servedByPods {
+		if !p.usesPodMembers {
 			continue
 		}
 		port := PodPort{

@@ -13,29 +13,29 @@ const (
 	// sourceIP is the name of both a session persistence type and a load balancing algorithm.
 	sourceIP = "SOURCE_IP"
 	// defaultAffinitySeconds is the timeout that the API server fills in, so it does not count as a user's request.
-	defaultAffinity = int(v1.DefaultClientIPServiceAffinitySeconds)
-	affinityKey     = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
+	defaultAffinitySeconds = int(v1.DefaultClientIPServiceAffinitySeconds)
+	affinityTimeoutField   = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
 )
 
 // buildPool returns the desired pool of a port, with its monitor and members. It modifies p, so the caller must pass a
 // copy.
-func (k *keeper) pool(p *portIntent) *tree.Pool {
-	k.keepMethod(p)
-	monitor, monitorPort := k.chooseMonitor(p)
-	pool := &tree.Pool{Name: p.poolName, Protocol: p.pool, Settings: k.poolSettings(p), Monitor: monitor, Members: k.members(p, monitor)}
-	if !k.caps.Has(tree.Weights) {
+func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
+	builder.preserveMethod(p)
+	monitor, monitorPort := builder.chooseMonitor(p)
+	pool := &tree.Pool{Name: p.poolName, Protocol: p.poolProtocol, Settings: builder.poolSettings(p), Monitor: monitor, Members: builder.desiredMembers(p, monitor)}
+	if !builder.caps.Has(tree.Weights) {
 		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
 	}
-	k.claimPool(p, pool)
-	k.keepMembers(p, pool.Members, monitorPort)
-	k.noticeMonitor(p, monitor)
-	k.markUnwatched(p, monitor)
+	builder.reuseAdoptedPool(p, pool)
+	builder.preserveMemberSettings(p, pool.Members, monitorPort)
+	builder.noticeMonitor(p, monitor)
+	builder.tagIfUnmonitored(p, monitor)
 	return pool
 }
 
 func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
-	s := tree.PoolSettings{Method: new(r.method(p)), Persistence: &tree.Persistence{}}
-	r.affinity(p, &s)
+	s := tree.PoolSettings{Method: new(r.resolveMethod(p)), Persistence: &tree.Persistence{}}
+	r.applyAffinity(p, &s)
 	if r.caps.Has(tree.MemberTLS) {
 		s.TLSEnabled = p.tlsToMembers
 	} else if ptr.Deref(p.tlsToMembers, false) {
@@ -46,18 +46,18 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 
 // resolveMethod returns the requested algorithm, or a substitute if the provider does not support it. The default in
 // cloud.conf may not fit, because the Service or its existing load balancer may use another provider than cloud.conf.
-func (r *resolver) method(p *portIntent) string {
-	const ovns, usual = "SOURCE_IP_PORT", "ROUND_ROBIN"
+func (r *resolver) resolveMethod(p *portIntent) string {
+	const sourceIPPort, roundRobin = "SOURCE_IP_PORT", "ROUND_ROBIN"
 	chosen, why := p.method.value, ""
-	others := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
+	inheritsOVNDefault := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
-	case r.caps.Provider == tree.OVN && r.hasPoolWith(chosen): // ovn supports SOURCE_IP after 2026.1, but the API version does not show it
-	case r.caps.Provider == tree.OVN && chosen != ovns:
-		chosen, why = ovns, "the provider ovn supports only SOURCE_IP_PORT"
-	case others && r.class.LBMethod == "":
-		chosen = usual
-	case chosen == ovns && (others || !r.caps.SourceIPPort()):
-		chosen, why = usual, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
+	case r.caps.Provider == tree.OVN && r.hasPoolWithMethod(chosen): // ovn supports SOURCE_IP after 2026.1, but the API version does not show it
+	case r.caps.Provider == tree.OVN && chosen != sourceIPPort:
+		chosen, why = sourceIPPort, "the provider ovn supports only SOURCE_IP_PORT"
+	case inheritsOVNDefault && r.class.LBMethod == "":
+		chosen = roundRobin
+	case chosen == sourceIPPort && (inheritsOVNDefault || !r.caps.SourceIPPort()):
+		chosen, why = roundRobin, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
 	}
 	if why != "" && p.method.key != "" {
 		r.advise(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
@@ -66,7 +66,7 @@ func (r *resolver) method(p *portIntent) string {
 }
 
 // hasPoolWithMethod reports whether an existing pool uses the algorithm, which proves that the provider supports it.
-func (r *resolver) hasPoolWith(method string) bool {
+func (r *resolver) hasPoolWithMethod(method string) bool {
 	return r.facts.Balancer != nil && slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Pool != nil && ptr.Deref(l.Pool.Settings.Method, "") == method
 	})
@@ -80,11 +80,11 @@ func affinitySeconds(service *v1.Service) int {
 	if c := service.Spec.SessionAffinityConfig; c != nil && c.ClientIP != nil && c.ClientIP.TimeoutSeconds != nil {
 		return max(int(*c.ClientIP.TimeoutSeconds), 1)
 	}
-	return defaultAffinity
+	return defaultAffinitySeconds
 }
 
 // applyAffinity applies session affinity to the settings of a pool.
-func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
+func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	if r.affinitySeconds == 0 {
 		return
 	}
@@ -104,8 +104,8 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 	case amphora:
 		s.Method = new(r.affinityMethod(p, *s.Method, sticky))
 	}
-	if r.affinitySeconds != defaultAffinity {
-		r.advise(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityKey, p.key)
+	if r.affinitySeconds != defaultAffinitySeconds {
+		r.advise(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
 	}
 }
 
@@ -130,11 +130,11 @@ func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int
 	switch {
 	case sticky != nil && sticky.Persistence.Timeout != 0:
 		return r.affinitySeconds
-	case r.affinitySeconds == defaultAffinity:
+	case r.affinitySeconds == defaultAffinitySeconds:
 		return 0
 	case sticky == nil:
 		return r.affinitySeconds
 	}
-	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
+	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityTimeoutField, p.key)
 	return 0
 }

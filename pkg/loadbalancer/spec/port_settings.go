@@ -19,8 +19,8 @@ type portSetting struct {
 	onlyTLS bool
 	// requiredFeature is the Octavia feature that the setting needs. If it is unsupported, the setting is omitted with
 	// a notice or, if securityCritical is true, the Service is rejected.
-	needs    tree.Feature
-	protects bool
+	requiredFeature  tree.Feature
+	securityCritical bool
 }
 
 // octaviasDefault is the Annotation.Default of settings that the controller leaves to Octavia if the annotation is
@@ -29,25 +29,25 @@ const octaviasDefault = "Octavia's"
 
 // declareListenerField declares an annotation that maps directly to one listener field. Its Default must be a literal
 // value or octaviasDefault.
-func (g *Group) declarePlain(row portSetting, a Annotation) string {
+func (g *Group) declareListenerField(row portSetting, a Annotation) string {
 	row.name = a.Name
-	plainSettings = append(plainSettings, row)
+	listenerFieldSettings = append(listenerFieldSettings, row)
 	return g.declare(a)
 }
 
 // readListenerFields reads the annotations that map directly to a listener field. If onlyTLS is true, it reads the TLS
 // settings, and otherwise the settings that apply to every listener.
-func (p *portIntent) readPlain(s scope, onlyTLS bool) {
+func (p *portIntent) readListenerFields(s annotationScope, onlyTLS bool) {
 	l := &tree.Listener{Settings: p.settings}
-	for _, row := range plainSettings {
+	for _, row := range listenerFieldSettings {
 		if row.onlyTLS != onlyTLS {
 			continue
 		}
-		asked, byDefault := s.canonical(row.name), declared[row.name].Default
+		requested, byDefault := s.canonicalText(row.name), annotationsByName[row.name].Default
 		switch {
-		case asked.value != "" && asked.value != byDefault:
-			row.set(l, asked.value)
-			p.requestedBy[row.name] = asked.key
+		case requested.value != "" && requested.value != byDefault:
+			row.set(l, requested.value)
+			p.requestedBy[row.name] = requested.key
 		case byDefault != octaviasDefault:
 			row.set(l, byDefault)
 		case s.wasApplied(row.name):
@@ -59,14 +59,14 @@ func (p *portIntent) readPlain(s scope, onlyTLS bool) {
 
 // canonicalText validates an annotation, and returns its value in the format of field.get. The value is "" if the
 // annotation is absent, and the default or zero value if it is invalid.
-func (s scope) canonical(name string) setting[string] {
+func (s annotationScope) canonicalText(name string) setting[string] {
 	found := s.text(name, "")
 	if found.key == "" {
 		return found
 	}
-	switch a := declared[name]; a.Kind {
+	switch a := annotationsByName[name]; a.Kind {
 	case Int:
-		found.value = strconv.Itoa(s.integer(name, numberIn(a.Default)).value)
+		found.value = strconv.Itoa(s.integer(name, atoiOrZero(a.Default)).value)
 	case Bool:
 		found.value = strconv.FormatBool(s.boolean(name, false).value)
 	case Enum:
@@ -79,9 +79,9 @@ func (s scope) canonical(name string) setting[string] {
 }
 
 // protocolIndependentSettings returns only the settings that apply to listeners of every protocol, such as timeouts.
-func ofAnyProtocol(all tree.ListenerSettings) tree.ListenerSettings {
+func protocolIndependentSettings(all tree.ListenerSettings) tree.ListenerSettings {
 	from, to := &tree.Listener{Settings: all}, &tree.Listener{}
-	for _, row := range plainSettings {
+	for _, row := range listenerFieldSettings {
 		if text, ok := row.get(from); ok && !row.onlyTLS {
 			row.set(to, text)
 		}
@@ -105,39 +105,39 @@ var sslHeaders = []string{
 // parsing code or no annotation.
 var portSettings = sync.OnceValue(func() []portSetting {
 	hsts := func(l *tree.Listener) **tree.HSTS { return &l.Settings.HSTS }
-	persistence := ofPool(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
-	all := slices.Concat(plainSettings, []portSetting{
-		{name: sniContainers, onlyTLS: true, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.SNIContainerRefs })},
-		{name: hstsMaxAge, onlyTLS: true, needs: tree.HSTSHeader, field: partField(hsts,
+	persistence := poolLocator(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
+	all := slices.Concat(listenerFieldSettings, []portSetting{
+		{name: sniContainers, onlyTLS: true, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.SNIContainerRefs })},
+		{name: hstsMaxAge, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
 			func(h *tree.HSTS) string { return strconv.Itoa(h.MaxAge) },
-			func(h *tree.HSTS, text string) { h.MaxAge = numberIn(text) })},
-		{name: hstsSubdomains, onlyTLS: true, needs: tree.HSTSHeader, field: partField(hsts,
+			func(h *tree.HSTS, text string) { h.MaxAge = atoiOrZero(text) })},
+		{name: hstsSubdomains, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
 			func(h *tree.HSTS) string { return strconv.FormatBool(h.IncludeSubdomains) },
 			func(h *tree.HSTS, text string) { h.IncludeSubdomains = text == "true" && h.MaxAge > 0 })},
-		{name: hstsPreload, onlyTLS: true, needs: tree.HSTSHeader, field: partField(hsts,
+		{name: hstsPreload, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
 			func(h *tree.HSTS) string { return strconv.FormatBool(h.Preload) },
 			func(h *tree.HSTS, text string) { h.Preload = text == "true" && h.MaxAge > 0 })},
 
-		{name: tlsToMembers, field: switchField(ofPool(func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }))},
-		{name: affinityEntry, field: partField(persistence,
+		{name: tlsToMembers, field: boolField(poolLocator(func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }))},
+		{name: affinitySetting, field: structField(persistence,
 			func(p *tree.Persistence) string { return strings.TrimSpace(p.Type + " " + p.CookieName) },
 			func(p *tree.Persistence, text string) { p.Type, p.CookieName, _ = strings.Cut(text, " ") })},
-		{name: affinityLimitEntry, field: partField(persistence,
+		{name: affinityTimeoutSetting, field: structField(persistence,
 			func(p *tree.Persistence) string { return strconv.Itoa(p.Timeout) },
-			func(p *tree.Persistence, text string) { p.Timeout = numberIn(text) })},
-		{name: affinityGranularity, field: partField(persistence,
+			func(p *tree.Persistence, text string) { p.Timeout = atoiOrZero(text) })},
+		{name: affinityGranularity, field: structField(persistence,
 			func(p *tree.Persistence) string { return p.Granularity },
 			func(p *tree.Persistence, text string) { p.Granularity = text })},
 
-		{name: monitorDelay, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.Delay }))},
-		{name: monitorTimeout, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.Timeout }))},
-		{name: monitorRetries, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.MaxRetries }))},
-		{name: monitorDown, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.MaxRetriesDown }))},
-		{name: monitorMethod, field: textField(ofMonitor(func(m *tree.Monitor) **string { return &m.HTTPMethod }))},
-		{name: monitorPath, field: textField(ofMonitor(func(m *tree.Monitor) **string { return &m.URLPath }))},
-		{name: monitorCodes, field: textField(ofMonitor(func(m *tree.Monitor) **string { return &m.ExpectedCodes }))},
+		{name: monitorDelay, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.Delay }))},
+		{name: monitorTimeout, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.Timeout }))},
+		{name: monitorRetries, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.MaxRetries }))},
+		{name: monitorRetriesDown, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.MaxRetriesDown }))},
+		{name: monitorMethod, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.HTTPMethod }))},
+		{name: monitorPath, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.URLPath }))},
+		{name: monitorCodes, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.ExpectedCodes }))},
 	})
-	for _, h := range headers {
+	for _, h := range headerAnnotations {
 		all = append(all, portSetting{name: h.name, field: headerField(h.header)})
 	}
 	for _, header := range sslHeaders {
@@ -147,9 +147,9 @@ var portSettings = sync.OnceValue(func() []portSetting {
 })
 
 // appliesTo reports whether a desired listener can have the setting.
-func (row *portSetting) appliesTo(l *tree.Listener, can tree.Capabilities) bool {
+func (row *portSetting) appliesTo(l *tree.Listener, caps tree.Capabilities) bool {
 	if row.onlyTLS {
-		return terminates(l) && can.Has(row.needs)
+		return isTerminatedHTTPS(l) && caps.Has(row.requiredFeature)
 	}
 	_, managed := row.get(l)
 	return managed
@@ -158,13 +158,13 @@ func (row *portSetting) appliesTo(l *tree.Listener, can tree.Capabilities) bool 
 // resetsOnRemoval reports whether the setting must be reset explicitly when its annotation is removed. Such a setting
 // has no default that would overwrite the old value, so the settings annotation records that it was applied.
 func resetsOnRemoval(name string) bool {
-	return declared[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
+	return annotationsByName[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
 }
 
 // tlsOnlyAnnotations returns the names of the annotations that apply only to listeners that terminate TLS.
-var tlsNames = sync.OnceValue(func() (names []string) {
+var tlsOnlyAnnotations = sync.OnceValue(func() (names []string) {
 	for _, row := range portSettings() {
-		if row.onlyTLS && declared[row.name].PerPort {
+		if row.onlyTLS && annotationsByName[row.name].PerPort {
 			names = append(names, row.name)
 		}
 	}

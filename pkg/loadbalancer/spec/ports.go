@@ -20,13 +20,13 @@ import (
 // portIntent holds the requested settings of one Service port. Resolve removes the settings that the cloud does not
 // support.
 type portIntent struct {
-	port           v1.ServicePort
-	key            tree.Key
-	listener, pool tree.Protocol
-	listenerName   string
-	poolName       string
-	monitorName    string
-	settings       tree.ListenerSettings
+	port                           v1.ServicePort
+	key                            tree.Key
+	listenerProtocol, poolProtocol tree.Protocol
+	listenerName                   string
+	poolName                       string
+	monitorName                    string
+	settings                       tree.ListenerSettings
 	// secrets lists the names of the TLS Secrets, starting with the default certificate. It is empty if the port uses
 	// Barbican references instead.
 	secrets      []string
@@ -34,17 +34,17 @@ type portIntent struct {
 	tlsToMembers *bool
 	monitor      monitorIntent
 	// usesPodMembers is true if the port has no NodePort, so that its members are pods.
-	servedByPods bool
-	pods         []pod
+	usesPodMembers bool
+	pods           []pod
 	// healthCheckNodePort is the port at which kube-proxy reports whether a node has a pod. It is 0 unless
 	// externalTrafficPolicy is Local and the members are nodes.
-	checkPort int
+	healthCheckNodePort int
 	// requestedBy maps each explicitly requested setting to the key that requests it.
 	requestedBy map[string]string
 	// annotations looks up the per-port and Service-wide annotations that apply to the port.
-	annotations scope
+	annotations annotationScope
 	// hasExplicitProtocol is true if the protocol annotation or appProtocol determines the listener's protocol.
-	chosen bool
+	hasExplicitProtocol bool
 }
 
 func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerClass) {
@@ -54,28 +54,28 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 	}
 	r.ports = indexPorts(in.Service)
 	var pods map[string][]pod
-	if slices.ContainsFunc(in.Service.Spec.Ports, func(port v1.ServicePort) bool { return !byNode(port) }) {
+	if slices.ContainsFunc(in.Service.Spec.Ports, func(port v1.ServicePort) bool { return !hasNodePort(port) }) {
 		pods = podsByPort(in.Endpoints)
 	}
 	intent.ports, intent.poolKeys = make([]portIntent, 0, len(in.Service.Spec.Ports)), map[string]tree.Key{}
 	for i, port := range in.Service.Spec.Ports {
-		s := scope{r, r.ports.tokens(port)}
+		s := annotationScope{r, r.ports.refsFor(port)}
 		p := portIntent{
 			port: port, annotations: s, requestedBy: map[string]string{},
 			listenerName: owner.PartName("listener", i, name), poolName: owner.PartName("pool", i, name), monitorName: owner.PartName("monitor", i, name),
 			method:  s.enum(method, cmp.Or(class.LBMethod, in.Config.LBMethod)),
-			monitor: s.monitor(in.Config),
+			monitor: s.readMonitorIntent(in.Config),
 		}
-		alone := s.withoutTCP(port)
-		p.chooseProtocols(alone, in.Config)
-		p.readPlain(s, false)
-		p.tls(alone, in.Config)
-		p.readHTTPCheck(alone)
-		p.key = tree.Key{Transport: p.listener.Transport(), Port: int(port.Port)}
-		if !byNode(port) {
-			p.servedByPods, p.pods = true, distinctPods(pods[port.Name])
+		tcpScope := s.scopeForTCPSettings(port)
+		p.chooseProtocols(tcpScope, in.Config)
+		p.readListenerFields(s, false)
+		p.readTLSSettings(tcpScope, in.Config)
+		p.readHTTPCheck(tcpScope)
+		p.key = tree.Key{Transport: p.listenerProtocol.Transport(), Port: int(port.Port)}
+		if !hasNodePort(port) {
+			p.usesPodMembers, p.pods = true, distinctPods(pods[port.Name])
 		} else if in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
-			p.checkPort = int(in.Service.Spec.HealthCheckNodePort)
+			p.healthCheckNodePort = int(in.Service.Spec.HealthCheckNodePort)
 		}
 		intent.ports, intent.poolKeys[p.poolName] = append(intent.ports, p), p.key
 	}
@@ -111,7 +111,7 @@ func isTCP(port v1.ServicePort) bool { return port.Protocol == v1.ProtocolTCP ||
 
 // refsFor returns the strings by which a per-port annotation can refer to the port: its name and its number. The number
 // is omitted if it is also the name of a port.
-func (i portIndex) tokens(port v1.ServicePort) []string {
+func (i portIndex) refsFor(port v1.ServicePort) []string {
 	var all []string
 	if port.Name != "" {
 		all = append(all, port.Name)
@@ -124,24 +124,24 @@ func (i portIndex) tokens(port v1.ServicePort) []string {
 
 // scopeForTCPSettings returns the scope in which a port looks up TCP-only settings. If a UDP or SCTP port has the same
 // number as a TCP port, as HTTP/3 and HTTPS do, annotations with that number apply only to the TCP port.
-func (s scope) withoutTCP(port v1.ServicePort) scope {
+func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScope {
 	number := strconv.Itoa(int(port.Port))
 	if isTCP(port) || !s.ports.tcpNumbers.Has(number) {
 		return s
 	}
-	return scope{s.reader, lists.Filter(s.tokens, func(token string) bool { return token != number || token == port.Name })}
+	return annotationScope{s.reader, lists.Filter(s.portRefs, func(portRef string) bool { return portRef != number || portRef == port.Name })}
 }
 
 // checkPortRef reports an annotation for a port that the Service does not have. A tuning annotation causes only a
 // notice, because a Gateway controller may add the port later. Any other annotation makes the Service invalid, because
 // a typo must not leave the intended port without its TLS or protocol settings.
-func (r *reader) checkToken(intent *Intent, key, token string) {
+func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
-	case x.names.Has(token), x.numbers.Has(token), len(x.numbers) == 0:
-	case isTuning(nameOf(key)):
-		intent.notice(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(token), x.advice())
+	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:
+	case isTuning(annotationName(key)):
+		intent.notice(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.advice())
 	default:
-		r.refuse(key, "", "the Service has no port "+strconv.Quote(text.Short(token)), x.advice())
+		r.rejectBlocking(key, "", "the Service has no port "+strconv.Quote(text.Short(portRef)), x.advice())
 	}
 }
 

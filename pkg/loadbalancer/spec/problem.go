@@ -56,31 +56,31 @@ func Problems(err error) (all []Problem) {
 // MembersUndetermined reports whether an error of Read makes it impossible to tell which nodes, or which of their
 // addresses, should be members.
 func MembersUndetermined(in Input, err error) bool {
-	subnetUnknown := concerns(err, Prefix+class, Prefix+subnetID, Prefix+memberSubnetID)
-	return slices.ContainsFunc(in.Service.Spec.Ports, byNode) && (concerns(err, Prefix+nodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, ambiguous))
+	subnetUnknown := hasProblemWithKey(err, Prefix+class, Prefix+subnetID, Prefix+memberSubnetID)
+	return slices.ContainsFunc(in.Service.Spec.Ports, hasNodePort) && (hasProblemWithKey(err, Prefix+nodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, hasAmbiguousAddress))
 }
 
 // RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources may reach
 // the Service and its members.
 func RangesUndetermined(err error) bool {
-	return concerns(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
+	return hasProblemWithKey(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
 }
 
 // hasProblemWithKey reports whether an error has a problem with one of these keys.
-func concerns(err error, keys ...string) bool {
+func hasProblemWithKey(err error, keys ...string) bool {
 	return slices.ContainsFunc(Problems(err), func(p Problem) bool { return slices.Contains(keys, p.Key) })
 }
 
 // hasAmbiguousAddress reports whether an eligible node has several addresses, so that its member address depends on the
 // member subnet.
-func ambiguous(n *v1.Node) bool { return !Excluded(n) && manyAddresses(n) }
+func hasAmbiguousAddress(n *v1.Node) bool { return !Excluded(n) && hasMultipleInternalIPs(n) }
 
 // hasMultipleInternalIPs reports whether a node has several internal addresses of one family.
-func manyAddresses(n *v1.Node) bool {
+func hasMultipleInternalIPs(n *v1.Node) bool {
 	count := map[v1.IPFamily]int{}
 	for _, a := range n.Status.Addresses {
 		if a.Type == v1.NodeInternalIP {
-			count[familyOfText(a.Address)]++
+			count[familyOfAddress(a.Address)]++
 		}
 	}
 	return count[v1.IPv4Protocol] > 1 || count[v1.IPv6Protocol] > 1

@@ -17,20 +17,20 @@ type prometheusIntent struct {
 	ranges setting[[]netip.Prefix]
 }
 
-func (s scope) prometheus(service *v1.Service) prometheusIntent {
-	w := prometheusIntent{port: s.integer(promPort, 0), ranges: s.cidrs(promRanges)}
+func (s annotationScope) readPrometheusIntent(service *v1.Service) prometheusIntent {
+	result := prometheusIntent{port: s.integer(promPort, 0), ranges: s.cidrs(promRanges)}
 	switch {
-	case w.port.key == "" && w.ranges.key != "":
-		s.reject(w.ranges.key, "", "has no effect without prometheus-port", "set prometheus-port too, or remove it")
-	case w.port.value > 0 && len(w.ranges.value) == 0:
-		s.reject(w.port.key, strconv.Itoa(w.port.value), "needs prometheus-source-ranges: metrics are not public by default", "list the ranges that may read them, such as 10.0.0.0/8; 0.0.0.0/0 allows all")
+	case result.port.key == "" && result.ranges.key != "":
+		s.reject(result.ranges.key, "", "has no effect without prometheus-port", "set prometheus-port too, or remove it")
+	case result.port.value > 0 && len(result.ranges.value) == 0:
+		s.reject(result.port.key, strconv.Itoa(result.port.value), "needs prometheus-source-ranges: metrics are not public by default", "list the ranges that may read them, such as 10.0.0.0/8; 0.0.0.0/0 allows all")
 	}
 	for _, p := range service.Spec.Ports {
-		if int(p.Port) == w.port.value && isTCP(p) {
-			s.reject(w.port.key, strconv.Itoa(w.port.value), "is a port of the Service", "choose another one")
+		if int(p.Port) == result.port.value && isTCP(p) {
+			s.reject(result.port.key, strconv.Itoa(result.port.value), "is a port of the Service", "choose another one")
 		}
 	}
-	return w
+	return result
 }
 
 // metricsListener returns the desired Prometheus listener, or nil if it is not requested or not supported.
@@ -39,23 +39,23 @@ func (r *resolver) metricsListener() []tree.Listener {
 		return nil
 	}
 	if !r.caps.Has(tree.PrometheusListeners) {
-		r.notice(SettingNotSupported, "%s", r.noEffect(promPort, r.prometheus.port.key))
+		r.notice(SettingNotSupported, "%s", r.noEffectMessage(promPort, r.prometheus.port.key))
 		return nil
 	}
 	l := tree.Listener{
-		Name: owner.PartName("listener", len(r.ports), r.name), Tags: []string{r.name},
+		Name: owner.PartName("listener", len(r.ports), r.balancerName), Tags: []string{r.balancerName},
 		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
 	}
 	ranges := rangesIntent(r.prometheus.ranges)
-	l.Settings.AllowedCIDRs = lists.Map(ranges.of(r.vipFamilies...), netip.Prefix.String)
+	l.Settings.AllowedCIDRs = lists.Map(ranges.forFamilies(r.vipFamilies...), netip.Prefix.String)
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
 		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
 	case r.hasVIPGroups() && ranges.restricted(r.vipFamilies...):
 		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
-	case r.hasVIPGroups(), r.openWithoutCIDRs(ranges):
+	case r.hasVIPGroups(), r.needsEmptyAllowedCIDRs(ranges):
 		l.Settings.AllowedCIDRs = []string{}
 	}
-	r.keepNames(&l)
+	r.preserveNames(&l)
 	return []tree.Listener{l}
 }

@@ -17,16 +17,16 @@ func protocolOf(value string) tree.Protocol {
 }
 
 // headerAnnotations lists the annotations that insert an HTTP header, each with its header.
-var headers = []struct{ name, header string }{
+var headerAnnotations = []struct{ name, header string }{
 	{forwardedFor, "X-Forwarded-For"}, {forwardedPort, "X-Forwarded-Port"}, {forwardedProto, "X-Forwarded-Proto"},
 }
 
 // layer7Settings holds the annotations that determine the listener and pool protocols of a TCP port.
-type layer7 struct {
-	explicit setting[string]
-	cert     setting[string]
-	proxy    setting[string]
-	headers  []setting[string] // each value is the name of a header to insert
+type layer7Settings struct {
+	explicitProtocol setting[string]
+	cert             setting[string]
+	proxy            setting[string]
+	headers          []setting[string] // each value is the name of a header to insert
 }
 
 // chooseProtocols sets the port's listener and pool protocols. For a TCP port, the first matching row applies:
@@ -39,64 +39,64 @@ type layer7 struct {
 //	none of these                           → TCP
 //
 // UDP and SCTP ports always use their transport protocol.
-func (p *portIntent) chooseProtocols(s scope, conf config.LoadBalancer) {
+func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer) {
 	transport := cmp.Or(tree.Protocol(p.port.Protocol), tree.TCP)
 	var app tree.Protocol
 	if s.boolean(useAppProtocol, conf.UseAppProtocol).value {
 		app = appProtocols[strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))]
 	}
-	ask := s.layer7(conf)
-	if ask.cert.value != "" {
-		s.refused = append(s.refused, Prefix+useAppProtocol) // it selects the TLS ports, so an invalid value must not be skipped
+	requested := s.readLayer7Settings(conf)
+	if requested.cert.value != "" {
+		s.blockingKeys = append(s.blockingKeys, Prefix+useAppProtocol) // it selects the TLS ports, so an invalid value must not be skipped
 	}
-	if ask.explicit.value != "" && protocolOf(ask.explicit.value).Transport() != transport {
-		s.reject(ask.explicit.key, ask.explicit.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
-		ask.explicit.value = ""
+	if requested.explicitProtocol.value != "" && protocolOf(requested.explicitProtocol.value).Transport() != transport {
+		s.reject(requested.explicitProtocol.key, requested.explicitProtocol.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
+		requested.explicitProtocol.value = ""
 	}
-	p.listener, p.pool = transport, transport
+	p.listenerProtocol, p.poolProtocol = transport, transport
 	if transport != tree.TCP {
-		s.rejectLayer7(ask, "is only for TCP ports")
+		s.rejectLayer7(requested, "is only for TCP ports")
 		return
 	}
-	p.listener = ask.protocol(app)
-	p.chosen = ask.explicit.value != "" || app != ""
-	p.pool = plainPool(p.listener)
-	if parsesHTTP(p.listener) {
-		p.insertHeaders(s, ask)
+	p.listenerProtocol = requested.protocol(app)
+	p.hasExplicitProtocol = requested.explicitProtocol.value != "" || app != ""
+	p.poolProtocol = defaultPoolProtocol(p.listenerProtocol)
+	if parsesHTTP(p.listenerProtocol) {
+		p.insertHeaders(s, requested)
 	} else {
-		s.rejectLayer7(layer7{headers: ask.headers}, "needs a listener that parses HTTP")
+		s.rejectLayer7(layer7Settings{headers: requested.headers}, "needs a listener that parses HTTP")
 	}
-	switch ask.proxy.value {
+	switch requested.proxy.value {
 	case "true", "v1":
-		p.pool, p.requestedBy[proxyProtocol] = tree.Proxy, ask.proxy.key
+		p.poolProtocol, p.requestedBy[proxyProtocol] = tree.Proxy, requested.proxy.key
 	case "v2":
-		p.pool, p.requestedBy[proxyProtocol] = tree.ProxyV2, ask.proxy.key
+		p.poolProtocol, p.requestedBy[proxyProtocol] = tree.ProxyV2, requested.proxy.key
 	}
-	p.tlsToPool(s)
+	p.readTLSToMembers(s)
 }
 
-func (s scope) layer7(conf config.LoadBalancer) layer7 {
-	ask := layer7{
-		explicit: s.enum(protocol, ""),
-		cert:     s.certificates(conf).any(),
-		proxy:    s.enum(proxyProtocol, "false"),
+func (s annotationScope) readLayer7Settings(conf config.LoadBalancer) layer7Settings {
+	requested := layer7Settings{
+		explicitProtocol: s.enum(protocol, ""),
+		cert:             s.readCertificateSettings(conf).effective(),
+		proxy:            s.enum(proxyProtocol, "false"),
 	}
-	for _, h := range headers {
+	for _, h := range headerAnnotations {
 		if on := s.boolean(h.name, false); on.value {
-			ask.headers = append(ask.headers, setting[string]{h.header, on.key, on.own})
+			requested.headers = append(requested.headers, setting[string]{h.header, on.key, on.perPort})
 		}
 	}
-	return ask
+	return requested
 }
 
 // protocol returns the listener protocol of a TCP port; app is the one derived from appProtocol, or "".
-func (l layer7) protocol(app tree.Protocol) tree.Protocol {
+func (l layer7Settings) protocol(app tree.Protocol) tree.Protocol {
 	switch {
-	case l.explicit.value != "":
-		return protocolOf(l.explicit.value)
-	case l.cert.value != "" && (l.cert.own || app == tree.HTTPS):
+	case l.explicitProtocol.value != "":
+		return protocolOf(l.explicitProtocol.value)
+	case l.cert.value != "" && (l.cert.perPort || app == tree.HTTPS):
 		return tree.TerminatedHTTPS
-	case l.cert.value == "" && slices.ContainsFunc(l.headers, func(h setting[string]) bool { return h.own }):
+	case l.cert.value == "" && slices.ContainsFunc(l.headers, func(h setting[string]) bool { return h.perPort }):
 		return tree.HTTP
 	case app != "":
 		return app
@@ -118,16 +118,16 @@ var appProtocols = map[string]tree.Protocol{
 }
 
 // insertHeaders sets the headers that an HTTP or TERMINATED_HTTPS listener inserts.
-func (p *portIntent) insertHeaders(s scope, ask layer7) {
+func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) {
 	p.settings.InsertHeaders = map[string]string{}
-	for _, h := range ask.headers {
+	for _, h := range requested.headers {
 		p.settings.InsertHeaders[h.value] = "true"
 		p.requestedBy[forwardedFor] = h.key
-		if ask.proxy.value != "false" { // the two settings conflict, and it is unknown which one the user intends
+		if requested.proxy.value != "false" { // the two settings conflict, and it is unknown which one the user intends
 			const advice = "turn one of them off, for the port or for the Service"
-			s.rejectMismatch(h.key, "true", "cannot be used together with "+ask.proxy.key, advice)
-			if s.served {
-				s.reject(ask.proxy.key, ask.proxy.value, "cannot be used together with "+h.key, advice)
+			s.rejectMismatch(h.key, "true", "cannot be used together with "+requested.proxy.key, advice)
+			if s.hasIngress {
+				s.reject(requested.proxy.key, requested.proxy.value, "cannot be used together with "+h.key, advice)
 			}
 		}
 	}
@@ -135,30 +135,30 @@ func (p *portIntent) insertHeaders(s scope, ask layer7) {
 
 // rejectLayer7 rejects the header, certificate and PROXY settings that per-port annotations request. It ignores
 // Service-wide annotations, which may be meant for other ports.
-func (s scope) rejectLayer7(ask layer7, message string) {
+func (s annotationScope) rejectLayer7(requested layer7Settings, message string) {
 	const advice = "remove it, or set it for another port"
-	for _, h := range ask.headers {
-		if h.own {
+	for _, h := range requested.headers {
+		if h.perPort {
 			s.rejectMismatch(h.key, "true", message, advice)
 		}
 	}
-	if ask.cert.own && ask.cert.value != "" {
-		s.reject(ask.cert.key, ask.cert.value, message, advice)
+	if requested.cert.perPort && requested.cert.value != "" {
+		s.reject(requested.cert.key, requested.cert.value, message, advice)
 	}
-	if ask.proxy.own && ask.proxy.value != "false" {
-		s.rejectMismatch(ask.proxy.key, ask.proxy.value, message, advice)
+	if requested.proxy.perPort && requested.proxy.value != "false" {
+		s.rejectMismatch(requested.proxy.key, requested.proxy.value, message, advice)
 	}
 }
 
 // readTLSToMembers reads the annotation that enables TLS between the load balancer and the members.
-func (p *portIntent) tlsToPool(s scope) {
+func (p *portIntent) readTLSToMembers(s annotationScope) {
 	on := s.boolean(tlsToMembers, false)
-	if p.pool == tree.HTTP {
+	if p.poolProtocol == tree.HTTP {
 		p.tlsToMembers = &on.value
 		if on.value {
 			p.requestedBy[tlsToMembers] = on.key
 		}
-	} else if on.own && on.value {
+	} else if on.perPort && on.value {
 		s.reject(on.key, "true", "is only for ports that are http or terminated-https", "set the port's protocol, or remove it")
 	}
 }

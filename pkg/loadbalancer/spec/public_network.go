@@ -19,16 +19,16 @@ import (
 
 // isSharedPublicSubnet reports whether a subnet is shared with the project and has public addresses, but is not
 // external.
-func (f Facts) sharedPublic(subnetID string) bool {
+func (f Facts) isSharedPublicSubnet(subnetID string) bool {
 	s := f.subnet(subnetID)
-	return s != nil && s.SharedPublic && !f.externalNetwork(s.NetworkID)
+	return s != nil && s.SharedPublic && !f.isExternalNetwork(s.NetworkID)
 }
 
 // publicNetworks returns the external networks, and an entry for each shared subnet with public addresses.
 func (f Facts) publicNetworks() []tree.Network {
 	all := slices.DeleteFunc(slices.Clone(f.ExternalNetworks), func(n tree.Network) bool { return !n.External })
 	for _, s := range f.Subnets {
-		if s.SharedPublic && !f.externalNetwork(s.NetworkID) {
+		if s.SharedPublic && !f.isExternalNetwork(s.NetworkID) {
 			all = append(all, tree.Network{ID: s.NetworkID, SubnetIDs: []string{s.ID}})
 		}
 	}
@@ -37,12 +37,12 @@ func (f Facts) publicNetworks() []tree.Network {
 
 // selectsSharedPublic reports whether the subnet is a shared subnet with public addresses, and the Service requests the
 // subnet's network or an address in that network.
-func (w floatingIntent) selectsSharedPublic(f Facts, subnetID string) bool {
-	if !f.sharedPublic(subnetID) {
+func (i floatingIntent) selectsSharedPublic(f Facts, subnetID string) bool {
+	if !f.isSharedPublicSubnet(subnetID) {
 		return false
 	}
 	network := f.subnet(subnetID).NetworkID
-	return w.network.value == network || slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == network && s.Contains(w.address.value) })
+	return i.network.value == network || slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == network && s.Contains(i.address.value) })
 }
 
 // vipMayBePublic reports whether the IPv4 VIP is on a shared subnet with public addresses. If the subnets cannot be
@@ -51,24 +51,24 @@ func (r *resolver) vipMayBePublic() bool {
 	if b := r.facts.Balancer; b != nil && len(r.facts.Subnets) == 0 {
 		return neutron.PublicIPv4(tree.ParseRange(b.Public().Address))
 	}
-	return r.facts.sharedPublic(r.floatingSubnet())
+	return r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 }
 
 // keepsPublishedVIP reports whether an external Service has a possibly public VIP in its status, and has not requested
 // a floating IP since. Clients use that address, so the Service gets no floating IP even if Neutron could now provide
 // one.
 func (r *resolver) keepsPublishedVIP() bool {
-	shown := r.knownAddresses[v1.IPv4Protocol]
-	showsVIP := r.inVIPNetwork(shown) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(shown)
-	return shown != "" && showsVIP && r.vipMayBePublic() && !r.asksForFloatingIP()
+	published := r.publishedAddresses[v1.IPv4Protocol]
+	publishesVIP := r.inVIPNetwork(published) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(published)
+	return published != "" && publishesVIP && r.vipMayBePublic() && !r.explicitlyRequestsFloatingIP()
 }
 
 // explicitlyRequestsFloatingIP reports whether the Service requests a specific address, or has become external or
 // requested another floating network since the last reconcile. Releases up to 0.5.0 did not store the previous request.
-func (r *resolver) asksForFloatingIP() bool {
+func (r *resolver) explicitlyRequestsFloatingIP() bool {
 	last, now := r.lastApplied.FloatingIPRequest, r.floatingIPRequest()
-	namesOtherNetwork := last.HasValue() && !last.Is(now) && now != stored.AnyNetwork
-	return r.floating.address.value != "" || last.Is(stored.NoFloatingIP) || namesOtherNetwork
+	requestsOtherNetwork := last.HasValue() && !last.Is(now) && now != stored.AnyNetwork
+	return r.floating.address.value != "" || last.Is(stored.NoFloatingIP) || requestsOtherNetwork
 }
 
 // floatingIPRequest returns whether the Service requests no floating IP, a floating IP from a specific network, or any
@@ -95,7 +95,7 @@ func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 // adviseOnSharedNetwork warns that an internal Service is on a shared network with public addresses, unless source
 // ranges or VIP security groups restrict its clients.
 func (r *resolver) adviseOnSharedNetwork(network string) {
-	if !r.hasRanges && !r.hasVIPGroups() {
+	if !r.hasSourceRanges && !r.hasVIPGroups() {
 		r.advise(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+
 			"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 	}

@@ -17,10 +17,10 @@ type rangesIntent setting[[]netip.Prefix]
 const sourceRangesField = "spec.loadBalancerSourceRanges"
 
 // readSourceRanges reads spec.loadBalancerSourceRanges or, if that is empty, the source ranges annotation.
-func (s scope) ranges(service *v1.Service) rangesIntent {
-	own := s.cidrs(sourceRanges)
+func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
+	annotated := s.cidrs(sourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
-		return rangesIntent(own)
+		return rangesIntent(annotated)
 	}
 	prefixes, err := parsePrefixes(service.Spec.LoadBalancerSourceRanges)
 	if err != nil {
@@ -35,7 +35,7 @@ func parseRanges(cidrs []string) rangesIntent {
 }
 
 func (i rangesIntent) allowsIPv6Internet() bool {
-	return slices.ContainsFunc(i.of(v1.IPv6Protocol), IPv6Internet)
+	return slices.ContainsFunc(i.forFamilies(v1.IPv6Protocol), IPv6Internet)
 }
 
 var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
@@ -46,13 +46,15 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 // restricted reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone blocks
 // all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
 func (i rangesIntent) restricted(families ...v1.IPFamily) bool {
-	return slices.ContainsFunc(families, func(family v1.IPFamily) bool { return !slices.Contains(i.of(family), anyAddressPrefix[family]) })
+	return slices.ContainsFunc(families, func(family v1.IPFamily) bool {
+		return !slices.Contains(i.forFamilies(family), anyAddressPrefix[family])
+	})
 }
 
 // forFamilies returns the source ranges of the given IP families, or their /0 prefixes if the Service has no ranges.
 // The result is empty if all ranges belong to another family. That allows no client, and must never be treated as
 // allowing all.
-func (i rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
+func (i rangesIntent) forFamilies(families ...v1.IPFamily) []netip.Prefix {
 	all := i.value
 	if len(all) == 0 {
 		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
@@ -65,34 +67,34 @@ func (i rangesIntent) of(families ...v1.IPFamily) []netip.Prefix {
 // addresses, are narrowed to the project's internal subnets and the cluster's pods. ok is false if the cloud cannot
 // enforce the restriction. f must contain Subnets, ExternalNetworks and UsableNetworks.
 func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
-	r := intent.resolver(f)
-	r.balancer()
+	r := intent.newResolver(f)
+	r.resolveBalancer()
 	byListeners := r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups()
-	if !byListeners && !r.groupLimits() {
+	if !byListeners && !r.managedGroupEnforcesRanges() {
 		return intent, false
 	}
-	inner := r.innerRanges(v1.IPv4Protocol)
-	outer := f.outerRanges()
-	private := func(p netip.Prefix) bool { return neutron.Private(p) && !slices.ContainsFunc(outer, p.Overlaps) }
+	internal := r.internalClientRanges(v1.IPv4Protocol)
+	external := f.externalRanges()
+	private := func(p netip.Prefix) bool { return neutron.Private(p) && !slices.ContainsFunc(external, p.Overlaps) }
 	var allowed []netip.Prefix
-	for _, asked := range intent.ranges.of(v1.IPv4Protocol) {
-		if private(asked) {
-			allowed = append(allowed, asked)
+	for _, requested := range intent.ranges.forFamilies(v1.IPv4Protocol) {
+		if private(requested) {
+			allowed = append(allowed, requested)
 		} else {
-			allowed = append(allowed, intersect(asked, inner)...)
+			allowed = append(allowed, intersect(requested, internal)...)
 		}
 	}
 	if len(allowed) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // no range at all would allow every client
 	}
-	allowed = append(allowed, intent.ranges.of(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
+	allowed = append(allowed, intent.ranges.forFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
 	intent.ranges.value = sortPrefixes(allowed)
-	intent.exposed = true
+	intent.internalBehindFloatingIP = true
 	if byListeners {
 		return intent, r.amphoraLeak().cause == ""
 	}
 	r.findBackends()
-	inside := r.inside()
-	found := r.nodesLeak(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || inside.MayCover(remote, inner) })
+	clusterAddrs := r.clusterAddresses()
+	found := r.nodesLeak(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || clusterAddrs.MayCover(remote, internal) })
 	return intent, !found.certain
 }

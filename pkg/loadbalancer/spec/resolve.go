@@ -19,16 +19,16 @@ import (
 type resolver struct {
 	Intent
 	problems
-	facts Facts
-	caps  tree.Capabilities
-	name  string
+	facts        Facts
+	caps         tree.Capabilities
+	balancerName string
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
 	// backends is sorted by address. preservedMemberSubnets has the subnet IDs that existing members keep.
-	backends    []backend
-	keptSubnets map[tree.Target]*string
+	backends               []backend
+	preservedMemberSubnets map[tree.Target]*string
 	// legacyRestriction lists the ports that keep the IPv6 restriction of release 0.3.0. restrictIPv6Access sets it.
-	confined legacyConfinement
+	legacyRestriction legacyIPv6Restriction
 	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
 	allowedCIDRs []string
 	desired      tree.Desired
@@ -40,26 +40,26 @@ type resolver struct {
 //
 // Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
-	r := intent.withNotes(f).withoutOpenIPv6(f).resolver(f)
-	r.checkNotes()
-	r.balancer()
-	r.noticeFixedSettings()
-	r.noticeOtherFamily()
-	r.checkInternal()
+	r := intent.withManualSettings(f).withoutExposedIPv6(f).newResolver(f)
+	r.checkManualSettings()
+	r.resolveBalancer()
+	r.noticeImmutableSettings()
+	r.checkVIPFamily()
+	r.checkInternalVIP()
 	r.noticeUnknownSubnets()
-	r.vipSecurityGroups()
+	r.resolveVIPSecurityGroups()
 	r.findBackends()
 	r.checkRanges()
-	r.confineIPv6()
-	r.listeners()
+	r.restrictIPv6Access()
+	r.resolveListeners()
 	r.noticeManualSettings()
-	r.noticeMisplacedMembers()
+	r.checkMemberSubnets()
 	r.noticeUnroutedPods()
-	r.floatingIP()
-	r.holdBackCreation()
+	r.resolveFloatingIP()
+	r.blockCreationIfDeferred()
 	r.checkRestrictions()
-	r.securityGroup()
-	if slices.Contains(r.problems, noNodes) {
+	r.resolveSecurityGroup()
+	if slices.Contains(r.problems, noNodesProblem) {
 		r.notices = nil // the notices are unreliable while the VIP's subnet is unknown
 	}
 	slices.SortFunc(r.notices, func(a, b Notice) int {
@@ -86,41 +86,41 @@ func DesiredForDeletion(in Input) tree.Desired {
 }
 
 // newResolver returns a resolver for the facts, with an empty desired state.
-func (intent Intent) resolver(f Facts) *resolver {
-	r := &resolver{Intent: intent, facts: f, name: intent.cluster.BalancerName(intent.service)}
+func (intent Intent) newResolver(f Facts) *resolver {
+	r := &resolver{Intent: intent, facts: f, balancerName: intent.cluster.BalancerName(intent.service)}
 	r.notices = slices.Clone(intent.notices)
 	r.caps = tree.Capabilities{Version: f.Version, Provider: intent.creation.provider.value}
 	if f.Balancer != nil && f.Balancer.Provider != "" {
 		r.caps.Provider = f.Balancer.Provider
 	}
 	r.desired = tree.Desired{
-		Cluster: intent.cluster, Service: intent.service, BalancerName: r.name, Capabilities: r.caps,
+		Cluster: intent.cluster, Service: intent.service, BalancerName: r.balancerName, Capabilities: r.caps,
 		KeepFloatingIP: intent.keepFloatingIP, PinnedAddress: intent.pinnedAddress, CascadeDelete: intent.config.CascadeDelete,
-		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.knownAddresses[v1.IPv4Protocol],
+		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.publishedAddresses[v1.IPv4Protocol],
 		ObsoleteTags: intent.obsoleteTags(), PortDescription: intent.floating.portDescription,
 	}
 	if f.PortIndex == nil {
 		r.facts.PortIndex = neutron.IndexPorts(f.Ports)
 	}
-	r.settleNetwork()
+	r.resolveSubnetNetworkConflict()
 	return r
 }
 
 // resolveBalancer sets the desired load balancer, except for its listeners.
-func (r *resolver) balancer() {
+func (r *resolver) resolveBalancer() {
 	b := &r.desired.Balancer
-	b.Name, b.Description = r.name, r.cluster.BalancerDescription(r.service)
+	b.Name, b.Description = r.balancerName, r.cluster.BalancerDescription(r.service)
 	if r.caps.Has(tree.Tags) {
-		b.Tags = append([]string{r.cluster.Tag(), r.name}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
+		b.Tags = append([]string{r.cluster.Tag(), r.balancerName}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
 		slices.Sort(b.Tags)
 	} else if len(r.creation.tags) > 0 {
 		r.ignoreUnsupported(tags, Prefix+tags)
 	}
 	if r.facts.Balancer != nil {
-		r.keepExisting(r.facts.Balancer)
+		r.copyImmutableSettings(r.facts.Balancer)
 		return
 	}
-	if r.notes != nil && r.lastApplied.Adopted.HasValue() { // lets the manual settings be captured again if the annotation is lost
+	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() { // lets the manual settings be captured again if the annotation is lost
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}
 	b.Provider = r.creation.provider.value
@@ -132,7 +132,7 @@ func (r *resolver) balancer() {
 		b.AvailabilityZone = ""
 		r.ignoreUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
 	}
-	r.newVIPs()
+	r.resolveNewVIPs()
 }
 
 // ignoresTag reports whether a tag is reserved and new to the load balancer, and adds a notice if so.
@@ -140,18 +140,18 @@ func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
-	r.advise(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedPrefix)
+	r.advise(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedTagPrefix)
 	return true
 }
 
 // resolveVIPSecurityGroups sets the user-defined security groups of the VIP port. Existing groups are kept if the
 // annotation is absent or the Service does not own the load balancer. Source ranges are rejected whenever the port has
 // such groups, because Octavia does not accept allowed_cidrs together with them.
-func (r *resolver) vipSecurityGroups() {
+func (r *resolver) resolveVIPSecurityGroups() {
 	groups := r.creation.vipGroups
 	if r.facts.Shared {
-		others := func(id string) bool { return !slices.Contains(r.facts.Balancer.VIPSecurityGroupIDs, id) }
-		if slices.ContainsFunc(groups.value, others) {
+		isMissing := func(id string) bool { return !slices.Contains(r.facts.Balancer.VIPSecurityGroupIDs, id) }
+		if slices.ContainsFunc(groups.value, isMissing) {
 			r.reject(groups.key, "", "cannot change a load balancer that the Service does not own", "set it on the Service that the load balancer was created for, or remove it")
 		}
 		groups = setting[[]string]{}
@@ -177,7 +177,7 @@ func (r *resolver) hasVIPGroups() bool {
 
 // copyImmutableSettings copies the settings that are fixed at creation from the existing load balancer to the desired
 // state.
-func (r *resolver) keepExisting(actual *tree.Balancer) {
+func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	b := &r.desired.Balancer
 	if actual.Name == owner.LegacyBalancerName(r.service) {
 		b.Name = actual.Name
@@ -186,17 +186,17 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 		b.Description = actual.Description // the tags identify the owner
 	}
 	b.Provider, b.FlavorID, b.AvailabilityZone = actual.Provider, actual.FlavorID, actual.AvailabilityZone
-	as := func(vip tree.VIP) tree.VIP {
-		asked := r.vip.addresses[familyOfText(vip.Address)].value == vip.Address
-		return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID, Address: vip.Address, Kept: vip.Address != "" && !asked}
+	desiredVIP := func(vip tree.VIP) tree.VIP {
+		requested := r.vip.addresses[familyOfAddress(vip.Address)].value == vip.Address
+		return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID, Address: vip.Address, Kept: vip.Address != "" && !requested}
 	}
-	b.VIP = as(actual.VIP)
+	b.VIP = desiredVIP(actual.VIP)
 	b.VIP.PortID = r.vip.port.value
 	for _, vip := range actual.AdditionalVIPs {
-		b.AdditionalVIPs = append(b.AdditionalVIPs, as(vip))
+		b.AdditionalVIPs = append(b.AdditionalVIPs, desiredVIP(vip))
 	}
 	for _, vip := range actual.VIPs() {
-		if family := familyOfText(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
+		if family := familyOfAddress(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
 			r.vipFamilies = append(r.vipFamilies, family)
 		}
 	}
@@ -210,34 +210,34 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 
 // noticeImmutableSettings adds a notice for each requested setting that cannot be changed on the existing load
 // balancer. For a guest Service, it checks only the addresses.
-func (r *resolver) noticeFixedSettings() {
+func (r *resolver) noticeImmutableSettings() {
 	actual := r.facts.Balancer
 	if actual == nil {
 		return
 	}
-	r.noticeFixedAddresses(actual)
+	r.noticeImmutableAddresses(actual)
 	ownAfterRename := !r.facts.Shared && r.service.MatchesBalancerName(actual.Name)
-	if actual.Name != r.name && !ownAfterRename {
+	if actual.Name != r.balancerName && !ownAfterRename {
 		return
 	}
 	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
-		if p.name != subnetID || !r.followsSubnet(actual) {
-			r.noticeIgnored(p)
+		if p.name != subnetID || !r.satisfiesSubnetSetting(actual) {
+			r.noticeImmutableMismatch(p)
 		}
 	}
 }
 
-func (r *resolver) noticeFixedAddresses(actual *tree.Balancer) {
+func (r *resolver) noticeImmutableAddresses(actual *tree.Balancer) {
 	for _, vip := range actual.VIPs() {
-		wanted := r.vip.addresses[familyOfText(vip.Address)]
-		if wanted.value == "" || wanted.value == vip.Address {
+		requested := r.vip.addresses[familyOfAddress(vip.Address)]
+		if requested.value == "" || requested.value == vip.Address {
 			continue
 		}
 		advice := "and is shared; remove the request, or stop sharing"
 		if !r.facts.Shared {
 			advice = r.howToApply(balancerIP)
 		}
-		r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
+		r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", requested.key, requested.value, vip.Address, advice)
 	}
 }
 
@@ -245,22 +245,22 @@ func (r *resolver) noticeFixedAddresses(actual *tree.Balancer) {
 // "".
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
-		r.advise(SettingNotSupported, "%s", r.noEffect(name, key))
+		r.advise(SettingNotSupported, "%s", r.noEffectMessage(name, key))
 	}
 }
 
-func (r *resolver) noEffect(name, key string) string {
-	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, needs(name), r.describeOctavia())
+func (r *resolver) noEffectMessage(name, key string) string {
+	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, describeRequirement(name), r.describeOctavia())
 }
 
 // rejectUnsupported adds a problem for a setting that must not be ignored.
 func (r *resolver) rejectUnsupported(name, key string) {
-	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", needs(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
+	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", describeRequirement(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
 }
 
 // describeRequirement describes the API version or provider that an annotation depends on.
-func needs(name string) string {
-	return strings.NewReplacer("`", "", ", not `ovn`", " and a provider other than ovn", "not `ovn`", "a provider other than ovn").Replace(declared[name].Needs)
+func describeRequirement(name string) string {
+	return strings.NewReplacer("`", "", ", not `ovn`", " and a provider other than ovn", "not `ovn`", "a provider other than ovn").Replace(annotationsByName[name].Needs)
 }
 
 func (r *resolver) describeOctavia() string {

@@ -35,20 +35,20 @@ var restrictionAdvice = map[config.Restriction]string{
 	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
 }
 
-func notAllowed(by config.Restriction) string {
+func notAllowedMessage(by config.Restriction) string {
 	return "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)"
 }
 
 // floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option tolerates them on a Service
 // that already has a floating IP.
-var floatingSelectors = []string{floatSubnetID, floatSubnet, floatSubnetTags}
+var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
 // exemptionValues splits the value of an annotation or manual setting into items, and normalizes them for comparison
 // with the values in the cloud.
-func valuesOf(name, value string) []exemption {
+func exemptionValues(name, value string) []exemption {
 	items := []string{strings.TrimSpace(value)}
 	if name == sniContainers || name == vipGroups {
-		items = split(value)
+		items = splitCommas(value)
 	}
 	return lists.Map(items, func(item string) exemption {
 		if name == tlsContainer || name == sniContainers {
@@ -61,30 +61,30 @@ func valuesOf(name, value string) []exemption {
 
 // valuesNeedingExemption returns the items of an annotation or manual setting that the restrict option of cloud.conf
 // forbids unless the Service already uses them.
-func restrictedIn(conf *config.LoadBalancer, name, value string) []exemption {
-	by := declared[name].Restriction()
+func valuesNeedingExemption(conf *config.LoadBalancer, name, value string) []exemption {
+	by := annotationsByName[name].Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
-	return valuesOf(name, value)
+	return exemptionValues(name, value)
 }
 
 // allows reports whether the Service may use a value, because the restrict option does not forbid it or it is exempt.
 func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
-	return e.hasAll(restrictedIn(conf, name, value))
+	return e.hasAll(valuesNeedingExemption(conf, name, value))
 }
 
 // restrictedValues returns the values in the Service's annotations and stored settings that the restrict option forbids
 // unless they are exempt.
 func (intent *Intent) restrictedValues() (all []exemption) {
-	for key, value := range intent.annotations.texts {
-		all = append(all, restrictedIn(&intent.config, nameOf(key), value)...)
+	for key, value := range intent.annotations.rawValues {
+		all = append(all, valuesNeedingExemption(&intent.config, annotationName(key), value)...)
 	}
-	for _, group := range intent.notes.Grouped() {
-		all = append(all, restrictedIn(&intent.config, group.Name, group.Value)...)
+	for _, group := range intent.manualSettings.Grouped() {
+		all = append(all, valuesNeedingExemption(&intent.config, group.Name, group.Value)...)
 	}
-	if former := intent.lastApplied.SubnetID.Value(); former != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet
-		all = append(all, restrictedIn(&intent.config, subnetID, former)...)
+	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet
+		all = append(all, valuesNeedingExemption(&intent.config, subnetID, previous)...)
 	}
 	return all
 }
@@ -94,18 +94,18 @@ func (intent *Intent) restrictedValues() (all []exemption) {
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
 		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {
-			r.reject("port "+l.Key().String(), *ref, notAllowed(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
+			r.reject("port "+l.Key().String(), *ref, notAllowedMessage(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
 			l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 		}
 	}
 	ip := r.desired.FloatingIP
-	byClass := r.floating.subnets == selector{r.class.FloatingSubnetID, r.class.FloatingSubnet, r.class.FloatingSubnetTags}
+	byClass := r.floating.subnets == subnetSelector{r.class.FloatingSubnetID, r.class.FloatingSubnet, r.class.FloatingSubnetTags}
 	if ip == nil || byClass || r.exemptions.hasFloatingIP && ip.Address == "" {
 		return
 	}
-	for _, name := range floatingSelectors {
-		if asked := r.annotations.text(name, ""); len(restrictedIn(&r.config, name, asked.value)) > 0 {
-			ip.BlockedReason = Problem{asked.key, asked.value, notAllowed(config.RestrictCloudIDs), restrictionAdvice[config.RestrictCloudIDs]}.Error()
+	for _, name := range floatingSubnetAnnotations {
+		if requested := r.annotations.text(name, ""); len(valuesNeedingExemption(&r.config, name, requested.value)) > 0 {
+			ip.BlockedReason = Problem{requested.key, requested.value, notAllowedMessage(config.RestrictCloudIDs), restrictionAdvice[config.RestrictCloudIDs]}.Error()
 		}
 	}
 }
@@ -122,17 +122,17 @@ func (r *resolver) forbidsCertificate(ref string) bool {
 
 // allowedEndpoints returns the Service's EndpointSlices. With restrict=members in cloud.conf, it omits endpoints whose
 // address is neither in a pod CIDR nor a node address, and adds a notice.
-func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
+func (intent *Intent) allowedEndpoints(in Input) []*discovery.EndpointSlice {
 	if !in.Config.Restricts(config.RestrictMembers) || !UsesPodMembers(in.Service) {
 		return in.Endpoints
 	}
-	inside := insideCluster(in)
+	inCluster := clusterAddressMatcher(in)
 	var all []*discovery.EndpointSlice
 	var outside []string
 	for _, original := range in.Endpoints {
 		s := *original
 		s.Endpoints = slices.DeleteFunc(slices.Clone(s.Endpoints), func(e discovery.Endpoint) bool {
-			if p, serves := newPod(&e, 0); serves && !inside(p.Address) {
+			if p, serves := newPod(&e, 0); serves && !inCluster(p.Address) {
 				outside = append(outside, p.Address)
 				return true
 			}
@@ -149,11 +149,11 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 
 // clusterAddressMatcher returns a function that reports whether a canonical address belongs to a node, to a node's pod
 // CIDR or to --cluster-cidr.
-func insideCluster(in Input) func(address string) bool {
-	ofNodes, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
+func clusterAddressMatcher(in Input) func(address string) bool {
+	nodeAddresses, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
 	for _, n := range in.Nodes {
-		if own, err := parsePrefixes(n.Spec.PodCIDRs); err == nil {
-			cidrs = append(cidrs, own...)
+		if podCIDRs, err := parsePrefixes(n.Spec.PodCIDRs); err == nil {
+			cidrs = append(cidrs, podCIDRs...)
 		}
 	}
 	known, lengths := sets.New[netip.Prefix](), []int{}
@@ -164,6 +164,6 @@ func insideCluster(in Input) func(address string) bool {
 	return func(text string) bool {
 		address, err := netip.ParseAddr(text)
 		within := func(bits int) bool { return known.Has(netip.PrefixFrom(address, bits).Masked()) }
-		return ofNodes[text] || err == nil && address.Zone() == "" && slices.ContainsFunc(lengths, within)
+		return nodeAddresses[text] || err == nil && address.Zone() == "" && slices.ContainsFunc(lengths, within)
 	}
 }

@@ -19,11 +19,11 @@ import (
 // precedence. No applied setting is therefore forgotten if a user applies a manifest with a missing or outdated
 // annotation.
 func (in Input) lastApplied() stored.Settings {
-	shown := in.Service.Annotations[LoadBalancerSettings]
-	if in.Settings == "" || in.Settings == shown {
-		return stored.Parse(shown)
+	annotated := in.Service.Annotations[LoadBalancerSettings]
+	if in.Settings == "" || in.Settings == annotated {
+		return stored.Parse(annotated)
 	}
-	return stored.Parse(shown).Merge(stored.Parse(in.Settings))
+	return stored.Parse(annotated).Merge(stored.Parse(in.Settings))
 }
 
 // storedKey converts an annotation key to the key under which the settings annotation records its value.
@@ -32,22 +32,24 @@ func storedKey(key string) stored.AnnotationKey {
 }
 
 // wasApplied reports whether the last reconcile applied the annotation, so that its absence resets the setting.
-func (s scope) wasApplied(name string) bool { return s.recorded(name) && s.heldKey(name) == "" }
+func (s annotationScope) wasApplied(name string) bool {
+	return s.isRecorded(name) && s.deferredKey(name) == ""
+}
 
 // isRecorded reports whether lastApplied has the annotation.
-func (s scope) recorded(name string) bool {
-	has := func(token string) bool {
-		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: token, Name: name})
+func (s annotationScope) isRecorded(name string) bool {
+	has := func(portRef string) bool {
+		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: portRef, Name: name})
 		return found
 	}
-	return has("") || slices.ContainsFunc(s.tokens, has)
+	return has("") || slices.ContainsFunc(s.portRefs, has)
 }
 
 // settingsToRecord returns the entries of the settings annotation that do not depend on the cloud's state.
-func (intent *Intent) asked(annotations map[string]string) (all stored.Settings) {
+func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
 	resettable := map[stored.AnnotationKey]string{}
 	for key, text := range annotations {
-		if resetsOnRemoval(nameOf(key)) && text != "" {
+		if resetsOnRemoval(annotationName(key)) && text != "" {
 			resettable[storedKey(key)] = text
 		}
 	}
@@ -56,8 +58,8 @@ func (intent *Intent) asked(annotations map[string]string) (all stored.Settings)
 		all.Tags.Set(stored.ListOf(intent.creation.tags))
 	}
 	intent.addedTags.record(&all)
-	if intent.vip.memberSetting.value != "" {
-		all.MemberSubnetID.Set(intent.vip.memberSetting.value)
+	if intent.vip.memberSubnetSetting.value != "" {
+		all.MemberSubnetID.Set(intent.vip.memberSubnetSetting.value)
 	}
 	if intent.config.ManageSecurityGroups {
 		all.ManageSecurityGroups.Set(stored.On)
@@ -66,20 +68,20 @@ func (intent *Intent) asked(annotations map[string]string) (all stored.Settings)
 }
 
 // manageGroupsKey is the key of cloud.conf that enables managed security groups.
-const manageGroups = "manage-security-groups"
+const manageGroupsKey = "manage-security-groups"
 
 // noticeUnmanagedGroup warns that the Service's security group remains on the nodes, if manage-security-groups was
 // turned off since the last reconcile.
 func (intent *Intent) noticeUnmanagedGroup() {
 	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
 		intent.notice(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
-			"to remove it earlier, allow the load balancer in the nodes' own groups, then remove the group from their ports and delete it", manageGroups, owner.SecurityGroupName(intent.service))
+			"to remove it earlier, allow the load balancer in the nodes' own groups, then remove the group from their ports and delete it", manageGroupsKey, owner.SecurityGroupName(intent.service))
 	}
 }
 
 // memberSubnetChanged reports whether member-subnet-id is known to have changed since the last reconcile.
 func (intent *Intent) memberSubnetChanged() bool {
-	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSetting.value)
+	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.value)
 }
 
 // Recording returns a copy of the intent whose Settings method also records state that depends on the existing load
@@ -88,10 +90,10 @@ func (intent Intent) Recording(f Facts) Intent {
 	if f.Balancer == nil {
 		return intent
 	}
-	intent = intent.withNotes(f)
-	r := intent.resolver(f)
-	r.balancer()
-	r.recordLimits(&intent.applied)
+	intent = intent.withManualSettings(f)
+	r := intent.newResolver(f)
+	r.resolveBalancer()
+	r.recordRangeEnforcement(&intent.applied)
 	r.recordGlobalIPv6(&intent.applied)
 	r.recordFloatingIPRequest(&intent.applied)
 	return intent
@@ -100,7 +102,7 @@ func (intent Intent) Recording(f Facts) Intent {
 // Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. If the reconcile was
 // not complete, the previous entries are kept, because their settings may still have to be reset.
 func (intent Intent) Settings(actual tree.Actual, complete bool) string {
-	intent = intent.withNotesOf(actual)
+	intent = intent.withManualSettingsFromActual(actual)
 	all := intent.applied
 	if !complete {
 		all = all.Merge(intent.lastApplied)
@@ -110,10 +112,10 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	}
 	if intent.Adopted(actual.Balancer, !actual.Owned) {
 		all.Adopted.Set(actual.Balancer.ID)
-	} else if len(intent.notes) == 0 {
-		intent.notes = nil
+	} else if len(intent.manualSettings) == 0 {
+		intent.manualSettings = nil
 	}
-	all.SetNotes(intent.namespacedName(), intent.notes)
+	all.SetNotes(intent.namespacedName(), intent.manualSettings)
 	intent.recordPorts(&all)
 	all.SharedWith.Remove()
 	switch {
@@ -145,8 +147,8 @@ func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Ac
 		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
 	}
 	for _, p := range intent.immutableSettings(actual) {
-		if p.actual != "" && (p.wanted.value == p.actual || intent.wasRequested(p)) {
-			p.entry(applied).Set(p.actual)
+		if p.actual != "" && (p.requested.value == p.actual || intent.wasRequested(p)) {
+			p.storedEntry(applied).Set(p.actual)
 		}
 	}
 }
@@ -156,7 +158,7 @@ func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Ac
 // Service could be mistaken for a manual setting, and manually set allowed CIDRs would be lost when their listener is
 // deleted.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
-	if intent = intent.withNotesOf(actual); intent.adopting {
+	if intent = intent.withManualSettingsFromActual(actual); intent.adopting {
 		return intent.Settings(actual, false)
 	}
 	if next := intent.lastAppliedWithRanges(); !next.Equal(intent.lastApplied) {

@@ -20,7 +20,7 @@ const (
 )
 
 // listsCopiedPerPort are the list annotations, other than the source ranges, whose items are copied to every port.
-var copiedLists = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
+var listsCopiedPerPort = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
 
 // rejectSize records that the Service exceeds a size limit. Resolve then computes only the members of its existing
 // ports.
@@ -49,9 +49,9 @@ func (r *reader) checkSize(in *Input) {
 	}
 	r.rejectSize("merge ranges, or split it into several Services",
 		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxEntries)
-	for _, name := range copiedLists {
-		if items := split(r.texts[Prefix+name]); len(items) > 0 {
-			r.texts[Prefix+name] = items[0][:min(len(items[0]), maxText)]
+	for _, name := range listsCopiedPerPort {
+		if items := splitCommas(r.rawValues[Prefix+name]); len(items) > 0 {
+			r.rawValues[Prefix+name] = items[0][:min(len(items[0]), maxTextLength)]
 		}
 	}
 }
@@ -60,7 +60,7 @@ func (r *reader) checkSize(in *Input) {
 func (r *reader) checkNodeCount(intent *Intent) {
 	ports := 0
 	for i := range intent.ports {
-		if !intent.ports[i].servedByPods {
+		if !intent.ports[i].usesPodMembers {
 			ports++
 		}
 	}
@@ -92,10 +92,10 @@ func countPodMembers(in *Input) (targets, members int) {
 func (r *reader) entriesPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
-		entries = countItems(r.texts[sourceRanges])
+		entries = countItems(r.rawValues[sourceRanges])
 	}
-	for _, name := range copiedLists {
-		entries += countItems(r.texts[Prefix+name])
+	for _, name := range listsCopiedPerPort {
+		entries += countItems(r.rawValues[Prefix+name])
 	}
 	longest := map[string]int{}
 	for _, group := range r.lastApplied.Notes(ServiceOf(service).String()).Grouped() {
@@ -109,18 +109,18 @@ func (r *reader) entriesPerPort(service *v1.Service) int {
 
 // countItems counts the items of a list. An item that is too long for the cloud counts as several.
 func countItems(list string) int {
-	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxText)
+	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxTextLength)
 }
 
 // unchangedListener returns the desired listener for a port of an oversized Service: a copy of the existing listener
 // with updated members. It returns nil if the port has no listener.
-func (k *keeper) unchangedListener(p *portIntent) *tree.Listener {
-	own := k.byKey[p.key]
-	if own == nil {
+func (builder *listenerBuilder) unchangedListener(p *portIntent) *tree.Listener {
+	actual := builder.existingByKey[p.key]
+	if actual == nil {
 		return nil
 	}
-	l := &tree.Listener{Name: own.Name, Tags: own.Tags, Protocol: own.Protocol, Port: own.Port, Settings: own.Settings}
-	p.keepProtocol(own)
-	l.Pool = k.pool(p)
+	l := &tree.Listener{Name: actual.Name, Tags: actual.Tags, Protocol: actual.Protocol, Port: actual.Port, Settings: actual.Settings}
+	p.useExistingProtocols(actual)
+	l.Pool = builder.buildPool(p)
 	return l
 }

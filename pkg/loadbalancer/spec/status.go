@@ -19,9 +19,9 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 	if actual.Balancer != nil && intent.hostname != "" {
 		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.hostname}}}
 	}
-	intent = intent.asServed(desired, actual)
+	intent = intent.withEffectiveProtocols(desired, actual)
 	status := &v1.LoadBalancerStatus{}
-	for _, address := range intent.shown(desired, actual) {
+	for _, address := range intent.addressesToPublish(desired, actual) {
 		status.Ingress = append(status.Ingress, intent.ingress(address))
 	}
 	return status
@@ -30,11 +30,11 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 // Address returns the first IP address of the Service, even if its status has a hostname instead. It returns "" while
 // there is no address.
 func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
-	return cmp.Or(intent.shown(desired, actual)...)
+	return cmp.Or(intent.addressesToPublish(desired, actual)...)
 }
 
 // addressesToPublish returns the load balancer's VIPs. For an external Service, the floating IP replaces the IPv4 VIP.
-func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
+func (intent Intent) addressesToPublish(desired tree.Desired, actual tree.Actual) []string {
 	if actual.Balancer == nil {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 	for _, vip := range actual.Balancer.VIPs() {
 		switch {
 		case vip.Address == "":
-		case intent.internal || familyOfText(vip.Address) != v1.IPv4Protocol:
+		case intent.internal || familyOfAddress(vip.Address) != v1.IPv4Protocol:
 			all = append(all, vip.Address)
 		case public == "" && desired.FloatingIP != nil && desired.FloatingIP.NetworkID != "" && actual.Owned:
 			return nil
@@ -51,17 +51,17 @@ func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 			all = append(all, cmp.Or(public, vip.Address))
 		}
 	}
-	slices.SortStableFunc(all, func(a, b string) int { return intent.rank(a) - intent.rank(b) })
+	slices.SortStableFunc(all, func(a, b string) int { return intent.familyRank(a) - intent.familyRank(b) })
 	// Omit addresses of an IP family that the Service no longer has, because the members of that family are removed.
-	if wanted := slices.IndexFunc(all, func(a string) bool { return intent.rank(a) == len(intent.families) }); wanted > 0 {
-		all = all[:wanted]
+	if firstUnwanted := slices.IndexFunc(all, func(a string) bool { return intent.familyRank(a) == len(intent.families) }); firstUnwanted > 0 {
+		all = all[:firstUnwanted]
 	}
 	return all
 }
 
 // familyRank returns the index of the address's family in the Service's IP families. Other families rank last.
-func (intent Intent) rank(address string) int {
-	if i := slices.Index(intent.families, familyOfText(address)); i >= 0 {
+func (intent Intent) familyRank(address string) int {
+	if i := slices.Index(intent.families, familyOfAddress(address)); i >= 0 {
 		return i
 	}
 	return len(intent.families)
@@ -84,7 +84,7 @@ func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 // cluster has to pass through the load balancer too, or members would miss the header and clients would get plain HTTP.
 // So the entry sets the IP mode for kube-proxy, or has a host name, which kube-proxy cannot bypass.
 func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
-	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.pool == tree.Proxy || p.pool == tree.ProxyV2 })
+	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.poolProtocol == tree.Proxy || p.poolProtocol == tree.ProxyV2 })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {
 		return v1.LoadBalancerIngress{Hostname: dnsLabel(address) + "." + strings.TrimPrefix(intent.config.IngressHostnameSuffix, ".")}
 	}

@@ -12,17 +12,17 @@ import (
 )
 
 // tagAnnotations are the annotations that add tags to the load balancer, its listeners and its pools.
-var tagLists = []string{balancerTags, listenerTags, poolTags}
+var tagAnnotations = []string{balancerTags, listenerTags, poolTags}
 
 // tagsByAnnotation maps each name in tagAnnotations to the sorted tags that it requests.
-type addedTags map[string][]string
+type tagsByAnnotation map[string][]string
 
 // readAddedTags parses the tagAnnotations. Commas and white space both separate tags, as in
 // kubernetes/cloud-provider-openstack.
-func (s scope) addedTags() addedTags {
-	all := addedTags{}
-	for _, name := range tagLists {
-		all[name] = read(s, name, nil, parseTags).value
+func (s annotationScope) readAddedTags() tagsByAnnotation {
+	all := tagsByAnnotation{}
+	for _, name := range tagAnnotations {
+		all[name] = parseAnnotation(s, name, nil, parseTags).value
 	}
 	return all
 }
@@ -33,8 +33,8 @@ func parseTags(text string) (parsed []string, advice string) {
 	parsed = lists.Unique(strings.Fields(strings.ReplaceAll(text, ",", " ")))
 	for _, tag := range parsed {
 		switch {
-		case isOwnershipTag(tag), strings.HasPrefix(tag, reservedPrefix):
-			return nil, fmt.Sprintf("the prefixes %s and %s are reserved: choose another", owner.ServicePrefix, reservedPrefix)
+		case isOwnershipTag(tag), strings.HasPrefix(tag, reservedTagPrefix):
+			return nil, fmt.Sprintf("the prefixes %s and %s are reserved: choose another", owner.ServicePrefix, reservedTagPrefix)
 		case len(tag) > owner.MaxName:
 			return nil, fmt.Sprintf("a tag has at most %d characters", owner.MaxName)
 		}
@@ -58,7 +58,7 @@ func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 }
 
 // record stores the applied tags, so that a later reconcile can delete a tag that was removed from its annotation.
-func (a addedTags) record(applied *stored.Settings) {
+func (a tagsByAnnotation) record(applied *stored.Settings) {
 	for name, list := range a {
 		if len(list) > 0 {
 			tagsEntry(applied, name).Set(stored.ListOf(list))
@@ -67,24 +67,24 @@ func (a addedTags) record(applied *stored.Settings) {
 }
 
 // droppedTags returns the tags that an annotation had at the last reconcile and that are no longer desired.
-func (intent *Intent) droppedTags(name string, wanted []string) []string {
-	if intent.annotations.held.has(name) {
+func (intent *Intent) droppedTags(name string, desired []string) []string {
+	if intent.annotations.deferred.has(name) {
 		return nil
 	}
-	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(wanted, tag) || isOwnershipTag(tag) })
+	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(desired, tag) || isOwnershipTag(tag) })
 }
 
 // obsoleteTags returns the tags that were applied to the load balancer and are no longer requested.
 func (intent *Intent) obsoleteTags() []string {
-	wanted := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
-	return append(intent.droppedTags(tags, wanted), intent.droppedTags(balancerTags, wanted)...)
+	desired := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
+	return append(intent.droppedTags(tags, desired), intent.droppedTags(balancerTags, desired)...)
 }
 
 // addTags adds the user's tags to the desired load balancer, listeners and pools. It does not add the Service's
 // ownership tag to a pool that lacks it, because Adopted recognizes adopted pools by that missing tag.
 func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
-		for _, name := range tagLists {
+		for _, name := range tagAnnotations {
 			if len(r.addedTags[name]) > 0 {
 				r.ignoreUnsupported(name, Prefix+name)
 			}

@@ -15,15 +15,15 @@ import (
 )
 
 // readTLSSettings reads the settings of a listener that terminates TLS.
-func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
-	from := s.certificates(conf)
-	cert := from.any()
-	if p.listener != tree.TerminatedHTTPS {
-		if cert.own && cert.value != "" && p.listener.Transport() == tree.TCP {
+func (p *portIntent) readTLSSettings(s annotationScope, conf config.LoadBalancer) {
+	from := s.readCertificateSettings(conf)
+	cert := from.effective()
+	if p.listenerProtocol != tree.TerminatedHTTPS {
+		if cert.perPort && cert.value != "" && p.listenerProtocol.Transport() == tree.TCP {
 			s.reject(cert.key, cert.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 		}
-		for _, name := range tlsNames() {
-			if f := s.text(name, ""); f.own {
+		for _, name := range tlsOnlyAnnotations() {
+			if f := s.text(name, ""); f.perPort {
 				s.rejectMismatch(f.key, f.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 			}
 		}
@@ -32,35 +32,35 @@ func (p *portIntent) tls(s scope, conf config.LoadBalancer) {
 	if p.secrets = from.secrets.value; len(p.secrets) > 0 {
 		p.requestedBy[tlsContainer] = cert.key
 	} else {
-		p.certificates(s, conf, from.ref, from.sni)
+		p.readCertificateRefs(s, conf, from.ref, from.sni)
 	}
-	p.readPlain(s, true)
-	if ciphers := s.text(tlsCiphers, ""); ciphers.value != "" && !cipherList.MatchString(ciphers.value) {
+	p.readListenerFields(s, true)
+	if ciphers := s.text(tlsCiphers, ""); ciphers.value != "" && !cipherListPattern.MatchString(ciphers.value) {
 		s.reject(ciphers.key, ciphers.value, "is not a list of ciphers", "use names in OpenSSL's notation, separated by colons")
 	}
-	p.hsts(s)
+	p.readHSTS(s)
 }
 
-var cipherList = regexp.MustCompile(`^[A-Za-z0-9_+!@=.:-]+$`)
+var cipherListPattern = regexp.MustCompile(`^[A-Za-z0-9_+!@=.:-]+$`)
 
 // noCipherPattern matches a cipher list from which OpenSSL selects no cipher, so that HAProxy rejects it. In such a
 // list, every item removes or reorders ciphers, or is a TLS 1.3 suite, which OpenSSL configures separately.
 // Source: https://docs.openssl.org/3.0/man1/openssl-ciphers/
-var noCipher = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$))*$`)
+var noCipherPattern = regexp.MustCompile(`^((([!+@-][^:]*)|TLS_(AES|CHACHA20)_\w+)?(:|$))*$`)
 
 // checkCiphers rejects a list of ciphers that is certain to fail in an amphora.
 func (r *resolver) checkCiphers(p *portIntent) {
-	if ciphers := ptr.Deref(p.settings.TLSCiphers, ""); ciphers != "" && tree.IsAmphora(r.caps.Provider) && noCipher.MatchString(ciphers) {
+	if ciphers := ptr.Deref(p.settings.TLSCiphers, ""); ciphers != "" && tree.IsAmphora(r.caps.Provider) && noCipherPattern.MatchString(ciphers) {
 		r.reject(p.requestedBy[tlsCiphers], ciphers, "selects no cipher of TLS 1.2 or older",
 			"add one such as ECDHE-RSA-AES256-GCM-SHA384; to allow only TLS 1.3, remove it and set tls-versions")
 	}
 }
 
 // readCertificateRefs validates and sets the port's default and SNI certificate references. At least one is required.
-func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert setting[string], sni setting[[]string]) {
+func (p *portIntent) readCertificateRefs(s annotationScope, conf config.LoadBalancer, cert setting[string], sni setting[[]string]) {
 	var refs []string
 	add := func(key, ref string) {
-		if refs = append(refs, ref); !validRef(ref, conf.ContainerStore) {
+		if refs = append(refs, ref); !isValidCertificateRef(ref, conf.ContainerStore) {
 			s.reject(key, ref, "is not the reference of a Barbican container or secret", "use the form https://barbican.example.com/v1/containers/UUID, or with /secrets/")
 		}
 	}
@@ -70,7 +70,7 @@ func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert settin
 	for _, ref := range sni.value {
 		add(sni.key, ref)
 	}
-	p.setRefs(refs)
+	p.setCertificateRefs(refs)
 	p.requestedBy[tlsContainer] = cmp.Or(cert.key, sni.key, "[LoadBalancer] "+tlsContainer)
 	if len(refs) == 0 {
 		s.reject(cmp.Or(s.enum(protocol, "").key, "appProtocol"), "terminated-https", "needs a certificate", "specify it with tls-secrets or default-tls-container-ref")
@@ -80,7 +80,7 @@ func (p *portIntent) certificates(s scope, conf config.LoadBalancer, cert settin
 // setCertificateRefs uses the first reference as the default certificate, and the others for SNI. Octavia accepts a
 // listener with only SNI certificates, but the amphora does not enable TLS for it.
 // Source: octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py, _transform_listener.
-func (p *portIntent) setRefs(refs []string) {
+func (p *portIntent) setCertificateRefs(refs []string) {
 	if len(refs) > 0 {
 		p.settings.DefaultTLSContainerRef, refs = new(refs[0]), refs[1:]
 	}
@@ -92,7 +92,7 @@ func (p *portIntent) setSNI(refs []string) {
 	p.settings.SNIContainerRefs = lists.Unique(append([]string{}, refs...))
 }
 
-func (p *portIntent) hsts(s scope) {
+func (p *portIntent) readHSTS(s annotationScope) {
 	age := s.integer(hstsMaxAge, 0)
 	sub, preload := s.boolean(hstsSubdomains, false), s.boolean(hstsPreload, false)
 	p.settings.HSTS = &tree.HSTS{MaxAge: age.value, IncludeSubdomains: sub.value, Preload: preload.value}
@@ -109,16 +109,16 @@ func (p *portIntent) hsts(s scope) {
 
 // isValidCertificateRef reports whether a certificate reference is well-formed. A Barbican reference must end in
 // "containers/UUID" or "secrets/UUID". For other stores, only the length is checked.
-func validRef(ref string, store string) bool {
+func isValidCertificateRef(ref string, store string) bool {
 	rest, id := path.Split(ref)
 	_, kind := path.Split(strings.TrimSuffix(rest, "/"))
 	_, isID := config.ParseUUID(id)
-	return len(ref) <= maxText && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
+	return len(ref) <= maxTextLength && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
 }
 
 // terminatesTLS reports whether any port of the Service terminates TLS.
 func (intent *Intent) terminatesTLS() bool {
-	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listener == tree.TerminatedHTTPS })
+	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listenerProtocol == tree.TerminatedHTTPS })
 }
 
 // checkTLSUsed rejects Service-wide TLS settings if no port terminates TLS, because the user evidently expects
@@ -127,8 +127,8 @@ func (intent *Intent) checkTLSUsed(r *reader) {
 	if intent.terminatesTLS() {
 		return
 	}
-	for _, name := range tlsNames() {
-		if f := r.service().text(name, ""); f.value != "" {
+	for _, name := range tlsOnlyAnnotations() {
+		if f := r.serviceScope().text(name, ""); f.value != "" {
 			r.rejectMismatch(f.key, f.value, "has no effect: no port of the Service is terminated-https", "specify a certificate with tls-secrets or default-tls-container-ref, or remove it")
 		}
 	}

@@ -24,18 +24,18 @@ type certificateSettings struct {
 
 // readCertificateSettings reads and validates the certificate annotations. Per-port annotations override Service-wide
 // ones.
-func (s scope) certificates(conf config.LoadBalancer) certificateSettings {
+func (s annotationScope) readCertificateSettings(conf config.LoadBalancer) certificateSettings {
 	all := certificateSettings{ref: s.text(tlsContainer, conf.DefaultTLSContainerRef), sni: s.list(sniContainers), secrets: s.list(tlsSecrets)}
 	if len(all.secrets.value) == 0 {
 		return all
 	}
-	for _, other := range []setting[bool]{{all.ref.value != "", all.ref.key, all.ref.own}, {len(all.sni.value) > 0, all.sni.key, all.sni.own}} {
+	for _, other := range []setting[bool]{{all.ref.value != "", all.ref.key, all.ref.perPort}, {len(all.sni.value) > 0, all.sni.key, all.sni.perPort}} {
 		switch {
 		case !other.value || other.key == "":
-		case other.own && !all.secrets.own:
+		case other.perPort && !all.secrets.perPort:
 			all.secrets = setting[[]string]{}
 			return all
-		case other.own == all.secrets.own:
+		case other.perPort == all.secrets.perPort:
 			s.reject(all.secrets.key, strings.Join(all.secrets.value, ","), "cannot be used together with "+other.key, "remove one of them")
 		}
 	}
@@ -52,11 +52,11 @@ func (s scope) certificates(conf config.LoadBalancer) certificateSettings {
 }
 
 // effective returns the tls-secrets setting if it lists any Secret, and otherwise the default certificate reference.
-func (c certificateSettings) any() setting[string] {
+func (c certificateSettings) effective() setting[string] {
 	if len(c.secrets.value) == 0 {
 		return c.ref
 	}
-	return setting[string]{strings.Join(c.secrets.value, ","), c.secrets.key, c.secrets.own}
+	return setting[string]{strings.Join(c.secrets.value, ","), c.secrets.key, c.secrets.perPort}
 }
 
 // Secrets returns the sorted names of all TLS Secrets that the Service's ports use.
@@ -83,8 +83,8 @@ func NamesSecret(service *v1.Service, secret string) bool {
 // secretsIn returns the Secret names in all tls-secrets annotations, including per-port annotations.
 func secretsIn(annotations map[string]string) (names []string) {
 	for key, text := range annotations {
-		if nameOf(key) == tlsSecrets {
-			names = append(names, split(text)...)
+		if annotationName(key) == tlsSecrets {
+			names = append(names, splitCommas(text)...)
 		}
 	}
 	return names
@@ -123,15 +123,15 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 	case len(refs) == 0 && actual == nil:
 		return false
 	case len(refs) == 0 && !secured:
-		p.keepProtocol(actual)
+		p.useExistingProtocols(actual)
 		return true
 	case len(refs) < len(p.secrets) && secured:
-		refs = append(refs, lists.Filter(actual.Settings.SNIContainerRefs, func(ref string) bool { return r.stored(ref) == nil })...)
+		refs = append(refs, lists.Filter(actual.Settings.SNIContainerRefs, func(ref string) bool { return r.storedCertificate(ref) == nil })...)
 	}
-	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefault(p, ptr.Deref(actual.Settings.DefaultTLSContainerRef, "")) {
+	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefaultCertificate(p, ptr.Deref(actual.Settings.DefaultTLSContainerRef, "")) {
 		p.setSNI(refs)
 	} else {
-		p.setRefs(refs)
+		p.setCertificateRefs(refs)
 	}
 	return true
 }
@@ -139,23 +139,23 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 // keepsDefaultCertificate reports whether a listener keeps ref as its default certificate while the port's first Secret
 // has no certificate. It is false if ref comes from another Secret of the port, because it must be updated with that
 // Secret.
-func (r *resolver) keepsDefault(p *portIntent, ref string) bool {
-	c := r.stored(ref)
+func (r *resolver) keepsDefaultCertificate(p *portIntent, ref string) bool {
+	c := r.storedCertificate(ref)
 	return ref != "" && (c == nil || !slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret }))
 }
 
 // storedCertificate returns the certificate that the controller has stored for the Service under a reference, or nil.
-func (r *resolver) stored(ref string) *tree.Certificate {
+func (r *resolver) storedCertificate(ref string) *tree.Certificate {
 	return lists.First(r.facts.StoredCertificates, func(c tree.Certificate) bool { return c.Ref == ref })
 }
 
 // useExistingProtocols gives the port the protocols of the existing listener and pool, and drops its protocol-specific
 // settings.
-func (p *portIntent) keepProtocol(actual *tree.Listener) {
-	p.settings = ofAnyProtocol(p.settings)
-	p.listener, p.tlsToMembers = actual.Protocol, nil
+func (p *portIntent) useExistingProtocols(actual *tree.Listener) {
+	p.settings = protocolIndependentSettings(p.settings)
+	p.listenerProtocol, p.tlsToMembers = actual.Protocol, nil
 	if actual.Pool != nil && actual.Pool.Protocol != "" {
-		p.pool = actual.Pool.Protocol
+		p.poolProtocol = actual.Pool.Protocol
 	}
 }
 

@@ -29,7 +29,7 @@ func findUnroutedPods(in Input) (all []unroutedPod) {
 		return nil
 	}
 	nodes := make(map[string]*node, len(in.Nodes))
-	for _, n := range lists.Filter(in.Nodes, initialized) {
+	for _, n := range lists.Filter(in.Nodes, isInitialized) {
 		nodes[n.Name] = new(newNode(n))
 	}
 	for _, s := range in.Endpoints {
@@ -39,7 +39,7 @@ func findUnroutedPods(in Input) (all []unroutedPod) {
 		for _, e := range lists.Pointers(s.Endpoints) {
 			p, serves := newPod(e, 0)
 			ready := serves && p.weight > 0
-			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.receives(p.Address) {
+			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.hostsAddress(p.Address) {
 				all = append(all, unroutedPod{p, n})
 			}
 		}
@@ -50,12 +50,12 @@ func findUnroutedPods(in Input) (all []unroutedPod) {
 
 func servesPortWithoutNodePort(s *discovery.EndpointSlice, service *v1.Service) bool {
 	return slices.ContainsFunc(service.Spec.Ports, func(port v1.ServicePort) bool {
-		return !byNode(port) && slices.ContainsFunc(s.Ports, func(p discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name })
+		return !hasNodePort(port) && slices.ContainsFunc(s.Ports, func(p discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name })
 	})
 }
 
 // hostsAddress reports whether a canonical address is an address of the node, or is in one of its pod CIDRs.
-func (n node) receives(address string) bool {
+func (n node) hostsAddress(address string) bool {
 	ip, _ := netip.ParseAddr(address)
 	return slices.Contains(n.addresses, address) || slices.ContainsFunc(n.podCIDRs, func(text string) bool {
 		cidr, err := netip.ParsePrefix(text)
@@ -66,12 +66,12 @@ func (n node) receives(address string) bool {
 // noticeUnroutedPods adds one notice for all pod members that no pod route reaches. The notice is only advice and the
 // pods remain members, because static routes, BGP or their own Neutron ports may make them reachable.
 func (r *resolver) noticeUnroutedPods() {
-	if len(r.unroutedPods) == 0 || !r.reachesPods() {
+	if len(r.unroutedPods) == 0 || !r.canReachPods() {
 		return
 	}
 	var families []v1.IPFamily
 	for _, p := range lists.Pointers(r.ports) {
-		if p.servedByPods {
+		if p.usesPodMembers {
 			families = append(families, r.memberFamilies(p)...)
 		}
 	}

@@ -21,21 +21,21 @@ type vipIntent struct {
 	// configured VIP subnet, if there is one.
 	memberSubnet string
 	// memberSubnetSetting is member-subnet-id from the annotation, the class or cloud.conf.
-	memberSetting setting[string]
+	memberSubnetSetting setting[string]
 	// placedByClass is true if the Service's class specifies a subnet or a network.
-	byClass bool
+	placedByClass bool
 }
 
 // readVIPIntent reads the network settings of the VIP and the members. Annotations override the class, which overrides
 // cloud.conf. For an external Service, however, the VIP subnet and network of the class override the annotations.
-func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
+func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
 	v := vipIntent{
 		subnet:           s.uuid(subnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
 		network:          s.uuid(networkID, cmp.Or(class.NetworkID, conf.NetworkID)),
 		port:             s.uuid(portID, ""),
-		additionalSubnet: s.uuid(additionalID, ""),
+		additionalSubnet: s.uuid(additionalSubnetID, ""),
 		addresses:        map[v1.IPFamily]setting[string]{},
-		byClass:          class.SubnetID != "" || class.NetworkID != "",
+		placedByClass:    class.SubnetID != "" || class.NetworkID != "",
 	}
 	if external && class.SubnetID != "" {
 		v.subnet = setting[string]{value: class.SubnetID}
@@ -43,17 +43,17 @@ func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, ex
 	if external && class.NetworkID != "" {
 		v.network = setting[string]{value: class.NetworkID}
 	}
-	v.memberSetting = s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
-	v.memberSubnet = cmp.Or(v.memberSetting.value, conf.SubnetID)
+	v.memberSubnetSetting = s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
+	v.memberSubnet = cmp.Or(v.memberSubnetSetting.value, conf.SubnetID)
 	return v
 }
 
 // readRequestedAddresses parses the requested addresses. The IPv4 address of an external Service is its floating IP,
 // and all other addresses are VIPs.
-func (r *reader) addresses(service *v1.Service, w *Intent) {
-	key, texts := "spec.loadBalancerIP", split(service.Spec.LoadBalancerIP)
-	if own := r.service().text(balancerIP, ""); own.value != "" {
-		key, texts = own.key, split(own.value)
+func (r *reader) readRequestedAddresses(service *v1.Service, intent *Intent) {
+	key, texts := "spec.loadBalancerIP", splitCommas(service.Spec.LoadBalancerIP)
+	if annotated := r.serviceScope().text(balancerIP, ""); annotated.value != "" {
+		key, texts = annotated.key, splitCommas(annotated.value)
 	}
 	seen := map[v1.IPFamily]bool{}
 	for _, text := range texts {
@@ -62,18 +62,18 @@ func (r *reader) addresses(service *v1.Service, w *Intent) {
 			r.reject(key, text, "is not an IP address", "use an address such as 192.0.2.10")
 			continue
 		}
-		family, wanted := familyOf(address.Unmap()), setting[string]{value: canonicalIP(text), key: key}
+		family, requested := familyOf(address.Unmap()), setting[string]{value: canonicalIP(text), key: key}
 		if seen[family] {
 			r.reject(key, text, "is the second address of its IP family", "use at most one per family")
 		}
-		if !slices.Contains(w.families, family) {
+		if !slices.Contains(intent.families, family) {
 			r.reject(key, text, "is in an IP family that the Service does not have", "use an address of a family in spec.ipFamilies")
 		}
 		seen[family] = true
-		if family == v1.IPv4Protocol && !w.internal {
-			w.floating.address = wanted
+		if family == v1.IPv4Protocol && !intent.internal {
+			intent.floating.address = requested
 		} else {
-			w.vip.addresses[family] = wanted
+			intent.vip.addresses[family] = requested
 		}
 	}
 }
@@ -86,7 +86,7 @@ func familyOf(address netip.Addr) v1.IPFamily {
 }
 
 // familyOfAddress returns the family of an IP address, or "" if text is not an IP address.
-func familyOfText(text string) v1.IPFamily {
+func familyOfAddress(text string) v1.IPFamily {
 	address, err := netip.ParseAddr(text)
 	if err != nil {
 		return ""

@@ -12,9 +12,9 @@ import (
 )
 
 // resolveNewVIPs chooses the addresses of a load balancer that will be created.
-func (r *resolver) newVIPs() {
+func (r *resolver) resolveNewVIPs() {
 	if r.vip.port.value != "" {
-		r.portVIP()
+		r.resolveVIPOnPort()
 		return
 	}
 	vip, family := r.firstVIP()
@@ -22,7 +22,7 @@ func (r *resolver) newVIPs() {
 	r.desired.Balancer.VIP = vip
 	r.vipFamilies = []v1.IPFamily{family}
 	if len(r.families) > 1 && r.canHaveAdditionalVIP(otherFamily(family)) {
-		r.additionalVIP(otherFamily(family))
+		r.resolveAdditionalVIP(otherFamily(family))
 	}
 }
 
@@ -30,20 +30,20 @@ func (r *resolver) newVIPs() {
 // address unless that is a floating IP. A user-chosen address may be in another subnet of the network, unless the
 // subnet is configured.
 func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
-	wanted := r.vip.addresses[family]
+	requested := r.vip.addresses[family]
 	public := family == v1.IPv4Protocol && !r.internal
 	subnet := r.facts.subnet(vip.SubnetID)
-	if public && r.needsNoFloatingIP(cmp.Or(vip.SubnetID, r.subnetIn(vip.NetworkID, family))) {
-		wanted = r.floating.address
+	if public && r.needsNoFloatingIP(cmp.Or(vip.SubnetID, r.preferredSubnet(vip.NetworkID, family))) {
+		requested = r.floating.address
 	}
-	if vip.Address = wanted.value; vip.Address == "" {
-		had := r.knownAddresses[family]
-		inChosenSubnet := subnet != nil && subnet.Contains(had)
+	if vip.Address = requested.value; vip.Address == "" {
+		published := r.publishedAddresses[family]
+		inChosenSubnet := subnet != nil && subnet.Contains(published)
 		inSharedNetwork := vip.SubnetID == "" && slices.ContainsFunc(r.facts.subnetsIn(vip.NetworkID, family), func(s tree.Subnet) bool {
-			return s.Contains(had) && r.facts.sharedPublic(s.ID)
+			return s.Contains(published) && r.facts.isSharedPublicSubnet(s.ID)
 		})
 		if !public || inChosenSubnet || inSharedNetwork {
-			vip.Address, vip.Kept = had, had != ""
+			vip.Address, vip.Kept = published, published != ""
 		}
 		return
 	}
@@ -58,14 +58,14 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	switch at := slices.IndexFunc(all, func(s tree.Subnet) bool { return s.Contains(vip.Address) }); {
 	case len(all) == 0: // no subnet is visible: Neutron decides
 	case at < 0:
-		r.reject(wanted.key, vip.Address, "is not in any subnet that the load balancer can use: "+ranges(all), advice)
+		r.reject(requested.key, vip.Address, "is not in any subnet that the load balancer can use: "+formatCIDRs(all), advice)
 	case vip.SubnetID != "":
 		vip.SubnetID = all[at].ID
 	}
 }
 
 // formatCIDRs returns the CIDRs of the subnets as a comma-separated list.
-func ranges(subnets []tree.Subnet) string {
+func formatCIDRs(subnets []tree.Subnet) string {
 	return strings.Join(lists.Unique(lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })), ", ")
 }
 
@@ -73,13 +73,13 @@ func ranges(subnets []tree.Subnet) string {
 // only address. Octavia does not choose among several addresses, so the first address of the Service's preferred family
 // is then requested. If the port is not visible, it is assumed to have the preferred family.
 // Source: octavia/api/v2/controllers/load_balancer.py, _validate_port_and_fill_or_validate_subnet.
-func (r *resolver) portVIP() {
+func (r *resolver) resolveVIPOnPort() {
 	family := r.families[0]
 	vip := tree.VIP{PortID: r.vip.port.value, Address: r.vip.addresses[family].value}
 	if port := r.facts.port(vip.PortID); port != nil && vip.Address == "" {
 		if len(port.FixedIPs) == 1 {
-			family = familyOfText(port.FixedIPs[0].Address)
-		} else if ip := lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return familyOfText(ip.Address) == family }); ip != nil {
+			family = familyOfAddress(port.FixedIPs[0].Address)
+		} else if ip := lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return familyOfAddress(ip.Address) == family }); ip != nil {
 			vip.Address = ip.Address
 		}
 	}
@@ -95,12 +95,12 @@ func (r *resolver) nodeSubnet() string {
 		}
 	}
 	if r.awaitsNodes() {
-		r.problems = append(r.problems, noNodes)
+		r.problems = append(r.problems, noNodesProblem)
 		return ""
 	}
 	why := "no port has a node's address"
 	if len(r.allNodes) == 0 {
-		why = r.whyNoNodes
+		why = r.noNodesReason
 	}
 	r.reject("subnet-id", "", "is not set, and cannot be derived from a node, because "+why, "set subnet-id in cloud.conf, in a class or in an annotation, or wait for nodes")
 	return ""
@@ -113,22 +113,22 @@ func (r *resolver) subnetOf(n node) string {
 
 // preferredSubnet returns the ID of a subnet with the given network and IP family, or "" if none is visible. It prefers
 // a subnet that contains servers, and then the lowest ID.
-func (r *resolver) subnetIn(networkID string, family v1.IPFamily) string {
+func (r *resolver) preferredSubnet(networkID string, family v1.IPFamily) string {
 	all := r.facts.subnetsIn(networkID, family)
 	if len(all) == 0 {
 		return ""
 	}
-	return cmp.Or(lists.First(all, r.hasNodes), &all[0]).ID
+	return cmp.Or(lists.First(all, r.hasServers), &all[0]).ID
 }
 
-func (r *resolver) hasNodes(subnet tree.Subnet) bool {
+func (r *resolver) hasServers(subnet tree.Subnet) bool {
 	return r.facts.PortIndex.HasServersIn(subnet.ID)
 }
 
 // resolveAdditionalVIP adds the VIP of the second IP family, or a notice if the network has no subnet for it.
-func (r *resolver) additionalVIP(family v1.IPFamily) {
+func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
-	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.subnetIn(r.facts.networkOf(b.VIP), family))}
+	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.preferredSubnet(r.facts.networkOf(b.VIP), family))}
 	if vip.SubnetID == "" {
 		r.noticeSingleStack(family, "there is no %s address: the VIP's network has no subnet of that family", family)
 		return
@@ -144,19 +144,19 @@ func (r *resolver) additionalVIP(family v1.IPFamily) {
 // canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and adds a notice if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
-		r.noticeSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, needs(additionalID), r.describeOctavia())
+		r.noticeSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
 	}
 	return r.caps.Has(tree.AdditionalVIPs)
 }
 
 // placementAnnotation returns the key of the annotation that selects the VIP's port, subnet or network, or "".
-func (v *vipIntent) placedBy() string {
+func (v *vipIntent) placementAnnotation() string {
 	for _, s := range []setting[string]{v.port, v.subnet, v.network} {
 		if s.key != "" && s.value != "" {
 			return s.key
 		}
 	}
-	if v.byClass {
+	if v.placedByClass {
 		return Prefix + class
 	}
 	return ""
@@ -164,23 +164,23 @@ func (v *vipIntent) placedBy() string {
 
 // needsInternalVIPCheck reports whether the VIP of an internal Service could unintentionally be on a public network.
 // With internal-lb in cloud.conf, the default placement needs no check, because the operator chose it.
-func (intent Intent) checksInternal() bool {
-	return intent.internal && (!intent.config.InternalLB || intent.vip.placedBy() != "" || intent.vip.additionalSubnet.value != "")
+func (intent Intent) needsInternalVIPCheck() bool {
+	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotation() != "" || intent.vip.additionalSubnet.value != "")
 }
 
 // checkInternalVIP checks whether an internal Service has a VIP on a public network, where it is reachable without a
 // floating IP. With internal-lb in cloud.conf, it rejects a new load balancer on an external network. Otherwise it adds
 // a notice.
-func (r *resolver) checkInternal() {
-	if !r.checksInternal() {
+func (r *resolver) checkInternalVIP() {
+	if !r.needsInternalVIPCheck() {
 		return
 	}
-	b, refuses := &r.desired.Balancer, r.config.InternalLB && r.facts.Balancer == nil
-	if refuses && b.VIP.PortID != "" && r.facts.port(b.VIP.PortID) == nil {
+	b, rejects := &r.desired.Balancer, r.config.InternalLB && r.facts.Balancer == nil
+	if rejects && b.VIP.PortID != "" && r.facts.port(b.VIP.PortID) == nil {
 		r.reject(r.vip.port.key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
 	}
 	for i, vip := range b.VIPs() {
-		key := r.vip.placedBy()
+		key := r.vip.placementAnnotation()
 		if i > 0 && r.vip.additionalSubnet.value != "" {
 			key = r.vip.additionalSubnet.key
 		} else if i > 0 && r.config.InternalLB {
@@ -188,9 +188,9 @@ func (r *resolver) checkInternal() {
 		}
 		switch network := r.publicNetworkOf(vip); {
 		case network == "", key == "" && r.config.InternalLB:
-		case !r.facts.externalNetwork(network):
+		case !r.facts.isExternalNetwork(network):
 			r.adviseOnSharedNetwork(network)
-		case refuses:
+		case rejects:
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		default:
 			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; "+
@@ -211,7 +211,7 @@ func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	for _, n := range r.facts.publicNetworks() {
 		forbidden := func(id string) bool {
 			possible := slices.Contains(subnets, id) || vip.SubnetID == "" && vip.NetworkID == n.ID
-			return possible && (!r.config.InternalLB || !r.isOperatorsSubnet(n.ID, id))
+			return possible && (!r.config.InternalLB || !r.isDefaultVIPSubnet(n.ID, id))
 		}
 		if slices.ContainsFunc(n.SubnetIDs, forbidden) {
 			return n.ID
@@ -221,7 +221,7 @@ func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 }
 
 // isDefaultVIPSubnet reports whether a Service without annotations may get its VIP in the subnet.
-func (r *resolver) isOperatorsSubnet(network, subnet string) bool {
+func (r *resolver) isDefaultVIPSubnet(network, subnet string) bool {
 	if r.config.SubnetID != "" || r.config.NetworkID != "" {
 		return subnet == r.config.SubnetID || network == r.config.NetworkID
 	}
@@ -233,9 +233,9 @@ func (r *resolver) isOperatorsSubnet(network, subnet string) bool {
 // in ERROR. The Service is not rejected, because some clouds let a project use subnets that it cannot see.
 func (r *resolver) noticeUnknownSubnets() {
 	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
-	check := func(named setting[string]) {
-		if id := named.value; named.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.external(id) {
-			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", named.key, id)
+	check := func(configured setting[string]) {
+		if id := configured.value; configured.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.isExternalSubnet(id) {
+			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", configured.key, id)
 		}
 	}
 	if creates && r.vip.port.value == "" {
@@ -243,6 +243,6 @@ func (r *resolver) noticeUnknownSubnets() {
 		check(r.vip.additionalSubnet)
 	}
 	if creates || r.memberSubnetChanged() {
-		check(r.vip.memberSetting)
+		check(r.vip.memberSubnetSetting)
 	}
 }

@@ -26,7 +26,7 @@ func otherFamily(family v1.IPFamily) v1.IPFamily {
 
 // resolveSubnetNetworkConflict handles a subnet-id that is not in the network of network-id, which Octavia rejects. A
 // setting of the Service or its class overrides a default from the [LoadBalancer] section of cloud.conf.
-func (r *resolver) settleNetwork() {
+func (r *resolver) resolveSubnetNetworkConflict() {
 	subnet := r.facts.subnet(r.vip.subnet.value)
 	if subnet == nil || r.vip.network.value == "" || subnet.NetworkID == r.vip.network.value {
 		return
@@ -39,15 +39,15 @@ func (r *resolver) settleNetwork() {
 	case defaultNetwork && !defaultSubnet:
 		r.vip.network = setting[string]{}
 	case r.facts.Balancer == nil && r.vip.port.value == "":
-		r.reject(cmp.Or(r.vip.subnet.key, subnetID), subnet.ID, "is not in the network of "+r.vip.network.from(networkID), "correct one of the two, or remove it")
+		r.reject(cmp.Or(r.vip.subnet.key, subnetID), subnet.ID, "is not in the network of "+r.vip.network.describeSource(networkID), "correct one of the two, or remove it")
 	}
 }
 
 // firstVIP returns the subnet or network for the primary VIP of a new load balancer, and the VIP's IP family. If the
 // subnet is visible, it determines the family.
 func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
-	if former := r.formerSubnet(); former != nil {
-		return tree.VIP{SubnetID: former.ID}, familyOfSubnet(former)
+	if previous := r.previousVIPSubnet(); previous != nil {
+		return tree.VIP{SubnetID: previous.ID}, familyOfSubnet(previous)
 	}
 	vip := tree.VIP{SubnetID: r.vip.subnet.value, NetworkID: r.vip.network.value}
 	family := r.families[0]
@@ -55,10 +55,10 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 	case vip.SubnetID != "":
 	case vip.NetworkID == "":
 		vip.SubnetID = r.nodeSubnet()
-	case r.subnetIn(vip.NetworkID, family) == "":
-		vip.SubnetID = r.subnetIn(vip.NetworkID, otherFamily(family))
+	case r.preferredSubnet(vip.NetworkID, family) == "":
+		vip.SubnetID = r.preferredSubnet(vip.NetworkID, otherFamily(family))
 	case slices.Contains(r.families, v1.IPv6Protocol): // Octavia would choose IPv4
-		vip.SubnetID = r.subnetIn(vip.NetworkID, family)
+		vip.SubnetID = r.preferredSubnet(vip.NetworkID, family)
 	}
 
 	subnet := r.facts.subnet(vip.SubnetID)
@@ -66,14 +66,14 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 		return vip, family
 	}
 	actual := familyOfSubnet(subnet)
-	sibling := r.subnetIn(subnet.NetworkID, family)
+	sibling := r.preferredSubnet(subnet.NetworkID, family)
 	switch {
-	case slices.Contains(r.families, actual), r.translates() && r.meansFamily(actual):
+	case slices.Contains(r.families, actual), r.canTranslateFamilies() && r.publishesOrImpliesFamily(actual):
 	case sibling != "":
 		vip.SubnetID = sibling
 		return vip, family
-	case !r.translates():
-		r.reject(cmp.Or(r.vip.placedBy(), subnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
+	case !r.canTranslateFamilies():
+		r.reject(cmp.Or(r.vip.placementAnnotation(), subnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
 			"choose a subnet of a family in spec.ipFamilies")
 	}
 	return vip, actual
@@ -82,13 +82,13 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 // previousVIPSubnet returns the subnet of the Service's published VIP, so that a recreated load balancer keeps that
 // address even if cloud.conf or the first node has changed. It returns nil if the Service or its class selects a
 // placement, or if the subnet is unknown, ambiguous or the configured subnet anyway.
-func (r *resolver) formerSubnet() *tree.Subnet {
-	chooses := r.vip.placedBy() != "" || len(r.vip.addresses) > 0
+func (r *resolver) previousVIPSubnet() *tree.Subnet {
+	chooses := r.vip.placementAnnotation() != "" || len(r.vip.addresses) > 0
 	if chooses || r.lastApplied.SharedWith.HasValue() {
 		return nil
 	}
 	found := lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool {
-		if !s.Contains(r.knownAddresses[r.families[0]]) || r.facts.external(s.ID) {
+		if !s.Contains(r.publishedAddresses[r.families[0]]) || r.facts.isExternalSubnet(s.ID) {
 			return false
 		}
 		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, subnetID, s.ID) || r.hasNodeAddress(s)
@@ -106,34 +106,34 @@ func (r *resolver) hasNodeAddress(s tree.Subnet) bool {
 // canTranslateFamilies reports whether every port can forward clients of one IP family to members of the other. That
 // requires a TCP proxy with nodes as members: pods have no subnet in which an amphora could get an address of their
 // family.
-func (r *resolver) translates() bool {
-	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.servedByPods })
+func (r *resolver) canTranslateFamilies() bool {
+	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.usesPodMembers })
 }
 
 // publishesOrImpliesFamily reports whether the Service should get a VIP of a family that is not in its spec.ipFamilies,
 // because it already publishes only that family or its settings imply it.
-func (r *resolver) meansFamily(family v1.IPFamily) bool {
-	shown := r.knownAddresses[family] != "" && r.knownAddresses[otherFamily(family)] == ""
-	return shown || r.asksForFamily(family)
+func (r *resolver) publishesOrImpliesFamily(family v1.IPFamily) bool {
+	published := r.publishedAddresses[family] != "" && r.publishedAddresses[otherFamily(family)] == ""
+	return published || r.impliesFamily(family)
 }
 
 // impliesFamily reports whether the Service's settings suggest that a VIP of the IP family is intended: all source
 // ranges have that family, or the family is IPv6 and the Service itself selected the VIP's port, subnet or network.
-func (r *resolver) asksForFamily(family v1.IPFamily) bool {
-	chosen := family == v1.IPv6Protocol && r.vip.placedBy() != ""
-	return chosen || len(r.ranges.of(otherFamily(family))) == 0
+func (r *resolver) impliesFamily(family v1.IPFamily) bool {
+	chosen := family == v1.IPv6Protocol && r.vip.placementAnnotation() != ""
+	return chosen || len(r.ranges.forFamilies(otherFamily(family))) == 0
 }
 
 // checkVIPFamily adds a notice if the load balancer has no VIP in any IP family of the Service. It rejects a new guest
 // Service if the shared load balancer cannot forward between the families.
-func (r *resolver) noticeOtherFamily() {
+func (r *resolver) checkVIPFamily() {
 	actual := r.vipFamilies[0]
-	served := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
-	translated := r.translates() && r.asksForFamily(actual)
-	if served || translated {
+	familyMatches := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
+	translated := r.canTranslateFamilies() && r.impliesFamily(actual)
+	if familyMatches || translated {
 		return
 	}
-	if r.facts.Shared && !r.translates() && len(r.ownListeners()) == 0 {
+	if r.facts.Shared && !r.canTranslateFamilies() && len(r.ownListeners()) == 0 {
 		r.reject(LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy with nodes as members can forward between IP families",
 			"specify another load balancer, or remove it")
 		return
@@ -144,7 +144,7 @@ func (r *resolver) noticeOtherFamily() {
 // satisfiesSubnetSetting reports whether the load balancer complies with subnet-id even if its primary VIP is in
 // another subnet. That is the case if an additional VIP is in the subnet, or if the load balancer is in the subnet's
 // network and neither has nor needs an address of the subnet's IP family.
-func (r *resolver) followsSubnet(actual *tree.Balancer) bool {
+func (r *resolver) satisfiesSubnetSetting(actual *tree.Balancer) bool {
 	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.value }) {
 		return true
 	}
@@ -153,5 +153,5 @@ func (r *resolver) followsSubnet(actual *tree.Balancer) bool {
 		return false
 	}
 	family := familyOfSubnet(subnet)
-	return !slices.Contains(r.vipFamilies, family) && !r.asksForFamily(family)
+	return !slices.Contains(r.vipFamilies, family) && !r.impliesFamily(family)
 }

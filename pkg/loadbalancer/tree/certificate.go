@@ -22,14 +22,14 @@ type Certificate struct {
 func SecretLabel(name string) string { return name[:min(len(name), 175)] }
 
 // pendingRefPrefix starts the placeholder for a reference that Barbican has not assigned yet.
-const pendingRef = "pending:"
+const pendingRefPrefix = "pending:"
 
 // PendingRef returns the placeholder that a desired listener uses as the reference until the certificate is stored in
 // Barbican.
-func (c Certificate) PendingRef() string { return pendingRef + c.Secret + "/" + c.Digest }
+func (c Certificate) PendingRef() string { return pendingRefPrefix + c.Secret + "/" + c.Digest }
 
 // IsPendingRef reports whether ref is a placeholder returned by PendingRef.
-func IsPendingRef(ref string) bool { return strings.HasPrefix(ref, pendingRef) }
+func IsPendingRef(ref string) bool { return strings.HasPrefix(ref, pendingRefPrefix) }
 
 // Refs returns the references of the default and the SNI certificates. It does not remove duplicates.
 func (s *ListenerSettings) Refs() []string {

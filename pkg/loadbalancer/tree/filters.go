@@ -28,12 +28,12 @@ func FilterOf(groups ...*SecurityGroup) *neutron.Filter {
 	return filter
 }
 
-var everywhere = map[string]string{"IPv4": "0.0.0.0/0", "IPv6": "::/0"}
+var anyCIDRByEtherType = map[string]string{"IPv4": "0.0.0.0/0", "IPv6": "::/0"}
 
 func (r *Rule) parse(groupID string) neutron.Rule {
 	parsed := neutron.Rule{
 		ID: r.ID, GroupID: groupID, Direction: r.Direction, Protocol: r.Protocol, Ports: neutron.AllPorts,
-		Remote:        ParseRange(cmp.Or(r.RemotePrefix, everywhere[r.EtherType])),
+		Remote:        ParseRange(cmp.Or(r.RemotePrefix, anyCIDRByEtherType[r.EtherType])),
 		RemoteGroupID: r.RemoteGroupID, RemoteAddressGroupID: r.RemoteAddressGroupID,
 	}
 	if r.PortMin != 0 {
@@ -60,8 +60,8 @@ func (g *SecurityGroup) Adopted() bool { return !owner.HasClusterMark(g.Descript
 // description. Any other rule was added manually.
 func (g *SecurityGroup) Manages(cluster owner.Cluster, r *Rule) bool {
 	toOnePort := r.Direction == neutron.Ingress && r.PortMin != 0 && r.PortMin == r.PortMax
-	inherited := toOnePort && r.Description == "" && g.Adopted()
-	return inherited || cluster.IsTag(r.Description)
+	adopted := toOnePort && r.Description == "" && g.Adopted()
+	return adopted || cluster.IsTag(r.Description)
 }
 
 // Filters caches the combined security group rules of each port, for one snapshot of the ports and security groups.
@@ -82,7 +82,7 @@ func NewFilters(groups []*SecurityGroup) *Filters {
 	return f
 }
 
-var noFilter = &neutron.Filter{Open: true}
+var allowAllFilter = &neutron.Filter{Open: true}
 
 // Group returns the security group with the given ID, or nil if it is not visible to the project.
 func (f *Filters) Group(id string) *SecurityGroup { return f.groups[id] }
@@ -96,7 +96,7 @@ func (f *Filters) OfGroups(ids ...string) *neutron.Filter {
 // allows all traffic.
 func (f *Filters) OfPort(port *Port) *neutron.Filter {
 	if !port.PortSecurity {
-		return noFilter
+		return allowAllFilter
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

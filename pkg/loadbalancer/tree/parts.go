@@ -39,7 +39,7 @@ func (b *Balancer) Unsettled() []Part {
 	for _, pool := range b.AllPools() {
 		parts = append(parts, pool.Unsettled()...)
 	}
-	return lists.Filter(parts, Part.unsettled)
+	return lists.Filter(parts, Part.isPendingOrFailed)
 }
 
 // HasFailedParts reports whether a child resource is in ERROR.
@@ -56,7 +56,7 @@ func (p *Pool) Unsettled() []Part {
 	for i := range p.Members {
 		parts = append(parts, Part{ID: p.Members[i].ID, Provisioning: p.Members[i].Provisioning, IsMember: true})
 	}
-	return lists.Filter(parts, Part.unsettled)
+	return lists.Filter(parts, Part.isPendingOrFailed)
 }
 
-func (p Part) unsettled() bool { return p.Provisioning.Pending() || p.Provisioning == Failed }
+func (p Part) isPendingOrFailed() bool { return p.Provisioning.Pending() || p.Provisioning == Failed }

@@ -39,7 +39,7 @@ type Feature struct {
 	// since is the minor API version that introduced the feature, and ovnSince is the first in which the ovn provider
 	// supports it. If amphoraFixedIn is set, the feature is broken in the amphora provider from Xena until that
 	// version.
-	since, ovn, amphora int
+	since, ovnSince, amphoraFixedIn int
 	// amphoraOnly is true if the feature is not used with third-party providers, which may accept it without applying
 	// it.
 	amphoraOnly bool
@@ -52,44 +52,44 @@ const always, never = 0, -1
 
 // These features can be passed to Capabilities.Has. The API versions are from octavia/api/root_controller.py.
 var (
-	Timeouts            = Feature{since: 1, ovn: never} // listener timeouts
-	Tags                = Feature{since: 5, ovn: 5}     // tags on all Octavia resources
-	Flavors             = Feature{since: 6, ovn: never}
-	MemberTLS           = Feature{since: 8, ovn: never} // pools speak TLS to their members
-	AllowedCIDRs        = Feature{since: 12, ovn: never}
-	AvailabilityZones   = Feature{since: 14, ovn: never}
-	TLSCiphers          = Feature{since: 15, ovn: never}
-	UDPWithHTTPMonitor  = Feature{since: 16, ovn: never} // HTTP or TCP health monitors on a UDP pool
-	TLSVersions         = Feature{since: 17, ovn: never}
-	ALPN                = Feature{since: 20, ovn: never}
-	ProxyV2Pools        = Feature{since: 22, ovn: never}
-	SCTPListeners       = Feature{since: 23, ovn: 23}
-	PrometheusListeners = Feature{since: 25, ovn: never}
-	HSTSHeader          = Feature{since: 27, ovn: never}
-	VIPSecurityGroups   = Feature{since: 29, ovn: never}
-	Layer7              = Feature{since: always, ovn: never} // HTTP, TERMINATED_HTTPS, PROXY, insert_headers
-	MonitorPort         = Feature{since: always, ovn: never} // a member is monitored on another port
+	Timeouts            = Feature{since: 1, ovnSince: never} // listener timeouts
+	Tags                = Feature{since: 5, ovnSince: 5}     // tags on all Octavia resources
+	Flavors             = Feature{since: 6, ovnSince: never}
+	MemberTLS           = Feature{since: 8, ovnSince: never} // pools speak TLS to their members
+	AllowedCIDRs        = Feature{since: 12, ovnSince: never}
+	AvailabilityZones   = Feature{since: 14, ovnSince: never}
+	TLSCiphers          = Feature{since: 15, ovnSince: never}
+	UDPWithHTTPMonitor  = Feature{since: 16, ovnSince: never} // HTTP or TCP health monitors on a UDP pool
+	TLSVersions         = Feature{since: 17, ovnSince: never}
+	ALPN                = Feature{since: 20, ovnSince: never}
+	ProxyV2Pools        = Feature{since: 22, ovnSince: never}
+	SCTPListeners       = Feature{since: 23, ovnSince: 23}
+	PrometheusListeners = Feature{since: 25, ovnSince: never}
+	HSTSHeader          = Feature{since: 27, ovnSince: never}
+	VIPSecurityGroups   = Feature{since: 29, ovnSince: never}
+	Layer7              = Feature{since: always, ovnSince: never} // HTTP, TERMINATED_HTTPS, PROXY, insert_headers
+	MonitorPort         = Feature{since: always, ovnSince: never} // a member is monitored on another port
 
 	// Weights is support for member weights. Open vSwitch has none, so a member with weight 0 would still get traffic
 	// (ovn_octavia_provider/driver.py, member_create). The drivers of A10 and VMware NSX ignore or reject weight 0.
-	Weights = Feature{since: always, ovn: never, amphoraOnly: true}
+	Weights = Feature{since: always, ovnSince: never, amphoraOnly: true}
 	// AdditionalVIPs are dropped by the provider ovn before its release 6.0.0 (ovn_octavia_provider/driver.py,
 	// create_vip_port).
-	AdditionalVIPs = Feature{since: 26, ovn: 28}
+	AdditionalVIPs = Feature{since: 26, ovnSince: 28}
 	// SessionPersistence is ignored by the provider ovn before its release 5.0.0 (ovn-octavia-provider, commit 382ddb0).
-	SessionPersistence = Feature{since: always, ovn: 27}
+	SessionPersistence = Feature{since: always, ovnSince: 27}
 	// FullyPopulatedCreate creates a load balancer together with its listeners and pools. Before Yoga the ovn provider
 	// ignores these child resources, and they stay in PENDING_CREATE (https://bugs.launchpad.net/neutron/+bug/1958964).
 	// The amphora provider without a jobboard has the same bug in Xena, 10.0.0 and 11.0.0 (octavia, commit 216cce39).
 	// The API does not report the patch level, so these release series are excluded entirely.
-	FullyPopulatedCreate = Feature{since: always, ovn: 25, amphora: 27}
+	FullyPopulatedCreate = Feature{since: always, ovnSince: 25, amphoraFixedIn: 27}
 	// DualStackCIDRs is support for allowed CIDRs of both IP families on a dual-stack load balancer. Octavia 12.0.0 and
 	// releases before 11.0.2 reject CIDRs of the second family (octavia, commit 60f579b6).
-	DualStackCIDRs = Feature{since: 27, ovn: never}
+	DualStackCIDRs = Feature{since: 27, ovnSince: never}
 	// MonitorsInFullyPopulatedCreate includes health monitors in the request that creates a load balancer. The ovn
 	// provider still ignores them in the first releases of Yoga and Zed
 	// (https://bugs.launchpad.net/neutron/+bug/1997094).
-	MonitorsInFullyPopulatedCreate = Feature{since: always, ovn: 27}
+	MonitorsInFullyPopulatedCreate = Feature{since: always, ovnSince: 27}
 )
 
 // ThirdParty reports whether the provider is known to be neither amphora nor ovn.
@@ -103,9 +103,9 @@ func (c Capabilities) Has(f Feature) bool {
 		return false
 	}
 	if c.Provider == OVN {
-		return f.ovn != never && c.Version.AtLeast(f.ovn)
+		return f.ovnSince != never && c.Version.AtLeast(f.ovnSince)
 	}
-	if IsAmphora(c.Provider) && c.Version.AtLeast(xena) && !c.Version.AtLeast(f.amphora) {
+	if IsAmphora(c.Provider) && c.Version.AtLeast(xena) && !c.Version.AtLeast(f.amphoraFixedIn) {
 		return false
 	}
 	return f.since == always || c.Version.AtLeast(f.since)

@@ -6,11 +6,11 @@
 package address
 
 // Attachment says what an address is attached to, from the point of view of one Service.
-type Place int
+type Attachment int
 
 const (
 	// Unattached means that the address is not in use.
-	Idle Place = iota
+	Unattached Attachment = iota
 	// Attached means that the address is attached to the Service's load balancer.
 	Attached
 	// Vacated means that the address is attached to a load balancer or port that its last Service is leaving.
@@ -21,12 +21,12 @@ const (
 
 // Facts are the inputs from which ActionFor selects the action for an address.
 type Facts struct {
-	Place Place
+	Attachment Attachment
 	// Denied is true if a Service on another load balancer has a better claim, or cloud.conf forbids the address.
 	Denied bool
 	// Chosen is true if the address is selected for the load balancer. NotReady is true if the load balancer is not ready
 	// for the selected address yet.
-	Chosen, Early bool
+	Chosen, NotReady bool
 	// Needed is true if the Service requests the address, or the load balancer has no replacement for it yet.
 	Needed bool
 	// Contested is true if another Service requests the address, or waits to get it back.
@@ -34,9 +34,9 @@ type Facts struct {
 	// Created is true if this cluster created the address for one of the Services on the load balancer.
 	Created bool
 	// Retained is true if the user wants the address to stay in the project.
-	Kept bool
+	Retained bool
 	// CleaningUp is true if the Service no longer needs a load balancer.
-	Leaving bool
+	CleaningUp bool
 }
 
 // Action says what the controller does with an address.
@@ -51,7 +51,7 @@ const (
 	// Hold leaves the address where it is.
 	Hold Action = "hold"
 	// Detach detaches the address, and leaves it in the project.
-	Detach Action = "return"
+	Detach Action = "detach"
 	// Keep detaches the address, and marks it as retained in its description so that no Service releases it.
 	Keep Action = "keep"
 	// Release deletes the address. It is the only action that cannot be undone.
@@ -61,17 +61,17 @@ const (
 // ActionFor returns the action for an address. The cases match the table in docs/developing/design-of-load-balancers.md.
 func ActionFor(f Facts) Action {
 	switch {
-	case f.Place == Elsewhere, f.Denied:
+	case f.Attachment == Elsewhere, f.Denied:
 		return Ignore
-	case f.Chosen && !f.Early:
+	case f.Chosen && !f.NotReady:
 		return Attach
 	case f.Chosen, f.Needed:
 		return Hold
 	case !f.Created:
 		return Detach
-	case f.Contested && f.Place != Attached && !f.Leaving:
+	case f.Contested && f.Attachment != Attached && !f.CleaningUp:
 		return Hold
-	case f.Contested, f.Kept:
+	case f.Contested, f.Retained:
 		return Keep
 	default:
 		return Release
@@ -79,4 +79,4 @@ func ActionFor(f Facts) Action {
 }
 
 // RemovesAddress reports whether the action takes the address away from the load balancer.
-func (f Action) GivesUp() bool { return f == Detach || f == Keep || f == Release }
+func (a Action) RemovesAddress() bool { return a == Detach || a == Keep || a == Release }

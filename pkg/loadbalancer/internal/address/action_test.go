@@ -12,17 +12,17 @@ func TestActionFor_Rows(t *testing.T) {
 		facts address.Facts
 		want  address.Action
 	}{
-		"on a stranger's port":    {address.Facts{Place: address.Elsewhere, Chosen: true, Created: true}, address.Ignore},
+		"on a stranger's port":    {address.Facts{Attachment: address.Elsewhere, Chosen: true, Created: true}, address.Ignore},
 		"held by another group":   {address.Facts{Denied: true, Chosen: true, Created: true}, address.Ignore},
 		"chosen":                  {address.Facts{Chosen: true, Needed: true, Contested: true}, address.Attach},
-		"chosen too early":        {address.Facts{Chosen: true, Early: true, Created: true}, address.Hold},
-		"needed":                  {address.Facts{Place: address.Attached, Needed: true}, address.Hold},
-		"not created here":        {address.Facts{Place: address.Attached, Contested: true, Kept: true}, address.Detach},
-		"contested and idle":      {address.Facts{Created: true, Contested: true, Kept: true}, address.Hold},
-		"contested and replaced":  {address.Facts{Place: address.Attached, Created: true, Contested: true}, address.Keep},
-		"contested, Service gone": {address.Facts{Created: true, Contested: true, Leaving: true}, address.Keep},
-		"kept on request":         {address.Facts{Created: true, Kept: true}, address.Keep},
-		"of no use":               {address.Facts{Place: address.Vacated, Created: true}, address.Release},
+		"chosen too early":        {address.Facts{Chosen: true, NotReady: true, Created: true}, address.Hold},
+		"needed":                  {address.Facts{Attachment: address.Attached, Needed: true}, address.Hold},
+		"not created here":        {address.Facts{Attachment: address.Attached, Contested: true, Retained: true}, address.Detach},
+		"contested and idle":      {address.Facts{Created: true, Contested: true, Retained: true}, address.Hold},
+		"contested and replaced":  {address.Facts{Attachment: address.Attached, Created: true, Contested: true}, address.Keep},
+		"contested, Service gone": {address.Facts{Created: true, Contested: true, CleaningUp: true}, address.Keep},
+		"kept on request":         {address.Facts{Created: true, Retained: true}, address.Keep},
+		"of no use":               {address.Facts{Attachment: address.Vacated, Created: true}, address.Release},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := address.ActionFor(c.facts); got != c.want {

@@ -9,14 +9,14 @@ import (
 
 // Input is the state from which Decide selects actions: the desired and actual state of one Service, the other Services
 // on its load balancer, and the load balancers that are going to be deleted.
-type Group struct {
+type Input struct {
 	Desired *tree.Desired
 	// Actual is the observed state. Its floating IPs must be sorted.
 	Actual *tree.Actual
 	// OtherServices are the names of the other Services on Actual.Balancer.
-	Others []string
+	OtherServices []string
 	// DeletesBalancer is true if Actual.Balancer is being deleted, or is going to be deleted.
-	Ends bool
+	DeletesBalancer bool
 	// Abandoned are the Service's previous load balancers that are going to be deleted.
 	Abandoned []Abandoned
 }
@@ -26,7 +26,7 @@ type Abandoned struct {
 	*tree.Balancer
 	// Owned is true if the load balancer was created for the Service that has moved. HasListener is true if it still has
 	// a listener of that Service.
-	Owned, Listens bool
+	Owned, HasListener bool
 }
 
 // FloatingIPState is an observed floating IP with the action that was selected for it.
@@ -35,9 +35,9 @@ type FloatingIPState struct {
 	Facts
 	Action Action
 	// PreviousBalancer is the abandoned load balancer to which the floating IP is still attached, or nil.
-	From *Abandoned
+	PreviousBalancer *Abandoned
 	// NewDescription is the description to set on the floating IP, or "" to leave it unchanged.
-	Mark string
+	NewDescription string
 }
 
 // Decision has the actions for all floating IPs of a Service.
@@ -60,67 +60,67 @@ func (d Decision) Chosen() *FloatingIPState {
 }
 
 // Decide selects an action for each floating IP in Input.Actual.
-func Decide(g Group) Decision {
-	c := g.choose()
-	d := Decision{Create: c.create, Problem: g.problem(c)}
-	for _, f := range g.floatingIPs() {
-		a := &FloatingIPState{FloatingIP: f, Facts: g.facts(f, c), From: g.abandonedWith(f)}
+func Decide(in Input) Decision {
+	c := in.choose()
+	d := Decision{Create: c.create, Problem: in.problem(c)}
+	for _, f := range in.floatingIPs() {
+		a := &FloatingIPState{FloatingIP: f, Facts: in.facts(f, c), PreviousBalancer: in.abandonedBalancerOf(f)}
 		a.Action = ActionFor(a.Facts)
-		a.Mark = g.mark(a)
+		a.NewDescription = in.newDescription(a)
 		d.Addresses = append(d.Addresses, a)
 	}
 	return d
 }
 
-func (g *Group) facts(f *tree.FloatingIP, c choice) Facts {
-	kept := g.Desired.KeepFloatingIP || g.pins(f)
+func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
+	retained := in.Desired.KeepFloatingIP || in.isPinned(f)
 	// The floating IP must be marked as retained before another Service gets it, even if that Service has the better
 	// claim.
-	bequeathed := g.Desired.Gone && kept && g.createdForService(f)
+	mustMarkRetained := in.Desired.Gone && retained && in.createdForService(f)
 	return Facts{
-		Place:     g.place(f),
-		Denied:    g.claim(f).Denied != "" && !bequeathed,
-		Chosen:    f == c.chosen,
-		Early:     c.early,
-		Needed:    g.needs(f, c),
-		Contested: g.claim(f).Contested || g.replacedByHandover(f),
-		Created:   g.created(f),
-		Kept:      kept || g.claim(f).Pinned || g.replacedByHand(f, c),
-		Leaving:   g.Desired.Gone,
+		Attachment: in.attachment(f),
+		Denied:     in.claim(f).Denied != "" && !mustMarkRetained,
+		Chosen:     f == c.chosen,
+		NotReady:   c.notReady,
+		Needed:     in.isNeeded(f, c),
+		Contested:  in.claim(f).Contested || in.replacedByHandover(f),
+		Created:    in.createdByCluster(f),
+		Retained:   retained || in.claim(f).Pinned || in.replacedManually(f, c),
+		CleaningUp: in.Desired.Gone,
 	}
 }
 
 // isPinned reports whether a floating IP is retained because the Service explicitly requests its address.
-func (g *Group) pins(f *tree.FloatingIP) bool {
-	return f.Address != "" && f.Address == g.Desired.PinnedAddress
+func (in *Input) isPinned(f *tree.FloatingIP) bool {
+	return f.Address != "" && f.Address == in.Desired.PinnedAddress
 }
 
-func (g *Group) floatingIPs() []*tree.FloatingIP { return lists.Pointers(g.Actual.FloatingIPs) }
+func (in *Input) floatingIPs() []*tree.FloatingIP { return lists.Pointers(in.Actual.FloatingIPs) }
 
-func (g *Group) claim(f *tree.FloatingIP) tree.Claim { return g.Actual.Claims.To[f.Address] }
+func (in *Input) claim(f *tree.FloatingIP) tree.Claim { return in.Actual.Claims.To[f.Address] }
 
 // balancer returns the Service's load balancer, or nil if there is none or it is going to be deleted.
-func (g *Group) balancer() *tree.Balancer {
-	if g.Ends {
+func (in *Input) balancer() *tree.Balancer {
+	if in.DeletesBalancer {
 		return nil
 	}
-	return g.Actual.Balancer
+	return in.Actual.Balancer
 }
 
 // ownsBalancer reports whether the Service owns its load balancer, or is going to create its own.
-func (g *Group) owns() bool { return g.Actual.Owned || g.balancer() == nil }
+func (in *Input) ownsBalancer() bool { return in.Actual.Owned || in.balancer() == nil }
 
 // isSoleUser reports whether the Service owns the load balancer and shares it with no other Service. Only then may it
 // detach a floating IP.
-func (g *Group) alone() bool { return g.owns() && len(g.Others) == 0 }
+func (in *Input) isSoleUser() bool { return in.ownsBalancer() && len(in.OtherServices) == 0 }
 
-func (g *Group) place(f *tree.FloatingIP) Place {
+func (in *Input) attachment(f *tree.FloatingIP) Attachment {
 	switch {
-	case f.PortID == "", g.claim(f).Stranded:
-		return Idle
-	case g.atVIP(f):
+	case f.PortID == "", in.claim(f).Stranded:
+		return Unattached
+	case in.attachedToVIP(f):
 		return Attached
-	case g.vacates(f):
+	case in.isVacated(f):
 		return Vacated
 	default:
 		return Elsewhere
@@ -129,37 +129,37 @@ func (g *Group) place(f *tree.FloatingIP) Place {
 
 // attachedToVIP reports whether a floating IP is attached to the Service's load balancer, or to the port on which that
 // load balancer is going to be created.
-func (g *Group) atVIP(f *tree.FloatingIP) bool {
+func (in *Input) attachedToVIP(f *tree.FloatingIP) bool {
 	switch {
-	case g.Desired.Gone:
+	case in.Desired.Gone:
 		return false
-	case g.balancer() != nil:
-		return g.balancer().Behind(*f)
+	case in.balancer() != nil:
+		return in.balancer().Behind(*f)
 	default:
-		return g.onUsersPort(f)
+		return in.onRequestedPort(f)
 	}
 }
 
 // isVacated reports whether a floating IP is attached to a load balancer or port that its last Service is leaving.
-func (g *Group) vacates(f *tree.FloatingIP) bool {
-	if onPortOf(g.Actual.Balancer, f) {
-		lastOnHandMade := g.Desired.Gone && len(g.Others) == 0 && g.createdForService(f)
-		return g.Ends || lastOnHandMade
+func (in *Input) isVacated(f *tree.FloatingIP) bool {
+	if onPortOf(in.Actual.Balancer, f) {
+		lastOnUserBalancer := in.Desired.Gone && len(in.OtherServices) == 0 && in.createdForService(f)
+		return in.DeletesBalancer || lastOnUserBalancer
 	}
-	leavesPort := g.Desired.Gone && g.onUsersPort(f)
-	return leavesPort || g.abandonedWith(f) != nil
+	leavesPort := in.Desired.Gone && in.onRequestedPort(f)
+	return leavesPort || in.abandonedBalancerOf(f) != nil
 }
 
 // onRequestedPort reports whether a floating IP is attached to the VIP port that the Service specifies, and no other
 // Service uses it there.
-func (g *Group) onUsersPort(f *tree.FloatingIP) bool {
-	onFormer := slices.ContainsFunc(g.Actual.Former, func(b tree.Balancer) bool { return onPortOf(&b, f) })
-	servesOthers := onFormer && g.abandonedWith(f) == nil
-	return f.PortID != "" && f.PortID == g.Desired.Balancer.VIP.PortID && !servesOthers
+func (in *Input) onRequestedPort(f *tree.FloatingIP) bool {
+	onPrevious := slices.ContainsFunc(in.Actual.Former, func(b tree.Balancer) bool { return onPortOf(&b, f) })
+	servesOthers := onPrevious && in.abandonedBalancerOf(f) == nil
+	return f.PortID != "" && f.PortID == in.Desired.Balancer.VIP.PortID && !servesOthers
 }
 
-func (g *Group) abandonedWith(f *tree.FloatingIP) *Abandoned {
-	return lists.First(g.Abandoned, func(b Abandoned) bool { return onPortOf(b.Balancer, f) })
+func (in *Input) abandonedBalancerOf(f *tree.FloatingIP) *Abandoned {
+	return lists.First(in.Abandoned, func(b Abandoned) bool { return onPortOf(b.Balancer, f) })
 }
 
 func onPortOf(b *tree.Balancer, f *tree.FloatingIP) bool {
@@ -168,37 +168,37 @@ func onPortOf(b *tree.Balancer, f *tree.FloatingIP) bool {
 
 // isNeeded reports whether a floating IP has to stay where it is even if it is not selected, because the Service requests
 // it, other Services use it, or it has no replacement yet.
-func (g *Group) needs(f *tree.FloatingIP, c choice) bool {
-	attached := g.place(f) == Attached
+func (in *Input) isNeeded(f *tree.FloatingIP, c choice) bool {
+	attached := in.attachment(f) == Attached
 	switch {
-	case f.Address != "" && f.Address == g.Desired.ReservedAddress:
+	case f.Address != "" && f.Address == in.Desired.ReservedAddress:
 		return true
-	case g.Desired.FloatingIP == nil, g.Desired.Gone:
-		return attached && !g.alone()
-	case f == c.asked:
+	case in.Desired.FloatingIP == nil, in.Desired.Gone:
+		return attached && !in.isSoleUser()
+	case f == c.requested:
 		return true
 	case attached:
 		// Neutron allows one floating IP per external network on a VIP. An additional one that the user attached stays.
-		ours := f == c.current || g.describesService(f) || f.Address == g.Desired.KnownAddress
-		return !c.asAsked || !ours
+		ours := f == c.current || in.belongsToService(f) || f.Address == in.Desired.KnownAddress
+		return !c.replacesOthers || !ours
 	default:
-		mayReturn := g.owns() || g.place(f) == Idle
-		return g.known(f) && mayReturn && !c.serves()
+		mayReattach := in.ownsBalancer() || in.attachment(f) == Unattached
+		return in.isPublished(f) && mayReattach && !c.providesFloatingIP()
 	}
 }
 
 // replacedManually reports whether f is still in the Service's status although somebody has attached another floating IP
 // in its place. If the other floating IP was created for the Service, it is a duplicate and not a manual replacement.
-func (g *Group) replacedByHand(f *tree.FloatingIP, c choice) bool {
-	if c.current == nil || g.Desired.FloatingIP == nil || g.Desired.FloatingIP.Address != "" {
+func (in *Input) replacedManually(f *tree.FloatingIP, c choice) bool {
+	if c.current == nil || in.Desired.FloatingIP == nil || in.Desired.FloatingIP.Address != "" {
 		return false
 	}
-	return g.place(f) == Idle && g.known(f) && !g.createdForService(c.current)
+	return in.attachment(f) == Unattached && in.isPublished(f) && !in.createdForService(c.current)
 }
 
 // replacedByHandover reports whether f is obsolete because another cluster is handing over a load balancer to which f is
 // not attached. The handover has marked f as retained, but the cached list may not show that yet.
-func (g *Group) replacedByHandover(f *tree.FloatingIP) bool {
-	b := g.Actual.Balancer
-	return b != nil && g.Desired.Cluster.Awaits(b.Tags) && !b.Behind(*f)
+func (in *Input) replacedByHandover(f *tree.FloatingIP) bool {
+	b := in.Actual.Balancer
+	return b != nil && in.Desired.Cluster.Awaits(b.Tags) && !b.Behind(*f)
 }

@@ -19,8 +19,8 @@ var (
 )
 
 // served is web alone on its load balancer, known by the floating IP first, which was created for it.
-func served() *address.Group {
-	return &address.Group{
+func served() *address.Input {
+	return &address.Input{
 		Desired: &tree.Desired{Cluster: blue, Service: web, KnownAddress: first, FloatingIP: &tree.DesiredFloatingIP{NetworkID: "public"}},
 		Actual: &tree.Actual{
 			Balancer:    &tree.Balancer{ID: "lb", Name: blue.BalancerName(web), Provisioning: tree.Active, VIP: tree.VIP{PortID: "vip"}},
@@ -31,44 +31,44 @@ func served() *address.Group {
 	}
 }
 
-type changes []func(*address.Group)
+type changes []func(*address.Input)
 
-func idle(g *address.Group)      { g.Actual.FloatingIPs[0].PortID = "" }
-func unknown(g *address.Group)   { g.Desired.KnownAddress = "" }
-func internal(g *address.Group)  { g.Desired.FloatingIP = nil }
-func gone(g *address.Group)      { internal(g); g.Desired.Gone = true }
-func ends(g *address.Group)      { g.Ends = true }
-func keeps(g *address.Group)     { g.Desired.KeepFloatingIP = true }
-func shared(g *address.Group)    { g.Others = []string{"api"} }
-func guest(g *address.Group)     { g.Actual.Owned = false }
-func asks(g *address.Group)      { g.Desired.FloatingIP.Address = second }
-func boots(g *address.Group)     { g.Actual.Balancer.Provisioning = tree.PendingCreate }
-func ofAPI(g *address.Group)     { g.Actual.FloatingIPs[0].Description = blue.FloatingIPDescription(api) }
-func contested(g *address.Group) { g.Actual.Claims.To[first] = tree.Claim{Contested: true} }
+func idle(g *address.Input)      { g.Actual.FloatingIPs[0].PortID = "" }
+func unknown(g *address.Input)   { g.Desired.KnownAddress = "" }
+func internal(g *address.Input)  { g.Desired.FloatingIP = nil }
+func gone(g *address.Input)      { internal(g); g.Desired.Gone = true }
+func ends(g *address.Input)      { g.DeletesBalancer = true }
+func keeps(g *address.Input)     { g.Desired.KeepFloatingIP = true }
+func shared(g *address.Input)    { g.OtherServices = []string{"api"} }
+func guest(g *address.Input)     { g.Actual.Owned = false }
+func asks(g *address.Input)      { g.Desired.FloatingIP.Address = second }
+func boots(g *address.Input)     { g.Actual.Balancer.Provisioning = tree.PendingCreate }
+func ofAPI(g *address.Input)     { g.Actual.FloatingIPs[0].Description = blue.FloatingIPDescription(api) }
+func contested(g *address.Input) { g.Actual.Claims.To[first] = tree.Claim{Contested: true} }
 
-func claim(ip string, c tree.Claim) func(*address.Group) {
-	return func(g *address.Group) { g.Actual.Claims.To[ip] = c }
+func claim(ip string, c tree.Claim) func(*address.Input) {
+	return func(g *address.Input) { g.Actual.Claims.To[ip] = c }
 }
 
 // secondOn adds a floating IP of the user.
-func secondOn(port string) func(*address.Group) {
-	return func(g *address.Group) {
+func secondOn(port string) func(*address.Input) {
+	return func(g *address.Input) {
 		g.Actual.FloatingIPs = append(g.Actual.FloatingIPs, tree.FloatingIP{ID: "second", Address: second, PortID: port})
 	}
 }
 
 // unmarked describes the floating IP as openstack-cloud-controller-manager does.
-func unmarked(cluster string) func(*address.Group) {
-	return func(g *address.Group) {
+func unmarked(cluster string) func(*address.Input) {
+	return func(g *address.Input) {
 		g.Actual.FloatingIPs[0].Description = owner.FloatingIPPrefix + "shop/web from cluster " + cluster
 	}
 }
 
 // moving puts the floating IP on a load balancer that the Service abandons.
-func moving(g *address.Group) {
+func moving(g *address.Input) {
 	g.Actual.FloatingIPs[0].PortID = "old-vip"
 	g.Actual.Former = []tree.Balancer{{ID: "old", Provisioning: tree.Active, VIP: tree.VIP{PortID: "old-vip"}}}
-	g.Abandoned = []address.Abandoned{{Balancer: &g.Actual.Former[0], Listens: true}}
+	g.Abandoned = []address.Abandoned{{Balancer: &g.Actual.Former[0], HasListener: true}}
 }
 
 // row has the fates in the order of the floating IPs, and a part of the problem; "" for none.
@@ -88,7 +88,7 @@ func check(t *testing.T, rows map[string]row) {
 		d := address.Decide(*g)
 		var words []string
 		for _, a := range d.Addresses {
-			words = append(words, string(a.Action)+marks[a.Mark])
+			words = append(words, string(a.Action)+marks[a.NewDescription])
 		}
 		if d.Create {
 			words = append(words, "create")
@@ -104,15 +104,15 @@ func check(t *testing.T, rows map[string]row) {
 
 func TestDecide_Choice(t *testing.T) {
 	denied := claim(second, tree.Claim{Denied: "it belongs to api"})
-	in := func(cidr string) func(*address.Group) {
-		return func(g *address.Group) { g.Desired.FloatingIP.CIDRs = []string{cidr} }
+	in := func(cidr string) func(*address.Input) {
+		return func(g *address.Input) { g.Desired.FloatingIP.CIDRs = []string{cidr} }
 	}
-	kept := func(g *address.Group) { g.Actual.FloatingIPs[0].Description = blue.KeptFloatingIPDescription(web) }
-	unreachable := func(g *address.Group) {
+	kept := func(g *address.Input) { g.Actual.FloatingIPs[0].Description = blue.KeptFloatingIPDescription(web) }
+	unreachable := func(g *address.Input) {
 		g.Actual.FloatingIPs[1].NetworkID = "far"
 		g.Desired.FloatingIP.Unreachable = []string{"far"}
 	}
-	blocked := func(g *address.Group) { g.Desired.FloatingIP.BlockedReason = "no such subnet" }
+	blocked := func(g *address.Input) { g.Desired.FloatingIP.BlockedReason = "no such subnet" }
 	check(t, map[string]row{
 		"at rest":                    {nil, "attach", ""},
 		"detached by hand":           {changes{idle}, "attach", ""},
@@ -120,28 +120,28 @@ func TestDecide_Choice(t *testing.T) {
 		"a further one by hand":      {changes{secondOn("vip")}, "attach hold", ""},
 		"asks for an idle one":       {changes{asks, secondOn("")}, "release attach", ""},
 		"asks for a new one":         {changes{asks}, "release create", ""},
-		"asks, the old one unmarked": {changes{asks, secondOn(""), unmarked("blue")}, "return attach", ""},
+		"asks, the old one unmarked": {changes{asks, secondOn(""), unmarked("blue")}, "detach attach", ""},
 		"asks for one in use":        {changes{asks, secondOn("server")}, "attach ignore", "in use on port server"},
 		"loses it after the detach":  {changes{asks, secondOn(""), denied, idle}, "attach ignore", "belongs to api"},
 		"asks for an unreachable":    {changes{asks, secondOn(""), idle, unreachable}, "attach hold", ""},
 		"asks, and shares":           {changes{asks, secondOn(""), shared}, "attach hold", "serves other Services"},
 		"kept, in the subnet":        {changes{idle, unknown, kept, in("192.0.2.0/24")}, "attach", ""},
-		"kept, in another subnet":    {changes{idle, unknown, kept, in("172.20.0.0/24")}, "return create", ""},
-		"kept, no subnet matches":    {changes{idle, unknown, kept, blocked}, "return", "no such subnet"},
+		"kept, in another subnet":    {changes{idle, unknown, kept, in("172.20.0.0/24")}, "detach create", ""},
+		"kept, no subnet matches":    {changes{idle, unknown, kept, blocked}, "detach", "no such subnet"},
 		"shown, in another subnet":   {changes{idle, in("172.20.0.0/24")}, "attach", ""},
 		"recreated":                  {changes{ends, unknown, unmarked("blue")}, "attach+own", ""},
-		"stranded":                   {changes{func(g *address.Group) { g.Actual.FloatingIPs[0].PortID = "old" }, claim(first, tree.Claim{Stranded: true})}, "attach", ""},
+		"stranded":                   {changes{func(g *address.Input) { g.Actual.FloatingIPs[0].PortID = "old" }, claim(first, tree.Claim{Stranded: true})}, "attach", ""},
 	})
 }
 
 func TestDecide_Sharing(t *testing.T) {
-	leads := func(g *address.Group) { g.Actual.Claims.Leads = true }
+	leads := func(g *address.Input) { g.Actual.Claims.Leads = true }
 	check(t, map[string]row{
 		"a guest waits":         {changes{guest, idle}, "hold", ""},
 		"a guest asks":          {changes{guest, idle, asks}, "hold", "does not own"},
 		"a guest leads":         {changes{guest, idle, leads, ofAPI, claim(first, tree.Claim{Title: tree.Holder})}, "attach", ""},
 		"a guest inherits":      {changes{guest, ofAPI, claim(first, tree.Claim{Title: tree.Heir})}, "attach+own", ""},
-		"a listener is private": {changes{idle, func(g *address.Group) { g.Actual.Claims.Private = "api is internal" }}, "hold", "api is internal"},
+		"a listener is private": {changes{idle, func(g *address.Input) { g.Actual.Claims.Private = "api is internal" }}, "hold", "api is internal"},
 		"internal, with guests": {changes{internal, shared}, "hold", "stays attached"},
 		"gone, with guests":     {changes{gone, shared}, "ignore", ""},
 		"becomes a guest":       {changes{moving, guest}, "release", ""},
@@ -150,18 +150,18 @@ func TestDecide_Sharing(t *testing.T) {
 
 func TestDecide_LeavesOnlyForWorkingBalancer(t *testing.T) {
 	check(t, map[string]row{
-		"the next is missing":  {changes{moving, func(g *address.Group) { g.Actual.Balancer = nil }}, "hold", ""},
+		"the next is missing":  {changes{moving, func(g *address.Input) { g.Actual.Balancer = nil }}, "hold", ""},
 		"the next boots":       {changes{moving, boots}, "hold", "stays on load balancer old"},
-		"the next has failed":  {changes{moving, func(g *address.Group) { g.Actual.Balancer.Provisioning = tree.Failed }}, "hold", "stays on load balancer old"},
+		"the next has failed":  {changes{moving, func(g *address.Input) { g.Actual.Balancer.Provisioning = tree.Failed }}, "hold", "stays on load balancer old"},
 		"the next works":       {changes{moving}, "attach", ""},
-		"the old one is dead":  {changes{moving, boots, func(g *address.Group) { g.Actual.Former[0].Provisioning = tree.Failed }}, "attach", ""},
+		"the old one is dead":  {changes{moving, boots, func(g *address.Input) { g.Actual.Former[0].Provisioning = tree.Failed }}, "attach", ""},
 		"it leads nowhere yet": {changes{idle, boots}, "attach", ""},
 	})
 }
 
 func TestDecide_Release(t *testing.T) {
-	renamed := func(g *address.Group) { g.Actual.Balancer.Name = "kube_service_red_shop_web" }
-	arrives := func(g *address.Group) { g.Actual.Balancer.Tags = []string{blue.Arrival().Tag()} }
+	renamed := func(g *address.Input) { g.Actual.Balancer.Name = "kube_service_red_shop_web" }
+	arrives := func(g *address.Input) { g.Actual.Balancer.Tags = []string{blue.Arrival().Tag()} }
 	check(t, map[string]row{
 		"internal":                {changes{internal}, "release", ""},
 		"internal, contested":     {changes{internal, contested}, "keep+kept", ""},
@@ -173,7 +173,7 @@ func TestDecide_Release(t *testing.T) {
 		"gone, keeps the owner's": {changes{gone, ends, keeps, ofAPI}, "keep+kept", ""},
 		"gone, keeps a taken one": {changes{gone, idle, keeps, claim(first, tree.Claim{Denied: "api asks"})}, "keep+kept", ""},
 		"gone, adopted":           {changes{gone, ends, unmarked("blue")}, "release+own", ""},
-		"gone, another cluster's": {changes{gone, ends, unmarked("red")}, "return", ""},
+		"gone, another cluster's": {changes{gone, ends, unmarked("red")}, "detach", ""},
 		"gone, cluster renamed":   {changes{gone, ends, unmarked("red"), renamed}, "release+own", ""},
 	})
 }

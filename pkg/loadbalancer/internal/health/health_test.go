@@ -73,27 +73,27 @@ func TestTracker_FailedWrites(t *testing.T) {
 				t.Errorf("%s: got %+v", when, got)
 			}
 		}
-		tracker.Waited("lb", 10*time.Minute)
+		tracker.RecordPending("lb", 10*time.Minute)
 		want("after a slow success", good, false, false)
-		tracker.Waited("lb", 3*time.Second)
+		tracker.RecordPending("lb", 3*time.Second)
 		want("after a quick failure", failed, false, false)
-		tracker.Waited("lb", 10*time.Minute)
+		tracker.RecordPending("lb", 10*time.Minute)
 		want("after a slow failure", failed, true, true)
 		time.Sleep(20 * time.Minute)
 		want("during the retry", balancer(tree.PendingUpdate, tree.PendingUpdate), true, false)
-		tracker.Probed("lb", false)
+		tracker.RecordProbe("lb", false)
 		want("after a probe has worked", failed, false, false)
-		tracker.Probed("lb", true)
+		tracker.RecordProbe("lb", true)
 		want("when all parts are ACTIVE", good, false, false)
 
 		time.Sleep(probePause)
-		tracker.Resume(failed)
+		tracker.ResumeReplacement(failed)
 		want("with a replacement of this process", failed, false, false)
-		tracker.Waited("lb", 3*time.Minute)
+		tracker.RecordPending("lb", 3*time.Minute)
 		want("while a retry hangs", balancer(tree.PendingUpdate, tree.PendingUpdate), true, false)
 
 		var restarted Tracker
-		if restarted.Resume(failed); !restarted.Observe(failed).Unresponsive {
+		if restarted.ResumeReplacement(failed); !restarted.Observe(failed).Unresponsive {
 			t.Error("a restart interrupts the replacement")
 		}
 	})
@@ -103,13 +103,13 @@ func TestTracker_Failovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tracker Tracker
 		b := balancer(tree.Failed, tree.Active)
-		if tracker.FailedOver(b, false); tracker.Observe(b).CanFailOver {
+		if tracker.RecordFailover(b, false); tracker.Observe(b).CanFailOver {
 			t.Error("a second failover is allowed at once")
 		}
 		if time.Sleep(failoverPeriod); !tracker.Observe(b).CanFailOver {
 			t.Error("no second failover is allowed")
 		}
-		tracker.FailedOver(b, true)
+		tracker.RecordFailover(b, true)
 		if tracker.Retain(nil); len(tracker.entries) > 0 || tracker.Observe(b).CanFailOver {
 			t.Error("want the load balancer forgotten, and the denial remembered")
 		}

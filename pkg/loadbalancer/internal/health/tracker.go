@@ -46,28 +46,28 @@ type Status struct {
 // Tracker tracks the health of all load balancers. The zero value is ready to use, and safe for concurrent use.
 type Tracker struct {
 	mu      sync.Mutex
-	entries map[string]*entry
+	entries map[string]*balancerState
 	// failoverDenied are the providers whose load balancers the credentials may not fail over.
 	failoverDenied []string
 }
 
-type entry struct {
-	inError, partsFailed, unresponsive bool
-	inEffect                           *tree.Balancer
-	traffic                            trafficWatch
+type balancerState struct {
+	inError, childResourcesFailed, unresponsive bool
+	inEffect                                    *tree.Balancer
+	traffic                                     trafficWatch
 	// The load balancer is known to have been PENDING from lockedFrom to lockedUntil; both are zero if it is not.
-	lockedFrom, lockedUntil time.Time
-	pausedUntil, failedOver time.Time
+	lockedFrom, lockedUntil   time.Time
+	pausedUntil, lastFailover time.Time
 }
 
-func (t *Tracker) update(id string, change func(*entry)) {
+func (t *Tracker) update(id string, change func(*balancerState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.entries == nil {
-		t.entries = map[string]*entry{}
+		t.entries = map[string]*balancerState{}
 	}
 	if t.entries[id] == nil {
-		t.entries[id] = &entry{}
+		t.entries[id] = &balancerState{}
 	}
 	change(t.entries[id])
 }
@@ -77,12 +77,12 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	if b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete {
 		return Status{InEffect: b}
 	}
-	t.update(b.ID, func(e *entry) {
+	t.update(b.ID, func(e *balancerState) {
 		e.observe(b)
 		s = Status{
 			Broken: e.inError || e.unresponsive, Unresponsive: e.unresponsive, InEffect: e.inEffect,
 			Paused:      e.unresponsive && time.Now().Before(e.pausedUntil),
-			CanFailOver: !slices.Contains(t.failoverDenied, b.Provider) && time.Since(e.failedOver) >= failoverPeriod,
+			CanFailOver: !slices.Contains(t.failoverDenied, b.Provider) && time.Since(e.lastFailover) >= failoverPeriod,
 		}
 	})
 	if s.InEffect == nil {
@@ -91,19 +91,19 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	return s
 }
 
-func (e *entry) observe(b *tree.Balancer) {
+func (e *balancerState) observe(b *tree.Balancer) {
 	if b.Provisioning.Pending() {
-		e.noteLocked(time.Now())
-		retryHangs := e.partsFailed && e.lockedUntil.Sub(e.lockedFrom) >= 2*SlowWrite
+		e.markPending(time.Now())
+		retryHangs := e.childResourcesFailed && e.lockedUntil.Sub(e.lockedFrom) >= 2*SlowWrite
 		e.unresponsive = e.unresponsive || retryHangs
 		return
 	}
 	locked := e.lockedUntil.Sub(e.lockedFrom)
 	e.lockedFrom, e.lockedUntil = time.Time{}, time.Time{}
 	e.inError = b.Provisioning == tree.Failed
-	e.partsFailed = !e.inError && b.Provider != tree.OVN && b.HasFailedParts()
+	e.childResourcesFailed = !e.inError && b.Provider != tree.OVN && b.HasFailedParts()
 	switch {
-	case !e.partsFailed:
+	case !e.childResourcesFailed:
 		e.unresponsive = false
 	case locked >= SlowWrite:
 		e.unresponsive = true
@@ -114,7 +114,7 @@ func (e *entry) observe(b *tree.Balancer) {
 	}
 }
 
-func (e *entry) noteLocked(since time.Time) {
+func (e *balancerState) markPending(since time.Time) {
 	if e.lockedFrom.IsZero() {
 		e.lockedFrom = since
 	}
@@ -122,19 +122,19 @@ func (e *entry) noteLocked(since time.Time) {
 }
 
 // RecordPending records that a write has kept the load balancer in a PENDING state for the past duration d.
-func (t *Tracker) Waited(id string, d time.Duration) {
-	t.update(id, func(e *entry) { e.noteLocked(time.Now().Add(-d)) })
+func (t *Tracker) RecordPending(id string, d time.Duration) {
+	t.update(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
 }
 
 // ResumeReplacement is called for a load balancer that already has a replacement. If the replacement began before a
 // restart, child resources in ERROR are enough to mark the load balancer as unresponsive, without another test write.
-func (t *Tracker) Resume(b *tree.Balancer) {
-	t.update(b.ID, func(e *entry) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
+func (t *Tracker) ResumeReplacement(b *tree.Balancer) {
+	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }
 
 // RecordProbe records the result of a probe, which is a no-op update that tests whether the amphora responds.
-func (t *Tracker) Probed(id string, failed bool) {
-	t.update(id, func(e *entry) {
+func (t *Tracker) RecordProbe(id string, failed bool) {
+	t.update(id, func(e *balancerState) {
 		if e.unresponsive = failed; failed && time.Now().After(e.pausedUntil) {
 			e.pausedUntil = time.Now().Add(probePause)
 		}
@@ -142,9 +142,9 @@ func (t *Tracker) Probed(id string, failed bool) {
 }
 
 // RecordFailover records that a failover was requested, and whether the cloud denied it.
-func (t *Tracker) FailedOver(b *tree.Balancer, denied bool) {
-	t.update(b.ID, func(e *entry) {
-		e.failedOver = time.Now()
+func (t *Tracker) RecordFailover(b *tree.Balancer, denied bool) {
+	t.update(b.ID, func(e *balancerState) {
+		e.lastFailover = time.Now()
 		if denied && !slices.Contains(t.failoverDenied, b.Provider) {
 			t.failoverDenied = append(t.failoverDenied, b.Provider)
 		}
@@ -159,5 +159,5 @@ func (t *Tracker) Retain(existing []*tree.Balancer) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.entries, func(id string, _ *entry) bool { return !ids.Has(id) })
+	maps.DeleteFunc(t.entries, func(id string, _ *balancerState) bool { return !ids.Has(id) })
 }

@@ -24,8 +24,8 @@ const (
 
 // trafficWatch tracks the statistics of one load balancer over time. The zero value is ready to use.
 type trafficWatch struct {
-	shown repair.Traffic
-	asked time.Time
+	result   repair.Traffic
+	lastRead time.Time
 	// last are the latest statistics. quietSince is when they last showed traffic, or were first read.
 	last       tree.Statistics
 	quietSince time.Time
@@ -33,59 +33,59 @@ type trafficWatch struct {
 	failingSince time.Time
 }
 
-func (w *trafficWatch) note(now tree.Statistics) {
+func (w *trafficWatch) recordStatistics(stats tree.Statistics) {
 	switch quiet := time.Since(w.quietSince); {
 	case w.quietSince.IsZero():
-		w.shown, w.quietSince = repair.Unknown, time.Now()
-	case now.ShowTraffic(w.last):
-		w.shown, w.quietSince = repair.Flowing, time.Now()
+		w.result, w.quietSince = repair.Unknown, time.Now()
+	case stats.ShowTraffic(w.last):
+		w.result, w.quietSince = repair.Flowing, time.Now()
 	case quiet >= GracePeriod:
-		w.shown = repair.Silent
-	case quiet >= statisticsPeriod && w.shown != repair.Flowing:
-		w.shown = repair.Quiet
+		w.result = repair.Silent
+	case quiet >= statisticsPeriod && w.result != repair.Flowing:
+		w.result = repair.Quiet
 	}
-	w.last, w.failingSince = now, time.Time{}
+	w.last, w.failingSince = stats, time.Time{}
 }
 
 // recordReadFailure records that the statistics could not be read. A Silent load balancer becomes Unreadable at once,
 // because clients may have returned since the last read.
-func (w *trafficWatch) noteFailure() {
+func (w *trafficWatch) recordReadFailure() {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
 	}
 	limit := GracePeriod
-	if w.shown == repair.Flowing {
+	if w.result == repair.Flowing {
 		limit = busyGracePeriod
 	}
-	if w.shown == repair.Silent || time.Since(w.failingSince) >= limit {
-		w.shown = repair.Unreadable
+	if w.result == repair.Silent || time.Since(w.failingSince) >= limit {
+		w.result = repair.Unreadable
 	}
 }
 
 // Traffic returns whether the load balancer has traffic according to its statistics. It calls read at most once per
 // statisticsPeriod, unless fresh is true.
 func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statistics, error)) repair.Traffic {
-	var shown repair.Traffic
-	t.update(b.ID, func(e *entry) {
-		shown = e.traffic.shown
-		if fresh = fresh || time.Since(e.traffic.asked) >= statisticsPeriod; fresh {
-			e.traffic.asked = time.Now()
+	var result repair.Traffic
+	t.update(b.ID, func(e *balancerState) {
+		result = e.traffic.result
+		if fresh = fresh || time.Since(e.traffic.lastRead) >= statisticsPeriod; fresh {
+			e.traffic.lastRead = time.Now()
 		}
 	})
 	if fresh {
-		now, err := read()
-		t.update(b.ID, func(e *entry) {
+		stats, err := read()
+		t.update(b.ID, func(e *balancerState) {
 			if err != nil {
-				e.traffic.noteFailure()
+				e.traffic.recordReadFailure()
 			} else {
-				e.traffic.note(now)
+				e.traffic.recordStatistics(stats)
 			}
-			shown = e.traffic.shown
+			result = e.traffic.result
 		})
 	}
 	// Other providers, such as ovn, may report zeros for a busy load balancer.
-	if shown != repair.Flowing && !tree.IsAmphora(b.Provider) {
+	if result != repair.Flowing && !tree.IsAmphora(b.Provider) {
 		return repair.NotReported
 	}
-	return shown
+	return result
 }

@@ -40,7 +40,7 @@ const (
 	// Absent means that there is no replacement.
 	Absent Progress = iota
 	// Preparing means that the replacement exists, but does not serve all ports yet.
-	Building
+	Preparing
 	// Ready means that the replacement is ACTIVE and has the ports of all Services.
 	Ready
 )
@@ -54,38 +54,38 @@ type Evidence struct {
 	// Offline is true if the operating status says that the load balancer serves no traffic. That status may be stale.
 	Offline bool
 	// OnlyStaleMembers is true if none of the nodes and pods that the load balancer forwards to exists any longer.
-	NoMembers bool
+	OnlyStaleMembers bool
 	// AddressMovable is true if the Services publish only a floating IP, which can be moved to a replacement.
-	Movable bool
+	AddressMovable bool
 	// Unsafe is true if a replacement would lose configuration, allow additional clients, or not work for a Service.
 	Unsafe bool
 	// Requested is true if the user has requested a replacement.
 	Requested bool
 	// HasTemporaryVIP is true if an earlier replacement changed the private address, and it has not been restored yet.
-	Displaced bool
+	HasTemporaryVIP bool
 	// AutoReplaceDisabled is true if cloud.conf turns automatic replacement off.
-	Disabled bool
+	AutoReplaceDisabled bool
 	// CanFailOver is true if the cloud has not denied a failover, and none was tried recently.
 	CanFailOver bool
 	// NewAmphoraeUntested is true if creating a load balancer could show whether new amphorae reach the members, and this
 	// has not been tested recently. The test precedes a failover, because a failover cannot be undone.
-	Untested    bool
-	Replacement Progress
+	NewAmphoraeUntested bool
+	Replacement         Progress
 }
 
 // ServesNobody reports whether the load balancer has never started, or shows no sign of serving a client.
 func (e Evidence) ServesNobody() bool {
-	return e.State == NeverStarted || e.Traffic == Silent || e.NoMembers
+	return e.State == NeverStarted || e.Traffic == Silent || e.OnlyStaleMembers
 }
 
 // WorksAsDesired reports whether the load balancer is healthy, or at least has traffic and an up-to-date configuration.
-func (e Evidence) ServesAsAsked() bool {
+func (e Evidence) WorksAsDesired() bool {
 	return e.State == Healthy || e.Traffic == Flowing && !e.Outdated
 }
 
 // MayBeDown reports whether the load balancer is not healthy, and nothing shows that clients get through it.
 func (e Evidence) MayBeDown() bool {
-	return e.State != Healthy && (e.Traffic != Flowing || e.NoMembers)
+	return e.State != Healthy && (e.Traffic != Flowing || e.OnlyStaleMembers)
 }
 
 // Action is the next operation to perform on a load balancer.
@@ -97,9 +97,9 @@ const (
 	// FailOver makes Octavia replace the load balancer's amphorae.
 	FailOver
 	// PrepareReplacement creates or finishes configuring a second load balancer. It does not affect clients.
-	Build
+	PrepareReplacement
 	// MoveFloatingIP attaches the floating IP to the replacement. The old load balancer is deleted afterwards.
-	Move
+	MoveFloatingIP
 	// Recreate deletes the load balancer, and creates another at its addresses.
 	Recreate
 )
@@ -129,70 +129,70 @@ const (
 )
 
 // Decision is an action together with its reason. The zero value keeps the load balancer.
-type Verdict struct {
+type Decision struct {
 	Action Action
 	Reason Reason
 }
 
 // Decide chooses whether to keep, fail over or replace the load balancer that e describes.
-func Decide(e Evidence) Verdict {
-	why, wanted := e.cause()
-	automatic := e.State == Broken && why != UserRequest
+func Decide(e Evidence) Decision {
+	reason, wanted := e.needsReplacement()
+	automatic := e.State == Broken && reason != UserRequest
 	// A failover keeps all child resources and addresses, so it need not wait until traffic has been absent for the whole
 	// grace period.
 	worthFailover := automatic && (wanted || e.Traffic == Quiet)
 	failsOver := worthFailover && e.CanFailOver
-	downtimeAllowed := why == UserRequest || why == NoMembersLeft || why == NoTraffic
+	downtimeAllowed := reason == UserRequest || reason == NoMembersLeft || reason == NoTraffic
 	switch {
-	case automatic && e.Disabled && why != HasTraffic:
-		return Verdict{Keep, TurnedOff}
+	case automatic && e.AutoReplaceDisabled && reason != HasTraffic:
+		return Decision{Keep, TurnedOff}
 	case failsOver && e.awaitsTest():
-		return Verdict{Build, reasonToTest(why, wanted)}
+		return Decision{PrepareReplacement, reasonToTest(reason, wanted)}
 	case failsOver && e.Replacement == Absent:
-		return Verdict{FailOver, MayBeDown}
+		return Decision{FailOver, MayBeDown}
 	case !wanted:
-		return Verdict{Keep, why}
+		return Decision{Keep, reason}
 	case e.Unsafe:
-		return Verdict{Keep, ReplacementUnsafe}
+		return Decision{Keep, ReplacementUnsafe}
 	case e.State == NeverStarted:
-		return Verdict{Recreate, why}
-	case !e.Movable && !downtimeAllowed:
-		return Verdict{Keep, AddressCannotMove}
+		return Decision{Recreate, reason}
+	case !e.AddressMovable && !downtimeAllowed:
+		return Decision{Keep, AddressCannotMove}
 	case e.Replacement != Ready:
-		return Verdict{Build, why}
-	case e.Movable:
-		return Verdict{Move, why}
+		return Decision{PrepareReplacement, reason}
+	case e.AddressMovable:
+		return Decision{MoveFloatingIP, reason}
 	default:
-		return Verdict{Recreate, why}
+		return Decision{Recreate, reason}
 	}
 }
 
 // awaitsTest reports whether a failover has to wait until a new load balancer is ready.
 func (e Evidence) awaitsTest() bool {
-	mayForward := !e.NoMembers
+	mayForward := !e.OnlyStaleMembers
 	canBuild := !e.Unsafe && e.Replacement != Ready
-	return e.Untested && mayForward && canBuild
+	return e.NewAmphoraeUntested && mayForward && canBuild
 }
 
-func reasonToTest(why Reason, wanted bool) Reason {
+func reasonToTest(reason Reason, wanted bool) Reason {
 	if wanted {
-		return why
+		return reason
 	}
 	return MayBeDown
 }
 
 // needsReplacement reports whether the load balancer should be replaced, and the reason for either answer.
-func (e Evidence) cause() (_ Reason, wanted bool) {
+func (e Evidence) needsReplacement() (_ Reason, wanted bool) {
 	switch {
 	case e.Requested:
 		return UserRequest, true
 	case e.State == NeverStarted:
 		return CreateFailed, true
-	case e.State == Healthy && e.Displaced:
+	case e.State == Healthy && e.HasTemporaryVIP:
 		return RestoreAddress, true
 	case e.State == Healthy:
 		return NothingToDo, false
-	case e.NoMembers:
+	case e.OnlyStaleMembers:
 		return NoMembersLeft, true
 	case e.Traffic == Silent:
 		return NoTraffic, true

@@ -33,7 +33,7 @@ func allEvidence(t *testing.T) iter.Seq[Evidence] {
 }
 
 func TestDecide_AllEvidence(t *testing.T) {
-	if v := Decide(Evidence{}); v != (Verdict{}) || v.Action != Keep {
+	if v := Decide(Evidence{}); v != (Decision{}) || v.Action != Keep {
 		t.Errorf("without evidence: got %+v", v)
 	}
 	reasons := map[Reason]bool{}
@@ -45,26 +45,26 @@ func TestDecide_AllEvidence(t *testing.T) {
 				t.Fatalf("%s: got %+v for %+v", name, v, e)
 			}
 		}
-		deletes, served := v.Action == Move || v.Action == Recreate, e.State != NeverStarted
+		deletes, served := v.Action == MoveFloatingIP || v.Action == Recreate, e.State != NeverStarted
 		automatic := e.State == Broken && !e.Requested
-		allowed := automatic && !e.Unsafe && !e.Disabled
-		servesNobody, current := e.Traffic == Silent || e.NoMembers, !e.Outdated && !e.NoMembers
+		allowed := automatic && !e.Unsafe && !e.AutoReplaceDisabled
+		servesNobody, current := e.Traffic == Silent || e.OnlyStaleMembers, !e.Outdated && !e.OnlyStaleMembers
 
 		rule("a deletion needs a ready replacement", deletes && served, e.Replacement == Ready)
 		rule("an unsafe replacement is not built", e.Unsafe, v.Action == Keep || v.Action == FailOver)
-		rule("only a floating IP moves", v.Action == Move, e.Movable)
-		rule("an address that can move has no downtime", e.Movable && served, v.Action != Recreate)
+		rule("only a floating IP moves", v.Action == MoveFloatingIP, e.AddressMovable)
+		rule("an address that can move has no downtime", e.AddressMovable && served, v.Action != Recreate)
 		rule("downtime needs evidence or a request", v.Action == Recreate && served && !e.Requested, automatic && servesNobody)
 		rule("an up-to-date one with traffic is kept", automatic && current && e.Traffic == Flowing, v.Action == Keep)
-		rule("a healthy one is kept", e.State == Healthy && !e.Requested && !e.Displaced, v == Verdict{})
-		rule("cloud.conf turns repairs off", automatic && e.Disabled, v.Action == Keep)
+		rule("a healthy one is kept", e.State == Healthy && !e.Requested && !e.HasTemporaryVIP, v == Decision{})
+		rule("cloud.conf turns repairs off", automatic && e.AutoReplaceDisabled, v.Action == Keep)
 		rule("a failover is only for a broken one", v.Action == FailOver, automatic && e.CanFailOver)
-		rule("a failover of one that may forward waits for a test", v.Action == FailOver && !e.Unsafe && !e.NoMembers, !e.Untested)
+		rule("a failover of one that may forward waits for a test", v.Action == FailOver && !e.Unsafe && !e.OnlyStaleMembers, !e.NewAmphoraeUntested)
 		rule("the reason fits the action", true, (v.Action == Keep) == (v.Reason <= TurnedOff))
 
 		rule("a dead one is repaired", allowed && servesNobody, v.Action != Keep)
-		rule("an outdated one is repaired if its address can move", allowed && e.Outdated && e.Movable, v.Action != Keep)
-		rule("a safe request is followed", e.Requested && !e.Unsafe, deletes || v.Action == Build)
+		rule("an outdated one is repaired if its address can move", allowed && e.Outdated && e.AddressMovable, v.Action != Keep)
+		rule("a safe request is followed", e.Requested && !e.Unsafe, deletes || v.Action == PrepareReplacement)
 		rule("a failed create is repeated", !served && !e.Unsafe, v.Action == Recreate)
 		rule("a ready replacement is used or deleted", e.Replacement == Ready, deletes || v.Action == Keep)
 	}

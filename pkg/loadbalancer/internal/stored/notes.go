@@ -47,12 +47,12 @@ const (
 	// value in Octavia.
 	InCloud = "*"
 	// maxManualSettingsBytes limits the total size of the manual settings that are saved for a Service.
-	maxNoted = 64 << 10
+	maxManualSettingsBytes = 64 << 10
 )
 
 // manualSettingKey is the stored key of a manual setting: NAME if it is Service-wide, or NAME@PORT,PORT for ports that
 // have the same value.
-type noteEntry string
+type manualSettingKey string
 
 // Notes returns the preserved manual settings, or nil if they were not saved for this Service. service has the form
 // NAMESPACE/NAME.
@@ -78,15 +78,15 @@ func (s Settings) CopiedTo(service string) bool {
 
 // SetNotes replaces the preserved manual settings, and records the Service in NotedFor. If all is nil, it removes both.
 func (s *Settings) SetNotes(service string, all Notes) {
-	s.notes = map[noteEntry]string{}
+	s.notes = map[manualSettingKey]string{}
 	if all == nil {
 		s.NotedFor.Remove()
 		return
 	}
 	s.NotedFor.Set(service)
-	room := maxNoted
+	room := maxManualSettingsBytes
 	for _, group := range all.Grouped() {
-		entry := noteEntry(strings.TrimSuffix(group.Name+"@"+strings.Join(group.Ports, ","), "@"))
+		entry := manualSettingKey(strings.TrimSuffix(group.Name+"@"+strings.Join(group.Ports, ","), "@"))
 		if len(group.Value) > room {
 			s.notes[entry] = InCloud
 			continue

@@ -33,12 +33,12 @@ func (s Settings) MayPredateLimitedBy() bool { return !s.LimitedBy.HasValue() }
 // Release 0.3.0 and releases since 0.5.0 store the answer in SourceRanges. Release 0.4.0 only sets LimitedBy to
 // ByListeners. That is ambiguous, because it does the same for an internal Service that has a global IPv6 address and no
 // source ranges.
-func (s Settings) ControllerSetRanges(listenersCanConfine bool) bool {
+func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	if s.SourceRanges.HasValue() {
 		return true
 	}
-	cannotConfine := s.IPv6Clients.HasValue() && !listenersCanConfine
-	forIPv6 := s.GlobalIPv6.Is(Confined) || s.IPv6Clients.Is(Open) || cannotConfine
+	cannotRestrict := s.IPv6Clients.HasValue() && !listenersCanRestrict
+	forIPv6 := s.GlobalIPv6.Is(Confined) || s.IPv6Clients.Is(Open) || cannotRestrict
 	return s.LimitedBy.Is(ByListeners) && !forIPv6
 }
 

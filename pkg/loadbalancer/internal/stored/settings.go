@@ -36,7 +36,7 @@ type Settings struct {
 
 	// LimitedBy records how access to the Service was restricted, so that this is still known if the load balancer is
 	// deleted externally.
-	LimitedBy Entry[Limiter]
+	LimitedBy Entry[AccessControl]
 	// Either GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. There are two entries because,
 	// after a rollback, release 0.3.0 restricts access to every internal Service that has GlobalIPv6. States in which an
 	// internal Service may stay reachable therefore use IPv6Clients.
@@ -69,7 +69,7 @@ type Settings struct {
 	HealthCheckNodePort Entry[Number]
 
 	// notes holds the preserved manual settings: the entries whose keys begin with notePrefix, with that prefix removed.
-	notes map[noteEntry]string
+	notes map[manualSettingKey]string
 	// replacedListeners are the entries that begin with replacedListenerPrefix, by port.
 	replacedListeners map[string]replacedListener
 	// annotations holds all remaining entries: stored annotation values, and unknown entries written by a later release.

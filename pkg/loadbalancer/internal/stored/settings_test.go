@@ -79,7 +79,7 @@ func TestNotes_BelongToOneService(t *testing.T) {
 }
 
 func TestNotes_LongValuesStayInTheCloud(t *testing.T) {
-	long := strings.Repeat("x", maxNoted)
+	long := strings.Repeat("x", maxManualSettingsBytes)
 	var s Settings
 	s.SetNotes("shop/web", Notes{{"a", "TCP/80"}: long, {"b", "TCP/80"}: "y"})
 	notes := s.Notes("shop/web")

@@ -8,17 +8,17 @@ import (
 )
 
 // AccessControl is the mechanism that restricts which clients can connect through a load balancer.
-type Limiter string
+type AccessControl string
 
 // The values of Settings.LimitedBy.
 const (
 	// ByListeners means that the listeners' allowed CIDRs restrict access.
-	ByListeners Limiter = "listeners"
+	ByListeners AccessControl = "listeners"
 	// ByNodes means that access control is left to the nodes' security groups, because the provider does not support
 	// allowed CIDRs.
-	ByNodes Limiter = "nodes"
+	ByNodes AccessControl = "nodes"
 	// ByNodesInternal is ByNodes for an internal Service.
-	ByNodesInternal Limiter = "nodes, internal"
+	ByNodesInternal AccessControl = "nodes, internal"
 )
 
 // IPv6State records whether a Service's global IPv6 address is public or restricted to internal clients.
