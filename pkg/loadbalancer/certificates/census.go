@@ -26,9 +26,9 @@ type Census struct {
 	names map[string]bool
 }
 
-// Take lists the cluster's certificates in Barbican. Later calls return nil unless again is true or Barbican was
-// unavailable, because the process tracks its own changes. The result is empty if the cloud has no Barbican or the
-// credentials may not use it.
+// Take lists the cluster's certificates in Barbican and records their names. One listing is enough, so later calls return
+// nil; set again to force a new one. A listing that failed during an outage is repeated by the next call. The result is
+// empty if Barbican is missing or forbidden.
 func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
 	c.mu.Lock()
 	listed := c.listed
@@ -50,7 +50,6 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	return all
 }
 
-// setMayExist records whether certificates with this name may exist.
 func (c *Census) setMayExist(name string, mayExist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -62,7 +61,6 @@ func (c *Census) setMayExist(name string, mayExist bool) {
 	}
 }
 
-// mayHaveCertificates reports whether Barbican may hold certificates for a Service of this name.
 func (c *Census) mayHaveCertificates(service owner.Service) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -33,18 +33,16 @@ type Set struct {
 	// Memory holds the backoff for failed Barbican calls, and for certificates that Barbican, Octavia or HAProxy
 	// rejected.
 	Memory *retry.Memory
-	// DefaultRef is the certificate in cloud.conf, which every Service may use. ExternalStore is true for
-	// container-store=external. CheckForeign skips DefaultRef, and with ExternalStore all references, because in these
-	// cases only Octavia may be able to reach the store.
+	// DefaultRef is the default certificate in cloud.conf. ExternalStore is true for container-store=external.
+	// CheckForeign skips default and external certificates, because the controller may have no access to their store.
 	DefaultRef    string
 	ExternalStore bool
 
 	stored []tree.Certificate
 	listed bool
-	// pending are the certificates that are yet to be stored, by PendingRef.
+	// pending holds the certificates that await upload to Barbican, keyed by their placeholder reference.
 	pending map[string]pendingCertificate
-	// otherNamespaceOwners caches lookups of the certificate references that the Service specifies directly. The value is
-	// the Service in another namespace that owns the certificate, or "" if there is none.
+	// otherNamespaceOwners maps a certificate reference to the Service in another namespace that owns it, or to "".
 	otherNamespaceOwners map[string]string
 }
 
@@ -55,8 +53,8 @@ type pendingCertificate struct {
 
 const listBackoffKey = "list certificates"
 
-// Stored returns the certificates that the cluster has stored for the Service. It does not call Barbican if expected is
-// false and no certificates are known for the Service.
+// Stored returns the Service's certificates in Barbican. expected is true if the Service's annotations indicate that it
+// has some. Otherwise Barbican is called only for a Service that is known to have had certificates.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
 	case s.listed || !expected && len(s.stored) == 0 && !s.Census.mayHaveCertificates(s.Service):
@@ -78,12 +76,11 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 	return slices.Clone(s.stored), nil
 }
 
-// updateCensus records in the Census whether the Service may have certificates, so that unused names are dropped.
 func (s *Set) updateCensus() {
 	s.Census.setMayExist(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
 }
 
-// scheduleOf returns the backoff for a failed Barbican call. During an outage, calls are retried within a minute.
+// barbicanBackoff returns the retry schedule for a failed Barbican call.
 func scheduleOf(err error) retry.Schedule {
 	if errors.Is(err, cloud.ErrUnavailable) {
 		return retry.Schedule{First: 15 * time.Second, Limit: 30 * time.Second}
@@ -145,8 +142,10 @@ func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string
 	return next.PendingRef(), nil
 }
 
-// lastGood returns the reference of the best stored certificate of the Secret, or "". It prefers a certificate that is in
-// use and was not rejected, then the latest that was not rejected, then any that is in use.
+// lastGoodRef returns the certificate to fall back to when the Secret is unusable, or "". In order of preference:
+//   - a certificate that is in use and was not rejected
+//   - the last to expire of those that were not rejected
+//   - a rejected certificate that is still in use
 func (s *Set) lastGood(secret string, served []tree.Certificate) string {
 	var best tree.Certificate
 	bestRank := 0
@@ -172,8 +171,8 @@ func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 	})
 }
 
-// AllStored reports whether every certificate that b uses is in stored. If so, a replacement can fall back to the last
-// good certificates, even if a bad certificate caused b to fail.
+// AllStored reports whether every certificate that b uses is in stored. If so, a new load balancer can fall back to older
+// certificates, in case a bad one caused b to fail.
 func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	return !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.ContainsFunc(l.Settings.Refs(), func(ref string) bool {
@@ -182,9 +181,8 @@ func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	})
 }
 
-// Blame attributes a failed request to some of the certificates in refs: any that err mentions, and any that replaces
-// another certificate of the same Secret. Choose skips these certificates until their backoff expires. Blame reports
-// whether it found any.
+// Blame marks the certificates in refs that may have caused err, and reports whether there are any. It suspects renewed
+// certificates and those that err mentions. Choose skips them until their backoff expires.
 func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed bool) {
 	for _, c := range s.stored {
 		replaces := slices.ContainsFunc(s.stored, func(other tree.Certificate) bool {
@@ -236,9 +234,9 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 	return err
 }
 
-// CheckForeign returns an error if a listener newly refers to a certificate that a controller stored for a Service in
-// another namespace. Such a certificate contains that namespace's private key, and is deleted when it is renewed. b is
-// the Service's load balancer, or nil. If the lookup in Barbican fails, the result wraps that error.
+// CheckForeign returns an error if a listener would start to use the certificate of a Service in another namespace. That
+// certificate contains the other namespace's private key, and is deleted on renewal. A failed Barbican lookup is an error
+// too. b is the Service's load balancer, or nil.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
 	if s.Barbican == nil || s.ExternalStore {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Errors of CreateLoadBalancer for which the error class alone is not specific enough.
+// CreateLoadBalancer returns these errors. Each wraps a more general error of package cloud.
 var (
 	// ErrAddressTaken means that Octavia reports the requested address as in use.
 	ErrAddressTaken = fmt.Errorf("%w for its address", cloud.ErrInvalid)
@@ -25,12 +25,12 @@ var (
 // ErrNoGateway means that no router connects the port's subnet to the floating IP's network.
 var ErrNoGateway = fmt.Errorf("%w without a router", cloud.ErrInvalid)
 
-// Cloud is the interface to Octavia and Neutron. List methods return all objects of the project if the ID is empty.
+// Cloud is the interface to Octavia and Neutron. A list method that is given an empty ID lists the whole project.
 type Cloud interface {
 	// APIVersion returns the newest API version that Octavia supports. The implementation caches it for an hour.
 	APIVersion(ctx context.Context) (tree.Version, error)
-	// LoadBalancers lists load balancers without their listeners and pools. If an additional VIP has its own port and
-	// Octavia does not report it, the port is looked up in the cached list of ports.
+	// LoadBalancers lists load balancers without their listeners and pools. If Octavia omits the port of an additional
+	// VIP, it is taken from the cached Neutron ports.
 	LoadBalancers(ctx context.Context, query BalancerQuery) ([]tree.Balancer, error)
 	// Listeners lists the listeners of a load balancer. In each listener's Pool, only the ID is set.
 	Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error)
@@ -40,8 +40,8 @@ type Cloud interface {
 	// Monitors lists all health monitors of the project.
 	Monitors(ctx context.Context) ([]tree.Monitor, error)
 	Monitor(ctx context.Context, id string) (tree.Monitor, error)
-	// StatusMembers returns the members in Octavia's status tree, by pool ID. They have their target, name and statuses;
-	// their other fields are nil.
+	// StatusMembers returns the members in Octavia's status tree, by pool ID. They have their address, port, name and
+	// statuses; optional fields are nil.
 	StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error)
 
 	// CreateLoadBalancer creates a load balancer with all its child resources in one call. The result has the IDs that
@@ -64,7 +64,7 @@ type Cloud interface {
 	CreatePool(ctx context.Context, balancerID string, desired tree.Pool) (tree.Pool, error)
 	UpdatePool(ctx context.Context, id string, change PoolChange) error
 	DeletePool(ctx context.Context, id string) error
-	// SetMembers replaces all members of the pool. Existing members are matched by their tree.Target.
+	// SetMembers replaces all members of the pool. Existing members are matched by address and port.
 	SetMembers(ctx context.Context, poolID string, members []tree.Member) error
 	// CreateMember, UpdateMember and DeleteMember are for providers without batch updates. UpdateMember writes the fields
 	// that are not nil.

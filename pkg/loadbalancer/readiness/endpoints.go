@@ -24,8 +24,8 @@ func anyUnready(all []*discovery.EndpointSlice) bool {
 	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, unready) })
 }
 
-// markGatedPodsReady returns copies of the EndpointSlices in which pods that wait only for the readiness gate are ready.
-// The members then need no update when the gate opens.
+// markGatedPodsReady returns copies of the EndpointSlices, with pods marked as ready if they wait only for the readiness
+// gate. The load balancer then needs no update when they become ready.
 func markGatedPodsReady(all []*discovery.EndpointSlice, find func(name string) *pod) []*discovery.EndpointSlice {
 	var amended []*discovery.EndpointSlice
 	for _, original := range all {

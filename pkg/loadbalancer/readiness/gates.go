@@ -41,14 +41,14 @@ const (
 	serviceGracePeriod = 10 * time.Second
 	// monitorPollInterval is the time between two polls of a health monitor's result.
 	monitorPollInterval = 3 * time.Second
-	// recheckInterval is the time between two periodic checks. Synced triggers one earlier.
+	// recheckInterval is how often pods that wait for the gate are compared with the load balancer's members.
 	recheckInterval = 30 * time.Second
 	// waitingEventDelay is how long pods must have waited before a Warning event is recorded on their Service.
 	waitingEventDelay = time.Minute
-	// maxReloadWait limits how long changes to other members, which reload HAProxy, can restart a new member's wait for
-	// its health checks. Without the limit, a gate might never open.
+	// maxReloadWait keeps constant member changes from blocking a pod forever. Each change reloads HAProxy and restarts
+	// the pod's wait for health checks, but only during this period.
 	maxReloadWait = 3 * time.Minute
-	// maxChecks bounds how many load balancers are read at the same time.
+	// checkWorkers bounds how many load balancers are read at the same time.
 	maxChecks = 8
 	// waitingIndex is the name of the informer index that lists, by namespace, the pods that wait for the gate.
 	waitingIndex = "waiting"
@@ -75,11 +75,10 @@ type Options struct {
 // Gates is the controller that opens the readiness gate of pods, by setting their condition. Run and Synced do nothing on
 // a nil *Gates.
 type Gates struct {
-	options  Options
-	informer cache.SharedIndexInformer
-	start    func()
-	started  chan struct{}
-	// watchFailed is true if an attempt to list or watch pods has failed.
+	options     Options
+	informer    cache.SharedIndexInformer
+	start       func()
+	started     chan struct{}
 	watchFailed atomic.Bool
 	// checks is the queue of Services to check, keyed by "namespace/name". The key "namespace/" is for pods that no
 	// Service selects. The queue is nil until pods are watched.
@@ -88,7 +87,7 @@ type Gates struct {
 	mu sync.Mutex
 	// failures holds, by Service key, the error that prevents the Service's members from being updated.
 	failures map[string]string
-	// members holds the memberships of each waiting pod, by pod UID and then by Service UID.
+	// members holds the state of each waiting pod in each load balancer, by pod UID and then by Service UID.
 	members map[types.UID]map[types.UID]membership
 }
 
@@ -212,7 +211,6 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	}
 }
 
-// waitingPods returns the pods in a namespace that wait only for the readiness gate.
 func (g *Gates) waitingPods(namespace string) []*pod {
 	// ByIndex fails only for an unknown index.
 	objects, _ := g.informer.GetIndexer().ByIndex(waitingIndex, namespace)
@@ -251,8 +249,8 @@ func (g *Gates) Run(ctx context.Context) {
 	workers.Wait()
 }
 
-// check updates the memberships of the waiting pods for the Service with this key. It then opens the gate of each pod
-// that has joined the load balancers of all its Services.
+// syncGates checks the load balancer of the Service with this key for pods that wait for the readiness gate. A pod's
+// condition becomes True once it is a member for all its Services.
 func (g *Gates) check(ctx context.Context, key string) {
 	namespace, name, _ := strings.Cut(key, "/")
 	pods := g.waitingPods(namespace)
@@ -326,8 +324,8 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 	return stillWaiting
 }
 
-// observe records and returns the state of a pod in a Service's load balancer. It also returns how long health checks
-// have had to evaluate the pod.
+// updateMembership stores and returns the state of a pod in a Service's load balancer. The duration is how long the pod's
+// health checks have been running.
 func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -338,8 +336,8 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	if !known {
 		m.firstObserved, m.stableSince = time.Now(), time.Now()
 	}
-	// Restart the wait when the members change. Each change reloads HAProxy, which then counts a server as up again if
-	// its first health check had not finished.
+	// Restart the wait for health checks when any member changes. The change reloads HAProxy, which then reports a server
+	// as up if its first check had not finished.
 	if m.memberIDs != memberIDs && !m.joined && time.Since(m.firstObserved) < maxReloadWait {
 		m.stableSince, m.memberIDs = time.Now(), memberIDs
 	}
@@ -354,7 +352,6 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	return state, age
 }
 
-// recordWaiting records an event on a Service whose pods have waited a long time.
 func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst memberState, err error) {
 	g.mu.Lock()
 	reason := g.failures[service.Namespace+"/"+service.Name]
@@ -399,7 +396,6 @@ func (g *Gates) openGate(ctx context.Context, p *pod, service *v1.Service, reaso
 	}
 }
 
-// updateWaitingMetric sets the gauge of pods that wait for the readiness gate.
 func (g *Gates) updateWaitingMetric() {
 	// The lock prevents another worker from overwriting the gauge with an older count.
 	g.mu.Lock()

@@ -13,8 +13,8 @@ const (
 	// heartbeatInterval is how long an amphora may take to report a health check result to Octavia.
 	// Source: octavia/common/config.py, heartbeat_interval.
 	heartbeatInterval = 10 * time.Second
-	// monitorTimeout is how long a pod waits if the health monitor has no result or fails for all members. The wait is
-	// longer if the monitor needs more time to detect a failure.
+	// monitorTimeout is the minimum time before a pod becomes ready without passing a health check. That happens if the
+	// health monitor has no result, or fails for all members.
 	monitorTimeout = time.Minute
 )
 
@@ -28,7 +28,7 @@ const (
 	onlineUnconfirmed
 	// unchecked means that the health monitor has no result for the member yet.
 	unchecked
-	// failing means that the member fails its health checks, and either is new or other members pass.
+	// failing means that the member fails its health checks. If no member passes, this state ends after a timeout.
 	failing
 	missing
 )
@@ -43,8 +43,8 @@ func (v memberState) String() string {
 	}[v]
 }
 
-// confirmationDelay returns how long a new member must exist before ONLINE proves that it passes the health checks of all
-// these ports.
+// confirmationDelay returns how long Octavia may take to detect a failing member on these ports. Until then, a new
+// member's ONLINE status proves nothing.
 func confirmationDelay(ports []spec.PodPort) time.Duration {
 	var longest time.Duration
 	for _, port := range ports {
@@ -106,7 +106,7 @@ func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool str
 	return "", -1
 }
 
-// hasPool reports whether one of the pools may be the port's: it has one of the port's pods, or no member at all.
+// mayHavePool reports whether the port may have a pool already. Any pool counts that is empty or has one of its pods.
 func hasPool(pools map[string][]tree.Member, port spec.PodPort) bool {
 	targets := slices.Concat(slices.Collect(maps.Values(port.Targets))...)
 	for _, members := range pools {

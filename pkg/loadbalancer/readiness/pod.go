@@ -38,7 +38,6 @@ type pod struct {
 	ready    bool
 }
 
-// newPod converts a v1.Pod to its cached form.
 func newPod(p *v1.Pod) *pod {
 	cached := &pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion}}
 	if !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool { return g.ConditionType == Gate }) {
@@ -61,7 +60,6 @@ func newPod(p *v1.Pod) *pod {
 	return cached
 }
 
-// conditionOf returns a condition of the pod, or the zero value.
 func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
 	return ptr.Deref(lists.First(p.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == kind }), v1.PodCondition{})
 }
@@ -75,7 +73,6 @@ func (p *pod) shouldBeMember() bool {
 	return p.readyIgnoringGate && (p.ready || p.openedAt.IsZero() || time.Since(p.openedAt) < kubeletTimeout)
 }
 
-// selectedBy reports whether the Service selects the pod.
 func (p *pod) selectedBy(service *v1.Service) bool {
 	return service.Namespace == p.Namespace && len(service.Spec.Selector) > 0 && labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(p.Labels))
 }

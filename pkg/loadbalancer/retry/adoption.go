@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// adoptionPause is how long tagging is suspended after a load balancer was last observed in ERROR, or after a tag update
-// with an unknown outcome. It exceeds the ten minutes for which Octavia tries to reach an amphora.
+// adoptionPause is how long no other load balancer is tagged after one was, or may have been, in ERROR. It exceeds the
+// ten minutes for which Octavia tries to reach an amphora.
 const adoptionPause = 15 * time.Minute
 
-// Adoptions lets one Service at a time write the cluster's tag to a load balancer. Even for a tag update, Octavia sends
-// the whole configuration to the amphora, and sets ERROR if that fails
-// (octavia/controller/worker/v2/flows/load_balancer_flows.py, get_update_load_balancer_flow). If all amphorae are
-// unreachable, tagging one at a time puts only one load balancer into ERROR.
+// Adoptions lets the controller add the cluster's ownership tag to only one existing load balancer at a time. If amphorae
+// are unreachable, this puts one load balancer into ERROR instead of all. The risk exists because Octavia sends the whole
+// configuration to the amphora even for a tag update (octavia/controller/worker/v2/flows/load_balancer_flows.py,
+// get_update_load_balancer_flow).
 //
 // Services are identified by namespace/name. The zero value is ready to use, and safe for concurrent use.
 type Adoptions struct {
@@ -21,7 +21,7 @@ type Adoptions struct {
 	// current is the Service that may tag its load balancer now, or "".
 	current string
 	waiting []string
-	// pausedBy is the ID of the load balancer that caused the pause. It is exempt from the pause itself.
+	// pausedBy is the ID of the load balancer passed to Pause. Only it may be tagged before pausedUntil.
 	pausedBy    string
 	pausedUntil time.Time
 }
@@ -43,7 +43,7 @@ func (a *Adoptions) Begin(service, balancerID string) bool {
 	return a.current == service
 }
 
-// End finishes the current adoption, and returns the next waiting Service, or "" if there is none.
+// End releases the permission that Begin gave, and returns the next waiting Service, or "".
 func (a *Adoptions) End() (next string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

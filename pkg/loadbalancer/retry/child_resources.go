@@ -7,16 +7,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// childResourceTimeout is the time after which a child resource of an ACTIVE load balancer counts as stuck, if it stays
-// in ERROR, or stays PENDING while no other child resource finishes.
+// childResourceTimeout is how long a listener, pool, member or health monitor may be PENDING or in ERROR before it counts
+// as stuck.
 //
 // It cannot be shorter, because the ovn provider reports a load balancer as ACTIVE while its child resources still wait
 // in the driver's queue (ovn_octavia_provider/helper.py, request_handler). On a busy cloud they wait for more than a
 // minute. A resource that is deleted while it is queued is still created in OVN, and leaks.
 const childResourceTimeout = 2 * time.Minute
 
-// childResourceWatch records since when each child resource has been PENDING or in ERROR, and the TLS settings with which
-// all listeners were last ACTIVE.
+// childResourceWatch records when each child resource became PENDING or ERROR, and the last TLS settings that worked.
 type childResourceWatch struct {
 	since   map[tree.Part]time.Time
 	goodTLS string
@@ -25,16 +24,15 @@ type childResourceWatch struct {
 // Parts summarizes the state of the child resources (listeners, pools, members and health monitors) of an ACTIVE load
 // balancer.
 type Parts struct {
-	// Pending is the longest time for which a child resource has been PENDING, or 0. Resources that count as stuck are
-	// ignored, because waiting for them is useless.
+	// Pending is the longest time for which a child resource has been PENDING, or 0. Resources past childResourceTimeout
+	// are ignored as stuck.
 	Pending time.Duration
 	// NeverCreated are the IDs of the listeners, pools and health monitors that are stuck in PENDING_CREATE.
 	NeverCreated []string
 	// Failed is true if a child resource is in ERROR. Suspect is true if that has lasted so long that the amphora may be
 	// dead; it is never true for the ovn provider.
 	Failed, Suspect bool
-	// TLSProven is true if the listeners have no TLS settings, or settings that worked before, so that TLS cannot be the
-	// cause of a failure.
+	// TLSProven is true if TLS cannot be the cause of a failure: it is unused, or the same settings worked before.
 	TLSProven bool
 }
 
@@ -71,7 +69,7 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 	return p
 }
 
-// tlsOf serializes the TLS settings of all listeners for comparison. It returns "" if no listener terminates TLS.
+// encodeTLSSettings serializes the TLS settings of all listeners. It returns "" if no listener terminates TLS.
 func tlsOf(b *tree.Balancer) string {
 	var all []byte
 	for i := range b.Listeners {

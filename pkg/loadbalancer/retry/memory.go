@@ -56,16 +56,15 @@ type Memory struct {
 	failedSince time.Time
 }
 
-// requestBackoff is the backoff state of one failed request.
 type requestBackoff struct {
 	backoff.Entry
-	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile is true if the current
-	// reconcile has sent or checked the request, so that End keeps the entry.
+	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile keeps Memory.End from dropping
+	// the backoff as obsolete.
 	failedThisReconcile, neededThisReconcile bool
 }
 
-// Key returns the backoff key of a step. It ignores fields that only describe the step to users, and the listeners and
-// members of a new load balancer, so that changes to them do not reset the backoff.
+// Key returns the backoff key of a planned API call. It omits fields whose changes must not reset the backoff: texts for
+// users, and the listeners of a new load balancer.
 func Key(s step.Step) string {
 	switch same := s.(type) {
 	case plan.CreateLoadBalancer:
@@ -106,7 +105,7 @@ func (m *Memory) Held(key string) error {
 	return nil
 }
 
-// StepHeld returns the last error of a step that is still backing off, or nil if the step may run.
+// StepHeld returns the last error of a planned API call that is still backing off, or nil if it may be sent.
 func (m *Memory) StepHeld(s step.Step) error {
 	if len(m.backoffs) == 0 {
 		return nil
@@ -127,8 +126,8 @@ func (m *Memory) Release(matches func(error) bool) {
 	maps.DeleteFunc(m.backoffs, func(_ string, h *requestBackoff) bool { return matches(h.Err) })
 }
 
-// End is called at the end of a reconcile. It returns the time until the earliest backoff expires, or 0 if there is none.
-// If planned is true, the reconcile has computed its steps, and End drops the requests that were no longer needed.
+// End finishes a reconcile, and returns the time until the earliest backoff expires, or 0. Set planned if the reconcile
+// got as far as planning its API calls; End then forgets the requests that are no longer needed.
 func (m *Memory) End(planned bool) (next time.Duration) {
 	for key, h := range m.backoffs {
 		if planned && !h.neededThisReconcile {

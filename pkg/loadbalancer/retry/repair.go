@@ -18,12 +18,11 @@ const (
 	// doubles up to maxRepairDelay.
 	firstRepairDelay = 5 * time.Minute
 	maxRepairDelay   = 2 * time.Hour
-	// recentCreate is how long after a successful create Octavia is assumed to be able to create load balancers.
+	// recentCreate is how long a successful create counts as proof that Octavia can create load balancers.
 	recentCreate = 2 * time.Minute
 	// maxRecreations is how many load balancers may be recreated concurrently after a recent successful create.
 	maxRecreations = 2
-	// stalledAfter is the time after which an unfinished recreation stops blocking other recreations, provided that
-	// Octavia has created a load balancer since.
+	// stalledAfter is how long recreating one load balancer can block others while Octavia is known to work.
 	stalledAfter = 10 * time.Minute
 	// repairResetAfter is the time without an attempt after which the backoff is reset.
 	repairResetAfter = 6 * time.Hour
@@ -38,12 +37,12 @@ const (
 // Deprecated: The controller no longer uses Repairs, because it creates a replacement before it deletes a load balancer.
 type Repairs struct {
 	mu sync.Mutex
-	// failoverDenied are the providers whose load balancers the cloud does not let us fail over.
+	// failoverDenied holds the Octavia providers for which a failover request was forbidden.
 	failoverDenied map[string]bool
-	// underWay holds the start time of each running recreation, keyed by the Service's Memory. The nil key stands for a
-	// recreation that began before a restart.
+	// recreating holds when each Service, identified by its Memory, began to recreate its load balancer. The nil key
+	// stands for an attempt from before the controller restarted.
 	underWay map[*Memory]time.Time
-	// failedTrials counts the trial recreations that did not succeed. Each doubles the wait for the next trial.
+	// failedTrials counts the timed-out attempts to recreate a load balancer. Each doubles the wait for the next.
 	failedTrials int
 	// created is when Octavia last created a load balancer.
 	created time.Time
@@ -63,7 +62,7 @@ func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error)
 	if m.repair.Count == 0 {
 		return r.failoverDenied[b.Provider], nil
 	}
-	// Retry early if Octavia has created a load balancer since, because the cause of the failure may be fixed.
+	// Retry early if Octavia has created any load balancer since the last attempt: the fault may be fixed.
 	if m.repair.Wait() == 0 || r.created.After(m.repair.Last) && time.Since(m.repair.Last) >= firstRepairDelay {
 		return true, nil
 	}
@@ -74,7 +73,7 @@ func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error)
 	return false, errors.New(text)
 }
 
-// FailoverDenied reports whether the cloud has denied the failover of a load balancer like b.
+// FailoverDenied reports whether a failover request was forbidden for b's provider.
 func (r *Repairs) FailoverDenied(b *tree.Balancer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,9 +102,9 @@ func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 	return nil
 }
 
-// InheritTrial is called for a load balancer that Octavia failed to create. It counts that failure as a trial recreation
-// from before the restart, so that each restart does not destroy another load balancer. It does nothing if this process
-// has a recreation running or has observed a successful create. started is the start time of this process.
+// InheritTrial keeps each controller restart from deleting one more load balancer while Octavia cannot create any. Call
+// it on finding a load balancer whose creation failed. AllowRecreate then assumes that a recreation has been running
+// since started, the start time of this process.
 func (r *Repairs) InheritTrial(started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +121,7 @@ func (r *Repairs) begin(m *Memory, at time.Time) {
 	r.underWay[m] = at
 }
 
-// lastBegun returns the start time of the latest running recreation. r.underWay must not be empty.
+// lastRecreationStart panics if no load balancer is being recreated.
 func (r *Repairs) lastBegun() time.Time {
 	return slices.MaxFunc(slices.Collect(maps.Values(r.underWay)), time.Time.Compare)
 }

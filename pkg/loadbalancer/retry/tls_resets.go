@@ -12,7 +12,7 @@ import (
 // tlsResets records which TLS settings of a listener were reset to Octavia's default by their last write.
 type tlsResets struct{ versions, ciphers, protocols bool }
 
-// Applied is called for each successful step. It records which TLS settings the step has reset to their defaults.
+// Applied records which TLS settings a successful API call has reset to Octavia's defaults.
 func (m *Memory) Applied(s step.Step) {
 	switch s.(type) {
 	case plan.CreateListener, plan.CreateLoadBalancer:
@@ -38,8 +38,8 @@ func (m *Memory) Applied(s step.Step) {
 	m.resets[update.Key] = r
 }
 
-// DropResets removes already applied resets of TLS settings from the desired listeners, so that they are not written
-// again.
+// DropResets keeps TLS settings from being reset to Octavia's defaults twice. In desired, it sets to nil each empty value
+// that was already written.
 func (m *Memory) DropResets(desired []tree.Listener) {
 	for i := range desired {
 		r, want := m.resets[desired[i].Key()], &desired[i].Settings

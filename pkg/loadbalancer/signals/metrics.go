@@ -100,14 +100,14 @@ func Measure(operation string) func(err *error) {
 	}
 }
 
-// CountRepair counts a load balancer that was changed by somebody else and repaired.
+// CountRepair increments the metric of load balancers on which the controller reverted an external change.
 func CountRepair() { balancersRepaired.Inc() }
 
-// CountGroupRepair counts a repair of a managed security group.
+// CountGroupRepair increments the metric of security groups that the controller repaired.
 func CountGroupRepair() { groupsRepaired.Inc() }
 
-// SetNotReady updates the not-ready gauge of a Service. It deletes the series for the previous reason, before, and sets
-// the series for the new reason. An empty reason means that the Service is ready.
+// SetNotReady changes the reason label of a Service's not-ready gauge from before to reason. An empty reason means that
+// the Service is ready, and removes the series.
 func SetNotReady(service owner.Service, before, reason string) {
 	servicesNotReady.DeleteLabelValues(service.Namespace, service.Name, before)
 	if reason != "" {
@@ -118,15 +118,15 @@ func SetNotReady(service owner.Service, before, reason string) {
 // SetWaitingPods sets the number of pods that wait for their readiness gate.
 func SetWaitingPods(n int) { podsWaiting.Set(float64(n)) }
 
-// Served describes a Service for the gauges: the ID of its load balancer, if any, and the certificates from Secrets that
-// are in use.
+// Served is the input of UpdateGauges for one Service: its load balancer's ID, if any, and the certificates that it
+// serves from Secrets.
 type Served struct {
 	Service      owner.Service
 	BalancerID   string
 	Certificates []tree.Certificate
 }
 
-// UpdateGauges sets the gauges from the load balancers of the project, the Services and the orphans.
+// UpdateGauges sets the gauges for load balancer health, certificate expiry and orphaned cloud resources.
 func UpdateGauges(balancers []*tree.Balancer, services []Served, orphans []assign.Orphan) {
 	used := map[string]bool{}
 	certificateExpiry.Reset()

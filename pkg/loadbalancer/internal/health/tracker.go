@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	// SlowWrite is the threshold above which a failed write means that Octavia cannot reach the amphora. A reachable
-	// amphora rejects a configuration within seconds, whereas Octavia by default tries to connect for ten minutes.
+	// SlowWrite tells why an update failed: if it took at least this long, Octavia could not reach the amphora. A
+	// reachable amphora rejects a configuration within seconds, whereas Octavia by default tries to connect for ten
+	// minutes.
 	SlowWrite = time.Minute
-	// maxPause caps the pause after a slow failed write. The pause is twice the time that the load balancer was PENDING.
+	// maxPause limits how long writes to a load balancer are suspended after Octavia could not reach its amphora.
 	maxPause = time.Hour
-	// probePause is how long writes are paused after a probe (a no-op update) has failed quickly.
+	// probePause is how long writes are suspended after a no-op update, sent to test the amphora, has failed.
 	probePause = 5 * time.Minute
 	// failoverPeriod is the minimum time between two failovers of a load balancer.
 	failoverPeriod = 30 * time.Minute
@@ -28,18 +29,17 @@ const (
 
 // Status is the health of one load balancer.
 type Status struct {
-	// Broken is true if the load balancer was in ERROR or unresponsive when Octavia last finished an operation.
+	// Broken is true if the load balancer is in ERROR or Unresponsive. It stays true while an operation is PENDING.
 	Broken bool
 	// Unresponsive is true if the load balancer is not in ERROR itself, but its amphora does not accept changes.
 	Unresponsive bool
 	// Paused is true while writes to an unresponsive load balancer are suspended, so that an administrator can fail it
 	// over.
 	Paused bool
-	// CanFailOver is false after a denied or a recent failover.
+	// CanFailOver is false if the credentials may not request a failover, or if one was requested recently.
 	CanFailOver bool
-	// InEffect is the configuration that the load balancer is assumed to run: its state when all child resources were
-	// last ACTIVE, or else when it was first observed. Octavia's API cannot tell, because it also returns the values of a
-	// failed update.
+	// InEffect is the configuration that the amphora is assumed to run. It is the last fully ACTIVE state, or else the
+	// first state observed. Octavia's API cannot tell, because it also returns the values of a failed update.
 	InEffect *tree.Balancer
 }
 
@@ -47,7 +47,7 @@ type Status struct {
 type Tracker struct {
 	mu      sync.Mutex
 	entries map[string]*balancerState
-	// failoverDenied are the providers whose load balancers the credentials may not fail over.
+	// failoverDenied lists the Octavia providers for which a failover request was forbidden.
 	failoverDenied []string
 }
 
@@ -55,7 +55,7 @@ type balancerState struct {
 	inError, childResourcesFailed, unresponsive bool
 	inEffect                                    *tree.Balancer
 	traffic                                     trafficWatch
-	// The load balancer is known to have been PENDING from lockedFrom to lockedUntil; both are zero if it is not.
+	// pendingFrom and pendingUntil span the load balancer's current PENDING state, as far as observed, or are zero.
 	lockedFrom, lockedUntil   time.Time
 	pausedUntil, lastFailover time.Time
 }
@@ -121,13 +121,13 @@ func (e *balancerState) markPending(since time.Time) {
 	e.lockedUntil = time.Now()
 }
 
-// RecordPending records that a write has kept the load balancer in a PENDING state for the past duration d.
+// RecordPending records that the load balancer has been PENDING for d.
 func (t *Tracker) RecordPending(id string, d time.Duration) {
 	t.update(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
 }
 
-// ResumeReplacement is called for a load balancer that already has a replacement. If the replacement began before a
-// restart, child resources in ERROR are enough to mark the load balancer as unresponsive, without another test write.
+// RestoreUnresponsive restores the Unresponsive status, which a controller restart loses. Call it if b is already being
+// replaced: child resources in ERROR are then proof enough, without another test of the amphora.
 func (t *Tracker) ResumeReplacement(b *tree.Balancer) {
 	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }
@@ -151,7 +151,7 @@ func (t *Tracker) RecordFailover(b *tree.Balancer, denied bool) {
 	})
 }
 
-// Retain drops the state of all load balancers that are not in existing.
+// Prune drops the state of all load balancers that are not in existing.
 func (t *Tracker) Retain(existing []*tree.Balancer) {
 	ids := sets.New[string]()
 	for _, b := range existing {

@@ -12,10 +12,10 @@ import (
 // and has clients (octavia/amphorae/drivers/health/heartbeat_udp.py, update_stats).
 
 const (
-	// GracePeriod is how long the statistics must show no traffic, or fail to be read, before the result is repair.Silent
-	// or repair.Unreadable.
+	// GracePeriod is how long to wait before concluding that a load balancer has no traffic, or that its statistics are
+	// unreadable.
 	GracePeriod = 5 * time.Minute
-	// busyGracePeriod replaces GracePeriod for failing reads if the load balancer was last known to have traffic.
+	// busyGracePeriod is how long unreadable statistics are tolerated for a load balancer that last had traffic.
 	busyGracePeriod = 12 * time.Minute
 	// statisticsPeriod is the minimum time between two reads of the statistics. An amphora reports every ten seconds by
 	// default.
@@ -47,8 +47,8 @@ func (w *trafficWatch) recordStatistics(stats tree.Statistics) {
 	w.last, w.failingSince = stats, time.Time{}
 }
 
-// recordReadFailure records that the statistics could not be read. A Silent load balancer becomes Unreadable at once,
-// because clients may have returned since the last read.
+// recordReadFailure records that the statistics could not be read. An earlier result of "no traffic" is discarded at
+// once, because clients may have returned since.
 func (w *trafficWatch) recordReadFailure() {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
@@ -83,7 +83,7 @@ func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statis
 			result = e.traffic.result
 		})
 	}
-	// Other providers, such as ovn, may report zeros for a busy load balancer.
+	// Only the amphora provider has reliable statistics: ovn, for example, may report zeros despite traffic.
 	if result != repair.Flowing && !tree.IsAmphora(b.Provider) {
 		return repair.NotReported
 	}

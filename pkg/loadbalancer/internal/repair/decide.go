@@ -19,29 +19,29 @@ const (
 type Traffic int
 
 const (
-	// Unknown means that there are no two readings to compare yet.
+	// Unknown means that the statistics have not been read twice yet, so there is nothing to compare.
 	Unknown Traffic = iota
-	// Flowing means that a client was connected within the grace period.
+	// Flowing means that a client was connected within the last health.GracePeriod.
 	Flowing
 	// Quiet means that there is no traffic, but health.GracePeriod has not elapsed yet.
 	Quiet
 	// Silent means that there has been no traffic for at least health.GracePeriod.
 	Silent
-	// Unreadable means that the statistics could not be read for the grace period, or since they were Silent.
+	// Unreadable means that reads of the statistics fail, and the last result can no longer be trusted.
 	Unreadable
 	// NotReported means that the provider is not known to count connections.
 	NotReported
 )
 
-// Progress is the state of the replacement load balancer.
+// ReplacementState is the state of the new load balancer that is to replace the current one.
 type Progress int
 
 const (
-	// Absent means that there is no replacement.
+	// Absent means that no new load balancer exists.
 	Absent Progress = iota
-	// Preparing means that the replacement exists, but does not serve all ports yet.
+	// Preparing means that the new load balancer does not serve all ports yet.
 	Preparing
-	// Ready means that the replacement is ACTIVE and has the ports of all Services.
+	// Ready means that the new load balancer is ACTIVE and has the ports of all its Services.
 	Ready
 )
 
@@ -53,22 +53,22 @@ type Evidence struct {
 	Outdated bool
 	// Offline is true if the operating status says that the load balancer serves no traffic. That status may be stale.
 	Offline bool
-	// OnlyStaleMembers is true if none of the nodes and pods that the load balancer forwards to exists any longer.
+	// OnlyStaleMembers is true if all members point to nodes or pods that no longer exist.
 	OnlyStaleMembers bool
-	// AddressMovable is true if the Services publish only a floating IP, which can be moved to a replacement.
+	// AddressMovable is true if the only published address is a floating IP, which can move to a new load balancer.
 	AddressMovable bool
-	// Unsafe is true if a replacement would lose configuration, allow additional clients, or not work for a Service.
+	// Unsafe is true if replacing the load balancer would lose configuration, widen access or break a Service.
 	Unsafe bool
-	// Requested is true if the user has requested a replacement.
+	// Requested is true if the user has requested that the load balancer be replaced.
 	Requested bool
-	// HasTemporaryVIP is true if an earlier replacement changed the private address, and it has not been restored yet.
+	// HasTemporaryVIP is true if the load balancer replaced another one, and has yet to get that one's private address.
 	HasTemporaryVIP bool
 	// AutoReplaceDisabled is true if cloud.conf turns automatic replacement off.
 	AutoReplaceDisabled bool
 	// CanFailOver is true if the cloud has not denied a failover, and none was tried recently.
 	CanFailOver bool
-	// NewAmphoraeUntested is true if creating a load balancer could show whether new amphorae reach the members, and this
-	// has not been tested recently. The test precedes a failover, because a failover cannot be undone.
+	// NewAmphoraeUntested is true if a test load balancer should first prove that new amphorae can reach the members. A
+	// failover to amphorae that cannot reach them could not be undone.
 	NewAmphoraeUntested bool
 	Replacement         Progress
 }
@@ -83,7 +83,7 @@ func (e Evidence) WorksAsDesired() bool {
 	return e.State == Healthy || e.Traffic == Flowing && !e.Outdated
 }
 
-// MayBeDown reports whether the load balancer is not healthy, and nothing shows that clients get through it.
+// MayBeDown reports whether the load balancer is unhealthy and there is no proof that it still serves clients.
 func (e Evidence) MayBeDown() bool {
 	return e.State != Healthy && (e.Traffic != Flowing || e.OnlyStaleMembers)
 }
@@ -92,13 +92,13 @@ func (e Evidence) MayBeDown() bool {
 type Action int
 
 const (
-	// Keep leaves the load balancer in place, and deletes any unused replacement.
+	// Keep leaves the load balancer in place, and deletes any that was created to replace it.
 	Keep Action = iota
 	// FailOver makes Octavia replace the load balancer's amphorae.
 	FailOver
 	// PrepareReplacement creates or finishes configuring a second load balancer. It does not affect clients.
 	PrepareReplacement
-	// MoveFloatingIP attaches the floating IP to the replacement. The old load balancer is deleted afterwards.
+	// MoveFloatingIP attaches the floating IP to the new load balancer. The old one is deleted afterwards.
 	MoveFloatingIP
 	// Recreate deletes the load balancer, and creates another at its addresses.
 	Recreate
@@ -138,8 +138,7 @@ type Decision struct {
 func Decide(e Evidence) Decision {
 	reason, wanted := e.needsReplacement()
 	automatic := e.State == Broken && reason != UserRequest
-	// A failover keeps all child resources and addresses, so it need not wait until traffic has been absent for the whole
-	// grace period.
+	// A failover loses no configuration or address, so a short time without traffic (Quiet) justifies it.
 	worthFailover := automatic && (wanted || e.Traffic == Quiet)
 	failsOver := worthFailover && e.CanFailOver
 	downtimeAllowed := reason == UserRequest || reason == NoMembersLeft || reason == NoTraffic
@@ -167,7 +166,7 @@ func Decide(e Evidence) Decision {
 	}
 }
 
-// awaitsTest reports whether a failover has to wait until a new load balancer is ready.
+// needsTestBeforeFailover reports whether a test load balancer must first prove that new amphorae work.
 func (e Evidence) awaitsTest() bool {
 	mayForward := !e.OnlyStaleMembers
 	canBuild := !e.Unsafe && e.Replacement != Ready

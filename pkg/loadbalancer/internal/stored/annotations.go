@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// AnnotationKey identifies a settings entry that mirrors one of the Service's annotations. The entry holds the annotation
-// value that was last applied. For an adopted Service, release 0.3.0 stored the constant Named instead.
+// AnnotationKey identifies a Service annotation whose last applied value is saved in Settings. For load balancers created
+// by another controller, release 0.3.0 saved "named" in place of the value.
 type AnnotationKey struct {
 	// Port is the port name or number as written in the annotation key. It is empty for a Service-wide annotation.
 	Port string
@@ -57,7 +57,7 @@ func (s *Settings) AddAnnotations(texts map[AnnotationKey]string) {
 	s.annotations = all
 }
 
-// HasTLSSecrets reports whether a Secret was applied to the Service or to one of its ports.
+// HasTLSSecrets reports whether a tls-secrets annotation was applied, for the whole Service or for one port.
 func (s Settings) HasTLSSecrets() bool {
 	for key, text := range s.annotations {
 		if key.Name == "tls-secrets" && len(List(text).Items()) > 0 {

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// Parse decodes the value of the settings annotation. It returns the zero Settings unless the value is a JSON object of
-// strings.
+// Parse decodes the load-balancer-settings annotation. Anything but a JSON object of strings yields the zero Settings.
 func Parse(text string) Settings {
 	var entries map[string]string
 	if err := json.Unmarshal([]byte(text), &entries); err != nil || entries == nil {
@@ -17,8 +16,7 @@ func Parse(text string) Settings {
 	return s
 }
 
-// SharedWith returns the shared-with entry from the value of a settings annotation. It is much cheaper than Parse for the
-// majority of Services, which have no such entry.
+// SharedWith returns Parse(text).SharedWith as a string. It skips parsing in the usual case that the key is absent.
 func SharedWith(text string) string {
 	if !strings.Contains(text, sharedWithKey) {
 		return ""
@@ -26,7 +24,7 @@ func SharedWith(text string) string {
 	return Parse(text).SharedWith.Value()
 }
 
-// String returns the value of the annotation, with the entries sorted by key.
+// String encodes s as the load-balancer-settings annotation, sorted by key.
 func (s Settings) String() string {
 	// Marshaling a map of strings cannot fail.
 	text, _ := json.Marshal(s.entries())
@@ -49,7 +47,7 @@ func fromEntries(entries map[string]string) Settings {
 	return s
 }
 
-// entries is the inverse of fromEntries. The result is never nil.
+// entries returns the keys and values of the JSON object. The result is never nil.
 func (s Settings) entries() map[string]string {
 	all := map[string]string{}
 	for key, text := range s.annotations {

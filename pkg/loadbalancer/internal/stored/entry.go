@@ -1,7 +1,7 @@
 package stored
 
-// Entry is one optional value in the settings annotation. The zero value is an absent entry, which differs from an empty
-// string. An Entry accepts any text, so an enumeration value from a later release is written back unchanged.
+// Entry is one optional value in the load-balancer-settings annotation. The zero value is absent, which differs from
+// empty. Values are not validated, so those of a later release are written back unchanged.
 type Entry[T ~string] struct {
 	value   T
 	present bool

@@ -15,13 +15,13 @@ const ConditionReplaced = "LoadBalancerReplaced"
 
 const idsSeparator = " replaces "
 
-// IDs holds the ID of a Service's load balancer, and the IDs of the load balancers that it replaced, oldest first.
+// BalancerIDs holds the ID of a Service's load balancer, and the IDs of those that it replaced, oldest first.
 type IDs struct {
 	Current string
 	Former  []string
 }
 
-// IDsOf reads the IDs from the Service's condition. It returns the zero value if the load balancer was never replaced.
+// IDsOf reads the Service's LoadBalancerReplaced condition. It returns the zero value if there is none.
 func IDsOf(service *v1.Service) IDs {
 	condition := meta.FindStatusCondition(service.Status.Conditions, ConditionReplaced)
 	if condition == nil {

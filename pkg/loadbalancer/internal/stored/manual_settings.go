@@ -9,12 +9,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Notes are the preserved manual settings of an adopted load balancer: values that it had in Octavia at adoption, and
-// that its Service did not specify. They are treated as if the Service requested them, also on replacements. A value is
-// dropped once the Service or cloud.conf specifies that setting. Nil means that nothing was adopted.
+// ManualSettings are values that were set directly in Octavia before this controller took over the load balancer. Each is
+// treated as if the Service requested it, until the Service or cloud.conf specifies that setting. The values also apply
+// when the load balancer is replaced. Nil means that no load balancer was taken over.
 type Notes map[NoteKey]string
 
-// NoteKey identifies a preserved manual setting.
+// ManualSettingKey identifies a value that was set directly in Octavia.
 type NoteKey struct {
 	// Name is the name of the setting. If an annotation exists for the setting, it has the same name.
 	Name string
@@ -22,20 +22,21 @@ type NoteKey struct {
 	Port string
 }
 
-// These are the names of the manual settings that have neither an annotation nor a row in portSettings of package spec.
+// These are values of ManualSettingKey.Name. Each records how a load balancer was configured when this controller took it
+// over. The other names are those of annotations and of portSettings in package spec.
 const (
-	// SourceRanges is the manual setting for a port's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
+	// SourceRanges holds a listener's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
 	SourceRanges = "source-ranges"
-	// CheckedPort is the manual setting for the port on which the health monitor checks the members.
+	// CheckedPort holds the port on which the health monitor checks the members.
 	CheckedPort = "health-monitor-port"
-	// TunedMembers means that the members' manually set weights, backup roles and monitor addresses are preserved.
+	// TunedMembers means that members keep the weight, backup flag and monitor address that were set in Octavia.
 	TunedMembers = "members"
-	// UnwatchedPorts means that a Service with externalTrafficPolicy=Local had no health monitor at adoption.
+	// UnwatchedPorts means that the load balancer had no health monitor, despite externalTrafficPolicy=Local.
 	UnwatchedPorts = "no-health-monitor"
-	// WithoutFloatingIP means that an external Service that prefers IPv6 had no floating IP at adoption.
+	// WithoutFloatingIP means that the load balancer of an external, IPv6-first Service had no floating IP.
 	WithoutFloatingIP = "no-floating-ip"
-	// OnlyNamedSources means that at adoption the security group did not allow the cluster's own addresses in addition to
-	// the specified source ranges.
+	// OnlyNamedSources means that the Service's security group already enforced its source ranges. The controller then
+	// adds no rules for other sources, such as the pod CIDR.
 	OnlyNamedSources = "no-cluster-sources"
 	// PaddedKeys lists the annotations that had no effect because of white space around their values.
 	PaddedKeys = "white-space"
@@ -46,16 +47,16 @@ const (
 	// InCloud is stored in place of a value that is too long for the annotation. The listener then keeps its current
 	// value in Octavia.
 	InCloud = "*"
-	// maxManualSettingsBytes limits the total size of the manual settings that are saved for a Service.
+	// maxManualSettingsBytes limits the total size of the "manual.*" values in the annotation.
 	maxManualSettingsBytes = 64 << 10
 )
 
-// manualSettingKey is the stored key of a manual setting: NAME if it is Service-wide, or NAME@PORT,PORT for ports that
-// have the same value.
+// manualEntryKey is a JSON key without its "manual." prefix, such as "members" for the whole Service or
+// "source-ranges@TCP/80,TCP/443" for two ports.
 type manualSettingKey string
 
-// Notes returns the preserved manual settings, or nil if they were not saved for this Service. service has the form
-// NAMESPACE/NAME.
+// Notes returns the saved values that were set directly in Octavia. It returns nil unless they were saved for service
+// (NAMESPACE/NAME).
 func (s Settings) Notes(service string) Notes {
 	if !s.NotedFor.Is(service) {
 		return nil
@@ -70,13 +71,13 @@ func (s Settings) Notes(service string) Notes {
 	return all
 }
 
-// CopiedTo reports whether the manual settings were saved for a different Service, which means that the annotation was
-// copied from that Service's manifest.
+// CopiedTo reports whether service got these settings from a copy of another Service's manifest, going by NotedFor.
 func (s Settings) CopiedTo(service string) bool {
 	return s.NotedFor.HasValue() && !s.NotedFor.Is(service)
 }
 
-// SetNotes replaces the preserved manual settings, and records the Service in NotedFor. If all is nil, it removes both.
+// SetNotes saves the values that were set directly in Octavia, and the Service that they belong to. A nil map removes
+// both.
 func (s *Settings) SetNotes(service string, all Notes) {
 	s.notes = map[manualSettingKey]string{}
 	if all == nil {
@@ -96,13 +97,13 @@ func (s *Settings) SetNotes(service string, all Notes) {
 	}
 }
 
-// NoteGroup is one value of a manual setting, together with all ports that have this value.
+// ManualSettingGroup lists the ports that have the same value for a setting.
 type NoteGroup struct {
 	Name, Value string
 	Ports       []string
 }
 
-// Grouped returns the manual settings, grouped and sorted by name and value.
+// Grouped groups the ports by setting name and value, and sorts the groups in that order.
 func (all Notes) Grouped() (groups []NoteGroup) {
 	inOrder := func(a, b NoteKey) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(all[a], all[b]), cmp.Compare(a.Port, b.Port))
@@ -118,7 +119,7 @@ func (all Notes) Grouped() (groups []NoteGroup) {
 	return groups
 }
 
-// Of returns the preserved value of a port's setting. found is false if there is none, or if it was too long to store.
+// Of returns the value of a port's setting. found is false if there is none, or if it was too long to store.
 func (all Notes) Of(port tree.Key, name string) (text string, found bool) {
 	if len(all) == 0 {
 		return "", false
@@ -127,10 +128,10 @@ func (all Notes) Of(port tree.Key, name string) (text string, found bool) {
 	return text, found && text != InCloud
 }
 
-// Has reports whether a Service-wide manual setting of this name is preserved.
+// Has reports whether the named setting has a Service-wide value.
 func (all Notes) Has(name string) bool { return all[NoteKey{Name: name}] != "" }
 
-// Ranges returns the preserved allowed CIDRs by port. The result is never nil.
+// Ranges returns the allowed CIDRs that were set directly in Octavia, by port. The result is never nil.
 func (all Notes) Ranges() map[string]string {
 	byPort := map[string]string{}
 	for key, value := range all {

@@ -2,37 +2,36 @@ package stored
 
 import "slices"
 
-// The annotation has no version. The methods in this file infer the release that wrote it from the entries that it has.
+// The load-balancer-settings annotation has no version. These methods infer from its keys which release wrote it.
 
-// PredatesAdoptedEntry reports whether release 0.2.0 wrote the settings. It is only meaningful for an adopted load
-// balancer, whose ID all later releases store in Adopted.
+// PredatesAdoptedEntry reports whether release 0.2.0 wrote the settings. Call it only for a load balancer that another
+// controller created: all later releases set Adopted for those.
 func (s Settings) PredatesAdoptedEntry() bool { return s.exists && !s.Adopted.HasValue() }
 
-// PredatesIPv6State reports whether release 0.2.0, which never restricted access to global IPv6 addresses, wrote the
-// settings. It is only meaningful for a Service with such an address, for which later releases store GlobalIPv6,
-// IPv6Clients or Adopted. One exception also returns true: 0.3.0 stored none of them for an internal Service with source
-// ranges.
+// PredatesIPv6State reports whether release 0.2.0 wrote the settings. That release never restricted access to global IPv6
+// addresses. Call it only for a Service with such an address.
+//
+// There is one false positive: an internal Service with source ranges, last reconciled by 0.3.0.
 func (s Settings) PredatesIPv6State() bool {
 	hasState := s.GlobalIPv6.HasValue() || s.IPv6Clients.HasValue()
 	return s.PredatesAdoptedEntry() && !hasState
 }
 
-// WrittenSince040 reports whether the settings have an entry that release 0.4.0 introduced. An internal Service with a
-// global IPv6 address has such an entry as soon as 0.4.0 or a later release has reconciled it.
+// WrittenSince040 reports whether release 0.4.0 or later wrote the settings. A false result is reliable only for an
+// internal Service with a global IPv6 address.
 func (s Settings) WrittenSince040() bool {
 	return s.LimitedBy.HasValue() || s.IPv6Clients.HasValue() || s.NotedFor.HasValue()
 }
 
-// MayPredateLimitedBy reports whether LimitedBy is absent, so that it is unknown how access was restricted. Releases
-// before 0.4.0 never store the entry, and later releases omit it if the listeners allow all clients.
+// MayPredateLimitedBy reports whether LimitedBy is absent. Either a release before 0.4.0 wrote the settings, or the
+// listeners allowed all clients.
 func (s Settings) MayPredateLimitedBy() bool { return !s.LimitedBy.HasValue() }
 
-// ControllerSetRanges reports whether the controller has written source ranges to the listeners of an adopted Service.
-// listenersCanRestrict is true if allowed CIDRs can restrict access in every IP family of the load balancer.
+// ControllerSetRanges reports whether this controller wrote the allowed CIDRs of a load balancer that it took over.
+// listenersCanRestrict is true if allowed CIDRs work for all of the load balancer's IP families.
 //
-// Release 0.3.0 and releases since 0.5.0 store the answer in SourceRanges. Release 0.4.0 only sets LimitedBy to
-// ByListeners. That is ambiguous, because it does the same for an internal Service that has a global IPv6 address and no
-// source ranges.
+// SourceRanges holds the answer, but release 0.4.0 did not write it. LimitedBy is the fallback, except where 0.4.0 may
+// have set it only because an internal Service has a global IPv6 address.
 func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	if s.SourceRanges.HasValue() {
 		return true
@@ -42,8 +41,8 @@ func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	return s.LimitedBy.Is(ByListeners) && !forIPv6
 }
 
-// NeverAppliedPadded reports whether an annotation with white space around its value has never been applied by any
-// release. key is the annotation's full key, and entry is its key in the settings.
+// NeverAppliedPadded reports whether an annotation with white space around its value, such as " true", has always been
+// ignored. key is the annotation's full key, and entry is its parsed form.
 func (s Settings) NeverAppliedPadded(key string, entry AnnotationKey) bool {
 	switch {
 	case !s.exists:
@@ -51,8 +50,8 @@ func (s Settings) NeverAppliedPadded(key string, entry AnnotationKey) bool {
 	// Since release 0.4.0, PaddedKeys lists the annotations that were ignored.
 	case s.NotedFor.HasValue():
 		return slices.Contains(List(s.notes[PaddedKeys]).Items(), key)
-	// Release 0.3.0 stored an entry for each annotation that it applied to an adopted load balancer. Release 0.2.0
-	// applied all annotations.
+	// On a load balancer created by another controller, release 0.3.0 saved each annotation that it applied. Release
+	// 0.2.0 applied all annotations.
 	default:
 		applied, _ := s.Annotation(entry)
 		return s.Adopted.HasValue() && applied == ""

@@ -7,72 +7,70 @@ package stored
 
 import "maps"
 
-// Settings is the parsed settings annotation. The zero value represents a Service without the annotation. Settings can be
-// copied safely, because its methods replace the maps instead of modifying them.
+// Settings is the parsed load-balancer-settings annotation. The zero value represents a Service without it. Settings can
+// be copied safely, because its methods replace the maps instead of modifying them.
 type Settings struct {
 	// These settings cannot change after the load balancer is created. Each is stored only if it was explicitly
 	// requested.
 	FlavorID, AvailabilityZone                                         Entry[string]
 	SubnetID, NetworkID, PortID, AdditionalSubnetID, FloatingNetworkID Entry[string]
 
-	// MemberSubnetID is the subnet that the Service, its class or cloud.conf chose for the members.
+	// MemberSubnetID is the members' subnet, as specified by the Service or cloud.conf.
 	MemberSubnetID Entry[string]
 	// These are the tags that the controller has added, so that it removes a tag that is no longer requested.
 	Tags, BalancerTags, ListenerTags, PoolTags Entry[List]
 	// ManageSecurityGroups records that manage-security-groups was enabled in cloud.conf.
 	ManageSecurityGroups Entry[Switch]
 
-	// SharedWith is the name of the load balancer that the Service shares as a guest, that is, without owning it.
+	// SharedWith is the name of the load balancer, if the Service uses one that it does not own.
 	SharedWith Entry[string]
-	// SharedPortID is the VIP port of a shared load balancer whose floating IP this Service inherited from the owner.
+	// SharedPortID is the VIP port of a shared load balancer. It is set once this Service has inherited the floating IP
+	// from the Service that owned the load balancer.
 	SharedPortID Entry[string]
 	// Replaces is the ID of a shared load balancer that was deleted externally, and that this Service has recreated.
 	Replaces Entry[string]
-	// FulfilledRequest is the digest of the last value of the replace annotation for which the load balancer was
-	// replaced.
+	// FulfilledRequest is a hash of the "replace" annotation's value that last caused a new load balancer.
 	FulfilledRequest Entry[string]
-	// EarlierRequests are the digests of the values that were fulfilled before FulfilledRequest, oldest first.
+	// EarlierRequests are the previous values of FulfilledRequest, oldest first.
 	EarlierRequests Entry[List]
 
 	// LimitedBy records how access to the Service was restricted, so that this is still known if the load balancer is
 	// deleted externally.
 	LimitedBy Entry[AccessControl]
-	// Either GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. There are two entries because,
-	// after a rollback, release 0.3.0 restricts access to every internal Service that has GlobalIPv6. States in which an
-	// internal Service may stay reachable therefore use IPv6Clients.
+	// GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. IPv6Clients is separate to make
+	// rollbacks safe: release 0.3.0 blocks outside clients of every internal Service that has GlobalIPv6.
 	GlobalIPv6  Entry[IPv6State]
 	IPv6Clients Entry[IPv6Clients]
-	// ConfinedPorts lists the ports that release 0.3.0 blocked from the IPv6 internet and that stay blocked, or
+	// ConfinedPorts lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them. It may be
 	// EveryPort.
 	ConfinedPorts Entry[List]
-	// ConfinedRanges holds the source ranges that covered the IPv6 internet at the upgrade from release 0.3.0, and may be
-	// empty. ConfinedPorts stops applying when these ranges change.
+	// ConfinedRanges holds the source ranges, such as ::/0, that covered the IPv6 internet at the upgrade from 0.3.0. It
+	// may be empty. Once the user changes these ranges, ConfinedPorts no longer applies.
 	ConfinedRanges Entry[List]
 
-	// FloatingIPRequest records which floating IP the Service requested at its last reconcile. It is stored only if the
-	// VIP is on a shared subnet with public addresses, and explains why the Service's status has the VIP instead of a
-	// floating IP.
+	// FloatingIPRequest records whether the Service last requested a floating IP, and on which network. It is set only
+	// for a VIP on a shared public subnet, where it explains why the Service's status has the VIP itself.
 	FloatingIPRequest Entry[FloatingIPRequest]
 
 	// Adopted is the ID of the load balancer, if another controller created it.
 	Adopted Entry[string]
-	// IgnoredAddress is the value of spec.loadBalancerIP at adoption, if that value had no effect at the time.
+	// IgnoredAddress is a spec.loadBalancerIP that had no effect when this controller took over the load balancer.
 	IgnoredAddress Entry[string]
-	// SourceRanges is present if the controller writes the allowed CIDRs of an adopted Service.
+	// SourceRanges is present if this controller manages the allowed CIDRs of a load balancer that it took over.
 	SourceRanges Entry[Origin]
-	// NotedFor is the namespace/name of the Service for which the manual settings were saved. SetNotes writes it.
+	// NotedFor is the namespace/name of the Service that the "manual.*" keys belong to. It reveals copied manifests.
 	NotedFor Entry[string]
-	// NotedPorts lists the Service's ports for as long as manually set allowed CIDRs are preserved. It distinguishes a
-	// new port from an existing port whose listener is missing.
+	// NotedPorts lists the Service's ports, to tell a new port from one whose listener is missing. It is set only while
+	// the controller preserves allowed CIDRs that were set directly in Octavia.
 	NotedPorts Entry[NodePorts]
-	// HealthCheckNodePort is the spec.healthCheckNodePort of an adopted Service. Only release 0.3.0 writes it.
+	// HealthCheckNodePort is the Service's spec.healthCheckNodePort. Only release 0.3.0 writes it, for load balancers
+	// that it took over.
 	HealthCheckNodePort Entry[Number]
 
-	// notes holds the preserved manual settings: the entries whose keys begin with notePrefix, with that prefix removed.
-	notes map[manualSettingKey]string
-	// replacedListeners are the entries that begin with replacedListenerPrefix, by port.
+	// notes holds the "manual.*" keys: values that were set directly in Octavia.
+	notes             map[manualSettingKey]string
 	replacedListeners map[string]replacedListener
-	// annotations holds all remaining entries: stored annotation values, and unknown entries written by a later release.
+	// annotations holds all other keys: last applied annotation values, and unknown keys of a later release.
 	annotations map[AnnotationKey]string
 
 	exists bool

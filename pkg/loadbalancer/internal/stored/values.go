@@ -32,13 +32,12 @@ const (
 	Confined IPv6State = "confined"
 )
 
-// IPv6Clients records who can connect to the global IPv6 address of an internal Service that the controller does not
-// restrict to internal clients.
+// IPv6Clients records why outside clients may be able to reach the global IPv6 address of an internal Service.
 type IPv6Clients string
 
 // The values of Settings.IPv6Clients.
 const (
-	// Open means that all clients can connect, as they could before the controller began to restrict internal Services.
+	// Open means that all clients could connect before the controller began to restrict access, and still can.
 	Open IPv6Clients = "open"
 	// AsAsked means that the Service's own source ranges or security groups determine who can connect.
 	AsAsked IPv6Clients = "as asked"
