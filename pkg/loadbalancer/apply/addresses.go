@@ -75,16 +75,16 @@ func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) 
 		}
 	}
 	err := cloud.Join(failures...)
-	// Neutron checks the quota before it looks for a router, so a quota error can hide that the network has no router
-	// and needs no floating IP.
+	// Add a hint, because the quota may not be the real problem: the network may have no router and need no floating IP.
+	// Neutron checks the quota first.
 	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) {
 		return fmt.Errorf("%w; if clients reach the load balancer's network without a floating IP, set floating-network-id to %s", err, r.balancer.VIP.NetworkID)
 	}
 	return err
 }
 
-// recordIfUnreachable tells the inventory if err says that no router connects the load balancer to the external
-// network. It returns err unchanged.
+// recordIfUnreachable caches the fact that no router connects the VIP's subnet to the external network, if err says so.
+// It returns err unchanged.
 func (r *jobRun) recordIfUnreachable(err error, networkID string) error {
 	if errors.Is(err, cloudapi.ErrNoGateway) {
 		r.Inventory.Unreachable(r.vip().SubnetID, networkID)
@@ -126,9 +126,9 @@ func (r *jobRun) deleteFloatingIP(ctx context.Context, id string) error {
 	return nil
 }
 
-// floatingIPPrecondition returns the cached floating IP that Job.Guard has just checked, so that the write can require
-// it to be unchanged. The floating IP is nil if the write is unconditional: the job has no Guard, the cloud does not
-// support conditional writes, or the floating IP belongs to another project.
+// floatingIPPrecondition returns the cached floating IP for a compare-and-swap write, which fails if the floating IP has
+// changed since Job.Guard checked it. A nil floating IP means that the write has to be unconditional, for example because
+// the floating IP belongs to another project.
 func (r *jobRun) floatingIPPrecondition(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
 	api, conditional := r.Cloud.(cloudapi.ConditionalCloud)
 	if !conditional || r.Guard == nil {

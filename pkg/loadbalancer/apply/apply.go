@@ -1,6 +1,6 @@
-// Package apply executes the steps of a plan, one API call each, and records the writes in the inventory. A job stops
-// at the first failure, or when the cloud has to be read again before it is safe to continue. It pauses while Octavia
-// processes a change.
+// Package apply executes the API calls (steps) that package plan computes, and updates the cache of cloud resources. It
+// pauses while Octavia processes a change. It stops at the first failure, or when the cloud has to be read again before
+// it is safe to continue.
 package apply
 
 import (
@@ -52,15 +52,15 @@ type Job struct {
 	Actual       *tree.Actual
 	Steps        []step.Step
 	Certificates Certificates
-	// If Bare is true, a new load balancer is created without listeners. If AnyAddress is true, it is created without
-	// requesting the Service's previous addresses.
+	// Bare and AnyAddress simplify the request that creates a load balancer. Bare omits the listeners. AnyAddress lets
+	// Neutron choose the VIPs instead of reusing the Service's previous addresses.
 	Bare, AnyAddress bool
 	// NoWait ends the job as soon as Octavia has accepted a write.
 	NoWait bool
 	// Obsolete reports whether the Service has changed since the plan was computed, which ends the job. It may be nil.
 	Obsolete func() bool
-	// Preempted reports whether a node that the plan keeps as a member now has to be removed. It is called before the
-	// job adds an individual member, and the job ends if it returns true. It may be nil.
+	// Preempted reports whether a node has to be removed from the pools, which is more urgent than adding members. The
+	// job calls it before adding an individual member, and ends if it returns true. It may be nil.
 	Preempted func() bool
 	// Guard, if not nil, wraps the API call of each step, and invokes call only if the step is still valid. It is
 	// called concurrently when the security groups of several ports are updated.
@@ -74,10 +74,10 @@ type Result struct {
 	// Failed is the step that caused Err, or nil if no step failed.
 	Failed step.Step
 	Err    error
-	// Status is the provisioning status of the load balancer after the last write that the job waited for, or "" if
-	// there was none.
+	// Status is the provisioning status of the load balancer when the job last waited for Octavia. It is "" if the job
+	// never waited.
 	Status tree.Provisioning
-	// Preempted is true if Job.Preempted has ended the job.
+	// Preempted is true if the job ended early so that a node can be removed from the pools first.
 	Preempted bool
 	// Waited is how long the job waited for Octavia to finish the last write.
 	Waited time.Duration
@@ -102,8 +102,10 @@ type jobRun struct {
 	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
 	memberChange memberChange
 	ovnPools     ovnPools
-	// wroteOctavia is true once Octavia has accepted a write of this job, and addedOrChanged once it has accepted a
-	// creation, an update or a change of members. stopped is true if the job must not apply further steps.
+	// These flags track the progress of the job:
+	//   - wroteOctavia: Octavia has accepted a write.
+	//   - addedOrChanged: Octavia has accepted a creation, an update or a change of members.
+	//   - stopped: no further steps may be applied.
 	wroteOctavia, addedOrChanged, stopped bool
 	// These fields identify the resources that the job has created, so that later steps can refer to them.
 	createdPoolIDs      map[tree.Key]string
@@ -112,7 +114,7 @@ type jobRun struct {
 	wroteRules          bool
 }
 
-// Progress is a job that has begun. It is not safe for concurrent use.
+// Progress is the handle for running a job with Advance and Await. It is not safe for concurrent use.
 type Progress struct{ run *jobRun }
 
 // Begin prepares a job for Advance. It makes no API call.
@@ -186,8 +188,8 @@ func (p Progress) Await(ctx context.Context) {
 		r.result.Err = err
 	}
 	deleted := r.lastOperation == inventory.Delete && status == tree.Deleted
-	// A slow change may have failed, because the load balancer returns to ACTIVE after a failure too. Stop the job,
-	// since the next change would be just as slow.
+	// ACTIVE does not prove success, because Octavia also returns to it after a failed change. If the change was
+	// suspiciously slow, stop the job: the next change would be just as slow.
 	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.SlowWrite
 	if mayHaveFailed || status != tree.Active && !deleted {
 		r.stopped = true
@@ -197,8 +199,8 @@ func (p Progress) Await(ctx context.Context) {
 	}
 }
 
-// createdOVNWithListeners reports whether the last write created an ovn load balancer together with listeners. Such a
-// load balancer becomes ACTIVE before its child resources do.
+// createdOVNBalancerWithListeners reports whether the last write created an ovn load balancer together with listeners.
+// Such a load balancer becomes ACTIVE before its child resources do.
 func (r *jobRun) createdOVNWithListeners() bool {
 	return r.lastOperation == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
 }
@@ -227,13 +229,11 @@ func (r *jobRun) needsNewPlan(next step.Step) bool {
 func (r *jobRun) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
 func (r *jobRun) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
-// waitsForLastWrite reports whether the next step has to wait until Octavia has finished the pending write. octavia is
-// true if that step calls Octavia.
 func (r *jobRun) waitsForLastWrite(octavia bool) bool {
 	return octavia || r.lastOperation == inventory.Delete || r.updatesBalancer
 }
 
-// recordOutcome records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
+// recordStepResult records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
 // remains a prefix of Steps.
 func (r *jobRun) recordOutcome(ctx context.Context, s step.Step, err error) {
 	if err == nil && r.memberChange == nil {
@@ -250,8 +250,7 @@ func (r *jobRun) recordOutcome(ctx context.Context, s step.Step, err error) {
 	}
 }
 
-// hasEarlierChangePending reports whether the load balancer was in a PENDING state when the plan was computed, and this
-// job has not written to it since.
+// hasEarlierChangePending reports whether Octavia may still be processing a change that started before this job.
 func (r *jobRun) hasEarlierChangePending() bool {
 	return !r.wroteOctavia && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
 }
@@ -313,7 +312,7 @@ func (r *jobRun) recordOperation(work inventory.Work, err error) error {
 	return err
 }
 
-// recordChange is like recordOperation, for a write that adds or changes a resource.
+// recordChange records that Octavia has started to add or update a resource, if err is nil. It returns err unchanged.
 func (r *jobRun) recordChange(err error) error {
 	r.addedOrChanged = r.addedOrChanged || err == nil
 	return r.recordOperation(inventory.Change, err)

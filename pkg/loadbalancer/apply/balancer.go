@@ -25,7 +25,7 @@ var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it 
 // too.
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
 
-// applyOctavia makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
+// applyOctaviaStep makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
 func (r *jobRun) applyOctavia(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
@@ -91,7 +91,6 @@ func (r *jobRun) applyPool(ctx context.Context, s step.Step, pool string) error 
 	}
 }
 
-// poolID returns the ID of the pool that ref refers to, or "" if ref is nil.
 func (r *jobRun) poolID(ref *plan.PoolRef) string {
 	if ref == nil {
 		return ""
@@ -99,10 +98,12 @@ func (r *jobRun) poolID(ref *plan.PoolRef) string {
 	return cmp.Or(ref.ID, r.createdPoolIDs[ref.Key])
 }
 
-// createBalancer creates the load balancer. If Octavia rejects the request, it retries without listeners, which the
-// next plan adds one by one, and then without the Service's previous addresses. Octavia creates the VIP port before it
-// validates listeners, and leaks the port if it rejects them (octavia/api/v2/controllers/load_balancer.py, post).
-// Callers should therefore set Job.Bare on every later attempt.
+// createBalancer creates the load balancer. If Octavia rejects the request, it retries with simpler requests:
+//   - without listeners, which the next plan adds one by one;
+//   - with any VIP address instead of the Service's previous address.
+//
+// Each request with a rejected listener leaks a VIP port (octavia/api/v2/controllers/load_balancer.py, post), so callers
+// should set Job.Bare on later attempts.
 func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	log, populated := klog.FromContext(ctx), len(desired.Listeners) > 0
 	desired = r.withoutAutoAssignedAddresses(ctx, desired)
@@ -152,9 +153,9 @@ func countMembersAndCIDRs(listeners []tree.Listener) (entries int) {
 	return entries
 }
 
-// withoutAutoAssignedAddresses returns b without the Service's previous addresses in subnets that assign addresses
-// automatically. In such a subnet Neutron rejects every requested address, even a free one
-// (neutron/db/ipam_pluggable_backend.py, _test_fixed_ips_for_port).
+// withoutAutoAssignedAddresses returns a copy of b that does not try to reuse old VIP addresses in SLAAC subnets. In such
+// a subnet Neutron rejects every requested address, even a free one (neutron/db/ipam_pluggable_backend.py,
+// _test_fixed_ips_for_port).
 func (r *jobRun) withoutAutoAssignedAddresses(ctx context.Context, b tree.Balancer) tree.Balancer {
 	if _, kept := b.WithoutKeptAddresses(); !kept {
 		return b
@@ -170,9 +171,9 @@ func (r *jobRun) withoutAutoAssignedAddresses(ctx context.Context, b tree.Balanc
 	return b
 }
 
-// checkReplacement tests whether a replacement can be created, before deleting a load balancer in ERROR that may still
-// serve traffic. It sends the create request and expects an address conflict, which Octavia checks last. A request that
-// is rejected for another reason would also fail after the deletion, and leave the Service without a load balancer.
+// checkCanRecreateBalancer guards against deleting a load balancer that still serves traffic and then failing to recreate
+// it. It sends the create request while the old load balancer still has the address. Octavia checks the address last, so
+// an address conflict shows that the rest of the request is valid.
 func (r *jobRun) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
 	if s.For == nil || !r.balancer.Serves() {
 		return nil
@@ -199,10 +200,9 @@ func (r *jobRun) createListener(ctx context.Context, s plan.CreateListener) erro
 	return r.recordChange(err)
 }
 
-// checkListenerReplacement tests whether the listener s, if not nil, can be created, before the old listener on its
-// port is deleted. It sends the create request and expects a port conflict, which Octavia checks after reading the
-// certificates (octavia/api/v2/controllers/listener.py, post). A request that is rejected for another reason would also
-// fail after the deletion, and leave the port without a listener.
+// checkCanRecreateListener guards against deleting a listener and then failing to recreate it. It sends the create
+// request s while the old listener still has the port. Octavia reads the certificates first, so a port conflict shows
+// that they are usable (octavia/api/v2/controllers/listener.py, post).
 func (r *jobRun) checkListenerReplacement(ctx context.Context, s *plan.CreateListener) error {
 	if s == nil {
 		return nil

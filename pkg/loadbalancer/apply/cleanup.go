@@ -16,23 +16,21 @@ import (
 )
 
 const (
-	// cleanUpAttempts limits how often a clean-up step is tried on an object that is in use or changing: a security
-	// group stays in use until Octavia has deleted its ports. cleanUpPause is the time between attempts.
+	// cleanUpAttempts and cleanUpPause control the retries for a resource that is busy. For example, a security group
+	// cannot be deleted until Octavia has deleted the ports that use it.
 	cleanUpAttempts = 10
 	cleanUpPause    = 2 * time.Second
 )
 
-// CleanUp applies one step to a resource that a deleted cluster left behind, and blocks until Octavia has finished it.
-// It is not an error if the resource is already deleted.
+// CleanUp applies one step to a resource that a deleted cluster left behind, and blocks until Octavia has finished it. It
+// is not an error if the resource is already deleted.
 //
-// balancerID is the load balancer that the step belongs to, or "". Before each attempt, CleanUp waits until that load
-// balancer is not in a PENDING state and passes it to current (nil if it does not exist). current returns the step to
-// apply, or nil if nothing is left to do.
+// Each attempt waits until the load balancer balancerID, if set, is no longer PENDING. It then gets the step from the
+// callback current, which receives the load balancer (nil if there is none) and returns nil if nothing is left to do.
 func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
 	for attempt := 1; ; attempt++ {
 		err := a.tryCleanUp(ctx, balancerID, current)
-		// ErrOutdated is retried only for a step without a load balancer, such as the update of a port that has
-		// changed.
+		// A concurrent change (ErrOutdated) is retried only if no load balancer is involved, as in a port update.
 		retry := errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, ErrOutdated) && balancerID == ""
 		if !retry || attempt == cleanUpAttempts {
 			return err

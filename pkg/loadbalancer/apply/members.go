@@ -116,13 +116,13 @@ func isAmong(members []tree.Member) func(tree.Member) bool {
 	return func(m tree.Member) bool { return targets.Has(m.Target) }
 }
 
-// isContentRejected reports whether the error may be caused by only a part of the request, so that a smaller request
-// may be accepted.
+// isContentRejected reports whether Octavia objected to something in the request body, such as one invalid member. A
+// smaller request may then be accepted.
 func isContentRejected(err error) bool {
 	return errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
 }
 
-// batchedChange adds members in smaller and smaller batches until Octavia accepts no more. Octavia checks the quota
+// batchedMemberChange adds members in smaller and smaller batches until Octavia accepts no more. Octavia checks the quota
 // against the net number of members that a call adds (octavia/api/v2/controllers/member.py, put), so members removed in
 // the same call free quota.
 type batchedChange struct {
@@ -130,7 +130,7 @@ type batchedChange struct {
 	batches [][]tree.Member
 	// maxBatchSize is the size of the largest batch that the quota may still allow. tries counts the API calls.
 	maxBatchSize, tries int
-	// outdated is true if existing members have to be removed or changed, even if no member can be added.
+	// outdated is true if existing members still have to be removed or updated.
 	outdated bool
 }
 
@@ -186,7 +186,7 @@ func (c *batchedChange) send(ctx context.Context, members []tree.Member) error {
 	return err
 }
 
-// halves splits a rejected batch in two. It returns nil for a single member, which leaves nothing smaller to try.
+// splitInHalf splits a rejected batch in two. It returns nil for a single member, which leaves nothing smaller to try.
 func halves(members []tree.Member) [][]tree.Member {
 	if len(members) < 2 {
 		return nil
@@ -194,8 +194,8 @@ func halves(members []tree.Member) [][]tree.Member {
 	return [][]tree.Member{members[:(len(members)+1)/2], members[(len(members)+1)/2:]}
 }
 
-// serialChange writes each differing member in its own call. It adds members before it removes any, so that the pool is
-// never empty, unless the quota forces it to remove a member first.
+// serialMemberChange updates a pool with one API call per member. It adds members first, so that the pool is never empty.
+// It removes a member early only to free quota.
 type serialChange struct {
 	memberChangeBase
 	// existingIDs contains the IDs of the members that the pool had before the change.

@@ -30,14 +30,12 @@ type largePoolChange struct {
 	batches [][]tree.Member
 	// rejections counts the batches that Octavia rejected for a reason other than the request size.
 	rejections int
-	// tryBulkRemoval is true if it is worth trying to remove all obsolete members with one request, which lists the
-	// remaining members with as few fields as possible.
+	// tryBulkRemoval is true if it is worth trying to remove all obsolete members with one batch update.
 	tryBulkRemoval bool
 }
 
-// newLargePoolChange returns the change for a pool that has, or will have, too many members for one request. The ovn
-// provider rewrites all members for each additive batch, which is slow (see ovnPools). With that provider, batches are
-// used only to repair a member in ERROR.
+// newLargePoolChange selects how to update a pool whose members do not fit into one request. The ovn provider is slow
+// with batches, because it rewrites all members for each. It gets batches only to repair a member in ERROR.
 func newLargePoolChange(ctx context.Context, change memberChangeBase, current []tree.Member) (memberChange, error) {
 	serial, provider := newSerialChange(change, current), change.run.balancer.Provider
 	adder, canAdd := change.run.Cloud.(memberAdder)
@@ -84,8 +82,8 @@ func (c *largePoolChange) next(ctx context.Context) (done bool, err error) {
 	return true, s.rejectionError()
 }
 
-// split queues the two halves of a batch that Octavia rejected. If the batch has only one member or too many batches
-// were rejected, it drops the batch and records the error.
+// splitRejectedBatch queues the two halves of a batch that Octavia rejected. If the batch has only one member or too many
+// batches were rejected, it drops the batch and records the error.
 func (c *largePoolChange) split(batch []tree.Member, rejection error) {
 	tooLarge := errors.Is(rejection, cloud.ErrTooLarge)
 	if !tooLarge {
@@ -98,8 +96,8 @@ func (c *largePoolChange) split(batch []tree.Member, rejection error) {
 	}
 }
 
-// remove tries to remove all obsolete members in one call, by sending the list of the remaining members. If that is not
-// possible, it removes a single obsolete member.
+// removeObsoleteMembers tries to remove all obsolete members in one call, by sending the list of the remaining members.
+// If that is not possible, it removes a single obsolete member.
 func (c *largePoolChange) remove(ctx context.Context) error {
 	s := c.serial
 	if c.tryBulkRemoval && len(s.toRemove) > 1 && len(s.accepted) > 0 {

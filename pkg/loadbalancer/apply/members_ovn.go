@@ -13,9 +13,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ovnPools maps the pool IDs of an ovn load balancer to their last known members, so that a job can avoid batch
-// updates. The ovn provider takes a second or more for each member of a batch, changed or not, and removes members last
-// (ovn_octavia_provider/driver.py, member_batch_update).
+// ovnPools holds the last known members of an ovn load balancer by pool ID, so that only the changed members need to be
+// written. A batch update is slow with ovn: it takes a second or more per member, changed or not, and removes members
+// last (ovn_octavia_provider/driver.py, member_batch_update).
 type ovnPools map[string][]tree.Member
 
 // newOVNPools returns the members of b by pool ID. The result is empty if b is nil or its provider is not ovn.
@@ -29,9 +29,8 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 	return pools
 }
 
-// isSmallChange reports whether a step should write members individually: it changes no more members than it leaves
-// unchanged, and all remaining members are ACTIVE. Repairing a member requires a batch update, because no other call
-// adds a member to OVN that already exists in Octavia.
+// isSmallChange reports whether so few members change that individual calls are faster than a batch update. It returns
+// false if a member needs a repair, because only a batch update adds an existing Octavia member to OVN again.
 func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
 	staying := lists.Filter(current, isAmong(s.Members))
@@ -42,7 +41,6 @@ func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	return added+removed+len(s.Changed) <= len(staying)-len(s.Changed)
 }
 
-// obsoleteMemberIDs returns the IDs of the members that a step removes.
 func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
 	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), isAmong(s.Members))
 	return lists.Map(removed, func(m tree.Member) string { return m.ID })
@@ -50,9 +48,9 @@ func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
 
 type memberRef struct{ pool, id string }
 
-// incrementalChange writes only the members that change, on an ovn load balancer. It removes members first, including
-// the members that the following steps remove from other pools, because connections to a deleted node fail for as long
-// as it is a member.
+// ovnMemberChange updates a pool of an ovn load balancer one member at a time. Removals come first, because connections
+// fail for as long as a deleted node is a member. For the same reason it also performs the removals that the next steps
+// plan for other pools.
 type incrementalChange struct {
 	memberChangeBase
 	removals []memberRef

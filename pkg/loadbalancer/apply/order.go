@@ -7,9 +7,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// needsVerification reports whether the cloud has to be read between two steps. Octavia applies changes asynchronously,
-// so an accepted change can still fail. Nothing is therefore removed, switched or made public until the earlier writes
-// are known to have succeeded.
+// mustRereadCloudBetween reports whether the cloud has to be read between two steps. Octavia applies changes
+// asynchronously, so an accepted change can still fail. Nothing is therefore removed, switched or made public until the
+// earlier writes are known to have succeeded.
 func (r *jobRun) needsVerification(last, next step.Step) bool {
 	if step.Is[plan.StoreCertificate](last) {
 		// Later steps need the Barbican references of the stored certificates, which only a new plan contains.
@@ -36,11 +36,11 @@ func (r *jobRun) needsVerification(last, next step.Step) bool {
 	}
 }
 
-// canAttachFloatingIPNow reports whether a floating IP can be attached without reading the load balancer again. That is
-// allowed while a new load balancer is being created, except with the ovn provider. That provider creates one load
-// balancer in OVN per transport protocol and copies the floating IP from the first to the next, so a floating IP
-// attached in the meantime is missing for some ports (ovn_octavia_provider/helper.py, _find_ovn_lbs and
-// vip_port_update_handler).
+// canAttachFloatingIPNow reports whether a floating IP can be attached without reading the load balancer again.
+//
+// Most providers allow that while the load balancer is being created, but with ovn the floating IP would be missing for
+// some ports. The ovn provider creates one OVN load balancer per transport protocol, and copies the floating IP from the
+// first to the next (ovn_octavia_provider/helper.py, _find_ovn_lbs and vip_port_update_handler).
 func (r *jobRun) canAttachFloatingIPNow() bool {
 	if r.balancer != nil && r.balancer.Provider == tree.OVN {
 		return !r.wroteOctavia && !r.hasEarlierChangePending()

@@ -34,9 +34,8 @@ type portChange struct {
 	canceled <-chan struct{}
 }
 
-// parallelPortSteps returns the upcoming SetPortGroups steps that are of the same kind (adding or removing) as the step
-// just completed. They can run in parallel, because they are independent and the completed step has shown that Neutron
-// accepts such a write.
+// parallelPortSteps returns the next updates of port security groups that can run in parallel. The first addition or
+// removal runs alone, to test whether Neutron accepts it. The following steps of the same kind then run together.
 func (r *jobRun) parallelPortSteps() []step.Step {
 	done := len(r.result.Done)
 	if done == 0 {
@@ -82,7 +81,7 @@ func (r *jobRun) setPortGroups(ctx context.Context, s plan.SetPortGroups) error 
 // commitPortBatch writes one batch of changes to a port. It is canceled once all callers have stopped waiting, so that
 // a process that is shutting down sends no more requests.
 func (a *Applier) commitPortBatch(ctx context.Context, portID string, changes []portChange) []error {
-	// The write is urgent, because a member update after a change of pods may be waiting for it.
+	// Use a high priority, because adding new pods to a pool may have to wait for this write.
 	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil))
 	defer cancel()
 	go func() {

@@ -37,8 +37,8 @@ func (r *jobRun) applyGroupOrPortStep(ctx context.Context, s step.Step) error {
 	}
 }
 
-// createGroup creates the Service's security group. If Neutron ignores the requested statefulness, so that the ports
-// cannot use the group, the group is deleted again. Otherwise each plan would add another unusable group.
+// createSecurityGroup creates the Service's security group. Neutron may ignore the "stateful" attribute and create a
+// group that the ports cannot use. Such a group is deleted at once, so that retries do not pile up unusable groups.
 func (r *jobRun) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
 	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
 	if err != nil {
@@ -62,7 +62,7 @@ func (r *jobRun) groupID(ref plan.GroupRef) string {
 	return ref.ID
 }
 
-// refreshCachedGroup reads the Service's security group into the inventory if the job has changed its rules.
+// refreshCachedSecurityGroup reads the Service's security group into the inventory if the job has changed its rules.
 func (r *jobRun) refreshCachedGroup(ctx context.Context) {
 	if !r.wroteRules {
 		return

@@ -10,8 +10,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// addressActions returns the action, such as attach or release, that package address selects for each floating IP. The
-// actions depend on which load balancers will be deleted. The result is cached.
+// floatingIPActions decides what to do with each floating IP, such as attach or release it. The result is cached.
 func (pl *planner) addressActions() address.Decision {
 	if pl.decision != nil {
 		return *pl.decision
@@ -26,7 +25,6 @@ func (pl *planner) addressActions() address.Decision {
 	return *pl.decision
 }
 
-// balancerWillBeDeleted reports whether the load balancer is already being deleted, or this plan deletes it.
 func (pl *planner) balancerWillBeDeleted() bool {
 	deletedWithService := pl.desired.Gone && pl.deletesBalancer()
 	return pl.deleting != nil || pl.shouldRecreate() || deletedWithService
@@ -36,21 +34,20 @@ func (pl *planner) filterFloatingIPs(matches func(*address.FloatingIPState) bool
 	return lists.Filter(pl.addressActions().Addresses, matches)
 }
 
-// mustLeaveVIP reports whether a floating IP is attached to the VIP and has to be detached or released.
 func mustLeaveVIP(a *address.FloatingIPState) bool {
 	return a.Attachment == address.Attached && a.Action.RemovesAddress()
 }
 
-// planFloatingIP returns the steps that create, attach, detach and release the Service's floating IPs. Floating IPs
-// that are released together with a previous load balancer are left to cleanUpFloatingIPsOfPrevious.
+// planFloatingIP returns the steps that create, attach, detach and release the Service's floating IPs. See
+// cleanUpPreviousFloatingIPs for the floating IPs of load balancers that the Service no longer uses.
 func (pl *planner) planFloatingIP() []step.Step {
 	why := "the Service does not use it"
 	if pl.desired.Gone {
 		why = "the Service no longer exists"
 	}
 	unattached := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
-		// The cleanup of a Service does not wait until Octavia has finished deleting a previous load balancer, so the
-		// floating IP of that load balancer counts as unattached.
+		// Deleting a Service does not wait for an old load balancer in PENDING_DELETE, so treat the floating IP of that
+		// load balancer as already detached.
 		cannotWait := pl.desired.Gone && a.PreviousBalancer != nil && a.PreviousBalancer.Provisioning == tree.PendingDelete
 		free := a.PreviousBalancer == nil || cannotWait
 		return a.Attachment != address.Attached && free
@@ -58,10 +55,11 @@ func (pl *planner) planFloatingIP() []step.Step {
 	return slices.Concat(pl.switchFloatingIP(), markRetained(unattached), release(unattached, why))
 }
 
-// switchFloatingIP returns the steps that attach the selected floating IP to the VIP in place of the old floating IPs.
-// An old floating IP is detached only after the new one exists, and released only after the new one is attached. A new
-// floating IP from another external network is attached before anything is detached, because Neutron rejects it if the
-// VIP's router is not connected to that network.
+// switchFloatingIP returns the steps that replace the floating IP of the VIP, in this order: create the new one, detach
+// the old one, attach the new one, release the old one.
+//
+// If the external network changes, attaching comes before detaching. Neutron rejects the new floating IP if the VIP's
+// router is not connected to that network.
 func (pl *planner) switchFloatingIP() []step.Step {
 	want, chosen, old := pl.desired.FloatingIP, pl.addressActions().Chosen(), pl.filterFloatingIPs(mustLeaveVIP)
 	if want == nil {
@@ -87,7 +85,7 @@ func (pl *planner) switchFloatingIP() []step.Step {
 	return slices.Concat(create, markRetained(old), detach(before, why), []step.Step{attach}, detach(after, why), release(old, why))
 }
 
-// removeFromVIP returns the steps that detach or release floating IPs when no replacement has to be attached first.
+// removeFromVIP returns the steps that detach or release the floating IPs.
 func removeFromVIP(all []*address.FloatingIPState, why string) []step.Step {
 	notReleased := lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action != address.Release })
 	return slices.Concat(markRetained(notReleased), detach(notReleased, why), release(all, why))
@@ -99,8 +97,7 @@ func detach(all []*address.FloatingIPState, why string) []step.Step {
 	})
 }
 
-// release returns a delete step for each floating IP whose action is Release. No other function plans the deletion of a
-// floating IP.
+// releaseSteps is the only function that plans the deletion of a floating IP.
 func release(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	for _, a := range all {
 		if a.Action == address.Release {
@@ -110,7 +107,6 @@ func release(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	return steps
 }
 
-// updateDescriptions returns a step for each floating IP that needs a new description.
 func updateDescriptions(all []*address.FloatingIPState) (steps []step.Step) {
 	for _, a := range all {
 		if a.NewDescription != "" {
@@ -120,13 +116,13 @@ func updateDescriptions(all []*address.FloatingIPState) (steps []step.Step) {
 	return steps
 }
 
-// markRetained returns the steps that write a marker into the description of each retained floating IP, so that no
-// Service releases it later.
+// markFloatingIPsToKeep returns the steps that protect the floating IPs that the user wants to keep. A marker in their
+// description stops any Service from releasing them later.
 func markRetained(all []*address.FloatingIPState) []step.Step {
 	return updateDescriptions(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
 }
 
-// markInheritedFloatingIPs returns the steps that rewrite the descriptions of floating IPs that were created for a
+// takeOverOrphanedFloatingIPs returns the steps that rewrite the descriptions of floating IPs that were created for a
 // deleted Service. The new description refers to this Service, which becomes responsible for releasing them.
 func (pl *planner) markInheritedFloatingIPs() []step.Step {
 	return updateDescriptions(pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
@@ -134,9 +130,9 @@ func (pl *planner) markInheritedFloatingIPs() []step.Step {
 	}))
 }
 
-// prepareFloatingIPsForDeletion returns the steps on floating IPs that must precede the deletion of the load balancer.
-// They record the Service in the descriptions. They also detach a floating IP that will be released from a user-created
-// port, because that port outlives the load balancer.
+// prepareFloatingIPsForDeletion returns the steps that must run before the load balancer is deleted:
+//   - Write the owning Service into the description of each floating IP.
+//   - Detach obsolete floating IPs from a user-created VIP port, which outlives the load balancer.
 func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
 	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment == address.Vacated && a.PreviousBalancer == nil && a.Action != address.Keep
@@ -147,8 +143,8 @@ func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
 	return slices.Concat(updateDescriptions(all), detach(onUserPort, "its port is not deleted"))
 }
 
-// cleanUpFloatingIPsOfPrevious returns the steps that release the floating IPs of the previous load balancer b, or
-// update their descriptions. They run before b is deleted, because a user-created VIP port would keep its floating IPs.
+// cleanUpPreviousFloatingIPs returns the steps that release the floating IPs of the previous load balancer b, or update
+// their descriptions. They run before b is deleted, because a user-created VIP port would keep its floating IPs.
 func (pl *planner) cleanUpFloatingIPsOfPrevious(b *tree.Balancer) []step.Step {
 	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment == address.Vacated && a.PreviousBalancer != nil && a.PreviousBalancer.ID == b.ID
@@ -156,8 +152,8 @@ func (pl *planner) cleanUpFloatingIPsOfPrevious(b *tree.Balancer) []step.Step {
 	return slices.Concat(updateDescriptions(all), release(all, "its load balancer is deleted"))
 }
 
-// mustKeepPrevious reports whether the Service still needs a previous load balancer, because the new load balancer is
-// still being created or is not ready to take over the floating IP.
+// mustKeepPreviousBalancer reports whether the Service's old load balancer has to stay because its new one is not ready
+// yet.
 func (pl *planner) mustKeepPrevious(previous *tree.Balancer) bool {
 	if pl.balancer != nil && pl.balancer.Provisioning == tree.PendingCreate {
 		return true
@@ -169,15 +165,14 @@ func (pl *planner) mustKeepPrevious(previous *tree.Balancer) bool {
 	return chosen.Action == address.Hold && chosen.PreviousBalancer.ID == previous.ID
 }
 
-// isUserCreatedPort reports whether the VIP port was created by a user rather than by Octavia.
 func (pl *planner) isUserCreatedPort(id string) bool {
 	return id == pl.desired.Balancer.VIP.PortID || slices.ContainsFunc(pl.actual.Ports, func(p tree.Port) bool {
 		return p.ID == id && tree.OutlivesBalancer(p)
 	})
 }
 
-// updatePortDescription returns the step that sets the description of the VIP port. A Service that does not own the
-// load balancer sets it only if it is the sole user, because two Services would overwrite each other's description.
+// updatePortDescription returns the step that sets the description of the VIP port. If several Services share the load
+// balancer, only the owner sets it, so that they do not overwrite each other.
 func (pl *planner) updatePortDescription() []step.Step {
 	text := pl.desired.PortDescription
 	mayWrite := pl.actual.Owned || len(pl.otherServices) == 0

@@ -9,8 +9,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// AddressesOf returns the sorted IP addresses and IDs of user-created ports that a step depends on. guarded is true if
-// another Service could invalidate the step, so that it must be checked with StillRight just before it is applied.
+// AddressesOf returns the IP addresses and VIP port IDs that a step needs, sorted. guarded is true if the step can race
+// with another Service. The caller must then call StillRight just before it applies the step.
 func AddressesOf(desired *tree.Desired, s step.Step) (addresses []string, guarded bool) {
 	if create, ok := s.(CreateLoadBalancer); ok {
 		for _, vip := range create.Desired.VIPs() {
@@ -48,8 +48,8 @@ func floatingIPOf(s step.Step) (address string, ok bool) {
 	}
 }
 
-// StillRight reports whether a step that depends on an address (see AddressesOf) is still valid. planned is the state
-// from which the step was planned, and now has the current floating IPs and the current claims of other Services.
+// StillRight reports whether a step is still valid, given that another Service may have taken one of its addresses.
+// planned is the state from which the step was computed, and now is the latest state.
 func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) bool {
 	if step.Is[CreateLoadBalancer](s) {
 		addresses, _ := AddressesOf(&desired, s)

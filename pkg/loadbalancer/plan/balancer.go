@@ -11,9 +11,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// createBalancer returns the steps that create or recreate the load balancer. Child resources are included in the same
-// call where possible, and createRemainingChildren adds the rest. A replacement gets the addresses of the old load
-// balancer.
+// createBalancer returns the steps that create the load balancer, or recreate it with its old addresses. Listeners and
+// pools are part of the same call where possible, and createRemainingChildren adds the rest.
 func (pl *planner) createBalancer() []step.Step {
 	desired := pl.desired.Balancer
 	if pl.desired.Capabilities.Has(tree.Tags) {
@@ -58,10 +57,9 @@ func (pl *planner) creationReason() string {
 	}
 }
 
-// needsSeparateCreate reports whether a listener must be left out of the request that creates the load balancer. That
-// is the case if the provider requires separate calls, or if the listener's TLS settings are unvalidated or may have
-// broken the old load balancer. One rejected listener would fail the whole request, and each rejection leaks a VIP
-// port.
+// needsSeparateCreate reports whether a listener must be created after the load balancer, in its own call. Some providers
+// require that. It is also safer for TLS settings that may be invalid: one rejected listener would fail the creation of
+// the whole load balancer, and leak a VIP port.
 func (pl *planner) needsSeparateCreate(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(pl.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
@@ -119,7 +117,7 @@ func replacementVIPs(desired, old *tree.Balancer) (tree.VIP, []tree.VIP) {
 func (pl *planner) updateBalancer() []step.Step {
 	b := pl.balancer
 	if taken := len(pl.portConflicts()); !pl.actual.Owned && taken > 0 && taken == len(pl.desired.Balancer.Listeners) {
-		// All ports of this guest Service are taken, so it does not use the load balancer and must not tag it.
+		// The Service cannot join this shared load balancer, because all of its ports are taken. Do not add its tag.
 		return nil
 	}
 	update, d := UpdateLoadBalancer{ID: b.ID, Label: pl.balancer.Label()}, differences{}
@@ -133,7 +131,7 @@ func (pl *planner) updateBalancer() []step.Step {
 			update.Description = &want.Description
 			d.add("description")
 		}
-		// Restore the name, because the load balancer would not be found again under its current name.
+		// The load balancer was renamed. Restore the name, because the controller looks it up by name.
 		if want.Name != "" && !pl.isOwnName(b.Name) {
 			update.Name = &want.Name
 			d.add("name")
@@ -147,9 +145,10 @@ func (pl *planner) updateBalancer() []step.Step {
 	return []step.Step{update}
 }
 
-// desiredBalancerTags returns the existing and the required tags, without the obsolete tags. If this Service's tag was
-// removed, the tags of the other Services are restored from their listeners too: a Service that has moved to another
-// load balancer needs its tag to find and delete its old listeners.
+// desiredBalancerTags returns the tags that the load balancer should have.
+//
+// If someone has removed this Service's tag, the tags of other Services may be lost too, so they are restored from the
+// listeners. Without its tag, a Service that has moved away could not find and delete its old listeners.
 func (pl *planner) desiredBalancerTags() []string {
 	tags := pl.balancer.Tags
 	if !slices.ContainsFunc(tags, pl.isOwnName) && (pl.actual.Owned || len(pl.ownListeners()) > 0) {
@@ -171,9 +170,9 @@ func containsAll(all, some []string) bool {
 	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
 }
 
-// deletesBalancer reports whether the load balancer is deleted together with the Service. No other Service may be using
-// it. In addition, either the Service owns it, or this cluster (possibly under its previous controller) created it for
-// a Service that no longer exists.
+// deletesBalancerWithService reports whether deleting the Service also deletes the load balancer. The last Service on a
+// load balancer deletes it, provided that it was created for a Service of this cluster. That includes load balancers
+// created by cloud-provider-openstack.
 func (pl *planner) deletesBalancer() bool {
 	if pl.balancer == nil || len(pl.otherServices) > 0 {
 		return false

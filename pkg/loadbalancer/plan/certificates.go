@@ -30,12 +30,12 @@ func (s DeleteCertificate) String() string {
 	return "delete an old certificate of Secret " + s.Secret + " from Barbican"
 }
 
-// withCertificates adds the Barbican steps to a plan: new certificates are stored first, and certificates that no
+// withCertificateSteps adds the Barbican steps to a plan: new certificates are stored first, and certificates that no
 // listener uses afterwards are deleted last. A certificate in use is never deleted, because Octavia reads it again at
 // every later change.
 func (pl *planner) withCertificates(steps []step.Step) []step.Step {
 	var written []string
-	// Both are keyed by the ID of a listener or load balancer.
+	// deleted holds the IDs of listeners and load balancers. updates is keyed by listener ID.
 	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{}
 	for _, s := range steps {
 		written = append(written, Refs(s)...)
@@ -77,9 +77,9 @@ func (pl *planner) withCertificates(steps []step.Step) []step.Step {
 	return slices.Concat(store, steps, drop)
 }
 
-// deletesSupersededCertificate reports whether a step deletes an unused certificate other than the oldest of its
-// Secret. The oldest is excluded because it may be the last that worked. Such a step runs even if other steps have
-// failed, because otherwise each renewal would leave one more certificate in Barbican.
+// deletesSupersededCertificate reports whether a step deletes a certificate that is safe to delete even after other steps
+// have failed. This keeps renewals from piling up in Barbican. The oldest certificate of a Secret is never safe to
+// delete, because it may be the last that worked.
 func deletesSupersededCertificate(s step.Step, actual *tree.Actual, targets Targets) bool {
 	drop, ok := s.(DeleteCertificate)
 	if !ok || targets.certificates.Has(drop.Ref) {
@@ -107,7 +107,8 @@ func Refs(s step.Step) []string {
 	}
 }
 
-// refsAfterUpdate returns the certificate references that a listener has after update is applied to its settings.
+// certificateRefsAfterUpdate returns the certificate references that a listener has after update is applied to its
+// settings.
 func refsAfterUpdate(settings, update tree.ListenerSettings) []string {
 	settings.DefaultTLSContainerRef = cmp.Or(update.DefaultTLSContainerRef, settings.DefaultTLSContainerRef)
 	if update.SNIContainerRefs != nil {

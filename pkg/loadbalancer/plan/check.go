@@ -10,12 +10,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ConflictError means that a port that the Service requests is taken by a listener that does not belong to the Service.
+// ConflictError means that a port of the Service is already taken by someone else's listener.
 type ConflictError struct {
 	Key      tree.Key
 	Balancer string
-	// Holders are the Services that own the listener, identified by their generated load balancer names. It is empty if
-	// the listener has no owner.
+	// Holders are the Services that own the listener, if any, as kube_service_<cluster>_<namespace>_<name>.
 	Holders []string
 }
 
@@ -30,9 +29,8 @@ func (e *ConflictError) Error() string {
 // ErrBroken means that a load balancer is in ERROR and cannot be repaired, because this cluster does not manage it.
 var ErrBroken = errors.New("is in ERROR; only its owner can repair it")
 
-// Check returns the joined errors for all changes that Plan skips because they are forbidden or impossible. It returns
-// nil if the plan reaches the desired state. The plan is safe to apply despite any of these errors; with ErrBroken it
-// is empty.
+// Check explains why Plan cannot reach the desired state, for example because a port is taken. It returns nil if Plan
+// skips no change. The plan is safe to apply despite an error; with ErrBroken it is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
 	switch pl := newPlanner(desired, actual); {
 	case desired.Gone:
@@ -74,8 +72,8 @@ func Recreates(desired tree.Desired, actual tree.Actual) bool {
 	return newPlanner(desired, actual).shouldRecreate()
 }
 
-// CheckDeletion returns ErrBroken if a deleted Service still has resources on a load balancer that is in ERROR and not
-// managed by this cluster. Octavia rejects every change to that load balancer until its owner repairs it.
+// CheckDeletion returns ErrBroken if the cleanup of a deleted Service is blocked by a load balancer in ERROR that this
+// cluster does not manage. Octavia rejects every change to that load balancer until its owner repairs it.
 func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	pl := newPlanner(desired, actual)
 	planners := []*planner{pl}

@@ -10,8 +10,8 @@ import (
 // cleanupSteps returns the steps that delete all cloud resources of the Service. The load balancer is deleted before
 // the floating IP, so that the Service keeps its address if Octavia rejects the deletion.
 func (pl *planner) cleanupSteps() []step.Step {
-	// Clean up a previous load balancer first if it is healthier than the current one, so that its cleanup does not
-	// wait for a repair. A dead amphora is visible only in the statuses of the child resources.
+	// The Service may also have resources on older load balancers. Start with those that are healthier than the current
+	// one, so that they do not wait for its repair. A dead amphora shows only in child resource statuses.
 	cleanUpFirst := func(b *tree.Balancer) bool {
 		if pl.balancer == nil || pl.deletesBalancer() || b.Provisioning == tree.Failed {
 			return false
@@ -65,7 +65,6 @@ func (pl *planner) deleteBalancer(why string) []step.Step {
 	return append(steps, deletion)
 }
 
-// failover returns a failover step if the load balancer is in ERROR or unresponsive, and so accepts no other change.
 func (pl *planner) failover() []step.Step {
 	if !pl.needsRepair() {
 		return nil
@@ -73,8 +72,8 @@ func (pl *planner) failover() []step.Step {
 	return []step.Step{FailoverLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Why: "it is in ERROR"}}
 }
 
-// removeFromPrevious returns the steps that remove the Service from the matching load balancers that it no longer uses.
-// A shared load balancer in ERROR is skipped until it is repaired, unless the Service is being cleaned up.
+// removeFromPreviousBalancers returns the steps that remove the Service's resources from its old load balancers, filtered
+// by matches. Only the final cleanup of a Service touches a shared load balancer that is in ERROR.
 func (pl *planner) removeFromPrevious(matches func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
 	for i := range pl.actual.Former {
@@ -89,8 +88,7 @@ func (pl *planner) removeFromPrevious(matches func(*tree.Balancer) bool) []step.
 	return steps
 }
 
-// plannerForPrevious returns a planner that removes the Service from the previous load balancer actual.Former[i]. The
-// Service owns that load balancer only if this cluster created it under the Service's name.
+// plannerForPreviousBalancer returns a planner that removes the Service from its old load balancer actual.Former[i].
 func (pl *planner) plannerForPrevious(i int) *planner {
 	previous := &pl.actual.Former[i]
 	cleanup := tree.Desired{

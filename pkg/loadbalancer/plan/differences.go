@@ -19,12 +19,11 @@ func (d *differences) empty() bool { return len(d.names) == 0 }
 
 func (d *differences) summary() string { return strings.Join(d.names, ", ") }
 
-// differ reports whether both values are non-nil and differ.
 func differ[T comparable](desired, actual *T) bool {
 	return desired != nil && actual != nil && *desired != *actual
 }
 
-// changed returns desired and records name in d if both values are non-nil and differ. Otherwise it returns nil.
+// changedValue returns desired and records name in d if both values are non-nil and differ. Otherwise it returns nil.
 func changed[T comparable](d *differences, name string, desired, actual *T) *T {
 	if !differ(desired, actual) {
 		return nil

@@ -12,10 +12,11 @@ import (
 // the desired members are reliable, and Ranges is true if the allowed source ranges are.
 type Certain struct{ Members, Ranges bool }
 
-// Essentials returns the steps that must run even if a setting of the Service is invalid or rejected by the cloud. The
-// steps in closing restrict access, and the steps in members update the members to match the nodes and pods. Both also
-// cover previous load balancers of the Service. The caller applies closing first, and then members even if closing
-// fails.
+// Essentials returns a reduced plan for a Service that has an invalid or rejected setting:
+//   - closing has the steps that restrict access.
+//   - members has the steps that keep the pools in sync with the nodes and pods.
+//
+// Both also cover the Service's old load balancers. Apply closing first, and then members even if closing fails.
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (closing, members []step.Step) {
 	pl := newPlanner(desired, actual)
 	hasNoBalancer := pl.balancer == nil && len(actual.Former) == 0
@@ -29,7 +30,7 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 	members, ranges := pl.memberAndRangeSteps(certain)
 	for i, previous := range lists.Pointers(pl.actual.Former) {
 		if pl.balancer != nil || i > 0 {
-			// All load balancers of the Service share one security group, which is updated with the first of them.
+			// The Service has one security group for all its load balancers, so plan its update only once.
 			desired.SecurityGroup = nil
 		}
 		if pl.exposesInternalService(previous) {
@@ -47,7 +48,6 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 	return slices.Concat(pl.markInheritedFloatingIPs(), address, pl.removeFromPrevious(pl.exposesInternalService), ranges), members
 }
 
-// memberAndRangeSteps returns the steps that update the members and the allowed source ranges of one load balancer.
 func (pl *planner) memberAndRangeSteps(certain Certain) (members, ranges []step.Step) {
 	usable := pl.balancer != nil && pl.balancer.Provisioning != tree.Failed
 	if certain.Members && usable {
@@ -59,8 +59,8 @@ func (pl *planner) memberAndRangeSteps(certain Certain) (members, ranges []step.
 	return members, ranges
 }
 
-// updateMembersOnly returns the steps that add, remove and drain members of existing pools, and that add the managed
-// security group to the nodes' Neutron ports or remove it.
+// updateMembersOnly returns the steps that sync the members of existing pools. It also updates which Neutron ports have
+// the Service's security group.
 func (pl *planner) updateMembersOnly() []step.Step {
 	var members []step.Step
 	for _, l := range pl.ownListeners() {
@@ -100,9 +100,10 @@ func onlyPortGroupUpdates(steps []step.Step) []step.Step {
 	})
 }
 
-// restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners. A listener for a port
-// that was removed from the Service is kept until its replacement works, but is deleted if none of its members forwards
-// to the Service any more.
+// restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners.
+//
+// It also deletes an obsolete listener whose members no longer forward to the Service. Other obsolete listeners stay
+// until the listener for the new port works.
 func (pl *planner) restrictListeners() []step.Step {
 	targets := map[int]bool{}
 	var ranges []string // All listeners of a Service have the same source ranges.

@@ -14,7 +14,7 @@ import (
 var (
 	// ErrPartial means that Octavia accepted only some of the members in a step.
 	ErrPartial = errors.New("only some of the members are accepted by Octavia")
-	// ErrPostponed means that a step was deferred, and that the delay does no harm.
+	// ErrPostponed means that a step is not urgent and will run later.
 	ErrPostponed = errors.New("postponed")
 )
 
@@ -56,7 +56,7 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 	return run, failures
 }
 
-// blockers records which kinds of steps have failed or are blocked, to decide which later steps must not run.
+// failureTracker records which kinds of steps have failed or are blocked, to decide which later steps must not run.
 type blockers struct {
 	targets Targets
 	// newListeners contains the ports for which the plan creates a listener.
@@ -68,8 +68,8 @@ type blockers struct {
 	rulesFailed                           bool
 	// restrictionFailed is true if a step that restricts access has failed or is blocked.
 	restrictionFailed bool
-	// listenerQuotaHit and ruleQuotaHit are true if a step exceeded a quota, in Octavia or for security group rules
-	// respectively. Deletions are then allowed, because they may free quota.
+	// listenerQuotaHit is true if an Octavia quota was exceeded, and ruleQuotaHit if the quota of security group rules
+	// was. Deletions are then allowed, because they may free quota.
 	listenerQuotaHit, ruleQuotaHit bool
 }
 
@@ -130,15 +130,14 @@ func (b *blockers) blocks(s step.Step) bool {
 	}
 }
 
-// blocksLeavingPrevious reports whether a step must wait because it removes a resource or a floating IP from a previous
-// load balancer, while a failed step has left the new load balancer incomplete.
+// blocksPreviousBalancerStep reports whether s must wait because it takes something from the Service's old load balancer.
+// After any failure the new load balancer may be incomplete, so the old one has to keep working.
 func (b *blockers) blocksLeavingPrevious(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
 	takesFromPrevious := attach.Moves || b.targets.Former(s)
 	return b.anyFailed && takesFromPrevious
 }
 
-// blocksSecurityGroupStep reports whether an earlier failure blocks a step on a security group or its rules.
 func (b *blockers) blocksSecurityGroupStep(s step.Step) bool {
 	switch s := s.(type) {
 	case SetPortGroups:
@@ -169,9 +168,11 @@ func listenerKeyOf(s step.Step) (key tree.Key, ok bool) {
 	return pool.Key, ok && pool.Key != tree.Key{}
 }
 
-// Undo reports whether s, which wrote TLS settings, has left its listener in ERROR, and returns the step that reverts
-// the settings. That step is nil if s did not change them. HAProxy has one configuration for all ports, so one rejected
-// setting blocks every other change. before and after are the states of the load balancer before and after s.
+// Undo returns the step that reverts a failed change of a listener's TLS settings. HAProxy has one configuration for all
+// ports, so one rejected setting blocks every other change.
+//
+// before and after are the load balancer before and after the change s. failed is true if s left the listener in ERROR.
+// undo is nil if there is nothing to revert.
 func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
 	key, _ := listenerKeyOf(s)
 	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
@@ -189,7 +190,7 @@ func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed boo
 	return nil, true
 }
 
-// WhyProbe is the Why field of the step that Probe returns.
+// WhyProbe is the reason shown in messages for the no-op update that Probe returns.
 const WhyProbe = "to see whether the load balancer takes any change"
 
 // Probe returns a no-op update of one of the Service's listeners, which tests whether the load balancer still applies
@@ -206,7 +207,7 @@ func Serves(desired tree.Desired, actual tree.Actual) bool {
 	return len(newPlanner(desired, actual).ownListeners()) > 0
 }
 
-// Closes reports whether a step belongs to the removal of a floating IP from a Service that has become internal.
+// Closes reports whether a step is part of removing the floating IP from a Service that has become internal.
 func Closes(desired *tree.Desired, s step.Step) bool {
 	switch s.(type) {
 	case DescribeFloatingIP, DetachFloatingIP, DeleteFloatingIP:
@@ -230,9 +231,10 @@ func WritesTLS(s step.Step) bool {
 	}
 }
 
-// Routine reports whether the steps only react to changes of nodes and pods, or create a Service's first load balancer
-// without requesting a specific floating IP. Such steps can safely be planned from cached lists that are a few seconds
-// old.
+// Routine reports whether the steps are safe even if they were planned from a cache that is a few seconds old. That is
+// true for:
+//   - updates after a change of nodes or pods;
+//   - the creation of a Service's first load balancer, if any floating IP is acceptable.
 func Routine(steps []step.Step) bool {
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		switch s := s.(type) {

@@ -26,10 +26,10 @@ func (pl *planner) ensureListeners() []step.Step {
 	return steps
 }
 
-// splitPoolSteps splits the steps of a pool into the steps before and after the pool is attached to its listener. Only
-// with the amphora provider is the monitor created before. The ovn provider binds a health check to the listener's port
-// when either is created, but not when the listener switches pools (ovn_octavia_provider/helper.py, _add_lbhc). A10's
-// driver fails to create a monitor without a listener.
+// splitPoolSteps splits the steps of a pool into those before and after the pool is attached to its listener. Providers
+// other than amphora need the health monitor to be created after:
+//   - ovn does not bind an existing monitor when a listener switches pools (ovn_octavia_provider/helper.py, _add_lbhc).
+//   - A10's driver fails to create a monitor without a listener.
 func (pl *planner) splitPoolSteps(pool []step.Step) (before, after []step.Step) {
 	capabilities := pl.desired.Capabilities
 	needsListener := capabilities.Provider == tree.OVN || capabilities.ThirdParty()
@@ -40,7 +40,6 @@ func (pl *planner) splitPoolSteps(pool []step.Step) (before, after []step.Step) 
 	return pool[:i], pool[i:]
 }
 
-// updateAllowedCIDRs returns the steps that update the source ranges of existing listeners that are still desired.
 func (pl *planner) updateAllowedCIDRs() (steps []step.Step) {
 	for _, want := range lists.Pointers(pl.desired.Balancer.Listeners) {
 		if existing := pl.balancer.Listener(want.Key()); existing != nil && pl.mayUseListener(existing) && !pl.neverCreated.Has(existing.ID) {
@@ -60,7 +59,6 @@ func setAllowedCIDRs(l *tree.Listener, allowed []string) []step.Step {
 	return []step.Step{UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: cmp.Or(d.summary(), "it is in ERROR")}}
 }
 
-// ensureListener creates or updates the listener of an existing pool.
 func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) []step.Step {
 	create := CreateListener{Label: pl.balancer.Label(), Desired: *want, Pool: ref}
 	create.Desired.Pool = nil
@@ -108,9 +106,9 @@ func mergeTags(actual, wanted, obsolete []string) []string {
 	return append([]string{}, union(kept, wanted...)...)
 }
 
-// tagsOrNameUpdate returns the tags or the name to write so that a listener or pool is identified as this Service's.
-// Both are nil if nothing has to change. The name is used only if the API has no tags. The port index in the name is
-// not compared, so reordering the ports of a Service causes no update.
+// tagsOrNameUpdate returns the new tags that mark a listener or pool as this Service's or, if the API has no tags, the
+// new name. Both are nil if nothing has to change. Reordering the ports of a Service causes no rename, although names
+// contain the port's index.
 func (pl *planner) tagsOrNameUpdate(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
 	switch {
 	case actual != nil && (!containsAll(actual, wanted) || !containsAll(wanted, actual)):
@@ -167,7 +165,6 @@ func (pl *planner) deleteObsoleteChildren() []step.Step {
 	return steps
 }
 
-// usedByPolicy reports whether an L7 policy of a listener that is still desired sends requests to the pool.
 func (pl *planner) usedByPolicy(p *tree.Pool) bool {
 	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefaultPool(l, p) && pl.isPortDesired(l) })
 }

@@ -40,8 +40,8 @@ func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID st
 	return append(removeMovedMembers(ref, want, have, moved), set)
 }
 
-// removeMovedMembers returns the steps that remove the members whose subnet changes. They have to be recreated, because
-// the subnet of a member is immutable. If that would empty the pool, they move in two halves.
+// removeMembersChangingSubnet returns the steps that remove the members whose subnet changes. They have to be recreated,
+// because the subnet of a member is immutable. If that would empty the pool, they move in two halves.
 func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
 	without := func(removed, movedLater []tree.Target) step.Step {
 		var members []tree.Member
@@ -72,7 +72,6 @@ func findMember(members []tree.Member, target tree.Target) *tree.Member {
 	return &members[i]
 }
 
-// subnetDiffers reports whether the member is in another subnet than it should be.
 func subnetDiffers(want, existing *tree.Member, vipSubnetID string) bool {
 	return want.SubnetID != nil && existing.SubnetID != nil && cmp.Or(*want.SubnetID, vipSubnetID) != cmp.Or(*existing.SubnetID, vipSubnetID)
 }

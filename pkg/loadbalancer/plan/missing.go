@@ -11,9 +11,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Lacks describes the first resource or setting that the Service requests and its load balancer is missing, or returns
-// "". Only such a difference justifies a risky repair of a load balancer that serves traffic. Lacks therefore ignores
-// tags, names, draining, and extra settings that the Service does not request.
+// Lacks describes the first requested resource or setting that the load balancer is missing, such as "the listener of
+// port TCP/80", or returns "". Callers use it to decide whether a risky repair is justified. It therefore ignores minor
+// differences: tags, names, draining and extra settings.
 //
 // A listener in ERROR counts as present, because a failed update of the load balancer puts every listener in ERROR.
 func Lacks(desired tree.Desired, actual tree.Actual) string {
@@ -113,9 +113,8 @@ func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
 	return !reflect.ValueOf(change).IsZero()
 }
 
-// monitorMismatchAffectsTraffic reports whether the pool's health monitor differs from the desired monitor in a way
-// that affects clients. A difference matters only if a member is marked as down, or if the monitor has to ask
-// kube-proxy which nodes have a pod.
+// monitorMismatchAffectsTraffic reports whether a wrong or missing health monitor can affect clients. It can if a member
+// is marked as down, or if the monitor has to find the nodes that have a pod (externalTrafficPolicy: Local).
 func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
 	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return isNonZero(m.MonitorPort) })
 	if !existing.HasMemberDown() && !asksKubeProxy {
@@ -150,7 +149,6 @@ func missingFromPool(want, existing *tree.Pool) string {
 	return ""
 }
 
-// isNonZero reports whether a setting is non-nil and not the zero value, which would disable it.
 func isNonZero[T comparable](setting *T) bool {
 	var none T
 	return setting != nil && *setting != none

@@ -19,12 +19,11 @@ func (pl *planner) identifiesService(tags []string, name string) bool {
 	return slices.ContainsFunc(pl.owningServices(tags, name), pl.isOwnName)
 }
 
-// isOwnBalancerName reports whether a name or tag is one of the generated load balancer names that identify this Service.
+// isOwnName reports whether a name or tag, such as kube_service_<cluster>_<namespace>_<name>, refers to this Service.
 func (pl *planner) isOwnName(name string) bool { return slices.Contains(pl.ownNames, name) }
 
-// ownsListener reports whether the listener belongs to this Service, which its tags or name normally show. If they
-// identify no Service, the listener still counts when the Service owns both the load balancer and the listener's pool,
-// and no other listener uses that pool.
+// ownsListener reports whether the listener belongs to this Service. The listener's tags or name decide. If they refer to
+// no Service, its default pool is used as a fallback.
 func (pl *planner) ownsListener(l *tree.Listener) bool {
 	if pl.identifiesService(l.Tags, l.Name) {
 		return true
@@ -40,14 +39,14 @@ func (pl *planner) ownListeners() []*tree.Listener {
 	return lists.Filter(lists.Pointers(pl.balancer.Listeners), pl.ownsListener)
 }
 
-// mayUseListener reports whether this Service may use an existing listener: either the Service owns the listener, or
-// the listener has no owner and the Service owns the load balancer.
+// mayUseListener reports whether this Service may change an existing listener. The Service that owns the load balancer
+// may also take over listeners that belong to no Service.
 func (pl *planner) mayUseListener(l *tree.Listener) bool {
 	return pl.ownsListener(l) || pl.actual.Owned && len(pl.owningServices(l.Tags, l.Name)) == 0
 }
 
-// ownsPool reports whether the pool belongs to this Service, which its tags or name normally show. If they identify no
-// Service, the pool still counts when it has a legacy name and is the default pool of one of the Service's listeners.
+// ownsPool reports whether the pool belongs to this Service. The pool's tags or name decide. A pool with a legacy name,
+// which refers to no Service, has the same owner as its listener.
 func (pl *planner) ownsPool(p *tree.Pool) bool {
 	if owners := pl.owningServices(p.Tags, p.Name); len(owners) > 0 {
 		return slices.ContainsFunc(owners, pl.isOwnName)
@@ -55,14 +54,13 @@ func (pl *planner) ownsPool(p *tree.Pool) bool {
 	return owner.IsLegacyPoolName(p.Name) && slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return isDefaultPool(l, p) && pl.ownsListener(l) })
 }
 
-// usedByOtherListeners reports whether the pool is used by a listener that this Service neither owns nor will adopt.
+// usedByOtherListeners reports whether the pool is used by a listener that this Service will not manage.
 func (pl *planner) usedByOtherListeners(p *tree.Pool) bool {
 	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool {
 		return !pl.ownsListener(l) && (!pl.isPortDesired(l) || !pl.mayUseListener(l))
 	})
 }
 
-// isPortDesired reports whether the Service requests a listener with the transport protocol and port of l.
 func (pl *planner) isPortDesired(l *tree.Listener) bool {
 	return pl.desired.Balancer.Listener(l.Key()) != nil
 }

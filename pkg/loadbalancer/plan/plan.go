@@ -8,10 +8,12 @@ import (
 )
 
 // Plan returns the steps that turn the actual state into the desired state. Their order keeps traffic flowing and never
-// allows access too early. A floating IP is removed first and attached last. Source ranges are set before any step that
-// restores traffic, security group rules before any step that sends traffic to the nodes, and members before their
-// listeners. Nothing is deleted before its replacement exists. A new load balancer is requested first, because it takes
-// longest.
+// allows access too early:
+//   - A floating IP is removed first and attached last.
+//   - A new load balancer is requested early, because it takes longest.
+//   - Source ranges and security group rules are set before traffic can flow.
+//   - Members are created before their listeners.
+//   - Nothing is deleted before its replacement exists.
 //
 // Changes for which Check returns an error are skipped, and the rest of the plan remains valid. A field that is nil in
 // the desired or the actual state causes no change.
@@ -45,17 +47,14 @@ func (pl *planner) steps() []step.Step {
 		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)
 }
 
-// exposesInternalService reports whether the Service has become internal while its published address is still a
-// floating IP that is attached to b.
+// exposesInternalService reports whether b still has the floating IP of a Service that has become internal.
 func (pl *planner) exposesInternalService(b *tree.Balancer) bool {
 	return pl.desired.FloatingIP == nil && slices.ContainsFunc(pl.actual.FloatingIPs, func(f tree.FloatingIP) bool {
 		return f.PortID == b.Public().PortID && f.Address == pl.desired.KnownAddress
 	})
 }
 
-// cannotUseBalancer reports whether the Service can neither use nor create a load balancer. That is the case if the
-// load balancer that it refers to does not exist, if a new one would take the address of another Service, or if the
-// load balancer needs a repair that this cluster may not perform.
+// cannotUseBalancer reports whether the Service can neither use an existing load balancer nor create one.
 func (pl *planner) cannotUseBalancer() bool {
 	if pl.balancer == nil {
 		return pl.desired.Shared != "" || pl.checkVIPs() != nil

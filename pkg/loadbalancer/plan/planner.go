@@ -20,13 +20,12 @@ type planner struct {
 	// balancer is the Service's load balancer, or nil if there is none or it is being deleted. In the latter case
 	// deleting is set instead, because the VIP port may still exist.
 	balancer, deleting *tree.Balancer
-	// decision caches the result of addressActions. It is nil before the first call.
+	// decision caches the result of floatingIPActions. It is nil before the first call.
 	decision *address.Decision
-	// ownNames are the current and earlier generated load balancer names of this Service. They identify the Service in
-	// the tags and names of Octavia resources.
+	// ownNames are the strings that identify this Service in Octavia tags and names:
+	// kube_service_<cluster>_<namespace>_<name> and its older variants.
 	ownNames []string
-	// otherServices are the other Services that use the load balancer, identified by their generated load balancer
-	// names and sorted.
+	// otherServices are the other Services on the load balancer, as kube_service_<cluster>_<namespace>_<name>, sorted.
 	otherServices []string
 	// pools are all pools of the load balancer, with or without a listener, sorted by ID.
 	pools []*tree.Pool
@@ -57,8 +56,8 @@ func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
 	if actual.Owned && pl.desired.Service.MatchesBalancerName(b.Name) {
 		pl.ownNames = append(pl.ownNames, b.Name)
 	}
-	// The tags and names of child resources contain the --cluster-name under which they were created, which may have
-	// changed since. This also applies to Services that share the load balancer without owning it.
+	// --cluster-name may have changed since the load balancer was created. Recognize listeners and pools that are tagged
+	// with the old cluster name too, even if another Service owns the load balancer.
 	if clusterName := owner.ClusterOfBalancerName(b.Name); clusterName != "" && pl.createdByCluster(b) {
 		pl.ownNames = append(pl.ownNames, owner.Cluster{Name: clusterName}.BalancerName(desired.Service))
 	}
@@ -105,11 +104,9 @@ func (pl *planner) collectPools() {
 
 func isDefaultPool(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil && l.Pool.ID == p.ID }
 
-// needsCreate reports whether the load balancer has to be created or recreated.
 func (pl *planner) needsCreate() bool { return pl.balancer == nil || pl.shouldRecreate() }
 
-// shouldRecreate reports whether the plan deletes and recreates the load balancer. This requires that Desired.Recreate
-// allows it, that the load balancer needs a repair, and that this Service is its owner and only user.
+// shouldRecreate reports whether a broken load balancer is repaired by deleting and recreating it, not by a failover.
 func (pl *planner) shouldRecreate() bool {
 	allowed := pl.desired.Recreate && !pl.desired.Gone
 	alone := pl.actual.Owned && len(pl.otherServices) == 0

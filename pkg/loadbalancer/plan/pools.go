@@ -106,9 +106,8 @@ func withCurrentSubnets(want, have []tree.Member) []tree.Member {
 	return want
 }
 
-// tagObsoletePools returns the steps that tag or rename obsolete pools that only their listener identifies as this
-// Service's. The steps run before the listener is deleted or switches pools. Otherwise the pools could not be
-// identified after a crash.
+// tagObsoletePools returns the steps that tag or rename obsolete pools before they lose their listener. Some pools can be
+// traced to this Service only through the listener, and would leak if the controller crashed before deleting them.
 func (pl *planner) tagObsoletePools() []step.Step {
 	var steps []step.Step
 	for _, p := range pl.pools {

@@ -37,8 +37,8 @@ func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listene
 	})
 }
 
-// CreateReplacement returns the step that creates a replacement load balancer. The step omits listeners that terminate
-// TLS or that the provider requires to be created separately. Prepare adds them later.
+// CreateReplacement returns the step that creates a new load balancer to replace the Service's current one. Prepare later
+// adds the TLS listeners, and any others that the provider cannot create in the same call.
 func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
 	b := desired.Balancer
 	b.Listeners = lists.Filter(newPlanner(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
@@ -61,8 +61,8 @@ func (pl *planner) allowTrafficToNodes() (steps []step.Step) {
 	return append(steps, pl.ensureSecurityGroup()...)
 }
 
-// ReplacementLacks is like Lacks, but checks actual.Balancer as the replacement of old. It ignores a missing listener
-// that old does not have either, so that one rejected port does not block the replacement.
+// ReplacementLacks describes what the new load balancer (actual.Balancer) still needs before it can replace old, or
+// returns "". A listener that is missing from both is ignored, so that one rejected port does not block the switch.
 func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balancer) string {
 	wanted := desired.Balancer.Listeners
 	desired.Balancer.Listeners = lists.Filter(wanted, func(l tree.Listener) bool {
@@ -78,18 +78,16 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 	return Lacks(desired, actual)
 }
 
-// MarkFloatingIPs returns the steps that record the Service in the descriptions of floating IPs that another controller
-// created. They must run before the Service's load balancer is replaced, because nothing but that load balancer links
-// these floating IPs to the Service.
+// MarkFloatingIPs returns the steps that write the owning Service into the descriptions of its floating IPs. Apply them
+// before replacing the load balancer, which is the only link to a floating IP that another controller created.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
 	desired.Recreate, actual.Unresponsive = true, true
 	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
 }
 
-// DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that one of its Services
-// will plan afterwards.
+// DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that will recreate it.
 //
-// Deprecated: Build the replacement first, with CreateReplacement and Prepare.
+// Deprecated: Create the new load balancer first, with CreateReplacement and Prepare.
 func DeleteShared(b *tree.Balancer, next CreateLoadBalancer) step.Step {
 	next.Desired = AtAddressesOf(next.Desired, b)
 	return DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true, For: &next, Why: "it is in ERROR, and is recreated for all its Services"}

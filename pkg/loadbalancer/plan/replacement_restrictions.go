@@ -8,8 +8,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Opens describes an access restriction of the Service's load balancer that its replacement, next, would not have. It
-// returns "" if there is none. A restriction that the Service's own settings remove does not count.
+// Opens describes an access restriction that would be lost if next replaced the Service's load balancer, such as "port
+// TCP/443 requires a client certificate", or returns "". It ignores restrictions that the Service lifts itself.
 func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string {
 	pl := newPlanner(desired, actual)
 	b := pl.balancer

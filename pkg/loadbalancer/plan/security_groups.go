@@ -17,8 +17,7 @@ import (
 // managedGroups are the security groups of one Service.
 type managedGroups struct {
 	owned []*tree.SecurityGroup
-	// keep is the security group that stays in use. It is nil if no group exists, none is desired, or all groups are of
-	// a kind (stateful or stateless) that the ports do not accept.
+	// keep is the security group that stays in use. It is nil if none is desired, or no existing group is suitable.
 	keep *tree.SecurityGroup
 	// ports contains the IDs of the Neutron ports that should have the security group.
 	ports sets.Set[string]
@@ -60,7 +59,6 @@ func (pl *planner) updateRules() []step.Step {
 	return append(pl.createRules(group), sources...)
 }
 
-// createRules returns the step that adds the missing rules to a security group.
 func (pl *planner) createRules(group *tree.SecurityGroup) []step.Step {
 	missing := sets.New(pl.desired.SecurityGroup.Rules...)
 	for i := range group.Rules {
@@ -109,7 +107,8 @@ func portHasGroup(p *tree.Port, groupID string) bool {
 	return found || slices.Contains(p.SecurityGroupIDs, groupID)
 }
 
-// findGroup returns the group with the ID, or nil. The list is sorted, except for the groups written since it was read.
+// findGroup returns the security group with the ID, or nil. It falls back to a linear scan, because recently written
+// groups are not in sorted order.
 func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
 	if at, found := slices.BinarySearchFunc(all, id, func(g *tree.SecurityGroup, id string) int { return cmp.Compare(g.ID, id) }); found {
 		return all[at]
@@ -142,7 +141,7 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 	return steps
 }
 
-// unwantedOn returns the IDs of the Service's security groups that have to be removed from the port.
+// groupsToRemoveFrom returns the IDs of the Service's security groups that have to be removed from the port.
 func (m managedGroups) unwantedOn(p *tree.Port) []string {
 	var remove []string
 	for _, g := range m.owned {
@@ -154,9 +153,9 @@ func (m managedGroups) unwantedOn(p *tree.Port) []string {
 	return remove
 }
 
-// deleteObsoleteRules returns the steps that delete managed rules that are no longer desired. Manually added rules are
-// preserved. The steps in sources revoke the access of clients to a port that the Service still has (ovn provider
-// only), and others has the remaining steps.
+// deleteObsoleteRules returns the steps that delete the controller's obsolete security group rules, in two lists. sources
+// deletes the rules of removed source ranges (ovn provider only), and others deletes the rest. Rules that users added are
+// preserved.
 func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, others []step.Step) {
 	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
 	wanted := sets.New(pl.desired.SecurityGroup.Rules...)
@@ -175,23 +174,23 @@ func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, othe
 	return sources, others
 }
 
-// groupRank scores duplicate security groups to select the one to keep. The group on the most ports scores highest, and
-// the number of rules breaks ties.
+// securityGroupScore scores duplicate security groups to select the one to keep. The group on the most ports scores
+// highest, and the number of rules breaks ties.
 func (pl *planner) groupRank(g *tree.SecurityGroup) int {
 	return len(g.Rules) + len(lists.Filter(pl.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
 }
 
-// ownsSecurityGroup reports whether the security group belongs to this Service. Either its description says so, or it
-// has the name generated from the Service's UID and its description refers to no other cluster.
+// ownsSecurityGroup reports whether the name or description of a security group identifies it as this Service's.
 func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
 	uid := owner.DescribedCluster(g.Description)
 	return (uid == "" || uid == pl.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(pl.desired.Service) ||
 		pl.desired.Cluster.CreatedSecurityGroup(pl.desired.Service, g.Description)
 }
 
-// MatchGroups makes the desired security group stateful or stateless to match the other groups on its ports, because
-// Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port). If the ports
-// differ, the majority decides, and the IDs of the remaining ports are removed from intent and returned. The argument
+// MatchGroups makes the desired security group (intent) stateful or stateless, like the other groups on the nodes' ports.
+// Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port).
+//
+// If the ports disagree, the majority wins. The other ports are removed from intent and returned in leftOut. The argument
 // all lists the security groups of the project.
 func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
 	ours := func(id string) bool {

@@ -37,8 +37,8 @@ type (
 	}
 	// DeleteLoadBalancer deletes a load balancer, including its child resources if Cascade is true.
 	DeleteLoadBalancer struct {
-		// For is the step that creates the replacement, or nil. If Octavia would reject that step, a load balancer that
-		// still serves traffic is not deleted.
+		// For is the step that will recreate the load balancer, or nil. It is tested before a load balancer that still
+		// serves traffic is deleted.
 		For *CreateLoadBalancer
 
 		ID, Label string
@@ -69,8 +69,7 @@ type (
 	}
 	// DeleteListener deletes a listener.
 	DeleteListener struct {
-		// For is the step that creates the replacement, or nil. If Octavia would reject that step, the listener is not
-		// deleted.
+		// For is the step that will recreate the listener, or nil. It is tested before the listener is deleted.
 		For *CreateListener
 
 		ID  string
@@ -137,8 +136,7 @@ type (
 	// AttachFloatingIP attaches a floating IP to the VIP port. ID is empty if an earlier step creates the floating IP.
 	AttachFloatingIP struct {
 		ID, Address, NetworkID string
-		// Moves is true if the floating IP is taken from a previous load balancer that still has listeners of the
-		// Service.
+		// Moves is true if the floating IP is taken from an old load balancer that may still serve the Service.
 		Moves bool
 	}
 	// DetachFloatingIP detaches a floating IP from its port.

@@ -52,9 +52,9 @@ func NewTargets(actual *tree.Actual) Targets {
 	return t
 }
 
-// Of returns the ID of the load balancer that a step belongs to, and whether the step calls Octavia. A Neutron or
-// Barbican step belongs to the Service's current load balancer, except that the release of an attached floating IP
-// belongs to the load balancer that has it. The ID is "" if the load balancer does not exist yet.
+// Of returns the ID of the load balancer that a step belongs to ("" if it does not exist yet), and whether the step calls
+// Octavia. Releasing an attached floating IP belongs to the load balancer that has it. All other Neutron and Barbican
+// steps belong to the Service's current load balancer.
 func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	if pool, ok := PoolOf(s); ok {
 		return cmp.Or(t.parents[pool.ID], t.current), true
@@ -105,7 +105,8 @@ func PoolOf(s step.Step) (pool PoolRef, ok bool) {
 	}
 }
 
-// Beside returns the steps that neither change the Service's current load balancer in Octavia nor delete a certificate.
+// Beside returns the steps that can run while the Service's current load balancer must stay unchanged. It drops the
+// Octavia calls for that load balancer, and all deletions of certificates.
 func Beside(steps []step.Step, actual *tree.Actual) []step.Step {
 	targets := NewTargets(actual)
 	return lists.Filter(steps, func(s step.Step) bool {

@@ -24,7 +24,7 @@ type Balancer struct {
 	AdditionalVIPs []VIP
 	// VIPSecurityGroupIDs are the user's own security groups on the VIP port (API 2.29).
 	VIPSecurityGroupIDs []string
-	// VIPQoSPolicyID is only ever set manually in Octavia. It is copied to a replacement load balancer.
+	// VIPQoSPolicyID is set by users directly in Octavia. The controller only copies it when it replaces a load balancer.
 	VIPQoSPolicyID string
 	AdminUp        *bool
 
@@ -46,8 +46,8 @@ type VIP struct {
 	PortID string
 	// Address is the IP address in canonical form. In a desired value, "" lets Neutron choose the address.
 	Address string
-	// Kept is true in a desired value if Address is the Service's previous address rather than an address that the user
-	// requested. If it is taken, any other address is acceptable.
+	// Kept is true if Address is only a preference: the Service had it before, but the user did not request it. If it is
+	// taken, any other address is acceptable. Kept is set only in the desired state.
 	Kept bool
 }
 
@@ -84,13 +84,13 @@ func (b *Balancer) Behind(f FloatingIP) bool {
 	return f.PortID != "" && f.PortID == b.Public().PortID && (f.FixedIP == "" || b.VIP.Address == "" || b.HasVIP(f.FixedIP))
 }
 
-// WithoutKeptAddresses returns a copy of b that no longer requests the Service's previous addresses (see VIP.Kept), and
-// reports whether there were any.
+// WithoutKeptAddresses returns a copy of b that lets Neutron choose the VIPs instead of reusing the Service's previous
+// addresses. Addresses that the user requested stay. The bool is true if an address was cleared.
 func (b Balancer) WithoutKeptAddresses() (Balancer, bool) {
 	return b.WithoutKeptAddressesIn(func(string) bool { return true })
 }
 
-// WithoutKeptAddressesIn is like WithoutKeptAddresses, but only for VIPs whose subnet ID matches the predicate.
+// WithoutKeptAddressesIn returns a copy of b that does not reuse the Service's previous VIPs in the matching subnets.
 func (b Balancer) WithoutKeptAddressesIn(subnet func(id string) bool) (_ Balancer, dropped bool) {
 	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
 	for _, vip := range append(lists.Pointers(b.AdditionalVIPs), &b.VIP) {
@@ -143,8 +143,7 @@ func (b *Balancer) Listener(key Key) *Listener {
 }
 
 // Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed. The operating
-// status ERROR counts as serving if a member is down, because Octavia reports it as soon as the members of one pool are
-// down, although the load balancer itself works.
+// status ERROR does not rule that out: Octavia also reports it when just the members of one pool are down.
 func (b *Balancer) Serves() bool {
 	if b.Operating == Unhealthy {
 		return slices.ContainsFunc(b.AllPools(), (*Pool).HasMemberDown)

@@ -1,12 +1,12 @@
 package tree
 
-// Claims describes how other Services limit the addresses that one Service may use. The zero value means that no other
-// Service is involved.
+// Claims tells one Service which addresses it may use, given what other Services use or request. The zero value means
+// that no other Service is involved.
 type Claims struct {
-	// To holds the claim to each floating IP and VIP, keyed by IP address, and to each user-created port, keyed by ID.
+	// To has an entry for each floating IP and VIP, keyed by IP address, and for each user-created port, keyed by ID.
 	To map[string]Claim
-	// Leads is true if the Service attaches the floating IP of a shared load balancer that it does not own, because the
-	// owning Service no longer uses that load balancer.
+	// Leads is true if this Service manages the floating IP of a shared load balancer, because the owning Service has
+	// left.
 	Leads bool
 	// Private explains why the load balancer must not get a floating IP, which would expose another Service's listener.
 	// It is empty if a floating IP is allowed.
@@ -22,24 +22,24 @@ type Claim struct {
 	Contested bool
 	// Stranded is true if the floating IP is attached to a port that the Service's load balancer no longer uses.
 	Stranded bool
-	// Pinned is true if the floating IP must be retained, because it was created for another Service that requests it
-	// by address or has keep-floatingip. That Service may be undergoing cleanup at the same time.
+	// Pinned is true if the floating IP must not be released. It was created for another Service, which protects it by
+	// requesting its address or with keep-floatingip. This holds even while that Service is being deleted.
 	Pinned bool
-	// InUse is a message that says which other Service or cluster has the address on its load balancer, and how to
-	// obtain the address. It is empty if there is no such Service or cluster.
+	// InUse is a message for the user if another Service or cluster is using the address, and "" otherwise. It says who
+	// that is and how to obtain the address.
 	InUse string
 }
 
-// Title is the reason why a floating IP belongs to a Service even if its description refers to another Service.
+// Title is a Service's right to a floating IP. It overrides the owner that is written in the floating IP's description.
 type Title int
 
 const (
 	// NoTitle means that only the description of the floating IP determines its owner.
 	NoTitle Title = iota
-	// Holder means that the floating IP is the published address of the Service, or of the Services that share its load
+	// Holder means that the floating IP is in the status of this Service, or of the Services that share its load
 	// balancer.
 	Holder
-	// Heir is like Holder, but the Service in the description has been deleted. This Service inherits the floating IP,
-	// and the description will be updated to refer to it.
+	// Heir means that this Service uses a floating IP whose original Service has been deleted. This Service becomes the
+	// owner, and is written into the floating IP's description.
 	Heir
 )

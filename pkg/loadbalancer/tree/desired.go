@@ -6,8 +6,8 @@ import "underlay/internal/owner"
 type Desired struct {
 	Cluster owner.Cluster
 	Service owner.Service
-	// BalancerName is the load balancer name generated for the Service (owner.Cluster.BalancerName). It is also the tag
-	// that identifies the Service on every load balancer that it uses.
+	// BalancerName is kube_service_<cluster>_<namespace>_<name>. It is the name of the Service's own load balancer, and
+	// the tag that identifies the Service on every load balancer that it uses.
 	BalancerName string
 	Capabilities Capabilities
 
@@ -18,10 +18,10 @@ type Desired struct {
 	//
 	// Deprecated: The controller does not set it. Put the listeners of a replacement into Balancer.
 	ReplacementListeners []Listener
-	// Gone is true if the Service is deleted or no longer needs a load balancer. Balancer is then empty, except for
-	// VIP.PortID if the user created that port, because such a port and its floating IP outlive the load balancer.
+	// Gone is true if the Service is deleted or no longer needs a load balancer. Balancer then holds only the ID of a
+	// user-created VIP port, if any. Such a port and its floating IP outlive the load balancer.
 	Gone bool
-	// DepartingServices are the names (BalancerName) of other Services on the load balancer that no longer need it.
+	// DepartingServices are the other Services that are being removed from the load balancer, each by its BalancerName.
 	DepartingServices []string
 	// Recreate allows the plan to delete the Service's own load balancer in ERROR and to
 	// recreate it with the same VIP and floating IP. Without it the plan uses a failover.
@@ -40,8 +40,8 @@ type Desired struct {
 	PortDescription *string
 	// FloatingIP is nil for an internal Service. An existing floating IP is then removed.
 	FloatingIP *DesiredFloatingIP
-	// ReservedAddress is the floating IP that a public Service requests when its load balancer has no IPv4 VIP to
-	// attach it to. That floating IP is not released.
+	// ReservedAddress is a requested floating IP that cannot be attached, because the load balancer has no IPv4 VIP. It
+	// is not released.
 	ReservedAddress string
 	// KnownAddress is the published IPv4 address of the Service, or "" if it has none. An unattached floating IP with
 	// this address belongs to the Service, unless its description identifies another owner.
@@ -71,8 +71,8 @@ type DesiredFloatingIP struct {
 	// Unusable is true if no floating IP can reach the load balancer, or if clients use its VIP directly. No floating
 	// IP is attached then, but an existing one is kept.
 	Unusable bool
-	// Optional is true if the VIP itself may be public. The Service then uses the VIP if Neutron finds no router for a
-	// floating IP.
+	// Optional is true if the Service can do without a floating IP, because its VIP may be public. The VIP is used if no
+	// router leads to the external network.
 	Optional bool
 	// Unreachable lists the external networks whose floating IPs cannot be attached to the load balancer.
 	Unreachable []string
@@ -112,25 +112,26 @@ type Actual struct {
 	// Owned is true if the Service owns the load balancer, and may change and delete it as a whole. Otherwise the
 	// Service owns only the listeners whose tags or names identify it.
 	Owned bool
-	// Aliases maps a load balancer ID to additional names that identify the Service on that load balancer. These names
-	// were generated with other values of --cluster-name.
+	// Aliases lists, by load balancer ID, the Service's kube_service_... tags and names from other values of
+	// --cluster-name.
 	Aliases map[string][]string
-	// Former are the previous load balancers, on which this Service still has child resources. Each is either a
-	// duplicate caused by a lost API response, or a load balancer that the Service used to share. Like Balancer, they
-	// include all their listeners and pools.
+	// Former are the Service's previous load balancers, on which it still has resources to clean up. Each is a load
+	// balancer that the Service used to share, or a duplicate caused by a lost API response. All their listeners and
+	// pools are included.
 	Former []Balancer
-	// FloatingIPs contains every floating IP that is attached to the VIP port, has a description that refers to this
-	// Service, or has the requested address or Desired.KnownAddress. A user-created VIP port counts even if the load
-	// balancer does not exist.
+	// FloatingIPs contains every floating IP that:
+	//   - is attached to the VIP port (even a user-created port without a load balancer),
+	//   - refers to this Service in its description, or
+	//   - has the requested address or Desired.KnownAddress.
 	FloatingIPs []FloatingIP
-	// Claims describes how other Services limit the addresses that this Service may use.
+	// Claims says which addresses this Service may use, given what other Services use or request.
 	Claims Claims
 	// SecurityGroups are the managed security groups of this Service. There is usually one.
 	SecurityGroups []SecurityGroup
 	// Certificates are the certificates that the controller stored in Barbican for the Service.
 	Certificates []Certificate
-	// ServedElsewhere are the references of certificates that must not be deleted because another load balancer uses
-	// them. That load balancer either does not serve the Service yet, or was handed over to another cluster.
+	// ServedElsewhere are the Barbican references of certificates that another load balancer uses, and that must not be
+	// deleted. Examples are a load balancer that will replace Balancer, and one that now belongs to another cluster.
 	ServedElsewhere []string
 	// Ports are the Neutron ports that have or should have one of SecurityGroups, and the VIP port if it has to be
 	// updated.

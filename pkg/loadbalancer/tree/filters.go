@@ -55,9 +55,9 @@ func ParseRange(text string) netip.Prefix {
 // Adopted reports whether a Service's security group was created by openstack-cloud-controller-manager.
 func (g *SecurityGroup) Adopted() bool { return !owner.HasClusterMark(g.Description) }
 
-// Manages reports whether the controller may delete a rule from a Service's security group. It may if the rule's
-// description is the cluster tag or, in an adopted group, if the rule is a single-port ingress rule without a
-// description. Any other rule was added manually.
+// Manages reports whether a rule in a Service's security group was created by a controller, and so may be deleted. This
+// controller writes its cluster's tag into a rule's description. openstack-cloud-controller-manager creates single-port
+// ingress rules without a description.
 func (g *SecurityGroup) Manages(cluster owner.Cluster, r *Rule) bool {
 	toOnePort := r.Direction == neutron.Ingress && r.PortMin != 0 && r.PortMin == r.PortMax
 	adopted := toOnePort && r.Description == "" && g.Adopted()

@@ -49,8 +49,8 @@ func (k Key) Compare(other Key) int {
 // API: https://docs.openstack.org/api-ref/load-balancer/v2/#listeners
 type Listener struct {
 	ID, BalancerID, Name string
-	// Tags are sorted, and nil if the API is older than 2.5. A managed listener is tagged with the load balancer name
-	// generated for its Service (owner.Cluster.BalancerName).
+	// Tags are sorted, and nil if the API is older than 2.5. The listeners of a Service have the tag
+	// kube_service_<cluster>_<namespace>_<name>.
 	Tags     []string
 	Protocol Protocol
 	Port     int

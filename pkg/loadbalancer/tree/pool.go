@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// Pool is an Octavia pool with its members and monitor. Protocol is immutable. In a desired pool, ID is set only to
-// adopt an existing pool, whose tags and name need not identify the Service.
+// Pool is an Octavia pool with its members and monitor. Protocol is immutable. In a desired pool, ID is normally empty.
+// Setting it makes the Service take over that existing pool.
 // API: https://docs.openstack.org/api-ref/load-balancer/v2/#pools
 type Pool struct {
 	ID, BalancerID, Name string
@@ -74,8 +74,8 @@ type Member struct {
 	Weight *int
 	// MonitorPort is the port for health checks. 0 means the member's own port.
 	MonitorPort *int
-	// DrainedFrom is the weight to restore after draining a member of an adopted load balancer. It is 0 unless the
-	// controller is draining the member.
+	// DrainedFrom saves the weight that an existing member had in Octavia, so that it can be restored after draining.
+	// It is 0 unless the controller is draining the member.
 	DrainedFrom int
 	// Differences in Disabled, Backup and MonitorAddress never trigger an update. A batch update resets these fields,
 	// so a desired member must repeat the values that should be preserved.

@@ -36,9 +36,10 @@ func IsAmphora(provider string) bool {
 
 // Feature is an Octavia feature whose support depends on the API version or the provider.
 type Feature struct {
-	// since is the minor API version that introduced the feature, and ovnSince is the first in which the ovn provider
-	// supports it. If amphoraFixedIn is set, the feature is broken in the amphora provider from Xena until that
-	// version.
+	// These fields are minor API versions:
+	//   - since introduced the feature.
+	//   - ovnSince is the first in which the ovn provider supports it.
+	//   - amphoraFixedIn, if set, fixed the feature in the amphora provider, where it had been broken since Xena.
 	since, ovnSince, amphoraFixedIn int
 	// amphoraOnly is true if the feature is not used with third-party providers, which may accept it without applying
 	// it.
