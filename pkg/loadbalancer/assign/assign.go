@@ -39,12 +39,12 @@ type Input struct {
 	// Services and Nodes are all Services and nodes of the cluster.
 	Services []*v1.Service
 	Nodes    []*v1.Node
-	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to. Trees has
-	// the load balancers that Candidates returned, including their child resources, keyed by ID.
+	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to.
+	// Trees holds the result of Candidates by ID, with listeners, pools and members filled in.
 	Balancers []*tree.Balancer
 	Trees     map[string]*tree.Balancer
-	// FloatingIPs are all floating IPs of the project. Unlisted are the floating IPs, from any project, that are attached
-	// to the ports that DoubtfulPorts returned.
+	// FloatingIPs are all floating IPs of the project.
+	// Unlisted are additional floating IPs, possibly of other projects, found by querying the result of DoubtfulPorts.
 	FloatingIPs, Unlisted []*tree.FloatingIP
 	Groups                []*tree.SecurityGroup
 	// Ports and Subnets are used to check whether pool members are nodes of this cluster. They are required only if
@@ -57,8 +57,7 @@ type Input struct {
 
 // Grant describes the cloud resources that are assigned to one Service, which the Service may use and change.
 type Grant struct {
-	// Actual has the observed load balancers, floating IPs and security groups of the Service, and its claims to
-	// addresses.
+	// Actual has the Service's load balancers, floating IPs and security groups, and says which addresses it may use.
 	tree.Actual
 	// Input is the state from which this result was computed.
 	Input *Input
@@ -66,35 +65,36 @@ type Grant struct {
 	// Refused explains why the Service cannot use the load balancer or VIP port that it specifies. The Service stays on
 	// its current load balancer. If it has none, it is assigned no addresses.
 	Refused error
-	// Standby are the load balancers that take part in a replacement but serve no traffic: the new one before it takes
-	// over, the old one afterwards, or a temporary one that tests whether creation works.
+	// Standby are the unused load balancers that exist while the Service's load balancer is being replaced: the new one,
+	// later the old one, or a temporary one that tests creation. The name is unrelated to ACTIVE_STANDBY.
 	Standby []*tree.Balancer
-	// Unproven are load balancers that have the Service's generated name, but are not proven to belong to this cluster.
-	// They are never changed.
+	// Unproven are load balancers that are named after the Service, but may belong to another cluster. They are never
+	// changed.
 	Unproven []*tree.Balancer
 	// Copied is true if the annotation load-balancer-id was copied from another Service, and is therefore not a request
 	// to share that load balancer.
 	Copied bool
-	// Outside is true if the Service stays on a shared load balancer that restrict=sharing in cloud.conf would not let it
-	// join now.
+	// Outside is true if the Service shares a load balancer in violation of restrict=sharing in cloud.conf. It may stay
+	// because it already uses that load balancer.
 	Outside bool
 	// Exposed is true if the Service is internal, but its load balancer has a floating IP that the Service may not
 	// remove.
 	Exposed bool
-	// Reserved has the Service's ports that have no listener yet, but are reserved for another Service on the load
-	// balancer. Each value is the generated name of that Service.
+	// Reserved has the ports on which the Service may not create a listener, because another Service on the load balancer
+	// has priority. Each value is the kube_service_* tag of that Service.
 	Reserved map[tree.Key]string
-	// Known is the address that clients know: the published address of the Service or, failing that, of its guest
-	// Services. It may be empty.
+	// Known is the address that clients use, or "". It comes from the status of the Service, or else of the Services that
+	// share its load balancer.
 	Known string
 	// Lost are the addresses that are still in the Service's status, but no longer belong to the Service.
 	Lost []string
-	// ExemptAddresses are the floating IPs that restrict=addresses would refuse if the Service did not have them already.
+	// ExemptAddresses are floating IPs that violate restrict=addresses in cloud.conf. The Service may keep them because it
+	// already uses them.
 	ExemptAddresses []string
-	// Departing are the generated names of the Services that are still on the load balancer, but no longer need it.
+	// Departing are the kube_service_* tags of the Services that are still on the load balancer, but no longer need it.
 	Departing []string
-	// Neighbours are the related Services: they share a load balancer with this Service or claim one of its addresses, so
-	// they may be waiting for it.
+	// Neighbours are the Services that may be waiting for this one, because they share its load balancer or need one of
+	// its addresses.
 	Neighbours []*v1.Service
 }
 
@@ -104,7 +104,8 @@ type Role int
 const (
 	// Member is the default role: the Service does not depend on any other Service.
 	Member Role = iota
-	// Deputy is a guest Service that reattaches the floating IP of a shared load balancer, because the owner has left.
+	// Deputy is a Service that reattaches the floating IP of a shared load balancer, because the Service for which the
+	// load balancer was created has left it.
 	Deputy
 	// Follower is a Service that waits until another Service has restored the shared load balancer or its floating IP.
 	Follower
@@ -116,8 +117,8 @@ const (
 type assigner struct {
 	*lookup
 	claimant
-	// generatedName is the name that this cluster gives the Service's load balancer. legacyName is the older form of that
-	// name, which is derived from the Service's UID.
+	// generatedName is kube_service_<cluster>_<namespace>_<name>, which is both the name of the Service's load balancer
+	// and the Service's tag. legacyName is the older form, derived from the Service's UID.
 	generatedName, legacyName string
 	cleaningUp                bool
 	// usedBalancers are the load balancers that the Service owns, or on which it has a tag or child resources. The
@@ -142,8 +143,8 @@ func Wants(service *v1.Service) bool {
 	return service.Spec.Type == v1.ServiceTypeLoadBalancer && service.Spec.LoadBalancerClass == nil && service.DeletionTimestamp == nil
 }
 
-// Served reports whether a Service has ever had a load balancer address. It is also true for a copy of such a Service,
-// because the copy has the address annotation.
+// Served reports whether a Service has ever had a load balancer address, judging by its status and its
+// load-balancer-address annotation. The annotation may have been copied from another Service.
 func Served(service *v1.Service) bool {
 	return len(service.Status.LoadBalancer.Ingress) > 0 || service.Annotations[spec.LoadBalancerAddress] != ""
 }
@@ -167,8 +168,8 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	return sortedByID(append(found, a.orphanedStandby()...))
 }
 
-// NeedsProof reports whether a load balancer in Input.Trees lacks this cluster's tag. The function Of then needs
-// Input.Ports and Input.Subnets to determine its owner.
+// NeedsProof reports whether the caller must fill in Input.Ports and Input.Subnets. They are needed to find the owner of a
+// load balancer that lacks this cluster's tag.
 func NeedsProof(in *Input) bool {
 	for _, b := range in.Trees {
 		if !in.Cluster.Marked(b.Tags, b.Description) {
@@ -178,9 +179,8 @@ func NeedsProof(in *Input) bool {
 	return false
 }
 
-// DoubtfulPorts returns the VIP ports in Input.Trees that have no floating IP from this project, although a Service on
-// the load balancer had a floating IP. The caller should query these ports, because an administrator may have attached a
-// floating IP from another project.
+// DoubtfulPorts returns the VIP ports whose floating IP seems to have disappeared. The caller should query each port,
+// because the project's list omits a floating IP that an administrator attached from another project.
 func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 	l := newLookup(in)
 	self := l.parse(service)
@@ -235,8 +235,7 @@ func (a *assigner) assignSecurityGroups() {
 	slices.SortFunc(a.assigned.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
 }
 
-// matchingBalancers returns the load balancer that the Service refers to by ID, and the load balancers whose name or tags
-// may identify the Service. The result is sorted by ID.
+// matchingBalancers returns the load balancers that match the Service by ID, name or tag, sorted by ID.
 func (a *assigner) matchingBalancers() []*tree.Balancer {
 	return sortedByID(a.balancers.find(key{byBalancer, a.balancerID}, key{byName, a.serviceRef.String()}, keyOfName(a.generatedName), key{byName, a.legacyName}))
 }
@@ -246,13 +245,14 @@ func (a *assigner) otherClaimants(keys ...key) []*claimant {
 	return slices.DeleteFunc(a.claimantsByKey(keys...), a.sameService)
 }
 
-// otherServiceByName returns the other Service that has this generated name and needs a load balancer, or nil.
+// otherServiceByName returns the other Service that a kube_service_* name or tag stands for, or nil. It ignores Services
+// that need no load balancer.
 func (a *assigner) otherServiceByName(name string) *claimant {
 	return lists.Find(a.otherClaimants(keyOfName(name)), func(c *claimant) bool { return c.serviceRef.MatchesBalancerName(name) })
 }
 
-// addSharingServices records a Service as related if it refers to one of this Service's load balancers, or to a load
-// balancer that one of them has replaced.
+// addSharingServices adds the Services that share a load balancer with this one to Grant.Neighbours. Some may still have
+// the ID of a replaced load balancer in their annotation.
 func (a *assigner) addSharingServices() {
 	keys := []key{{byBalancer, a.assigned.MissingID}}
 	for _, b := range a.Trees {

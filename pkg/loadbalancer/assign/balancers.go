@@ -19,12 +19,13 @@ import (
 //
 //	it belongs to the Service                 → use it
 //	it was handed over to another cluster     → refuse the Service
-//	it belongs to another Service or a user   → share it if allowed; a copied Service gets its own load balancer
-//	it belongs to another cluster             → stay if already sharing it; else refuse, but a copy gets its own
+//	it belongs to another Service or a user   → share it if allowed
+//	it belongs to another cluster             → stay if already sharing it; else refuse the Service
 //	it is missing, and the Service shared it  → use the load balancer that its owner has now
 //	it is missing, and the Service is new     → refuse the Service
 //	any other case, or no annotation          → use the load balancer with the Service's name, or create one
 //
+// A Service that has the annotation only because its manifest was copied gets its own load balancer.
 // Any other load balancer on which the Service still has a tag or child resources is added to Grant.Former.
 func (a *assigner) chooseBalancer() {
 	g := &a.assigned
@@ -39,7 +40,7 @@ func (a *assigner) chooseBalancer() {
 		}
 	}
 	if g.Balancer == nil && g.Refused != nil {
-		// A refused Service stays on the load balancer that it already uses.
+		// The requested load balancer cannot be used, so the Service stays on its current one.
 		g.Balancer = lists.Find(a.usedBalancers, func(b *tree.Balancer) bool { return a.hasChildrenOn(b) && a.checkSharing(b) == nil })
 	}
 	for _, b := range a.usedBalancers {
@@ -49,8 +50,8 @@ func (a *assigner) chooseBalancer() {
 	}
 }
 
-// findUsedBalancers sets a.usedBalancers, and records the names that the Service has on each load balancer. It assigns
-// the Service its own load balancer, unless the Service has moved away and left that load balancer to guest Services.
+// findUsedBalancers sets a.usedBalancers and Grant.Aliases. If the Service still uses the load balancer that was created
+// for it, that becomes Grant.Balancer.
 func (a *assigner) findUsedBalancers() {
 	g := &a.assigned
 	g.Aliases = map[string][]string{}
@@ -71,8 +72,8 @@ func (a *assigner) findUsedBalancers() {
 	}
 }
 
-// balancersByPreference returns the load balancers in the order in which duplicates are preferred. Working load balancers
-// come first. Ties are broken in favor of the one with the Service's published address, and then by ID.
+// balancersByPreference sorts the load balancers so that the best of several duplicates comes first: a working one, and
+// among those the one whose address is in the Service's status.
 func (a *assigner) balancersByPreference() []*tree.Balancer {
 	order := func(b *tree.Balancer) int {
 		penalty := 2 * slices.Index([]tree.Provisioning{tree.PendingCreate, tree.Failed, tree.PendingDelete}, b.Provisioning)
@@ -84,7 +85,7 @@ func (a *assigner) balancersByPreference() []*tree.Balancer {
 	return slices.SortedFunc(maps.Values(a.Trees), func(x, y *tree.Balancer) int { return cmp.Or(order(x)-order(y), strings.Compare(x.ID, y.ID)) })
 }
 
-// findUnproven records the load balancers that have the Service's generated name, but may belong to another cluster.
+// recordUnprovenBalancers records the load balancers that are named after the Service but may belong to another cluster.
 func (a *assigner) findUnproven() {
 	for _, b := range a.matchingBalancers() {
 		referencedAndMatching := b.ID == a.balancerID && a.matchesServiceName(b.Name)
@@ -99,8 +100,8 @@ func (a *assigner) findUnproven() {
 	}
 }
 
-// balancerToShare returns the load balancer that the Service requests to share as a guest, or nil. It sets Grant.Refused
-// if the Service refers to a load balancer that it cannot use.
+// balancerToShare returns the load balancer that the Service requests to share, or nil. It sets Grant.Refused if the
+// request is invalid.
 func (a *assigner) balancerToShare() *tree.Balancer {
 	g, b := &a.assigned, a.Trees[a.balancerID]
 	switch {
@@ -126,15 +127,15 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 		g.Copied = !a.wasGuest()
 		return nil
 	case a.cleaningUp && !usesBalancer:
-		// isCopy can miss a copied Service here, because the original may be in cleanup too.
+		// hasCopiedAnnotations can miss a copy here, because the original Service may be being deleted too.
 		g.Copied = !a.wasGuest() && !a.hasStatus()
 		return nil
 	}
 	return b
 }
 
-// findRecreatedBalancer returns the load balancer that replaces the missing one which the Service shared, or nil.
-// Services that shared a load balancer stay together: one of them recreates it, and the others wait and then join it.
+// findRecreatedBalancer returns the successor of a deleted shared load balancer, or nil. One of the Services that shared
+// it recreates it, and the others wait and then join it.
 func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	g := &a.assigned
 	if g.Balancer != nil {
@@ -159,16 +160,14 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	return nil
 }
 
-// wasGuestOnMissingBalancer reports whether the Service was a guest on the missing load balancer. If its settings
-// annotation was removed, the only evidence is another Service that refers to the same load balancer, has a better claim
-// to the address, and is not a guest of this Service.
+// wasGuestOnMissingBalancer reports whether the Service shared the deleted load balancer without owning it. The
+// load-balancer-settings annotation records that. If it was removed, the answer is inferred from the other Services.
 func (a *assigner) wasGuestOnMissingBalancer() bool {
 	holder := a.guestWithBestClaim()
 	otherRecreates := holder != nil && holder.claim.Valid && !a.serviceRef.MatchesBalancerName(holder.claim.SharedWith)
 	return a.wasGuest() || otherRecreates
 }
 
-// possibleReplacements returns the load balancers that may have replaced the missing one which the Service shared.
 func (a *assigner) possibleReplacements() []*tree.Balancer {
 	keys := []key{keyOfName(a.claim.SharedWith), {byAddress, a.claim.Shown}}
 	if f := a.floatingIP(a.claim.Shown); f != nil {
@@ -177,7 +176,7 @@ func (a *assigner) possibleReplacements() []*tree.Balancer {
 	return lists.Filter(a.balancers.find(keys...), a.mayReplaceShared)
 }
 
-// mayReplaceShared reports whether b has the same owner or the same address as the load balancer that the Service shared.
+// mayReplaceShared reports whether b could be the successor of the deleted load balancer that the Service shared.
 func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
 	shared := a.wasGuest() && a.hasStatus()
 	if !shared || !a.hasClusterTag(b) || b.Provisioning == tree.PendingDelete {
@@ -187,9 +186,8 @@ func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
 	return sameAddress || a.hasSameOwner(b)
 }
 
-// replacesShared reports whether b replaces the missing load balancer that the Service shared. It does if it has the same
-// owner. Having the same address is enough only if the owner is not going to recreate the load balancer. Neutron may have
-// given a VIP to an unrelated load balancer, so a matching VIP counts only if another of the guest Services created b.
+// replacesShared reports whether b is the successor of the deleted load balancer that the Service shared. An equal VIP
+// alone is no proof, because Neutron may have given the address to an unrelated load balancer.
 func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	switch {
 	case !a.mayReplaceShared(b):
@@ -210,7 +208,7 @@ func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	return creator.balancerID == a.balancerID || creator.claim.Replaces == a.balancerID
 }
 
-// hasSameOwner reports whether b has the same owner as the load balancer that this Service shared at its last reconcile.
+// hasSameOwner reports whether b is named after the Service whose load balancer this Service last shared.
 func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 	service := owner.ServiceOfBalancerName(b.Name)
 	if service == "" {
@@ -219,8 +217,8 @@ func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 	return service == owner.ServiceOfBalancerName(a.claim.SharedWith)
 }
 
-// otherRecreator returns the other Service that has to recreate the missing shared load balancer: the owner, or else the
-// guest with the best claim to the address. It returns nil if this Service has to recreate it.
+// otherRecreatingService returns the Service that has to recreate a deleted shared load balancer, preferably its previous
+// owner. It returns nil if that is up to this Service.
 func (a *assigner) otherRecreator() *claimant {
 	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreate(previousOwner) {
 		return previousOwner
@@ -228,7 +226,7 @@ func (a *assigner) otherRecreator() *claimant {
 	return a.guestWithBestClaim()
 }
 
-// willRecreate reports whether the owner of the missing load balancer is going to create a new one.
+// willRecreateBalancer reports whether the owner of the missing load balancer is going to create a new one.
 func (a *assigner) willRecreate(c *claimant) bool {
 	if c.balancerID == "" {
 		return c.claim.Valid
@@ -238,8 +236,8 @@ func (a *assigner) willRecreate(c *claimant) bool {
 	return lostOne && Served(c.service)
 }
 
-// guestWithBestClaim returns the other Service that has the best claim to this Service's published address, provided that
-// both refer to the same load balancer. Otherwise it returns nil.
+// winningCompetitorOnSameBalancer returns the other Service on the load balancer that has priority for the address in this
+// Service's status, or nil.
 func (a *assigner) guestWithBestClaim() *claimant {
 	if competitor := a.winningCompetitor(a.targetForIP(a.claim.Shown)); competitor != nil && competitor.balancerID == a.balancerID {
 		return competitor
@@ -247,9 +245,8 @@ func (a *assigner) guestWithBestClaim() *claimant {
 	return nil
 }
 
-// isCopy reports whether the Service's manifest was copied from another Service on the load balancer. A copy has the
-// annotations that the controller wrote for the original, but not its status. It also has the original's name or one of
-// its ports.
+// hasCopiedAnnotations reports whether the Service refers to b only because its manifest was copied from a Service on b.
+// Such a copy has the original's annotations, and its name or one of its ports, but not its status.
 func (a *assigner) isCopy(b *tree.Balancer) bool {
 	names, hasChildren := a.ownNamesOn(b)
 	joining := len(names) > 0 && !a.assigned.Owned
@@ -261,7 +258,7 @@ func (a *assigner) isCopy(b *tree.Balancer) bool {
 	publishesOtherAddress := a.claim.Shown != "" && !a.hasAddress(b, a.claim.Shown)
 	appliedOverStatus := recordsOriginal && publishesOtherAddress
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
-	// A copy can get an address that the original has given up, either because it requests the address or by chance.
+	// The original Service may have released its address, and the copy may have received it, on request or by chance.
 	tookFromOriginal := !a.hasStatus() && (a.claim.FloatingIP == recorded || samePort)
 	switch {
 	case a.assigned.Owned && recordsOriginal:

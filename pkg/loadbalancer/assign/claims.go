@@ -14,7 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// claimTarget is a resource that Services can claim: a floating IP, a VIP of either IP family, or a user-created port.
+// claimTarget is a resource that several Services can compete for: a floating IP, a VIP, or a user-created port.
 type claimTarget struct {
 	// name is the IP address, or the ID of the port.
 	name string
@@ -28,7 +28,8 @@ func (l *lookup) targetForIP(ip string) claimTarget {
 	return claimTarget{name: ip, floatingIP: l.floatingIP(ip)}
 }
 
-// claimPriority is the strength of a Service's claim to an unattached address. A lower value wins.
+// claimPriority ranks the Services that compete for an unattached address. A lower value wins. In the names of the values,
+// "published" means that the address is in the Service's status.
 type claimPriority int
 
 const (
@@ -38,8 +39,8 @@ const (
 	publishedAndRequested
 	publishedByOwner
 	publishedByGuest
-	// publishedButCannotRestore means that the address is in the status of a guest Service that could not create a load
-	// balancer with it.
+	// publishedButCannotRestore means that the Service had the address on a shared load balancer, but could not create its
+	// own load balancer with it.
 	publishedButCannotRestore
 	requestedByService
 	createdForService
@@ -58,7 +59,7 @@ func (l *lookup) bestClaimant(target claimTarget, claimants []*claimant) *claima
 	})
 }
 
-// claimants returns the Services that may have a claim to an address.
+// claimants returns the Services that may compete for an address.
 func (l *lookup) claimants(target claimTarget) []*claimant {
 	keys := []key{{byAddress, target.name}}
 	if target.floatingIP != nil && strings.HasPrefix(target.floatingIP.Description, owner.FloatingIPPrefix) {
@@ -104,8 +105,8 @@ func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
 	}
 }
 
-// publishes reports whether a Service has the target address in its status. A port counts as published if the Service's
-// load balancer is missing and the port still has the Service's address.
+// hasInStatus reports whether the target address is in a Service's status. For a port, it reports whether the port still
+// has the address of the Service's deleted load balancer.
 func (l *lookup) publishes(c *claimant, target claimTarget) bool {
 	if !target.isPort {
 		return slices.Contains(spec.ShownAddresses(c.service), target.name) && l.mayUseFloatingIP(c, target.floatingIP)
@@ -138,8 +139,8 @@ func (c *claimant) requestedAddress(target claimTarget) string {
 
 func isIPv6(ip string) bool { return strings.Contains(ip, ":") }
 
-// wouldBecomePublic reports whether the target is a private IPv4 VIP and the Service is not internal. If such a Service
-// created its own load balancer, it would get a floating IP in place of the private address.
+// wouldBecomePublic reports whether a Service that used a private VIP would get a floating IP if it created its own load
+// balancer.
 func (c *claimant) wouldBecomePublic(target claimTarget) bool {
 	privateVIP := target.floatingIP == nil && !target.isPort && !isIPv6(target.name)
 	return privateVIP && !c.claim.Internal
@@ -151,7 +152,7 @@ func (l *lookup) isJoiningAsGuest(c *claimant) bool {
 	return referenced != nil && !l.isBalancerOf(c, referenced) && !l.hasOwnBalancer(c)
 }
 
-// isBalancerOf reports whether a load balancer has a generated name of the Service, or had one before it was renamed.
+// isBalancerOf reports whether b was created for the Service, judging by its name or, if it was renamed, its description.
 func (l *lookup) isBalancerOf(c *claimant, b *tree.Balancer) bool {
 	if strings.HasPrefix(b.Name, owner.ServicePrefix) {
 		return c.serviceRef.MatchesBalancerName(b.Name) || b.Name == l.Cluster.BalancerName(c.serviceRef)
@@ -185,14 +186,13 @@ func (l *lookup) canSatisfyRequest(c *claimant, target claimTarget) bool {
 	}
 }
 
-// isOnIPv6OnlyBalancer reports whether a Service uses a load balancer that has no IPv4 VIP for a floating IP.
 func (l *lookup) isOnIPv6OnlyBalancer(c *claimant) bool {
 	b := l.balancer(c.balancerID)
 	return b != nil && c.hasStatus() && strings.Contains(b.Public().Address, ":")
 }
 
-// reportedInvalid reports whether the Service's condition says that it is invalid. Unlike Claim.Valid, the condition also
-// covers settings that this cloud does not support.
+// reportedInvalid reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike Claim.Valid,
+// this also covers settings that the cloud does not support.
 func (c *claimant) reportedInvalid() bool {
 	ready := meta.FindStatusCondition(c.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
@@ -219,13 +219,13 @@ func (l *lookup) mayAcquireFloatingIP(c *claimant, f *tree.FloatingIP) bool {
 	return ofNamespace || l.isFloatingIPOf(c.serviceRef, f)
 }
 
-// hasServiceDescription reports whether a floating IP was created or retained for any Service of any cluster.
+// hasServiceDescription reports whether the description of f was written for a Service, by any cluster.
 func hasServiceDescription(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) || strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
-// competesFor reports whether a Service requests a floating IP, or is a guest that has the floating IP in its status and
-// waits to get it back. Such a floating IP is not released, even if the Service cannot attach it now.
+// competesFor reports whether a Service requests f or waits to get it back. f must then not be deleted, even if the
+// Service cannot attach it now.
 func (l *lookup) competesFor(c *claimant, f *tree.FloatingIP) bool {
 	offBalancer := f.PortID == "" || l.balancer(c.balancerID) == nil
 	waits := c.wasGuest() && c.claim.Shown == f.Address && offBalancer

@@ -12,8 +12,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// followHandover makes the Service refer to a load balancer that another cluster is handing over to it, in place of the
-// load balancer in its annotation. Otherwise the incoming load balancer would be deleted as a duplicate.
+// useIncomingBalancer points a.balancerID at a load balancer that another cluster is handing over to this Service.
+// Otherwise that load balancer would be deleted as a duplicate.
 func (a *assigner) followHandover() {
 	for _, b := range a.matchingBalancers() {
 		forService := a.matchesServiceName(b.Name) || slices.Contains(b.Tags, a.generatedName)
@@ -23,9 +23,8 @@ func (a *assigner) followHandover() {
 	}
 }
 
-// recordHandedOver handles a Service whose load balancer was handed over to another cluster. Nothing is changed for the
-// Service until it is deleted, because the load balancer uses its security group and certificates until the other cluster
-// has replaced them.
+// recordHandedOver stops all changes for a Service whose load balancer was handed over to another cluster, until the
+// Service is deleted. The load balancer may still use the Service's security group and certificates.
 func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	g := &a.assigned
 	for i := range b.Listeners {
@@ -37,8 +36,8 @@ func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	}
 }
 
-// mayBeHandedAway reports whether a load balancer was handed over, and its tags do not identify this cluster as the
-// recipient. The cluster UID is unknown here, so the UID of the Service default/kubernetes identifies the cluster.
+// mayBeHandedAway reports whether b may have been handed over to another cluster. This cluster's UID is unknown here, so
+// b's tags are compared with the cluster's alternative ID, the UID of the Service default/kubernetes.
 func (a *assigner) mayBeHandedAway(b *tree.Balancer) bool {
 	return owner.HandedOver(b.Tags) && !slices.ContainsFunc(a.services.find(key{byName, metav1.NamespaceDefault + "/kubernetes"}), func(s *v1.Service) bool {
 		return slices.Contains(b.Tags, owner.Cluster{Alias: string(s.UID)}.Tag())

@@ -10,9 +10,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Index caches parsed Services and lookup tables between calls for the same cluster. It never changes a result. Slices
-// and objects are recognized by pointer, so they must not be modified, and the configuration must stay the same. The zero
-// value is ready to use, and is safe for concurrent use.
+// Index caches parsed Services and lookup tables between calls with the same cluster and configuration. The cache is keyed
+// by pointer, so callers must not modify the slices and objects in Input. The zero value is ready to use, and is safe for
+// concurrent use.
 type Index struct {
 	mu             sync.Mutex
 	services       indexedList[v1.Service]

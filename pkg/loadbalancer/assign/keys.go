@@ -27,12 +27,11 @@ const (
 	// byName finds a Service and its cloud resources by the Service's namespace/name, and other resources by their own
 	// name.
 	byName
-	// byOwner finds guest Services by the load balancer that they shared. The text is that load balancer's byName key,
-	// which is usually the namespace/name of its owner.
+	// byOwner finds the Services that share another Service's load balancer, usually by that owner's namespace/name.
 	byOwner
 	// byReplaced finds a load balancer by the ID of the load balancer that it was created to replace.
 	byReplaced
-	// byPredecessor finds a load balancer by the ID of any earlier load balancer in its series of replacements.
+	// byPredecessor is like byReplaced, but transitive: if C replaced B and B replaced A, the ID of A finds C.
 	byPredecessor
 )
 
@@ -73,8 +72,7 @@ func securityGroupKeys(g *tree.SecurityGroup) []key {
 	return []key{{byName, g.Name}, keyOfDescription(g.Description)}
 }
 
-// namePrefixLength is the number of leading bytes of a Service's namespace/name that a resource's description always
-// contains, even if package owner has truncated the rest.
+// namePrefixLength is how many bytes of a Service's namespace/name always survive when a description is truncated.
 const namePrefixLength = 36
 
 // keysOfService returns the keys that find a Service's resources, including resources with a truncated description.

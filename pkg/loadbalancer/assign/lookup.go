@@ -23,7 +23,7 @@ type lookup struct {
 	groups      indexedList[tree.SecurityGroup]
 }
 
-// claimant is a Service together with its parsed claims to a load balancer, addresses and ports.
+// claimant is a Service together with the load balancer, addresses and ports that it uses or requests.
 type claimant struct {
 	service    *v1.Service
 	serviceRef owner.Service
@@ -58,7 +58,6 @@ func (l *lookup) claimantsByKey(keys ...key) []*claimant {
 	return found
 }
 
-// byAge sorts the older Service first.
 func byAge(a, b *claimant) int {
 	return cmp.Or(a.service.CreationTimestamp.Compare(b.service.CreationTimestamp.Time), strings.Compare(a.serviceRef.String(), b.serviceRef.String()))
 }
@@ -70,15 +69,14 @@ func (c *claimant) sameService(other *claimant) bool {
 
 func (c *claimant) hasStatus() bool { return len(c.service.Status.LoadBalancer.Ingress) > 0 }
 
-// wasGuest reports whether the Service used a load balancer that it does not own at its last reconcile.
+// wasGuest reports whether, at its last reconcile, the Service used a load balancer that was not created for it.
 func (c *claimant) wasGuest() bool { return c.claim.SharedWith != "" }
 
-// serviceByName returns the Service, of any type, that has this generated load balancer name, or nil.
+// serviceByName returns the Service, of any type, that a kube_service_* name or tag stands for, or nil.
 func (l *lookup) serviceByName(name string) *v1.Service {
 	return lists.Find(l.services.find(keyOfName(name)), func(s *v1.Service) bool { return spec.ServiceOf(s).MatchesBalancerName(name) })
 }
 
-// balancer returns the load balancer with this ID, or nil.
 func (l *lookup) balancer(id string) *tree.Balancer {
 	return cmp.Or(l.balancers.find(key{byBalancer, id})...)
 }
@@ -88,7 +86,6 @@ func (l *lookup) balancersAt(address string) []*tree.Balancer {
 	return sortedByID(l.balancers.find(key{byAddress, address}))
 }
 
-// balancerOnPort returns the load balancer with this VIP port, or nil.
 func (l *lookup) balancerOnPort(id string) *tree.Balancer { return cmp.Or(l.balancersAt(id)...) }
 
 func sortedByID(all []*tree.Balancer) []*tree.Balancer {
@@ -109,12 +106,10 @@ func (l *lookup) findFloatingIPs(keys ...key) []*tree.FloatingIP {
 	return found
 }
 
-// floatingIP returns the floating IP with this address, or nil.
 func (l *lookup) floatingIP(address string) *tree.FloatingIP {
 	return cmp.Or(l.findFloatingIPs(key{byAddress, address})...)
 }
 
-// hasFloatingIP reports whether a floating IP is attached to the load balancer.
 func (l *lookup) hasFloatingIP(b *tree.Balancer) bool {
 	return slices.ContainsFunc(l.findFloatingIPs(key{byAddress, b.Public().PortID}), func(f *tree.FloatingIP) bool { return b.Behind(*f) })
 }
@@ -134,8 +129,7 @@ func (l *lookup) belongsToOtherCluster(b *tree.Balancer) bool {
 	return uid != "" && uid != l.Cluster.UID && !l.Cluster.Awaits(b.Tags)
 }
 
-// isFloatingIPOf reports whether the description of a floating IP says that this cluster created or retained it for the
-// Service. It returns false if f is nil.
+// isFloatingIPOf reports whether the description of f assigns it to this cluster and the given Service. f may be nil.
 func (l *lookup) isFloatingIPOf(ref owner.Service, f *tree.FloatingIP) bool {
 	if f == nil {
 		return false

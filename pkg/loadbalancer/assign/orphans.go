@@ -15,8 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Objects are the resources of a project that are searched for orphans. Any list may be nil. The child resources of
-// Balancers are optional; if they are present, a Service is found even if its tag on the load balancer was lost.
+// Objects are the cloud resources in which Orphans searches. Any list may be nil. Balancers may include their listeners
+// and pools, which helps to identify a Service whose tag is missing from the load balancer.
 type Objects struct {
 	Balancers    []tree.Balancer
 	FloatingIPs  []tree.FloatingIP
@@ -27,8 +27,7 @@ type Objects struct {
 // These are the values of Orphan.Kind. They appear in metrics and JSON output.
 const (
 	OrphanBalancer = "load_balancer"
-	// OrphanListeners stands for the tag, listeners and pools of one Service on a load balancer that is not itself an
-	// orphan.
+	// OrphanListeners stands for the tag, listeners and pools that a deleted Service left on a shared load balancer.
 	OrphanListeners   = "listeners"
 	OrphanFloatingIP  = "floating_ip"
 	OrphanGroup       = "security_group"
@@ -41,8 +40,10 @@ var OrphanKinds = []string{OrphanBalancer, OrphanListeners, OrphanFloatingIP, Or
 // Orphan is a cloud resource of this cluster whose Service is deleted or no longer needs a load balancer.
 type Orphan struct {
 	Kind string
-	// ID and Name identify the resource. For a certificate, they are its reference and the name of its Secret. For
-	// listeners, they are the load balancer's ID and the Service's tag. For a floating IP, Name is the address.
+	// ID and Name identify the resource. Some kinds use them differently:
+	//   - certificate: its reference, and the name of its Secret
+	//   - listeners: the load balancer's ID, and the Service's tag
+	//   - floating IP: its ID, and its address
 	ID, Name string
 	// Service is the namespace/name that is recorded on the resource. It may be truncated or empty.
 	Service string
@@ -56,9 +57,11 @@ func (o Orphan) String() string {
 	return what + " of Service " + cmp.Or(o.Service, "unknown")
 }
 
-// Orphans returns the resources that are tagged for this cluster, but that no Service needs or is still cleaning up. The
-// result is sorted by kind, Service and ID, and omits doubtful cases. services must be all Services of the cluster, read
-// after the resources; otherwise the resources of a new Service would look like orphans.
+// Orphans returns the resources of this cluster that certainly belong to no Service any more, sorted by kind, Service and
+// ID.
+//
+// services must be all Services of the cluster, read after the resources. Otherwise the resources of a new Service would
+// look like orphans.
 func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan {
 	o := newOrphanSearch(cluster, services)
 	for _, g := range in.Groups {
@@ -108,7 +111,7 @@ type orphanSearch struct {
 	// addresses in their statuses.
 	requested, published map[string]bool
 	found                []Orphan
-	// deletedServices has the Services for which an orphan was found, which proves that they existed in this cluster.
+	// deletedServices has the namespace/name of each deleted Service that is known to have existed in this cluster.
 	deletedServices map[string]bool
 }
 
@@ -192,9 +195,8 @@ func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
 	return true
 }
 
-// tagsOfDeletedServices returns the tags on b that belong to deleted Services of this cluster, and whether any other tag
-// shows that b is in use. If b lacks the cluster tag, a Service's tag could come from another cluster with the same name.
-// It then counts only if another orphan proves that this cluster had the Service.
+// tagsOfDeletedServices returns the tags that deleted Services of this cluster left on b, and whether b is still in use.
+// Cluster names are not unique, so if b lacks this cluster's tag, only the Services in o.deletedServices count.
 func (o *orphanSearch) tagsOfDeletedServices(b *tree.Balancer, hasClusterTag bool) (staleTags []string, used bool) {
 	servicesOfChildren := b.ServicesOfParts()
 	names := []string{o.cluster.Name}

@@ -18,13 +18,12 @@ import (
 type ownership int
 
 const (
-	// unrelated means that the load balancer was created neither for the Service nor by another cluster. The Service can
-	// only share it.
+	// unrelated means that the load balancer belongs to another Service or a user. The Service can only share it.
 	unrelated ownership = iota
 	// ownedByOtherCluster means that the load balancer has the tag of another cluster.
 	ownedByOtherCluster
-	// unproven means that the load balancer has the Service's generated name, but could belong to another cluster with
-	// the same cluster name.
+	// unproven means that the load balancer is named after the Service, but could belong to another cluster with the same
+	// --cluster-name.
 	unproven
 	// ownedByService means that the load balancer was created for the Service.
 	ownedByService
@@ -35,8 +34,8 @@ const (
 //	it has the tag of another cluster                                       → ownedByOtherCluster
 //	it has this cluster's tag, and the Service in its name or description   → ownedByService
 //	it has the legacy name, which contains the Service's UID                → ownedByService
-//	it has the generated name under any cluster name, and there is proof    → ownedByService
-//	it has the generated name under the current cluster name                → unproven
+//	it is named after the Service, and hasOwnershipProof is true            → ownedByService
+//	it is named after the Service and the current --cluster-name            → unproven
 //	anything else                                                           → unrelated
 func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 	switch {
@@ -53,9 +52,8 @@ func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 	}
 }
 
-// hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service, and not for a
-// Service of the same name in another cluster. One proof is that all members are nodes of this cluster. The other is that
-// the Service has the load balancer's address in its status, and either has a member there or refers to its ID.
+// hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service. Its name is no
+// proof, because another cluster may have a Service of the same name.
 func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	switch {
 	case a.membersAreNodes(b, b.Name):
@@ -69,13 +67,13 @@ func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	case b.Name == a.generatedName:
 		return true
 	default:
-		// The load balancer has another cluster name, so the annotation may be a request to share it.
+		// b is named after a different cluster name, so load-balancer-id may be only a request to share b.
 		return a.hasAddress(b, a.claim.Shown) && !a.isGuestOfSameNamedService(b)
 	}
 }
 
-// isGuestOfSameNamedService reports whether this Service is only a guest on b, whose owner is a Service with the same
-// namespace and name under another cluster name.
+// isGuestOfSameNamedService reports whether this Service only shares b, although b seems to be named after it. For
+// example, default/web of cluster A may share kube_service_B_default_web.
 func (a *assigner) isGuestOfSameNamedService(b *tree.Balancer) bool {
 	for name := range servicesOn(b) {
 		if name != b.Name && a.matchesServiceName(name) {
@@ -85,8 +83,8 @@ func (a *assigner) isGuestOfSameNamedService(b *tree.Balancer) bool {
 	return a.wasGuest()
 }
 
-// isNamedForService reports whether a load balancer has the generated or legacy name of the Service. A load balancer with
-// this cluster's tag also matches if it was named under another --cluster-name, or if somebody has renamed it.
+// isNamedForService reports whether b is named after the Service. If b has this cluster's tag, it still matches after a
+// manual rename or a change of --cluster-name.
 func (a *assigner) isNamedForService(b *tree.Balancer) bool {
 	if b.Name == a.generatedName || b.Name == a.legacyName {
 		return true
@@ -98,13 +96,12 @@ func (a *assigner) isNamedForService(b *tree.Balancer) bool {
 	return a.matchesServiceName(b.Name) && a.hasClusterTag(b)
 }
 
-// matchesServiceName reports whether a name or tag is the Service's generated name under any cluster name.
+// matchesServiceName reports whether name is kube_service_<any cluster>_<namespace>_<name> for this Service.
 func (a *assigner) matchesServiceName(name string) bool {
 	return name == a.generatedName || a.serviceRef.MatchesBalancerName(name)
 }
 
-// servicesOn returns the generated Service names in the tags of a load balancer and its child resources. A value is true
-// if that Service has child resources there.
+// servicesOn returns the kube_service_* tags of all Services on b. A value is true if that Service has a listener or pool.
 func servicesOn(b *tree.Balancer) map[string]bool {
 	users := map[string]bool{}
 	for _, name := range owner.ServicesOfPart(b.Tags, "") {
@@ -116,8 +113,7 @@ func servicesOn(b *tree.Balancer) map[string]bool {
 	return users
 }
 
-// ownNamesOn returns the generated names under which the Service uses a load balancer, and whether the Service has child
-// resources there.
+// ownTagsOn returns the tags that stand for this Service on b, and whether the Service has a listener or pool there.
 func (a *assigner) ownNamesOn(b *tree.Balancer) (names []string, hasChildren bool) {
 	users := servicesOn(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -129,15 +125,13 @@ func (a *assigner) ownNamesOn(b *tree.Balancer) (names []string, hasChildren boo
 	return names, hasChildren
 }
 
-// hasChildrenOn reports whether the Service has a listener or a pool on a load balancer.
 func (a *assigner) hasChildrenOn(b *tree.Balancer) bool {
 	_, hasChildren := a.ownNamesOn(b)
 	return hasChildren
 }
 
-// isOwnNameOn reports whether a generated name on a load balancer identifies this Service. If the load balancer lacks
-// this cluster's tag, the name could belong to a Service of another cluster. In that case a member must be a node or pod
-// of this cluster, or the Service must refer to the load balancer.
+// isOwnTagOn reports whether a kube_service_* tag on b stands for this Service, and not for a Service of the same name in
+// another cluster.
 func (a *assigner) isOwnNameOn(b *tree.Balancer, name string) bool {
 	switch {
 	case name == a.legacyName:
@@ -153,9 +147,7 @@ func (a *assigner) isOwnNameOn(b *tree.Balancer, name string) bool {
 	}
 }
 
-// usesBalancerUnderName reports whether the Service evidently uses b under the given generated name. The Service must
-// refer to b and have its address in the status, and a listener with that tag must have one of the Service's ports. One
-// member must be a node of this cluster, unless there are no members or the Service uses pods as members.
+// usesBalancerUnderTag reports whether the listeners and members with the given tag evidently belong to this Service.
 func (a *assigner) usesBalancerUnderName(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	refersAndPublishes := b.ID == a.balancerID && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
@@ -166,9 +158,8 @@ func (a *assigner) usesBalancerUnderName(b *tree.Balancer, name string) bool {
 	return refersAndPublishes && membersFit && hasPort
 }
 
-// isNameFromOtherCluster reports whether a generated name on a load balancer of this cluster belongs to a Service of the
-// same name in another cluster. That is assumed if this cluster is not known to have used that cluster name, and the
-// members are not its nodes or pods.
+// isTagFromOtherCluster reports whether a kube_service_* tag on b seems to come from another cluster: it contains an
+// unknown cluster name, and its pool members are not nodes or pods of this cluster.
 func (a *assigner) isNameFromOtherCluster(b *tree.Balancer, name string) bool {
 	if name == a.generatedName || owner.ClusterOfBalancerName(name) == owner.ClusterOfBalancerName(b.Name) {
 		return false
@@ -180,9 +171,10 @@ func (a *assigner) isNameFromOtherCluster(b *tree.Balancer, name string) bool {
 	return a.nodeOfPod(members[0]) == nil && len(a.nodesAmong(b, members)) == 0
 }
 
-// publishesAddressOf reports whether the Service has an address of the load balancer in its status. That is evidence of
-// ownership, because a copied Service has the annotations of the original but never its status. A status with only host
-// names is accepted as long as no load balancer of the Service has this cluster's tag.
+// statusHasAddressOf reports whether the Service's status has an address of b. That is evidence of ownership, because the
+// status is not copied with a manifest.
+//
+// A status with only host names matches any b, until the Service has a load balancer with this cluster's tag.
 func (a *assigner) publishesAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
@@ -191,7 +183,7 @@ func (a *assigner) publishesAddressOf(b *tree.Balancer) bool {
 	return slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return a.hasAddress(b, i.IP) })
 }
 
-// membersOf returns the pool members of the Service with this generated name.
+// membersOf returns the pool members of the Service with this kube_service_* tag.
 func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 	for _, pool := range b.AllPools() {
 		if slices.Contains(pool.Tags, name) || strings.HasSuffix(pool.Name, "_"+name) {
@@ -201,15 +193,15 @@ func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 	return members
 }
 
-// membersAreNodes reports whether the pools with this Service name have members, and each is a node of this cluster.
 func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
 }
 
-// hasMemberInCluster reports whether at least one member of the named Service's pools is a node or pod of this cluster.
-// One is enough, because the others may have been deleted. A node must match by address and name. For a pod, the load
-// balancer must be in the subnet of the pod's node, because clusters in other networks can have the same pod CIDRs.
+// hasMemberInCluster reports whether the pools with the given tag contain a node or pod of this cluster. One is enough,
+// because the others may have been deleted.
+//
+// Clusters in different networks can have the same pod CIDRs, so a pod counts only if its node is in the VIP's subnet.
 func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	subnetsOf := a.nodeSubnets()
@@ -224,16 +216,14 @@ func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
 	return slices.ContainsFunc(a.nodesAmong(b, members), hasNodesName) || slices.ContainsFunc(members, isOurPod)
 }
 
-// nodeOfPod returns the node whose pod CIDRs contain the member's address, or nil.
 func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
 	return lists.Find(a.Nodes, func(node *v1.Node) bool {
 		return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) })
 	})
 }
 
-// nodesAmong returns the members that are nodes of this cluster. It also compares subnets, because nodes of another
-// cluster may have the same addresses in another subnet. If a member's address is outside its subnet, the member is
-// reached through a router, and the subnet is ignored.
+// nodesAmong returns the members that are nodes of this cluster. It also compares subnets, because another cluster may use
+// the same addresses. A member that is reached through a router is compared by address only.
 func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Member {
 	ours, subnetsOf := spec.NodeAddresses(a.Nodes), a.nodeSubnets()
 	return slices.DeleteFunc(slices.Clone(members), func(m tree.Member) bool {
@@ -247,9 +237,8 @@ func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Me
 	})
 }
 
-// alreadyShares reports whether the Service already uses a load balancer of another cluster, which
-// kubernetes/cloud-provider-openstack allows. The load balancer must have the Service's tag. In addition, a member must
-// be a node of this cluster, or the Service must have the load balancer's address in its status.
+// alreadyShares reports whether the Service already uses b, a load balancer of another cluster.
+// kubernetes/cloud-provider-openstack allows such sharing.
 func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 	if a.matchesServiceName(b.Name) || a.Cluster.HandedOver(b.Tags) || !slices.Contains(b.Tags, a.generatedName) {
 		return false
@@ -257,11 +246,11 @@ func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 	return len(a.nodesAmong(b, membersOf(b, a.generatedName))) > 0 || a.publishesAddressOf(b)
 }
 
-// ClusterUID infers the cluster UID from the tags of this cluster's load balancers, for a process that is not allowed to
-// read the UID from Kubernetes. It returns the UID that more than half of the tagged load balancers have, or "".
+// ClusterUID infers the cluster UID from load balancer tags, for a process that may not read it from Kubernetes. It
+// returns the UID on the majority of the Services' tagged load balancers, or "".
 //
-// A load balancer counts if it has the generated name of a Service that both refers to its ID and has its address in the
-// status. A Service that was copied from another cluster never does both.
+// A load balancer counts only if its address is in its Service's status. That excludes Services whose manifest was copied
+// from another cluster.
 func ClusterUID(in *Input) string {
 	l := newLookup(in)
 	votes := map[string]int{}

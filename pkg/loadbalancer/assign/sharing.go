@@ -25,8 +25,7 @@ var (
 	errSharingForbidden = errors.New("restrict=sharing in cloud.conf allows only load balancers of Services in this namespace")
 )
 
-// checkSharing returns an error if the Service may not use a load balancer that it does not own. A Service that already
-// uses the load balancer may stay, unless it has become internal and the load balancer has a floating IP.
+// checkSharing returns an error if the Service may not share b. Most checks apply only when the Service first joins b.
 func (a *assigner) checkSharing(b *tree.Balancer) error {
 	names, hasChildren := a.ownNamesOn(b)
 	// A deleted Service that has left only its tag behind does not count.
@@ -57,14 +56,13 @@ func (a *assigner) checkSharing(b *tree.Balancer) error {
 	return a.checkPorts(b, publishesItsAddress)
 }
 
-// listenersOf returns the listeners of the Service with this generated name.
+// listenersOf returns the listeners of the Service with this kube_service_* tag.
 func listenersOf(b *tree.Balancer, name string) []*tree.Listener {
 	return lists.Filter(lists.Pointers(b.Listeners), func(l *tree.Listener) bool { return slices.Contains(owner.ServicesOfPart(l.Tags, l.Name), name) })
 }
 
-// checkPorts returns an error if all of the Service's ports are taken on b, or if a taken port is one that the Service
-// currently has on another load balancer. If canWait is true, a port that another Service is giving up does not count as
-// taken: the Service keeps its address on b and waits for the port.
+// checkPortConflicts returns an error if joining b would leave the Service with no port, or cost it a port that it has
+// now. If canWait is true, a port that another Service is giving up counts as free.
 func (a *assigner) checkPorts(b *tree.Balancer, canWait bool) error {
 	reserved := a.reservedPorts(b)
 	taken := lists.Filter(a.claim.Keys, func(port tree.Key) bool {
@@ -95,14 +93,13 @@ func (a *assigner) isListenerObsolete(l *tree.Listener) bool {
 	})
 }
 
-// sharingForbidden reports whether restrict=sharing in cloud.conf forbids the Service to join the load balancer.
 func (a *assigner) sharingForbidden(b *tree.Balancer) bool {
 	name := b.Name[:max(strings.LastIndex(b.Name, "_"), 0)]
 	ofNamespace := a.hasClusterTag(b) && strings.HasPrefix(name, owner.ServicePrefix) && strings.HasSuffix(name, "_"+a.serviceRef.Namespace)
 	return a.Config.Restricts(config.RestrictSharing) && !ofNamespace
 }
 
-// otherServicesOn returns one generated name for each of the other Services on a load balancer, sorted.
+// otherServicesOn returns one kube_service_* tag for each of the other Services on b, sorted.
 func (a *assigner) otherServicesOn(b *tree.Balancer) (others []string) {
 	mine, _ := a.ownNamesOn(b)
 	seen := map[string]bool{}
@@ -136,16 +133,15 @@ func (a *assigner) isPublic(b *tree.Balancer) bool {
 	if c == nil || c.claim.Internal || isIPv6(b.Public().Address) {
 		return false
 	}
-	// An owner that has the VIP in its status is not about to get a floating IP, unless it still has to reattach the
-	// floating IP that is in this Service's status.
+	// If the owner's status has the VIP, b stays private. The exception is a detached floating IP that the owner still has
+	// to reattach.
 	f := a.floatingIP(a.claim.Shown)
 	reattaches := a.isFloatingIPOf(c.serviceRef, f) && f.PortID == "" && c.claim.PortID == ""
 	return reattaches || !b.HasVIP(spec.ShownAddress(c.service))
 }
 
-// reservedPorts returns the Service's ports that have no listener yet, but are requested by another Service that takes
-// precedence on the load balancer. The owner comes first, then the guests from oldest to newest, and last a Service that
-// is only joining. Each value is the generated name of the other Service.
+// reservedPorts returns the free ports on b that this Service must leave to other Services, each with the other Service's
+// tag. The owner of b has priority, then the Services already on b from oldest to newest.
 func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
 	if a.ownerOf(b) == ownedByService {
 		return nil
@@ -202,7 +198,8 @@ func (a *assigner) applySharingRules() {
 	}
 }
 
-// roleOfGuest returns the role of a guest Service that is not internal, on a load balancer without a floating IP.
+// roleOfGuest decides whether this Service reattaches the missing floating IP of a shared load balancer (Deputy), waits
+// for another Service to do so (Follower), or does neither (Member).
 func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 	ownerLeft := a.hasClusterTag(b) && a.otherOwner(b) == nil && a.hasSameOwner(b)
 	switch f := a.floatingIP(a.claim.Shown); {
@@ -217,11 +214,11 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 	}
 }
 
-// reasonToStayPrivate returns why no floating IP may be attached to a shared load balancer yet, or "" if one may.
-//
-// If the load balancer was internal until now, its internal Services have to leave first. If it has only lost its
-// floating IP, they just have to restrict their listeners to internal clients. In both cases, the listeners of a Service
-// that is being cleaned up have to be deleted first, unless an ERROR state prevents that.
+// reasonToStayPrivate returns why no floating IP may be attached to a shared load balancer yet, or "". The floating IP
+// must not expose other Services:
+//   - If b was internal until now, its internal Services must leave first.
+//   - If b has only lost its floating IP, they must first restrict their allowed CIDRs.
+//   - The listeners of a deleted Service must be removed first, unless an ERROR state prevents that.
 func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 	wasInternal := b.HasVIP(a.claim.Shown)
 	for _, name := range a.otherServicesOn(b) {
@@ -240,7 +237,6 @@ func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 	return ""
 }
 
-// allowsAllClients reports whether a listener allows connections from every IPv4 address.
 func allowsAllClients(l *tree.Listener) bool {
 	return len(l.Settings.AllowedCIDRs) == 0 || slices.Contains(l.Settings.AllowedCIDRs, "0.0.0.0/0")
 }
@@ -254,20 +250,16 @@ func awaitsCleanUp(s *v1.Service) bool {
 	return s.Spec.LoadBalancerClass == nil || wasOurs
 }
 
-// hasErrorState reports whether a load balancer or one of its child resources is in ERROR.
 func hasErrorState(b *tree.Balancer) bool {
 	return b.Provisioning == tree.Failed || b.HasFailedParts()
 }
 
-// departingServices returns the generated names of the Services that are still on a load balancer but no longer need it.
-// Normally these are deleted Services that have left only a tag behind.
+// departingServices returns the tags of the Services that are still on b but no longer need it. Normally these are deleted
+// Services that have left only a tag behind.
 //
-// No Service can remove its own child resources from a load balancer in ERROR. So while this Service is cleaned up from
-// such a load balancer, the result also includes deleted Services that have left child resources.
-//
-// If the load balancer or any child resource is in ERROR during that cleanup, the result also includes the Services that
-// are being cleaned up themselves. For a guest this applies only after the owner is deleted, because the owner may have
-// to retain the address.
+// An ERROR state keeps Services from removing their listeners. While this Service is cleaned up in that state, departing
+// Services that still have listeners can therefore count too. A Service that does not own b waits for the owner to be
+// deleted, because the owner may have to keep the address.
 func (a *assigner) departingServices(b *tree.Balancer) []string {
 	hasChildren := servicesOn(b)
 	stuck := a.cleaningUp && b.Provisioning == tree.Failed

@@ -10,16 +10,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// During a replacement, two load balancers have listeners and pools for the same Services. One of them is on standby,
-// which means that no Service uses it: the new load balancer until it has the floating IP, and the old one from then on.
-// A trial load balancer, which only tests whether creation works, is always on standby.
+// While a load balancer is being replaced, the old and the new one exist side by side. The one that no Service uses is
+// called inactive here: the new one until it gets the floating IP, and the old one from then on. A temporary load balancer
+// that only tests whether creation works is always inactive.
 
-// replacementsOf returns the load balancers that this cluster has created to replace the load balancer with this ID.
 func (l *lookup) replacementsOf(id string) []*tree.Balancer {
 	return sortedByID(lists.Filter(l.balancers.find(key{byReplaced, id}), l.hasClusterTag))
 }
 
-// hasTakenOver reports whether a replacement load balancer now serves traffic in place of the old one.
+// hasTakenOver reports whether b now serves traffic in place of the load balancer that it was created to replace.
 func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
 	switch old := l.balancer(b.Origin().Replaces); {
 	case owner.IsTrialName(b.Name):
@@ -27,8 +26,8 @@ func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
 	case l.hasFloatingIP(b):
 		return true
 	case old == nil:
-		// The old load balancer is deleted, so b has taken over, unless Octavia took so long to create b that another
-		// replacement took over first.
+		// The old load balancer is deleted, so normally b has taken over. But if Octavia was slow to create b, a second
+		// new load balancer may have taken over first.
 		return l.isReferenced(b.ID) || !slices.ContainsFunc(l.balancersWithSameName(b), func(other *tree.Balancer) bool {
 			overtook := other.Origin().Replaces == b.Origin().Replaces || !l.isReferenced(b.Origin().Replaces)
 			return overtook && other.Origin().Replaces != "" && l.hasFloatingIP(other)
@@ -42,19 +41,17 @@ func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
 // isReferenced reports whether any Service has this ID in its annotation load-balancer-id.
 func (l *lookup) isReferenced(id string) bool { return len(l.claimantsByKey(key{byBalancer, id})) > 0 }
 
-// balancersWithSameName returns the load balancers of this cluster that have the same name as b.
 func (l *lookup) balancersWithSameName(b *tree.Balancer) []*tree.Balancer {
 	return lists.Filter(l.balancers.find(keyOfName(b.Name)), func(other *tree.Balancer) bool { return other.Name == b.Name && l.hasClusterTag(other) })
 }
 
-// onStandby reports whether b is a replacement that has not taken over yet, or has itself been replaced.
+// isInactive reports whether b is still waiting to replace another load balancer, or has itself been replaced.
 func (l *lookup) onStandby(b *tree.Balancer) bool {
 	unused := b.Origin().Replaces != "" && l.hasClusterTag(b) && !l.hasTakenOver(b)
 	return unused || slices.ContainsFunc(l.replacementsOf(b.ID), l.hasTakenOver)
 }
 
-// followReplacement updates a.balancerID if the load balancer that the Service refers to has been replaced, once or
-// several times. The new value is the ID of the replacement that now serves traffic.
+// resolveReplacedBalancerID changes a.balancerID from a replaced load balancer to the one that now serves its traffic.
 func (a *assigner) followReplacement() {
 	serves := func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) }
 	next := lists.Find(a.replacementsOf(a.balancerID), serves)
@@ -67,8 +64,7 @@ func (a *assigner) followReplacement() {
 	}
 }
 
-// standbyOf returns the standby load balancers that belong to b: unused replacements, and the load balancer that b has
-// replaced.
+// inactiveBalancersOf returns the load balancer that b has replaced, and unused ones that were created to replace either.
 func (l *lookup) standbyOf(b *tree.Balancer) []*tree.Balancer {
 	found := l.replacementsOf(b.ID)
 	if replaced := b.Origin().Replaces; replaced != "" && l.hasClusterTag(b) {
@@ -80,8 +76,8 @@ func (l *lookup) standbyOf(b *tree.Balancer) []*tree.Balancer {
 	})
 }
 
-// orphanedStandby returns the Service's unused replacements whose original load balancer was deleted or handed over to
-// another cluster.
+// orphanedReplacements returns the Service's unused new load balancers that have nothing left to replace, because the old
+// one was deleted or handed over to another cluster.
 func (a *assigner) orphanedStandby() []*tree.Balancer {
 	found := a.balancers.find(key{byName, owner.TrialName(a.generatedName)}, key{byReplaced, a.balancerID})
 	return lists.Filter(found, func(b *tree.Balancer) bool {
@@ -91,7 +87,8 @@ func (a *assigner) orphanedStandby() []*tree.Balancer {
 	})
 }
 
-// hideStandby removes the standby load balancers from a copy of Input.Trees, so that none is chosen for the Service.
+// hideInactiveBalancers ensures that the Service is not given a load balancer that has been replaced or has not taken over
+// yet. It changes only a copy of Input.Trees.
 func (a *assigner) hideStandby() {
 	in := *a.Input
 	in.Trees = maps.Clone(in.Trees)
@@ -99,8 +96,7 @@ func (a *assigner) hideStandby() {
 	a.Input = &in
 }
 
-// assignStandby sets Grant.Standby, and records the certificates that the standby load balancers use so that they are not
-// deleted.
+// assignInactiveBalancers sets Grant.Standby, and protects the certificates of those load balancers from deletion.
 func (a *assigner) assignStandby() {
 	g := &a.assigned
 	found := a.orphanedStandby()

@@ -19,31 +19,29 @@ import (
 // of every write to it or to a child resource (octavia/db/repositories.py, test_and_set_provisioning_status). Likewise,
 // it sets a pool's updated_at when the pool's members or health monitor change.
 
-// timestampResolution is the resolution of updated_at. Two writes within this time can get the same timestamp. Child
-// resources are therefore read no earlier than this long after a timestamp was first observed: any later write then
-// changes the timestamp, regardless of clock skew.
+// timestampResolution is the resolution of a load balancer's updated_at. Two writes within this time can get the same
+// value. The cache therefore waits this long after it sees a new updated_at before it reads listeners and pools. Any later
+// write then changes updated_at, regardless of clock skew.
 const timestampResolution = time.Second
 
 // minPageSize is the smallest page size to expect if Octavia paginates its lists.
 const minPageSize = 500
 
-// listIntervalPerBalancer, multiplied by the number of load balancers, is the minimum time between two project-wide lists
-// of child resources. That keeps the load on Octavia independent of the project's size, and lets more callers share a
-// larger list.
+// listIntervalPerBalancer limits how often all listeners and pools of the project are listed: with 100 load balancers,
+// once a second. That keeps the load on Octavia independent of the project's size.
 const listIntervalPerBalancer = 10 * time.Millisecond
 
 // childResources are the listeners and pools of one load balancer. They are never modified.
 type childResources struct {
 	listeners []tree.Listener
 	pools     map[string]*tree.Pool // keyed by ID, including members and health monitors
-	// balancerUpdatedAt is the load balancer's updated_at as observed at least timestampResolution before the read. A
-	// pool with a later timestamp could change again without getting a new one, so it must be read again.
+	// balancerUpdatedAt is the load balancer's updated_at before the read. A pool with a later updated_at must be read
+	// again, because a second write within the same second would go unnoticed.
 	balancerUpdatedAt string
 }
 
-// recordUpdatedAt records the updated_at of a load balancer, and reports whether it is the latest known value. began is
-// when the read of b began, or zero if that is unknown. An earlier timestamp from a later read also counts as a change,
-// because Octavia's clock may have been set back.
+// recordUpdatedAt stores b's updated_at, and returns false if b is older than the cached state. began is when the read of
+// b began, or zero. It distinguishes an outdated read from an Octavia clock that was set back.
 func (i *Inventory) recordUpdatedAt(b *tree.Balancer, began time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -56,16 +54,17 @@ func (i *Inventory) recordUpdatedAt(b *tree.Balancer, began time.Time) bool {
 	return b.UpdatedAt == e.updatedAt
 }
 
-// invalidateChildren makes the next caller read the child resources again.
 func (e *cacheEntry) invalidateChildren() {
 	e.validFrom = time.Now().Add(timestampResolution)
 	e.valid = false
 	e.validWhilePending = false
 }
 
-// Created stores a load balancer whose creation Octavia has just accepted. With the amphora provider it also caches the
-// members, which then need not be read: creation is one flow that ends with all child resources ACTIVE or the load
-// balancer in ERROR (octavia/controller/worker/v2/tasks/database_tasks.py, MarkLBActiveInDB).
+// Created caches a load balancer whose creation Octavia has just accepted.
+//
+// With the amphora provider it also caches the members, which saves reading them. That is safe because creation either
+// makes them all ACTIVE or puts the load balancer in ERROR (octavia/controller/worker/v2/tasks/database_tasks.py,
+// MarkLBActiveInDB).
 func (i *Inventory) Created(b tree.Balancer) {
 	i.Put(b)
 	members := map[string][]tree.Member{}
@@ -133,7 +132,8 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	return &populated, nil
 }
 
-// cacheChildren caches child resources that were read at validFrom or later, unless the load balancer has changed since.
+// cacheChildren caches the result of a read, unless the cache entry was invalidated meanwhile. validFrom is the value of
+// cacheEntry.validFrom before the read.
 func (i *Inventory) cacheChildren(populated *tree.Balancer, children *childResources, validFrom time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -168,8 +168,7 @@ func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 	return all
 }
 
-// readChildren reads the child resources of a load balancer. If many callers are waiting, it uses project-wide lists that
-// they share. In either case the reads begin no earlier than e.validFrom.
+// readChildren waits until e.validFrom, and reads the listeners, pools, members and health monitors of a load balancer.
 func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) (*childResources, error) {
 	priority, _ := cloud.PriorityOf(ctx)
 	i.addReader(priority, 1)
@@ -206,8 +205,8 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 	return children, nil
 }
 
-// addReader adds n to the number of readers with this priority. It reports whether there are so many that project-wide
-// lists take fewer API calls than separate reads for each load balancer.
+// addReader adds n to the count of concurrent readChildren calls. It reports whether listing the whole project is now
+// cheaper than reading each load balancer separately.
 func (i *Inventory) addReader(priority cloud.Priority, n int) (manyReaders bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -215,8 +214,7 @@ func (i *Inventory) addReader(priority cloud.Priority, n int) (manyReaders bool)
 	return i.readers[priority] > 1+len(i.entries)/minPageSize
 }
 
-// awaitList limits the rate of project-wide lists of child resources: it waits until the next list is due, or ctx is
-// done. It returns at once if the caller is urgent, or the cached list is no older than since.
+// throttleProjectList waits until the listeners and pools of the whole project may be listed again.
 func (i *Inventory) awaitList(ctx context.Context, since time.Time) {
 	priority, hurry := cloud.PriorityOf(ctx)
 	if _, cached := i.listeners.Peek(maxAgeSince(since)); cached || priority == cloud.Urgent {
@@ -243,8 +241,8 @@ type readOptions struct {
 	inProject, manyReaders bool
 }
 
-// readShared returns the objects with this key from a project-wide list, if that list is fresh enough or many callers
-// need it. Otherwise it calls readOne.
+// readFromListOrDirectly takes the objects with this key from a project-wide list if that saves API calls. Otherwise it
+// calls readOne.
 func readShared[T any](ctx context.Context, opts readOptions, list *sharedread.Value[map[string][]T], key string, readOne func() ([]T, error)) ([]T, error) {
 	if _, cached := list.Peek(maxAgeSince(opts.since)); !opts.inProject || !cached && !opts.manyReaders {
 		return readOne()

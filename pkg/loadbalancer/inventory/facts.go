@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// AnyAge is the maximum age of the cached port list for callers that need only the immutable fields of a port, such
-	// as its subnet, or the changes that this process has made.
+	// AnyAge is the maximum cache age for callers that tolerate an old port list, for example to look up a port's subnet.
+	// Even an old list reflects the writes of this process.
 	AnyAge = time.Hour
 	// Recent is the maximum age at which a cached list still counts as fresh.
 	Recent = 5 * time.Second
-	// exposureCheckMaxAge is the maximum age of the ports and security groups that are used to check which clients can
-	// reach an existing load balancer. If the controller manages security groups, both lists are newer anyway.
+	// exposureCheckMaxAge is the maximum cache age of ports and security groups when checking who can reach a load
+	// balancer. If the controller manages security groups, both lists are newer anyway.
 	exposureCheckMaxAge = 10 * time.Minute
 )
 
@@ -83,7 +83,7 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 	} else if checks.Filters {
 		maxAge = exposureCheckMaxAge
 	}
-	// The usable networks include the external networks, which must be known so that they are not treated as internal.
+	// UsableNetworks includes external networks. Without ExternalNetworks, they would be mistaken for internal ones.
 	if checks.UsableNetworks && facts.UsableNetworks == nil && facts.ExternalNetworks != nil {
 		facts.UsableNetworks = i.neutron.usableNetworks.get(ctx, i.cloud.UsableNetworks)
 	}
@@ -105,9 +105,10 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 	facts.NoSecurityGroups = i.securityGroupsUnsupported()
 }
 
-// nodePorts lists the ports, from which callers find each node's subnet. That subnet never changes, so an old list is
-// enough if it covers all nodes and the user-created port userPortID, if any. A port without a device does not count: it
-// may have been listed before its server was created, or before it joined the server's trunk.
+// nodePorts lists the ports, so that callers can find each node's subnet. That subnet never changes, so the list is
+// refreshed early only if a node's port or userPortID is missing.
+//
+// A port without a device counts as missing: it may have been listed before it was attached to its server or trunk.
 func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {
@@ -145,10 +146,10 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 // CreateTimeout is how long Octavia may work on a request to create a load balancer.
 const CreateTimeout = 3 * time.Minute
 
-// AwaitCreate waits for an earlier request to create the named load balancer, which Octavia may still be processing.
-// Octavia creates the VIP port first, and lists the load balancer only when the whole request is done, possibly long
-// after the client gave up (octavia/api/v2/controllers/load_balancer.py, post). AwaitCreate therefore returns when the
-// load balancer exists, when every VIP port has a load balancer, or at the deadline.
+// AwaitCreate waits, at most until deadline, for Octavia to finish an earlier request to create the named load balancer.
+//
+// Octavia creates the VIP port first, and may list the load balancer only long after the client gave up
+// (octavia/api/v2/controllers/load_balancer.py, post). So a VIP port without a load balancer indicates such a request.
 func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.Time) error {
 	for began := time.Now(); time.Now().Before(deadline); {
 		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent/2)) // An older list may be missing ports.

@@ -20,15 +20,14 @@ const (
 	unreachableTTL = time.Hour
 )
 
-// gatewayCache caches the external networks to which the routers of a subnet are connected. Routers are read only if
-// there are several external networks, or after Neutron has rejected a floating IP. Only a rejection proves that a
-// network is unreachable, because the routers of another project cannot be read but can still route floating IPs.
+// gatewayCache caches which external networks are reachable from one subnet. Routers of other projects are invisible, so a
+// network counts as unreachable only after Neutron has rejected a floating IP from it.
 type gatewayCache struct {
 	routers    *sharedread.Value[tree.Gateways]
 	rejectedAt map[string]time.Time // keyed by external network ID
 }
 
-// gatewayCacheFor returns the cache of a subnet, after dropping its expired rejections. The caller must hold i.mu.
+// gatewayCacheFor returns the cache of a subnet, without expired entries. The caller must hold i.mu.
 func (i *Inventory) gatewayCacheFor(subnetID string) *gatewayCache {
 	g := i.gateways[subnetID]
 	if g == nil {
@@ -50,8 +49,8 @@ func (i *Inventory) Unreachable(subnetID, networkID string) {
 	}
 }
 
-// gatewaysOf returns the external networks that are reachable from the subnet of the Service's VIP, if the choice of
-// network matters.
+// gatewaysOf returns the external networks that are reachable from the Service's VIP subnet. It reads the routers only if
+// there are several external networks, or Neutron has rejected a floating IP.
 func (i *Inventory) gatewaysOf(ctx context.Context, intent *spec.Intent, facts *spec.Facts) (found spec.Gateways, err error) {
 	i.mu.Lock()
 	severalNetworks, anyKnown := len(facts.ExternalNetworks) > 1, len(i.gateways) > 0

@@ -39,8 +39,8 @@ type Inventory struct {
 	FloatingIPs *List[tree.FloatingIP]
 	Groups      *List[tree.SecurityGroup]
 
-	// Once disables the short wait that makes a read of child resources safe to cache. It is meant for a process that
-	// reads once and exits. Set it before the first call.
+	// Once is for a process that reads once and exits. It skips the wait of up to a second that is needed to cache
+	// listeners and pools safely. Set it before the first call.
 	Once bool
 
 	cloud     cloudapi.Cloud
@@ -70,7 +70,7 @@ type Inventory struct {
 
 // cacheEntry holds the cached child resources of one load balancer, and the data that decides whether they are current.
 type cacheEntry struct {
-	// used is true if a caller has requested the load balancer, so it is read by ID if a filtered list omits it.
+	// used is true if a caller has requested the load balancer, so that every refresh must include it.
 	// otherProject is true if it exists but is missing from the project's list.
 	used, otherProject bool
 	// updatedAt is the latest updated_at of the load balancer. Child resources that are read at validFrom or later stay
@@ -132,15 +132,15 @@ func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, referen
 	return i.balancers.Since(ctx, since)
 }
 
-// isRefreshedByList reports whether every refresh of the list also reads this load balancer, which lacks the cluster tag.
+// isRefreshedByList reports whether readBalancers keeps this load balancer up to date even without the cluster tag.
 func (i *Inventory) isRefreshedByList(id string) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return len(i.untagged) < tagFilterThreshold || i.entry(id).used
 }
 
-// reread reads one load balancer again. If access is denied, it returns an error and does not treat the load balancer as
-// missing, because Octavia checks existence before ownership (octavia/api/v2/controllers/load_balancer.py, get_one).
+// rereadBalancer refreshes one load balancer in the cache. A permission error means that it exists, because Octavia checks
+// existence first (octavia/api/v2/controllers/load_balancer.py, get_one).
 func (i *Inventory) reread(ctx context.Context, id string) error {
 	found, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	switch {

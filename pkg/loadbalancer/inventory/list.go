@@ -27,7 +27,7 @@ func (l *List[T]) Since(ctx context.Context, since time.Time) ([]*T, error) {
 	return l.value.Get(ctx, maxAgeSince(since))
 }
 
-// maxAgeSince returns the smallest maximum cache age that still accepts a read which began at since.
+// maxAgeSince converts the earliest acceptable read time into a maximum cache age.
 func maxAgeSince(since time.Time) time.Duration { return time.Since(since) + time.Nanosecond }
 
 // Put adds or replaces an object that the cloud has just returned.

@@ -24,8 +24,8 @@ const (
 	deletionTimeout = 10 * time.Minute
 )
 
-// DeletingMembers records that the provider ovn has accepted the deletion of members. They count as PENDING_DELETE until
-// they are gone, although the provider sets them to ACTIVE whenever it adds another member.
+// DeletingMembers records that the ovn provider has accepted the deletion of members. The cache reports them as
+// PENDING_DELETE until they are gone, because ovn resets them to ACTIVE whenever it adds another member.
 func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -51,9 +51,8 @@ func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	}
 }
 
-// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. began is when the caller first waited for
-// them. If members are pending, it returns when they have finished or have stopped making progress. Otherwise it returns
-// after one poll interval. Each poll is one API call.
+// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. It polls members until they finish or
+// stall. For other resources it waits one poll interval. began is when the caller started waiting.
 func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
 	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
 	for _, pool := range b.AllPools() {
@@ -87,8 +86,8 @@ func countPending(members []tree.Member) int {
 type memberProgress struct {
 	pending, finished int
 	began             time.Time
-	// measuredFrom is the last time at which no member had finished yet. lastFinished is the time of the last poll that
-	// observed progress.
+	// measuredFrom is the last time at which all members were still pending. lastFinished is when a poll last found fewer
+	// pending members.
 	measuredFrom, lastFinished time.Time
 }
 

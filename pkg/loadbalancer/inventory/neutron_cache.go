@@ -51,14 +51,12 @@ func (n *neutronCache) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup
 	return n.filters
 }
 
-// optionalGroups returns the security groups from a list at most maxAge old, or nil.
 func (i *Inventory) optionalGroups(ctx context.Context, maxAge time.Duration) []*tree.SecurityGroup {
 	return i.neutron.groups.get(ctx, func(ctx context.Context) ([]*tree.SecurityGroup, error) {
 		return i.Groups.Since(ctx, time.Now().Add(-maxAge))
 	})
 }
 
-// securityGroupsUnsupported reports whether the cloud is known not to support security groups.
 func (i *Inventory) securityGroupsUnsupported() bool {
 	client, ok := i.cloud.(interface{ LacksSecurityGroups() bool })
 	return ok && client.LacksSecurityGroups()

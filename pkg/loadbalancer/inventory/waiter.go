@@ -24,8 +24,7 @@ const (
 	Change   Work = "change"
 	Delete   Work = "delete"
 	Failover Work = "failover"
-	// Unknown is an operation whose start time is unknown: somebody else started it, or a caller has waited for it
-	// before.
+	// Unknown is an operation whose start time is unknown, for example because another process started it.
 	Unknown Work = ""
 )
 

@@ -53,7 +53,7 @@ func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 	return p, nil
 }
 
-// Remover applies the steps of jobs. It is safe for concurrent use.
+// Remover makes the API calls of cleanup jobs. It is safe for concurrent use.
 type Remover struct {
 	// Allow, if set, is called immediately before each attempt to apply a step. If it returns an error, the step fails.
 	Allow func(context.Context, step.Step) error
@@ -111,8 +111,8 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	return s, nil
 }
 
-// checkUnattached returns an error if somebody has attached the floating IP to another port or marked it as retained
-// since it was read. The floating IP may still be on vipPortID, the port of the deleted load balancer.
+// checkStillDeletable returns an error if, since the floating IP was listed, somebody has attached it elsewhere or marked
+// it to be kept. vipPortID is the port of its deleted load balancer.
 func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
 	all, err := c.FloatingIPs(ctx, "")
 	if err != nil {

@@ -7,5 +7,5 @@
 //
 // Cluster names are not unique. A resource that matches only by name is therefore not deleted while it serves an existing
 // server, unless that server is proven to belong to the cluster. Resources that a remaining load balancer needs are not
-// deleted either. A retained floating IP gets a marker in its description.
+// deleted either. A floating IP that is kept on request is marked in its description.
 package leftovers

@@ -34,13 +34,12 @@ type Project struct {
 	// are keyed by ID.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
-	// Unread is the read error that left a server out of Created or a subnet out of CIDRs. If it is set, a member may be
-	// wrongly matched to a server of another cluster.
+	// Unread is the error that left Created or CIDRs incomplete. If it is set, a pool member may be wrongly matched to a
+	// server of another cluster.
 	Unread error
-	// Spared maps the ID of each resource that must not be deleted, even if it is selected, to the reason. See Spare.
+	// Spared has the resources that must not be deleted, as a map from ID to reason. See Spare.
 	Spared map[string]string
-	// Keep maps the ID of each floating IP that is marked as retained, instead of being deleted, to the reason. See the
-	// function Keep.
+	// Keep has the floating IPs to mark as kept instead of deleting them, as a map from ID to reason.
 	Keep map[string]string
 }
 
@@ -63,7 +62,7 @@ func (p Project) balancersWithChildren() []tree.Balancer {
 	return all
 }
 
-// Job is a chain of steps. If one fails, the rest of the job is skipped and other jobs continue.
+// Job is a sequence of API calls. If one fails, the rest of the job is skipped and other jobs continue.
 type Job struct {
 	// BalancerID is the load balancer that the steps change or delete, or "". VIPPortID is its VIP port, and Tags are the
 	// tags that it had when the project was read.
@@ -72,8 +71,8 @@ type Job struct {
 	Steps                 []step.Step
 }
 
-// Kept describes a resource that may belong to the cluster but is not removed. Left is true if the resource still counts
-// as a leftover, which means that the cleanup is incomplete.
+// Kept describes a resource that may belong to the cluster but is not removed. Left is true if that makes the cleanup
+// incomplete.
 type Kept struct {
 	What, Why string
 	Left      bool
@@ -84,9 +83,8 @@ type Kept struct {
 // Found has the cleanup jobs, and the resources that are not removed. The jobs in one field are independent of each
 // other, but must not start until the jobs in the preceding fields have finished.
 type Found struct {
-	// Shared are the jobs that change resources which remain: they remove orphaned listeners from load balancers, and
-	// mark floating IPs as retained. They run first, because a security group may be the only evidence of who owns the
-	// listeners.
+	// Shared are the jobs that remove orphaned listeners from shared load balancers, or mark floating IPs as kept. They
+	// run before Groups, because a Service's security group may be the only evidence of who owns its listeners.
 	Shared []Job
 	// Ports are the jobs that remove security groups from ports, with one write per port. Groups are the jobs that delete
 	// the security groups. Both run before Balancers, because a load balancer may be the only evidence of who owns a
@@ -137,7 +135,7 @@ func Find(project Project, selector Selector) Found {
 	return f.found
 }
 
-// planBalancer decides whether to delete a load balancer, remove only the cluster's listeners from it, or leave it alone.
+// planBalancerCleanup decides whether to delete b, remove only the cluster's listeners from it, or leave it alone.
 func (f *finder) planBalancer(b *tree.Balancer) {
 	info, children := ownerOfBalancer(b), f.childrenOfCluster(b)
 	switch {
@@ -154,8 +152,8 @@ func (f *finder) planBalancer(b *tree.Balancer) {
 	case f.protectionReason(b) != "":
 		f.removeFromShared(b, children)
 	default:
-		// If the load balancer has a cluster UID and its floating IP has only the cluster name,
-		// openstack-cloud-controller-manager created the floating IP for the same Service.
+		// Also delete a floating IP that cloud-provider-openstack created. Its description has the cluster name but no
+		// UID.
 		f.planBalancerDeletion(b, func(a *tree.FloatingIP) bool {
 			ipOwner := f.adopters.withAdopter(ownerOfFloatingIP(a))
 			return ipOwner.belongsTo(f.selector) || len(ipOwner.uids) == 0 && ipOwner.clusterName != "" && ipOwner.clusterName == info.clusterName
@@ -197,7 +195,6 @@ func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.Floa
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
-// planFloatingIPs adds the jobs that delete or retain the selected floating IPs. An attached floating IP is not deleted.
 func (f *finder) planFloatingIPs(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
@@ -216,7 +213,6 @@ func (f *finder) planFloatingIPs(selected func(*tree.FloatingIP) bool) {
 	}
 }
 
-// planSecurityGroups adds the jobs that remove the selected security groups from their ports and delete them.
 func (f *finder) planSecurityGroups(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {

@@ -22,8 +22,9 @@ type Running struct {
 	ByName bool
 }
 
-// FindOrphans returns the orphans of a running cluster, and the jobs that remove all of them except certificates. Unlike
-// assign.Orphans, it also finds resources that the cluster has adopted without tagging them. It makes no API calls.
+// FindOrphans returns the resources that deleted Services of a running cluster left behind, and jobs that remove all but
+// the certificates. Unlike assign.Orphans, it also finds resources that cloud-provider-openstack created, which have no
+// cluster UID. It makes no API calls.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
 	f := newFinder(project, Selector{UID: r.UID})
 	if names := lists.Unique(f.clusterNames); len(names) == 1 {
@@ -63,7 +64,6 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	return slices.DeleteFunc(orphans, inUse), f.found
 }
 
-// removeOrphanedChildren adds a job that removes the listeners, pools and tags of deleted Services from a load balancer.
 func (f *finder) removeOrphanedChildren(b *tree.Balancer, p selectedChildren) {
 	p, spared := f.withoutProtected(b, p)
 	f.skipIfReason("a listener on load balancer "+b.Label(), spared)
@@ -72,8 +72,8 @@ func (f *finder) removeOrphanedChildren(b *tree.Balancer, p selectedChildren) {
 	}
 }
 
-// objectsWithClusterTag returns copies of the project's resources for assign.Orphans. It adds the cluster UID to the tags
-// or description of each resource that belongs to the cluster by adoption or by name.
+// objectsWithClusterTag copies the project's resources, and adds the cluster UID to this cluster's copies where it is
+// missing. assign.Orphans recognizes resources by that UID.
 func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificate) assign.Objects {
 	in := assign.Objects{Balancers: f.balancersWithChildren(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {

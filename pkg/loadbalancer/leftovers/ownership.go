@@ -18,7 +18,7 @@ type Selector struct {
 	Name string
 }
 
-// Key returns the cluster's key in the map that Lives returns: the UID alone if there is one, or else the name.
+// Key returns the selector in the form that is used as a map key by Lives: only the UID, or else only the name.
 func (s Selector) Key() Selector {
 	if s.UID != "" {
 		s.Name = ""
@@ -55,7 +55,6 @@ func ownerOfBalancer(b *tree.Balancer) ownerInfo {
 	return ownerInfo{uids: clusterUIDs(b.Tags, b.Description), clusterName: cmp.Or(owner.ClusterOfBalancerName(b.Name), ownerFromDescription(b.Description).clusterName)}
 }
 
-// ownerFromDescription parses the owner of a resource from its description.
 func ownerFromDescription(description string) ownerInfo {
 	name, service := owner.ParseDescription(description)
 	return ownerInfo{uids: clusterUIDs(nil, description), clusterName: name, service: service}
@@ -75,15 +74,14 @@ func ownerOfSecurityGroup(g *tree.SecurityGroup) ownerInfo {
 	return ownerFromDescription(g.Description)
 }
 
-// servicesOf returns the generated Service names in the tags or name of a resource. It omits legacy names, which contain
-// no cluster name.
+// servicesOf returns the kube_service_<cluster>_<namespace>_<name> values in the tags or name of a resource.
 func servicesOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
 }
 
-// adopters maps the generated name of a Service to the UID of the cluster that has adopted its load balancer. A name that
-// occurs on two load balancers or in two clusters maps to nil. The floating IPs and security groups that
-// kubernetes/cloud-provider-openstack created have no cluster UID, and belong to the adopting cluster.
+// clusterUIDsByService maps a Service's kube_service_* tag to the cluster UID on its load balancer, or to nil if that is
+// ambiguous. It identifies the owner of floating IPs and security groups that cloud-provider-openstack created without a
+// UID.
 type adopters map[string][]string
 
 func findAdopters(balancers []tree.Balancer) adopters {
@@ -104,7 +102,7 @@ func findAdopters(balancers []tree.Balancer) adopters {
 	return result
 }
 
-// withAdopter fills in a missing cluster UID with the UID of the cluster that owns the Service's load balancer.
+// withClusterUID fills in a missing cluster UID from the load balancer of the same Service.
 func (a adopters) withAdopter(info ownerInfo) ownerInfo {
 	if len(info.uids) == 0 && info.clusterName != "" && info.service != "" {
 		info.uids = a[owner.Cluster{Name: info.clusterName}.BalancerName(parseServiceName(info.service))]

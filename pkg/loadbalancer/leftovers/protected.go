@@ -13,9 +13,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Spare returns the value for Project.Spared: the resources that are protected from deletion. These are the resources
-// without a cluster UID that another cluster may need, and the floating IPs that another cluster requests or may request.
-// Spare makes no API calls.
+// Spare returns the resources that must not be deleted because another cluster may need them, as a map from ID to reason.
+// The result is meant for Project.Spared. Spare makes no API calls.
 func Spare(p Project, owners Owners) map[string]string {
 	s := &protectionSearch{
 		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
@@ -39,10 +38,10 @@ type protectionSearch struct {
 	owners  Owners
 	index   *serverIndex
 	reasons map[string]string
-	// sharedNames are the cluster names on protected resources. Another cluster may be using these names.
+	// sharedNames are the cluster names that another cluster may also be using.
 	sharedNames sets.Set[string]
-	// protected has the generated names of the Services with a protected resource, and deletable has the names of the
-	// Services with an unprotected resource. A Service can be in both sets.
+	// protected has the tags of the Services with a resource that must stay, and deletable has the tags of the Services
+	// with a resource that may be deleted. A Service can be in both sets.
 	protected, deletable sets.Set[string]
 	// unreadable has the Services whose members could not be read.
 	unreadable sets.Set[string]
@@ -87,8 +86,7 @@ func (s *protectionSearch) record(id, why, cluster string, services ...string) {
 	s.protected.Insert(services...)
 }
 
-// poolProtectionReason returns why a pool without a cluster UID must not be deleted, or "". If the load balancer has a
-// cluster UID, newer servers that have only reused a member's address are ignored.
+// poolProtectionReason returns why a pool that matches only by cluster name must not be deleted, or "".
 func (s *protectionSearch) poolProtectionReason(b *tree.Balancer, life Life) string {
 	if life.Unread {
 		return onlyByNamePrefix + "its members could not be read"
@@ -107,8 +105,7 @@ func (s *protectionSearch) otherServersReason(otherServers sets.Set[string]) str
 	return onlyByNamePrefix + "it serves " + s.DescribeServers(otherServers) + ". They may belong to another cluster"
 }
 
-// checkSecurityGroup protects a security group that is used by servers which may belong to another cluster, unless the
-// load balancer of its Service may be deleted.
+// checkSecurityGroup protects a security group from deletion if servers of another cluster may depend on it.
 func (s *protectionSearch) checkSecurityGroup(group *tree.SecurityGroup) {
 	info := ownerOfSecurityGroup(group)
 	if len(info.uids) > 0 || info.clusterName == "" {
@@ -134,8 +131,8 @@ func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
 	}
 }
 
-// serviceUsing returns the Service that refers to a load balancer or has its floating IP in the status, or nil. If the
-// load balancer has no members that could identify its cluster, a Service with a matching name also counts.
+// serviceUsing returns the Service that uses b, or nil. A matching name is enough only if b has no members that could
+// identify its cluster.
 func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Service {
 	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
 	public := lists.First(p.FloatingIPs, b.Behind)
@@ -146,8 +143,8 @@ func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Serv
 	})
 }
 
-// NamesOnly reports whether a cluster name is unambiguous: it matches at least one load balancer, and all matching load
-// balancers belong to the cluster that has these nodes and Services.
+// NamesOnly reports whether a cluster name is used only by the cluster with these nodes and Services. It returns false if
+// no load balancer matches the name.
 func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
 	index, found := indexServers(p), false
 	for _, b := range lists.Pointers(p.balancersWithChildren()) {

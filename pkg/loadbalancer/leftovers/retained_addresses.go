@@ -10,8 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Keep returns the value for Project.Keep: the floating IPs to retain because another cluster requests them. If
-// reasonForAll is not empty, all other floating IPs are retained with that reason. Keep makes no API calls.
+// Keep returns the floating IPs that another cluster requests, as a map from ID to reason for Project.Keep. If
+// reasonForAll is not empty, all other floating IPs are included with that reason. Keep makes no API calls.
 func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	reasons := map[string]string{}
 	for _, address := range p.FloatingIPs {
@@ -24,9 +24,8 @@ func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	return reasons
 }
 
-// planRetention adds a job that marks a floating IP as retained if it is in Project.Keep, and reports whether it added
-// the job. A floating IP that matches only by cluster name may belong to another cluster, so it is marked only if it
-// would otherwise be deleted.
+// planRetention adds a job that marks a floating IP in Project.Keep as kept, and reports whether it did. A floating IP
+// without a cluster UID may belong to another cluster, so it is changed only to save it from deletion.
 func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	info := ownerOfFloatingIP(address)
 	identified := len(f.adopters.withAdopter(info).uids) > 0
@@ -44,7 +43,7 @@ func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	return true
 }
 
-// reportRetained adds the cluster's floating IPs that are already marked as retained to Found.Kept.
+// reportRetainedFloatingIPs adds the cluster's floating IPs whose description says to keep them to Found.Kept.
 func (f *finder) reportRetained() {
 	for _, address := range f.FloatingIPs {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {

@@ -22,11 +22,9 @@ type Life struct {
 	// Members are the servers behind the cluster's pool members. Carriers are the servers that have one of the cluster's
 	// security groups on a port.
 	Members, Carriers sets.Set[string]
-	// Heirs are the servers that have a member's address but are newer than the member. They have reused the address of a
-	// deleted server.
+	// Heirs are servers that were created after a pool member and have merely reused its IP address.
 	Heirs sets.Set[string]
-	// HadServers is true if the cluster has a member or a security group. Finding no server then suggests that the
-	// cluster was deleted.
+	// HadServers is true if the cluster has a pool member or a security group, so it must once have had servers.
 	HadServers bool
 	// Unread is true if the members of a pool could not be read.
 	Unread bool
@@ -76,8 +74,8 @@ func Lives(p Project) map[Selector]Life {
 	return lives
 }
 
-// ownerOfPool returns the owner of the pool's load balancer, unless the pool belongs to a guest Service. For a guest's
-// pool, only the cluster name is known.
+// ownerOfPool returns the cluster that a pool belongs to. The load balancer's cluster UID does not apply to the pool of a
+// Service that only shares it, so such a pool has just a cluster name.
 func ownerOfPool(b *tree.Balancer, pool *tree.Pool) ownerInfo {
 	services := servicesOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
@@ -144,9 +142,8 @@ func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	return life
 }
 
-// portsOf returns the server ports that have a member's address as a fixed IP or, failing that, in an allowed address
-// pair such as a pod CIDR. Networks may overlap, so only ports in the member's network count, unless the address is
-// outside the member's subnet and is reached through a router.
+// portsOf returns the server ports with a member's address, as a fixed IP or else in an allowed address pair (a pod CIDR).
+// Networks may overlap, so other networks are searched only for an address outside the member's subnet.
 func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
 	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]

@@ -14,7 +14,7 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// Witness is the evidence from the Kubernetes API of the selected cluster or of another cluster. Any field may be empty.
+// Witness holds nodes and Services read from Kubernetes, which show who owns a server or resource. Any field may be empty.
 type Witness struct {
 	// Nodes are the server IDs of the selected cluster's nodes.
 	Nodes sets.Set[string]
@@ -31,11 +31,10 @@ type Owners struct {
 	// Own has the servers that are proven to belong to the selected cluster, and Others has the servers of other
 	// clusters. A server may be in neither set.
 	Own, Others sets.Set[string]
-	// Twins is true if the cluster name matches the load balancers of two clusters, so that a running cluster could be
-	// mistaken for the selected one.
+	// Twins is true if two clusters seem to use the selected name, so that the cleanup could hit the wrong one.
 	Twins bool
-	// Unread is the error of a failed read that might have shown a server to belong to another cluster. If it is set, Own
-	// has only the servers in Witness.Nodes.
+	// Unread is the error of a read that was needed to infer who owns the servers. If it is set, Own has only the servers
+	// in Witness.Nodes.
 	Unread error
 
 	kubeEvidence Witness
@@ -70,8 +69,8 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || othersByUID.Unread || othersByName.Unread {
 		o.Unread = cmp.Or(o.Unread, errMembersUnreadable)
 	}
-	// A port can outlive its server and keep the cluster's security groups. The groups therefore prove nothing about a
-	// newer server that has reused a member's address.
+	// Ignore the security groups of servers that have only reused a member's address (Heirs). Such a server may have
+	// received the port of a deleted node, with the cluster's groups still on it.
 	inferred := life.Members.Difference(othersByUID.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
 	if o.Unread != nil {
 		inferred = nil
@@ -91,8 +90,7 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	return o
 }
 
-// describeRequester returns a message that says which Service of the other cluster requests an address, or "" if none
-// does.
+// describeRequester returns a message that says which of Witness.OtherServices requests an address, or "".
 func (o Owners) describeRequester(address string) string {
 	user := lists.Find(o.kubeEvidence.OtherServices, func(service *v1.Service) bool {
 		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address)
@@ -103,8 +101,7 @@ func (o Owners) describeRequester(address string) string {
 	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
 }
 
-// unknownUsageReason returns a reason not to delete resources if the Services of the other cluster could not be read.
-// Otherwise it returns "".
+// unknownUsageReason returns a reason not to delete resources if Witness.OtherServices could not be read, or else "".
 func (o Owners) unknownUsageReason() string {
 	if o.kubeEvidence.OtherServicesErr == nil {
 		return ""

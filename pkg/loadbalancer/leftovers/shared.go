@@ -16,13 +16,12 @@ import (
 type selectedChildren struct {
 	listeners     []tree.Listener
 	pools         []tree.Pool
-	services      []string // generated names of the selected Services
-	otherServices []string // generated names of all other Services on the load balancer
+	services      []string // kube_service_* tags of the selected Services
+	otherServices []string // kube_service_* tags of all other Services on the load balancer
 }
 
-// childrenOfCluster returns the selected cluster's Services on a load balancer, with their listeners and pools. They are
-// matched by cluster name, because their tags contain no UID. If the selector has no name, the name is taken from the
-// load balancer, provided that the cluster owns it.
+// childrenOfCluster returns the selected cluster's Services on b, with their listeners and pools. They are matched by
+// cluster name, because their tags contain no UID.
 func (f *finder) childrenOfCluster(b *tree.Balancer) selectedChildren {
 	names, own := f.clusterNamesOn(b), ownerOfBalancer(b).belongsTo(f.selector)
 	var repeated []string
@@ -34,8 +33,7 @@ func (f *finder) childrenOfCluster(b *tree.Balancer) selectedChildren {
 	})
 }
 
-// selectChildren splits the Services on a load balancer by isSelected, and collects the listeners and pools that only
-// selected Services use.
+// selectChildren returns the listeners and pools on b that only the selected Services use.
 func selectChildren(b *tree.Balancer, isSelected func(service string) bool) selectedChildren {
 	var p selectedChildren
 	record := func(names []string) (all bool) {
@@ -85,8 +83,8 @@ func commonClusterName(tags []string) string {
 	return ""
 }
 
-// removeFromShared adds a job that removes the cluster's listeners, pools and tags from a shared load balancer. If the
-// cluster created the load balancer, it is still reported as a leftover.
+// planRemovalFromShared adds a job that removes the cluster's listeners, pools and tags from a shared load balancer. The
+// load balancer itself is reported in Found.Kept.
 func (f *finder) removeFromShared(b *tree.Balancer, p selectedChildren) {
 	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: createdByCluster(b) && ownerOfBalancer(b).belongsTo(f.selector)}
 	if len(p.otherServices) > 0 {
@@ -122,8 +120,8 @@ func (p selectedChildren) removalJob(b *tree.Balancer, moreTags ...string) Job {
 	return job
 }
 
-// sharedClusterName returns a name of the selected cluster if a load balancer without a cluster UID has Services with
-// that cluster name. Otherwise it returns "". The name alone does not prove that the Services belong to the cluster.
+// unprovenClusterName returns the selected cluster's name if Services on a load balancer match the cluster by that name
+// alone, without a UID to prove it. Otherwise it returns "".
 func (f *finder) sharedClusterName(info ownerInfo, p selectedChildren) string {
 	if len(info.uids) > 0 {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// skipIfReason records that a leftover is not deleted, and returns true. If why is empty, it only returns false.
+// skipIfBlocked reports whether there is a reason (why) not to delete a resource, and if so adds it to Found.Kept.
 func (f *finder) skipIfReason(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
@@ -21,8 +21,6 @@ func (f *finder) skipIfReason(what, why string) bool {
 	return why != ""
 }
 
-// skipFloatingIPIfReason records that a floating IP is not deleted, and returns true. If why is empty, it only returns
-// false.
 func (f *finder) skipFloatingIPIfReason(address, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
@@ -39,8 +37,8 @@ func (f *finder) protectionReason(b *tree.Balancer) string {
 	return why
 }
 
-// withoutProtected removes the Services that are protected from deletion (see Project.Spared) from p. It also returns the
-// reason for the first such Service. A protected pool that identifies no Service protects the load balancer's owner.
+// withoutProtected removes from p the Services that have a resource in Project.Spared, and returns the first reason. A
+// pool without a Service tag counts for the Service after which b is named.
 func (f *finder) withoutProtected(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
 	reasons := map[string]string{b.Name: f.Spared[b.ID]}
 	for _, pool := range b.Pools {
@@ -91,8 +89,8 @@ func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener 
 	})
 }
 
-// neededGroups maps the ID of each security group that has to stay to the reason. A group has to stay if a remaining load
-// balancer has it on its VIP port, or needs its rules to reach the members.
+// neededGroups returns the security groups that a remaining load balancer needs, on its VIP port or to reach its members.
+// The result maps each ID to a reason.
 func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
 	needed, deleted, index := map[string]string{}, f.found.deletedIDs(), indexServers(f.Project)
 	for _, b := range lists.Pointers(f.balancersWithChildren()) {
@@ -120,8 +118,8 @@ func isPoolOf(pool *tree.Pool, service owner.Service) bool {
 	return slices.ContainsFunc(servicesOf(pool.Tags, pool.Name), service.MatchesBalancerName)
 }
 
-// handoverReason returns a reason not to delete an unattached floating IP if its Service's load balancer was handed over
-// to another cluster without a floating IP. Otherwise it returns "".
+// handoverReason returns a reason to keep an unattached floating IP, or "". A load balancer that was handed over to
+// another cluster may still need it.
 func (f *finder) handoverReason(address *tree.FloatingIP) string {
 	service, cluster := parseServiceName(ownerOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
 	for _, b := range lists.Pointers(f.Balancers) {

@@ -46,9 +46,8 @@ func StrayPorts(p Project) []DeleteStrayPort {
 	return strays
 }
 
-// createdByOctavia reports whether an Octavia provider created the port, based on its device owner. Newer releases of ovn
-// set the device owner too (ovn_octavia_provider/helper.py, create_vip_port); there, the name distinguishes the
-// provider's ports from user-created ports.
+// createdByOctavia reports whether an Octavia provider created the port. For ovn, the name is checked too, because the
+// device owner alone does not rule out a user-created port (ovn_octavia_provider/helper.py, create_vip_port).
 func createdByOctavia(port tree.Port) bool {
 	if port.DeviceOwner == "ovn-lb:vip" {
 		return strings.HasPrefix(port.Name, tree.OVNPort)

@@ -1,8 +1,8 @@
-// Package address decides whether an address is attached, detached, retained or released. An address is a floating IP, a
-// VIP of either IP family, or a user-created port. The package makes no API calls.
+// Package address decides whether an address is attached, detached, kept or deleted. An address is a floating IP, a VIP,
+// or a user-created port. The package makes no API calls.
 //
-// An address belongs jointly to all Services that share a load balancer. Package assign ranks the claims of all Services,
-// this package selects an action for each address, and package plan turns the actions into API calls.
+// An address belongs jointly to all Services that share a load balancer. Package assign decides which Service may use it,
+// this package selects an action for it, and package plan turns the action into API calls.
 package address
 
 // Attachment says what an address is attached to, from the point of view of one Service.
@@ -22,12 +22,12 @@ const (
 // Facts are the inputs from which ActionFor selects the action for an address.
 type Facts struct {
 	Attachment Attachment
-	// Denied is true if a Service on another load balancer has a better claim, or cloud.conf forbids the address.
+	// Denied is true if a Service on another load balancer has priority for the address, or cloud.conf forbids it.
 	Denied bool
 	// Chosen is true if the address is selected for the load balancer. NotReady is true if the load balancer is not ready
 	// for the selected address yet.
 	Chosen, NotReady bool
-	// Needed is true if the Service requests the address, or the load balancer has no replacement for it yet.
+	// Needed is true if the Service requests the address, or the load balancer has no other address to use yet.
 	Needed bool
 	// Contested is true if another Service requests the address, or waits to get it back.
 	Contested bool
@@ -52,7 +52,7 @@ const (
 	Hold Action = "hold"
 	// Detach detaches the address, and leaves it in the project.
 	Detach Action = "detach"
-	// Keep detaches the address, and marks it as retained in its description so that no Service releases it.
+	// Keep detaches the address, and changes its description so that no Service deletes it later.
 	Keep Action = "keep"
 	// Release deletes the address. It is the only action that cannot be undone.
 	Release Action = "release"

@@ -17,27 +17,26 @@ type choice struct {
 	current, requested, chosen *tree.FloatingIP
 	// create is true if a new floating IP has to be created.
 	create bool
-	// replacesOthers is true if the selected floating IP has the requested address, and replaces any other on the VIP.
+	// replacesOthers is true if the requested floating IP takes the place of the ones now attached to the VIP.
 	replacesOthers bool
 	// notReady is true if the load balancer is not ready for the selected floating IP yet.
 	notReady bool
 }
 
-// providesFloatingIP reports whether the load balancer will have a floating IP after this choice is applied.
 func (c choice) providesFloatingIP() bool {
 	attaches := c.chosen != nil && !c.notReady
 	return attaches || c.create
 }
 
-// choose selects the floating IP for the load balancer. It takes the first of these that is available:
+// chooseFloatingIP selects the floating IP for the load balancer. It takes the first of these that is available:
 //
 //	the floating IP that the Service requests, unless that would change the address of other Services
 //	the floating IP that is attached to the VIP
-//	the floating IP that is published in the status of the Service or its guests
+//	the floating IP in the status of the Service, or of the Services that share its load balancer
 //	if no address is requested, an unattached floating IP of the Service, or a new one
 //
-// A guest Service attaches only the published floating IP, because any other would make the ports of other Services
-// public.
+// A Service that does not own the load balancer attaches only the floating IP in its status, because any other would make
+// the ports of other Services public.
 func (in *Input) choose() choice {
 	all, desired := in.floatingIPs(), in.Desired.FloatingIP
 	attached := lists.Filter(all, func(f *tree.FloatingIP) bool { return in.attachment(f) == Attached })
@@ -56,8 +55,7 @@ func (in *Input) choose() choice {
 	return in.chooseInitial(c)
 }
 
-// chooseReplacement decides whether the floating IP on the VIP stays, or is replaced by the one that the Service
-// requests.
+// keepOrReplaceCurrent chooses between the floating IP on the VIP and the one that the Service requests.
 func (in *Input) chooseReplacement(c choice) choice {
 	mayReplace := in.Desired.FloatingIP.Address != "" && in.isSoleUser()
 	switch {
@@ -80,7 +78,7 @@ func (in *Input) chooseInitial(c choice) choice {
 		return in.available(f) && !slices.Contains(desired.Unreachable, f.NetworkID)
 	})
 	published := lists.Find(usable, in.isPublished)
-	// A requested address that Neutron has rejected is tried again only if there is no published address to fall back on.
+	// If Neutron has rejected the requested floating IP, prefer the one in the Service's status over trying again.
 	worthTrying := published == nil || slices.Contains(usable, c.requested)
 	switch {
 	case !in.ownsBalancer() && !in.Actual.Claims.Leads:
@@ -99,7 +97,6 @@ func (in *Input) chooseInitial(c choice) choice {
 	return c
 }
 
-// available reports whether ActionFor would allow a floating IP to be attached. It returns false if f is nil.
 func (in *Input) available(f *tree.FloatingIP) bool {
 	return f != nil && ActionFor(Facts{Attachment: in.attachment(f), Denied: in.claim(f).Denied != "", Chosen: true}) == Attach
 }
@@ -135,15 +132,14 @@ func (in *Input) tooEarlyToMove(f *tree.FloatingIP) bool {
 	if from == nil || !from.HasListener {
 		return false
 	}
-	// Some providers never report a load balancer as ONLINE, so a published address also counts as a sign that it works.
+	// Some providers never report ONLINE, so a load balancer also counts as working if its address is in the status.
 	inUse := f.Address == in.Desired.KnownAddress && from.Provisioning != tree.Failed
 	works := inUse || from.Serves()
 	ready := to != nil && to.Provisioning == tree.Active && !in.Actual.Unresponsive
 	return works && !ready
 }
 
-// problem returns an error that explains why a floating IP cannot be attached or detached as the Service requests, or
-// nil.
+// explainUnmetRequest returns why a floating IP cannot be attached or detached as the Service requests, or nil.
 func (in *Input) problem(c choice) error {
 	desired := in.Desired.FloatingIP
 	switch {
@@ -202,8 +198,7 @@ func (in *Input) cannotDetachReason() string {
 	return "the load balancer also serves other Services: " + strings.Join(in.OtherServices, ", ")
 }
 
-// addressError returns an error that explains why a floating IP is not attached or not removed. address is empty if the
-// Service requests no particular address.
+// addressError formats an error about a floating IP. address may be empty.
 func addressError(address, why string) error {
 	return fmt.Errorf("%s: %s", strings.TrimSpace("floating IP "+address), why)
 }

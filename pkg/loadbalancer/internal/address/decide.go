@@ -34,7 +34,7 @@ type FloatingIPState struct {
 	*tree.FloatingIP
 	Facts
 	Action Action
-	// PreviousBalancer is the abandoned load balancer to which the floating IP is still attached, or nil.
+	// PreviousBalancer is set if the floating IP is still attached to a load balancer in Input.Abandoned.
 	PreviousBalancer *Abandoned
 	// NewDescription is the description to set on the floating IP, or "" to leave it unchanged.
 	NewDescription string
@@ -74,8 +74,7 @@ func Decide(in Input) Decision {
 
 func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
 	retained := in.Desired.KeepFloatingIP || in.isPinned(f)
-	// The floating IP must be marked as retained before another Service gets it, even if that Service has the better
-	// claim.
+	// A deleted Service that keeps its floating IP must record that in the description before another Service gets it.
 	mustMarkRetained := in.Desired.Gone && retained && in.createdForService(f)
 	return Facts{
 		Attachment: in.attachment(f),
@@ -90,7 +89,7 @@ func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
 	}
 }
 
-// isPinned reports whether a floating IP is retained because the Service explicitly requests its address.
+// isPinned reports whether f must not be deleted because the Service explicitly requests its address.
 func (in *Input) isPinned(f *tree.FloatingIP) bool {
 	return f.Address != "" && f.Address == in.Desired.PinnedAddress
 }
@@ -140,7 +139,6 @@ func (in *Input) attachedToVIP(f *tree.FloatingIP) bool {
 	}
 }
 
-// isVacated reports whether a floating IP is attached to a load balancer or port that its last Service is leaving.
 func (in *Input) isVacated(f *tree.FloatingIP) bool {
 	if onPortOf(in.Actual.Balancer, f) {
 		lastOnUserBalancer := in.Desired.Gone && len(in.OtherServices) == 0 && in.createdForService(f)
@@ -166,8 +164,7 @@ func onPortOf(b *tree.Balancer, f *tree.FloatingIP) bool {
 	return b != nil && f.PortID != "" && f.PortID == b.Public().PortID
 }
 
-// isNeeded reports whether a floating IP has to stay where it is even if it is not selected, because the Service requests
-// it, other Services use it, or it has no replacement yet.
+// isNeeded reports whether f has to stay where it is, even if it is not the selected floating IP.
 func (in *Input) isNeeded(f *tree.FloatingIP, c choice) bool {
 	attached := in.attachment(f) == Attached
 	switch {
@@ -178,7 +175,7 @@ func (in *Input) isNeeded(f *tree.FloatingIP, c choice) bool {
 	case f == c.requested:
 		return true
 	case attached:
-		// Neutron allows one floating IP per external network on a VIP. An additional one that the user attached stays.
+		// A VIP can have one floating IP per external network. Do not detach an extra one that the user attached.
 		ours := f == c.current || in.belongsToService(f) || f.Address == in.Desired.KnownAddress
 		return !c.replacesOthers || !ours
 	default:
@@ -187,8 +184,8 @@ func (in *Input) isNeeded(f *tree.FloatingIP, c choice) bool {
 	}
 }
 
-// replacedManually reports whether f is still in the Service's status although somebody has attached another floating IP
-// in its place. If the other floating IP was created for the Service, it is a duplicate and not a manual replacement.
+// replacedManually reports whether a user has detached f, which is still in the Service's status, and attached another
+// floating IP. A duplicate that the controller created for the Service does not count.
 func (in *Input) replacedManually(f *tree.FloatingIP, c choice) bool {
 	if c.current == nil || in.Desired.FloatingIP == nil || in.Desired.FloatingIP.Address != "" {
 		return false
@@ -196,8 +193,8 @@ func (in *Input) replacedManually(f *tree.FloatingIP, c choice) bool {
 	return in.attachment(f) == Unattached && in.isPublished(f) && !in.createdForService(c.current)
 }
 
-// replacedByHandover reports whether f is obsolete because another cluster is handing over a load balancer to which f is
-// not attached. The handover has marked f as retained, but the cached list may not show that yet.
+// replacedByHandover reports whether f is obsolete because the Service is receiving a load balancer from another cluster.
+// The handover protects f from deletion through its description, but the cached description may be outdated.
 func (in *Input) replacedByHandover(f *tree.FloatingIP) bool {
 	b := in.Actual.Balancer
 	return b != nil && in.Desired.Cluster.Awaits(b.Tags) && !b.Behind(*f)

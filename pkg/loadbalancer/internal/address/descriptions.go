@@ -7,13 +7,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// hasClusterMarker reports whether the description of a floating IP has the marker of this cluster.
 func (in *Input) hasClusterMarker(f *tree.FloatingIP) bool {
 	return in.Desired.Cluster.Marked(nil, f.Description)
 }
 
-// belongsToService reports whether this cluster created or retained a floating IP for the Service, or for another Service
-// from which this Service has taken it over.
+// belongsToService reports whether f is managed by this cluster for the Service. It may originally have been created for
+// another Service.
 func (in *Input) belongsToService(f *tree.FloatingIP) bool {
 	cluster, service := in.Desired.Cluster, in.Desired.Service
 	switch in.claim(f).Title {
@@ -26,21 +25,20 @@ func (in *Input) belongsToService(f *tree.FloatingIP) bool {
 	}
 }
 
-// createdForService reports whether a floating IP belongs to the Service and is not marked as retained.
+// createdForService is like belongsToService, but excludes a floating IP whose description says to keep it.
 func (in *Input) createdForService(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && in.belongsToService(f)
 }
 
-// isPublished reports whether a floating IP is in the status of the Service or its guests, and its description does not
-// assign it to an unrelated Service or another cluster.
+// isPublished reports whether f is the address that the Service's clients use. A floating IP of an unrelated Service or
+// another cluster never counts.
 func (in *Input) isPublished(f *tree.FloatingIP) bool {
 	foreign := in.claim(f).Title == tree.NoTitle && in.Desired.Cluster.IsForeignFloatingIP(in.Desired.Service, f.Description)
 	return f.Address != "" && f.Address == in.Desired.KnownAddress && !foreign
 }
 
-// createdByCluster reports whether this cluster created a floating IP for a Service on the load balancer. A floating IP
-// that was created for another Service, or by openstack-cloud-controller-manager, counts only if its port or the
-// Service's status links it to the load balancer.
+// createdByCluster reports whether this cluster created f for a Service on the load balancer. The description may refer to
+// another Service, or come from cloud-provider-openstack. Then f's port or the Service's status decides.
 func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	from := in.abandonedBalancerOf(f)
 	switch {
@@ -62,8 +60,7 @@ func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	}
 }
 
-// mayBelongToCluster reports whether the description of a floating IP refers to no other cluster. If it has no cluster
-// UID, its cluster name must be empty, the current name, or the name under which the load balancer was created.
+// mayBelongToCluster reports whether the cluster UID or name in the description of f, if any, fits this cluster.
 func (in *Input) mayBelongToCluster(f *tree.FloatingIP) bool {
 	if uid := owner.DescribedCluster(f.Description); uid != "" {
 		return uid == in.Desired.Cluster.UID
@@ -90,7 +87,8 @@ func (in *Input) newDescription(a *FloatingIPState) string {
 	// Once the load balancer is deleted, only the description links a floating IP to the Service.
 	releasedFirst := a.PreviousBalancer != nil && a.Action == Release
 	outlivesBalancer := a.Attachment == Vacated && !releasedFirst
-	// If the departing owner did not mark the floating IP as retained, the last guest Service would release it.
+	// A deleted Service may leave its floating IP on a shared load balancer. Unless the description says to keep it, the
+	// last Service to leave deletes it.
 	leftToGuests := in.Desired.Gone && in.Actual.Owned && a.Attachment == Elsewhere && onPortOf(in.Actual.Balancer, a.FloatingIP)
 	switch {
 	case leftToGuests && a.Created && in.isPinned(a.FloatingIP):
