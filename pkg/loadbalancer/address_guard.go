@@ -14,10 +14,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// guardAddresses runs call, the API call of step s. Every call that acquires, moves or releases an address goes through
-// it. It locks the step's addresses and checks the step against the current state, because another Service may have
-// claimed an address since the step was planned. If the step is no longer correct, it returns apply.ErrOutdated. The
-// locks are held only briefly, because such calls never wait for Octavia.
+// guardAddresses runs call, the API call of step s. If s acquires, moves or releases an address, it first locks the address
+// and checks s again, because another Service may have taken the address since s was planned. It returns apply.ErrOutdated
+// if the check fails. The lock is brief, because such calls never wait for Octavia.
 func (c *Controller) guardAddresses(ctx context.Context, observed *observation, s step.Step, call func() error) error {
 	addresses, guarded := plan.AddressesOf(&observed.desired, s)
 	if !guarded {
@@ -55,16 +54,15 @@ func (c *Controller) guardCleanup(observed *observation, call func() error) func
 	}
 }
 
-// recomputeAssignment decides again which resources are assigned to the Service. It uses the current Services and the
-// cached lists of cloud resources, which include every write of this process.
+// recomputeAssignment decides again which cloud resources the Service may use. It reads the cached resource lists, which
+// already include every write of this process.
 func (c *Controller) recomputeAssignment(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
 	kube, in := &observed.kube, *observed.assigned.Input
 	in.Services = c.services.current().all
 	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, kube.since); err != nil {
 		return assign.Grant{}, fmt.Errorf("list floating IPs: %w", err)
 	}
-	// Only a create claims a VIP or a port, so only a create needs the current load balancers. A floating IP step is
-	// checked against the load balancers that it was planned for.
+	// Refresh the load balancers only before a create, because no other step takes a VIP or a port.
 	if step.Is[plan.CreateLoadBalancer](s) {
 		if in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), ""); err != nil {
 			return assign.Grant{}, err

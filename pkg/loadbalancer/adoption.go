@@ -15,8 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// saveAdoptedSettings saves the manual settings of an adopted load balancer in the Service's settings annotation. It
-// must run before the load balancer is first modified.
+// savePreexistingSettings copies values that were set directly in Octavia to the load-balancer-settings annotation. It must
+// run before this controller first modifies a load balancer that it did not create.
 func (c *Controller) saveAdoptedSettings(ctx context.Context, state *serviceState, observed *observation) {
 	settings := observed.intent.SettingsAhead(observed.actual)
 	if settings == "" && state.settingsUnsaved {
@@ -36,8 +36,8 @@ func (c *Controller) saveAdoptedSettings(ctx context.Context, state *serviceStat
 	state.settingsUnsaved = state.service.Annotations[spec.LoadBalancerSettings] != settings
 }
 
-// throttleAdoption returns the steps that may run now. Adopted load balancers get the cluster tag one at a time (see
-// retry.Adoptions). A load balancer that is waiting for the tag is modified only if its Service or the nodes require it.
+// throttleTagging filters steps so that load balancers created by cloud-provider-openstack get this cluster's tag one at a
+// time (see retry.Adoptions). Until its turn, a load balancer gets only the updates that cannot wait.
 func (c *Controller) throttleAdoption(r *reconcile, observed *observation, steps []step.Step) []step.Step {
 	b := observed.actual.Balancer
 	isTagUpdate := func(s step.Step) bool {
@@ -55,9 +55,8 @@ func (c *Controller) throttleAdoption(r *reconcile, observed *observation, steps
 	return plan.Beside(steps, &observed.actual)
 }
 
-// needsThrottledTagging reports whether the Service owns a load balancer that has no cluster tag yet, and that tagging
-// could put into ERROR. Two cases are exempt: the ovn provider, which has no amphora, and a load balancer that
-// "underlay handover" has just updated, because that command is waiting for the tag.
+// needsThrottledTagging reports whether adding the missing cluster tag could put the Service's load balancer into ERROR.
+// The ovn provider has no amphora that could fail. "underlay handover" waits for the tag, so it is not delayed.
 func (observed *observation) needsThrottledTagging() bool {
 	b, tag := observed.actual.Balancer, observed.kube.Cluster.Tag()
 	if b == nil || !observed.actual.Owned || observed.desired.Gone {
@@ -67,7 +66,7 @@ func (observed *observation) needsThrottledTagging() bool {
 	return !tagged && b.Provider != tree.OVN && !observed.kube.Cluster.Awaits(b.Tags)
 }
 
-// tryBeginAdoption reports whether this reconcile may write the cluster's tag.
+// tryBeginTagging reports whether it is this load balancer's turn to get the cluster tag.
 func (c *Controller) tryBeginAdoption(r *reconcile, observed *observation) bool {
 	b := observed.actual.Balancer
 	if b.Provisioning != tree.Active {
@@ -92,16 +91,16 @@ func (c *Controller) tryBeginAdoption(r *reconcile, observed *observation) bool 
 	return true
 }
 
-// findClusterBalancer returns a non-OVN load balancer that has the cluster tag and the given status, or nil. Octavia
-// stores a tag before it calls the amphora, so this also finds an adoption that failed before a restart.
+// findClusterBalancer returns a non-OVN load balancer with the cluster tag and the given status, or nil. A load balancer
+// has the tag even if adding it failed, because Octavia stores tags before it calls the amphora.
 func findClusterBalancer(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
 	return lists.Find(project, func(b *tree.Balancer) bool {
 		return b.Provisioning == status && b.Provider != tree.OVN && cluster.Marked(b.Tags, b.Description)
 	})
 }
 
-// endAdoption records the outcome of this reconcile's adoption, if any, and enqueues the next Service that is waiting
-// to adopt its load balancer. observed is nil if the cloud could not be read.
+// endTagging records whether adding the cluster tag succeeded, and enqueues the next Service that waits for its tag.
+// observed is nil if the cloud could not be read.
 func (c *Controller) endAdoption(r *reconcile, observed *observation) {
 	active := observed != nil && observed.actual.Balancer != nil && observed.actual.Balancer.Provisioning == tree.Active
 	if active {

@@ -34,7 +34,7 @@ import (
 type Options struct {
 	Config  config.LoadBalancer
 	Classes map[string]*config.LoadBalancerClass
-	// ClusterCIDRs are --cluster-cidr, allowed by managed security groups.
+	// ClusterCIDRs is the value of --cluster-cidr. Managed security groups allow traffic from these ranges.
 	ClusterCIDRs []netip.Prefix
 	// ClusterName is --cluster-name.
 	ClusterName string
@@ -68,7 +68,7 @@ type Controller struct {
 	health    health.Tracker
 	replacer  *replacer
 	adoptions retry.Adoptions
-	// firstAdoption guards a one-time check for a tag update of the previous leader that is still pending.
+	// firstAdoption runs a check after startup: is Octavia still adding a cluster tag for the previous process?
 	firstAdoption     sync.Once
 	locks             balancerLocks
 	serviceWorkers    *workerCounter
@@ -132,7 +132,6 @@ func (c *Controller) Run(ctx context.Context) {
 	c.replacer.waits.Wait()
 }
 
-// newGates returns the controller for the readiness gates of pods that are load balancer members.
 func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
 	return readiness.New(readiness.Options{
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,

@@ -22,7 +22,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordObservationEvents records events for the problems found in an observation, before any step acts on them.
+// recordObservationEvents records events for the observed problems, before the controller tries to fix them.
 func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, observed *observation) {
 	service := observed.kube.Service
 	c.recordRestoredGroup(r.state, observed)
@@ -83,7 +83,7 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
-// recordOutcome records events for the changes that a reconcile has made, and updates the Service's summary.
+// recordOutcome records events for the changes that a reconcile has made, and stores the new serviceSummary.
 func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *observation, failure error) {
 	state := r.state
 	done := r.attempts.done
@@ -151,12 +151,10 @@ func renewsCertificate(steps []step.Step, certificate tree.Certificate) bool {
 	})
 }
 
-// usesLocalNodes reports whether the Service has nodes as members and externalTrafficPolicy Local.
 func usesLocalNodes(service *v1.Service) bool {
 	return service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(service)
 }
 
-// warnIfUnhealthy records an event if the operating status has become bad.
 func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	before := state.reported.operating
 	state.reported.operating = b.Operating
@@ -175,7 +173,7 @@ func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	}
 }
 
-// expiryWarningPeriod is the longest time before a certificate's expiry at which a warning is recorded.
+// expiryWarningPeriod is how long before a certificate expires the Service gets a Warning event, at most.
 const expiryWarningPeriod = 14 * 24 * time.Hour
 
 // warnOfExpiringCertificates records one event when a certificate in use is about to expire, and another when it has
@@ -184,7 +182,7 @@ func (c *Controller) warnOfExpiringCertificates(state *serviceState, served []tr
 	reported := map[string]bool{}
 	for _, certificate := range served {
 		remaining := time.Until(certificate.Expires)
-		// cert-manager renews when a third of the lifetime remains.
+		// Warn only in the last fifth of the lifetime, because cert-manager renews when a third remains.
 		if remaining > min(expiryWarningPeriod, certificate.Expires.Sub(certificate.Issued)/5) {
 			continue
 		}

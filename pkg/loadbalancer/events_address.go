@@ -19,7 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordLostAddress records an event for each VIP that clients used and that changed when the load balancer was recreated.
+// warnOfChangedVIPs records an event if recreating the load balancer has changed a VIP that clients used.
 func (c *Controller) recordLostAddress(ctx context.Context, observed *observation, done []step.Step) {
 	b := observed.actual.Balancer
 	for _, old := range observed.previousVIPs(done) {
@@ -50,13 +50,12 @@ func (observed *observation) previousVIPs(done []step.Step) (all []string) {
 		}
 	}
 	replaced := observed.actual.MissingID != "" || observed.refersToReplacedBalancer()
-	if replaced { // another Service or a previous leader may have recreated the load balancer
+	if replaced { // another Service or an earlier process may have recreated the load balancer
 		all = append(all, lists.Filter(published, netutils.IsIPv6String)...)
 	}
 	return lists.Unique(all)
 }
 
-// refersToReplacedBalancer reports whether the load balancer was replaced and the Service still refers to the old ID.
 func (observed *observation) refersToReplacedBalancer() bool {
 	id := spec.BalancerID(observed.kube.Service)
 	return id != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == id
@@ -72,8 +71,8 @@ func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
 	}
 }
 
-// recordRetainedFloatingIPs records an event for each floating IP that the Service no longer uses, and that stays in
-// the project even though keep-floatingip is not enabled. observed may be nil.
+// reportUnreleasedFloatingIPs records an event for each unused floating IP that stays allocated although keep-floatingip is
+// off. observed may be nil.
 func (c *Controller) recordRetainedFloatingIPs(observed *observation) {
 	if observed == nil || observed.desired.KeepFloatingIP {
 		return
@@ -89,8 +88,7 @@ func (c *Controller) recordRetainedFloatingIPs(observed *observation) {
 	}
 }
 
-// retainedFloatingIPAdvice suggests a command to the user. It suggests deleting the floating IP only if the description
-// has this cluster's marker.
+// retainedFloatingIPAdvice suggests an openstack command. It suggests deletion only for this cluster's floating IPs.
 func (observed *observation) retainedFloatingIPAdvice(f tree.FloatingIP) string {
 	if observed.kube.Cluster.Marked(nil, f.Description) {
 		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))

@@ -17,16 +17,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// securityGroupTracker detects outside changes to a Service's managed security group. It remembers the rules and port
-// attachments that this process has observed and that have been desired ever since. The controller never removes these,
-// so if a step has to write one again, someone else removed it.
+// securityGroupTracker detects outside changes to a Service's managed security group. It remembers which of the desired
+// rules and port attachments have existed. If one of them has to be created again, someone else removed it.
 type securityGroupTracker struct {
 	id string
 	// ports are the sorted IDs of the ports on which the group was observed.
 	ports []string
 	rules []tree.RuleMatch
-	// rewritten holds the writes that the next observation has to confirm. A write that got no response may not have
-	// taken effect.
+	// rewritten holds the controller's attempts to restore the security group. detectRestored checks whether they worked,
+	// because a request may have got no response.
 	rewritten securityGroupChanges
 }
 
@@ -38,8 +37,7 @@ type securityGroupChanges struct {
 	rules     []tree.RuleMatch
 }
 
-// recordJob records whether a job rewrote the tracked group, its rules or its port attachments. A write that got no
-// response is included.
+// recordWrites remembers the API calls that may have restored the security group, its rules or its ports.
 func (t *securityGroupTracker) recordJob(observed *observation, result apply.Result) {
 	if t.id == "" {
 		return
@@ -67,7 +65,7 @@ func (t *securityGroupTracker) wasOnPort(portID string) bool {
 	return found
 }
 
-// observe updates the tracker from an observation, and returns the restoring writes that have taken effect.
+// detectRestored returns the parts of the security group that were restored since the last call, and updates t.
 func (t *securityGroupTracker) observe(observed *observation) (restored securityGroupChanges) {
 	desired := observed.desired.SecurityGroup
 	groups := observed.actual.SecurityGroups
@@ -89,8 +87,7 @@ func (t *securityGroupTracker) observe(observed *observation) (restored security
 	return restored
 }
 
-// replacesGroup reports whether the plan will delete a security group, because the group is a duplicate or has the
-// wrong stateless setting.
+// willDeleteSecurityGroup is true for a duplicate group, and for a group with the wrong stateless setting.
 func replacesGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
 	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
 	return wrongKind || len(groups) > 1
@@ -123,8 +120,7 @@ func (t *securityGroupTracker) observeRules(desired *tree.DesiredSecurityGroup, 
 	return lists.Filter(t.rewritten.rules, present.Has)
 }
 
-// recordRestoredGroup records a warning after the controller has restored the Service's managed security group, its
-// rules or its port attachments.
+// warnOfRestoredSecurityGroup records an event after the controller has undone an outside change to the group.
 func (c *Controller) recordRestoredGroup(state *serviceState, observed *observation) {
 	restored := state.securityGroup.observe(observed)
 	warn := func(message string) {

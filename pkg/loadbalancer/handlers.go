@@ -26,8 +26,8 @@ func (c *Controller) EndpointsChanged(namespace, name string) {
 	}
 }
 
-// needsEndpoints reports whether the Service's members depend on its pods. They do if the pods are the members. With
-// externalTrafficPolicy Local they also do while a node is being removed, because its pods keep it in the pool.
+// needsEndpoints reports whether the Service's pool members depend on its pods. That is so if the pods are the members.
+// With externalTrafficPolicy Local, pods also matter on a node that is being removed: they keep it in the pool.
 func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
@@ -104,7 +104,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	}}
 }
 
-// selectionChanged reports whether a change of the node's labels changes the result of any Service's node selector.
+// nodeSelectionChanged reports whether a change of the node's labels changes the result of any Service's node selector.
 func (c *Controller) selectionChanged(old, current *v1.Node) bool {
 	return !maps.Equal(old.Labels, current.Labels) && slices.ContainsFunc(c.states.summaries(), func(s serviceSummary) bool {
 		return spec.Selects(s.service, c.options.Config, old) != spec.Selects(s.service, c.options.Config, current)
@@ -117,7 +117,6 @@ func statusOverwritten(old, current *v1.Service) bool {
 	return assign.Wants(current) && hadAddress && !helpers.LoadBalancerStatusEqual(&old.Status.LoadBalancer, &current.Status.LoadBalancer)
 }
 
-// nodeChangeAffectsMembers reports whether a node update may require an update of pool members.
 func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
 		if state(old) != state(current) {
@@ -131,7 +130,7 @@ func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	return !sameServer || c.selectionChanged(old, current)
 }
 
-// anyNodeLeft reports whether a node that could get new connections before is now deleted, excluded or draining.
+// anyNodeLeft reports whether a previously usable node is now deleted, excluded from load balancers, or draining.
 func anyNodeLeft(before, now []*v1.Node) bool {
 	serving := func(nodes []*v1.Node) sets.Set[string] {
 		names := sets.New[string]()

@@ -20,7 +20,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// kubeState is the Kubernetes input of an observation: the Service, its nodes and endpoints, and the other Services.
+// kubeState holds the Kubernetes objects needed to reconcile a Service: the Service, nodes, endpoints and other Services.
 type kubeState struct {
 	spec.Input
 	// services lists all Services of the cluster. The same slice is reused until a Service changes.
@@ -44,8 +44,8 @@ type observation struct {
 	desired  tree.Desired
 	children retry.Parts
 	notices  []spec.Notice
-	// invalidErr describes the Service's invalid settings. certain says whether the desired members and source ranges are
-	// known despite that error.
+	// invalidErr describes the Service's invalid settings. The field certain tells whether the desired members and source
+	// ranges could be computed anyway.
 	invalidErr error
 	certain    plan.Certain
 	references referenceChecker
@@ -57,7 +57,7 @@ type observation struct {
 	projectGroups []*tree.SecurityGroup
 	health        health.Status
 	repair        assessment
-	// brokenErr is set if the load balancer accepts no changes. It tells the user how the controller handles that.
+	// brokenErr is set if the load balancer is in ERROR or unresponsive. Its message tells the user what happens next.
 	brokenErr error
 	// replacementProgress explains why a working load balancer is being replaced. Otherwise it is empty.
 	replacementProgress string
@@ -82,22 +82,22 @@ func (observed *observation) blockingError() error {
 	}
 }
 
-// steps plans the steps from the actual to the desired state. Except during deletion, it omits the changes to a load
-// balancer that is not writable.
+// planSteps returns the API calls that lead from the actual to the desired state. It skips updates of a load balancer that
+// cannot accept them, except during deletion.
 func (observed *observation) steps() []step.Step {
 	steps := plan.Plan(observed.desired, observed.actual)
 	switch {
 	case observed.writable(), observed.desired.Gone:
 		return steps
 	case observed.isOutdatedFor(observed):
-		return nil // floating IP and security group steps could expose ports that the Service has since restricted
+		return nil // the listeners are outdated, so attaching a floating IP or security group could expose restricted ports
 	default:
 		return plan.Beside(steps, &observed.actual)
 	}
 }
 
-// restrictionAndMemberSteps returns the access restrictions and member updates, which run even if the full plan cannot.
-// A load balancer that is not writable is treated as being in ERROR.
+// restrictionAndMemberSteps returns the steps that restrict client access and update pool members. These run even if other
+// changes are blocked.
 func (observed *observation) restrictionAndMemberSteps() (restrictions, members []step.Step) {
 	actual := observed.actual
 	if !observed.writable() {
@@ -107,7 +107,7 @@ func (observed *observation) restrictionAndMemberSteps() (restrictions, members 
 	return plan.Essentials(observed.desired, actual, observed.certain)
 }
 
-// removesFloatingIPFirst reports whether steps begin with the removal of a floating IP from a Service that has become internal.
+// removesFloatingIPFirst reports whether the first step removes the floating IP of a Service that became internal.
 func (observed *observation) removesFloatingIPFirst(steps []step.Step) bool {
 	return len(steps) > 0 && plan.Closes(&observed.desired, steps[0])
 }
@@ -120,8 +120,8 @@ func (observed *observation) targetBalancerID(steps []step.Step) (id string) {
 	return id
 }
 
-// observe reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
-// buildCleanupState. All three functions are read-only.
+// readActualState reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
+// buildCleanupState. None of them writes to the cloud.
 func (c *Controller) observe(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
 	observed, err := c.observeAssignedResources(ctx, kube)
 	if err != nil {

@@ -20,14 +20,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// claimState is the state used to resolve competing claims of Services. The zero value is ready to use.
+// addressConflictState keeps two Services from taking the same address or port. The zero value is ready to use.
 type claimState struct {
 	index assign.Index
 	// locks serializes the calls in guardAddresses. The key is an address or a port ID.
 	locks keylock.Locks
 }
 
-// observeAssignedResources returns a new observation with the cloud resources that are assigned to the Service.
 func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeState) (*observation, error) {
 	in, err := c.readAssignmentInput(ctx, kube)
 	if err != nil {
@@ -38,16 +37,15 @@ func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeStat
 	return &observation{kube: kube, assigned: assigned, actual: assigned.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}, nil
 }
 
-// dropUnavailableAddresses removes the addresses that the Service cannot get from its intent. It must be called before
-// Intent.Resolve.
+// dropUnavailableAddresses stops requesting addresses that the Service cannot get. Call it before Intent.Resolve.
 func (observed *observation) dropUnavailableAddresses() {
 	observed.intent = observed.intent.WithoutKnownAddresses(observed.assigned.Lost).KeepingAddress(observed.actual)
 }
 
-// exposed reports whether the Service is internal but its load balancer has a floating IP that it may not remove.
+// isInternalButExposed reports whether an internal Service's load balancer has a floating IP that has to stay.
 func (observed *observation) exposed() bool { return observed.assigned.Exposed }
 
-// relatedServices returns the Services that share a load balancer with this Service or claim the same address.
+// relatedServices returns the other Services that use or request this Service's load balancer or address.
 func (observed *observation) relatedServices() []*v1.Service { return observed.assigned.Neighbours }
 
 // setDepartingServices records in the desired state which other Services no longer need the shared load balancer.
@@ -55,7 +53,7 @@ func (observed *observation) setDepartingServices() {
 	observed.desired.DepartingServices = observed.assigned.Departing
 }
 
-// readAssignmentInput reads the cloud resources from which package assign selects the Service's resources.
+// readAssignmentInput lists the project's cloud resources, so that assign.Of can decide which belong to the Service.
 func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
 	in = &assign.Input{
 		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
@@ -140,8 +138,8 @@ func (observed *observation) limitToAssignedResources(internalOnly bool) {
 	}
 }
 
-// handleExposedService adds a warning for an internal Service whose shared load balancer has a floating IP. If external
-// clients cannot be blocked and the Service has not published the VIP yet, it removes the desired listeners instead.
+// handleExposedService warns that an internal Service shares a load balancer with a floating IP. A new Service gets no
+// listeners there if external clients cannot be blocked.
 func (observed *observation) handleExposedService(internalOnly bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)

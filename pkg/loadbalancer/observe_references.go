@@ -32,7 +32,7 @@ var (
 	certificateKind     = objectKind{noun: "a certificate", listCommand: "openstack secret list"}
 )
 
-// referenceKinds maps the name of an annotation to the kind of cloud object that it refers to. load-balancer-id is
+// referenceKinds maps each annotation to the kind of cloud object that it refers to. The load-balancer-id annotation is
 // omitted, because it is validated before any request.
 var referenceKinds = map[string]objectKind{
 	"floating-network-id":       externalNetworkKind,
@@ -57,7 +57,7 @@ type referenceChecker struct {
 	facts spec.Facts
 }
 
-// explain prepends to failure an error for each annotation that caused it, with advice on how to fix the annotation.
+// explain adds to failure which annotations caused it, and how to fix them.
 func (r referenceChecker) explain(failure error) error {
 	var causes []error
 	for _, rejection := range cloud.Refusals(failure) {
@@ -70,7 +70,7 @@ func (r referenceChecker) explain(failure error) error {
 	return cloud.Join(append(causes, failure)...)
 }
 
-// check returns an error that describes the mistake in the annotation key, or nil if it did not cause the rejection.
+// checkAnnotation returns an error that describes the mistake in the annotation key, or nil if it did not cause the rejection.
 func (r referenceChecker) check(key string, rejection *cloud.Error) error {
 	name, ours := strings.CutPrefix(key, spec.Prefix)
 	kind, refers := referenceKinds[name[strings.LastIndex(name, ".")+1:]] // strip the prefix of per-port annotations (port.PORT.NAME)

@@ -19,8 +19,8 @@ import (
 // maxPortListAge is the maximum age of the cached port list that is used to find the ports of a security group.
 const maxPortListAge = 30 * time.Second
 
-// resolveDesiredState computes the desired state from the Service's intent and the cloud's networks, using only the
-// resources assigned to the Service. listErr is the error from listing the Service's certificates.
+// resolveDesiredState computes the desired state from the Service's parsed settings and the cloud's networks. listErr is
+// the error from listing the Service's certificates.
 func (c *Controller) resolveDesiredState(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
 	in := observed.kube.Input
 	b := observed.actual.Balancer
@@ -68,9 +68,10 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	return nil
 }
 
-// checkCertificates returns an error if the Service refers to a certificate of another namespace. If a Barbican failure
-// prevents the check, the affected listeners are omitted from the desired state so that the others can proceed. If that
-// would delete an existing listener or leave no listener, it returns the Barbican error instead.
+// checkCertificates returns an error if the Service refers to a certificate of another namespace.
+//
+// If Barbican fails, the unchecked listeners are skipped so that the others can be created. The Barbican error is returned
+// only if skipping would delete a listener or leave none.
 func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
 	var barbicanErr error
 	checked := observed.desired
@@ -107,7 +108,7 @@ func (c *Controller) readPorts(ctx context.Context, observed *observation) (err 
 	}
 	observed.actual.Ports, err = c.inventory.Ports(ctx, maxPortListAge, ids, observed.actual.SecurityGroups)
 	if err == nil && vip != "" && !slices.ContainsFunc(observed.actual.Ports, func(p tree.Port) bool { return p.ID == vip }) {
-		// The VIP port is newer than the cached list.
+		// The VIP port is missing from the cached list, so read the ports again.
 		observed.actual.Ports, err = c.inventory.Ports(ctx, 0, ids, observed.actual.SecurityGroups)
 	}
 	if err != nil || group == nil {

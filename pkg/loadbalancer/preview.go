@@ -30,7 +30,8 @@ type Preview struct {
 	Err     error
 	// Warnings has the same messages as Notices, each with its event reason.
 	Warnings []spec.Notice
-	// HeldBack describes invalid values that block only their own setting, not the whole Service. Each is also in Notices.
+	// HeldBack describes invalid settings that are skipped while the rest of the Service is applied. Each is also in
+	// Notices.
 	HeldBack error
 	// Repair describes how a broken load balancer is handled, or why a working one is being replaced. Otherwise it is empty.
 	Repair string
@@ -134,7 +135,7 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	return err
 }
 
-// observeOnce returns the actual and desired state that the first iteration of ensure or cleanUp would compute.
+// observeOnce reads a Service's actual state and computes its desired state, without changing anything.
 func (c *Controller) observeOnce(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
 	buildDesired := c.buildDesiredState
 	if kube.cleaningUp {

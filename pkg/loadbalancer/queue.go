@@ -38,22 +38,22 @@ var queueNames = [cloud.Priorities]string{
 // while it waits.
 type queue struct {
 	newTask func(key string, r request) *task
-	// inlineLocks serializes, by key, the callers of submit that run a task themselves before the queue has started.
+	// inlineLocks has a lock per Service. It is used before the queue has started, when submit runs tasks directly.
 	inlineLocks keylock.Locks
 	stopped     chan struct{}
 	// created is the queue's creation time. Retries during an outage are aligned to it.
 	created time.Time
 
 	mu sync.Mutex
-	// workqueues has one workqueue for each priority, and is nil until run is called. A queued key is only a hint: its
-	// entry decides whether a task is due.
+	// workqueues has one workqueue for each priority, and is nil until run is called. A queued key may be stale, so workers
+	// check the entries map before they run a task.
 	workqueues []workqueue.TypedDelayingInterface[string]
 	entries    map[string]*queueEntry
 }
 
 // queueEntry holds the requests and the running task of one Service.
 type queueEntry struct {
-	// current is the request that task is handling. next merges the requests that arrived since. Either may be nil.
+	// current is the request being processed. next combines all requests that arrived since. Either may be nil.
 	current, next *request
 	task          *task
 	// busy is true while the task is running on a worker or is blocked in a wait.
@@ -159,7 +159,7 @@ func (q *queue) removeWaiter(key string, done chan taskResult) {
 	}
 }
 
-// hasWaiters reports whether callers of submit are waiting for the key's current task and for its next task.
+// hasWaiters reports whether a caller is blocked on the Service's current reconcile, and on its next reconcile.
 func (q *queue) hasWaiters(key string) (current, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -241,7 +241,6 @@ func (q *queue) takeTask(key string, expedite func()) (*task, cloud.Priority) {
 	return e.task, e.current.priority
 }
 
-// waitAndReschedule calls waiting and then schedules the key again. It does nothing if waiting is nil.
 func (q *queue) waitAndReschedule(ctx context.Context, key string, waiting waitFunc) {
 	if waiting == nil {
 		return

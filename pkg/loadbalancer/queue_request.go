@@ -25,7 +25,7 @@ type request struct {
 	priority cloud.Priority
 	// due is the earliest time for the reconcile.
 	due time.Time
-	// since is the time of the latest trigger. Cloud state that was read after this time is fresh enough.
+	// since is the time of the last event that caused this request. Cloud state read after it is fresh enough.
 	since time.Time
 	// changed is true if a Kubernetes object has changed or a retry is due. It is false for a periodic drift check.
 	changed bool
@@ -33,8 +33,8 @@ type request struct {
 	hasFinalizer bool
 	// serviceToCleanUp is the Service that was passed to EnsureLoadBalancerDeleted, or nil.
 	serviceToCleanUp *v1.Service
-	// waiters deliver the result to blocked calls of the service controller, which reports errors and retries by itself.
-	// Only the queue reads this field.
+	// waiters receive the result for the service controller's blocked calls. The service controller then reports errors and
+	// retries. Only the queue reads this field.
 	waiters []chan taskResult
 }
 
@@ -59,16 +59,15 @@ func (r request) merge(earlier *request) *request {
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 
-// taskResult is the outcome of a task.
 type taskResult struct {
 	service *v1.Service
-	// needsBalancer is true if the task ended by ensuring a load balancer rather than with a cleanup. status is the
-	// Service's load balancer status, or nil if there is none to report.
+	// needsBalancer is true if the task tried to ensure a load balancer, and false if it only cleaned up. status is the
+	// Service's load balancer status, or nil.
 	needsBalancer bool
 	status        *v1.LoadBalancerStatus
 	err           error
 	// alreadyReported is true if the service controller has already recorded an event for err.
 	alreadyReported bool
-	// requeueAfter is the delay until deferred work is due, or 0 if there is no such work.
+	// requeueAfter is the delay until the Service must be reconciled again, or 0.
 	requeueAfter time.Duration
 }

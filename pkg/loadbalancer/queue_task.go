@@ -14,8 +14,9 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// task handles one request for a Service key. It first cleans up if the Service last known under that key no longer
-// needs its load balancer, and then reconciles the Service that has the key now. All writes happen within a task.
+// task processes one request for a namespace/name. All writes happen in its two phases:
+//  1. Delete the cloud resources of a Service that no longer needs them.
+//  2. Reconcile the Service that has this name now.
 type task struct {
 	controller *Controller
 	key        string
@@ -69,7 +70,6 @@ func (t *task) services() serviceList {
 	return t.controller.services.recent()
 }
 
-// serviceNeedingBalancer returns the task's Service if it exists and needs a load balancer, and nil otherwise.
 func (t *task) serviceNeedingBalancer() *v1.Service {
 	listed := t.services().byKey[t.key]
 	if listed == nil || !assign.Wants(listed) {
@@ -86,7 +86,7 @@ func (t *task) beginCleanup() *reconcile {
 	switch listed := services.byKey[t.key]; {
 	case state != nil:
 	case t.request.serviceToCleanUp != nil && !assign.Wants(t.request.serviceToCleanUp):
-		// The service controller also passes Services that only vanished from its cache.
+		// The check above is needed because EnsureLoadBalancerDeleted is also called for Services lost in an etcd restore.
 		state = c.newServiceState(t.request.serviceToCleanUp)
 	case listed != nil && movedToOtherClass(listed):
 		state = c.newServiceState(listed)
@@ -94,7 +94,7 @@ func (t *task) beginCleanup() *reconcile {
 	if state == nil || services.needsBalancer(state.service) {
 		return nil
 	}
-	// Run deferred steps now, because no reconcile follows the cleanup.
+	// Stop postponing API calls, because the cleanup is the last chance to make them.
 	state.retries.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) })
 	c.states.add(state)
 	return newReconcile(state, t.request)
@@ -116,8 +116,7 @@ func (t *task) finishCleanup(ctx context.Context, outcome iterationResult) taskR
 	return taskResult{}
 }
 
-// beginEnsure returns the reconcile that ensures the load balancer, or nil if the Service needs none or has no
-// finalizer yet.
+// beginEnsure starts a reconcile. It returns nil if the Service needs no load balancer or has no finalizer yet.
 func (t *task) beginEnsure() *reconcile {
 	c := t.controller
 	state := c.states.get(t.key)
@@ -137,8 +136,8 @@ func hasOrHadFinalizer(service *v1.Service, req request) bool {
 	return req.hasFinalizer || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
 }
 
-// movedToOtherClass reports whether a Service that this controller managed now has a loadBalancerClass, and was not
-// cleaned up. The service controller does not detect this case.
+// movedToOtherClass reports whether a Service got a loadBalancerClass before this controller cleaned it up. The service
+// controller does not detect this case.
 func movedToOtherClass(service *v1.Service) bool {
 	wasManaged := helpers.HasLBFinalizer(service) && service.Annotations[spec.LoadBalancerSettings] != ""
 	return wasManaged && service.Spec.LoadBalancerClass != nil && service.DeletionTimestamp == nil

@@ -14,14 +14,14 @@ import (
 // maxListAge is the maximum age of the cached lists of cloud resources that a reconcile uses.
 const maxListAge = time.Minute
 
-// reconcile holds the state that is shared by the iterations of ensure or cleanUp for one request.
+// reconcile is the state of one reconcile of a Service, which may read, plan and apply several times.
 type reconcile struct {
 	state   *serviceState
 	request request
 	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// backends is not refreshed after the first write, because later node and pod changes enqueue the Service again.
-	// backendsStale forces a refresh after a preempted job, or after a repair job, which can take long.
+	// backends caches the nodes and endpoints from the first write on; later changes enqueue the Service anyway.
+	// backendsStale forces a new read after a node has left or a slow repair has run.
 	backends      backends
 	backendsStale bool
 	attempts      attempts
@@ -29,22 +29,22 @@ type reconcile struct {
 	job *job
 	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
 	lock *lockRequest
-	// pending tracks waits outside a job, such as for a load balancer that was already in a PENDING state.
+	// pending tracks waiting for earlier operations, such as a load balancer that was already PENDING.
 	pending waitState
-	// adoptingID is the ID of the load balancer that retry.Adoptions has allowed this reconcile to tag, or "".
+	// adoptingID is the ID of the existing load balancer to which this reconcile is adding the cluster tag, or "".
 	adoptingID string
 	// startedRepair is true once this reconcile has started a job for a failover or a replacement.
 	startedRepair bool
-	// requeueAt is when the Service must be reconciled again to continue deferred work. It is zero if there is none.
+	// requeueAt is when the Service must be reconciled again, or zero.
 	requeueAt time.Time
 }
 
-// job is a list of steps that is being applied.
+// job is a list of planned API calls (steps) that is being executed.
 type job struct {
 	apply.Progress
 	observed *observation
 	steps    []step.Step
-	// isRepair is true if the job is part of a failover or a replacement. noWait sets apply.Job.NoWait.
+	// isRepair is true for a failover or a load balancer replacement. noWait skips waiting for Octavia to finish.
 	isRepair, noWait bool
 	began            time.Time
 }
@@ -61,8 +61,8 @@ func newReconcile(state *serviceState, req request) *reconcile {
 type iterationResult struct {
 	// wait, if set, must return before the next iteration starts.
 	wait waitFunc
-	// observed is the final observation, made after all writes. err explains why the desired state was not reached. If
-	// observed is nil, err is the error that aborted the reconcile.
+	// observed is the state after all writes, or nil if the reconcile was aborted. err explains why the desired state was
+	// not reached.
 	observed *observation
 	err      error
 }
@@ -95,14 +95,14 @@ func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(co
 	return outcome
 }
 
-// listsSince returns the time before which cached lists are too old for the next observation.
+// listCacheCutoff returns a time: resource lists that were cached before it must be read again.
 func (r *reconcile) listsSince() time.Time {
 	r.since = latest(r.since, time.Now().Add(-maxListAge))
 	return r.since
 }
 
-// requireFreshLists makes the next observation use lists that were read after the request was triggered. It reports
-// whether the previous observation may have used older lists.
+// requireFreshLists stops using resource lists that were cached before this reconcile was requested. It returns true if
+// such lists were allowed until now.
 func (r *reconcile) requireFreshLists() bool {
 	older := r.since.Before(r.request.since)
 	r.since = latest(r.since, r.request.since)
@@ -132,8 +132,8 @@ func (r *reconcile) handleReadError(err error) iterationResult {
 	return nextIteration()
 }
 
-// beginJob starts applying the steps. If the reconcile does not hold the lock of the load balancer that they modify, it
-// acquires the lock and plans again instead, because other Services may have changed that load balancer meanwhile.
+// beginJob starts applying the steps. If it first has to lock the load balancer, it discards them and plans again, because
+// another Service may have changed the load balancer.
 func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
 	return c.startJob(r, &job{observed: observed, steps: steps})
 }

@@ -20,10 +20,10 @@ const (
 	// maxTransientFailures is the number of steps that may fail with a transient error before the reconcile assumes that
 	// the cloud is down and stops.
 	maxTransientFailures = 4
-	// maxProviderFailures is the number of creates that may fail in the Octavia provider before the controller suspects
-	// the Service's previous address, and stops requesting it.
+	// maxProviderFailures is how many creates may fail with an Octavia provider error. After that, the controller stops
+	// requesting the Service's previous address, which may be the cause.
 	maxProviderFailures = 3
-	// maxPreemptions is how many jobs of one reconcile may end early because a node has left.
+	// maxPreemptions is how often one reconcile may interrupt its API calls to plan again because a node has left.
 	maxPreemptions = 10
 	// securityGroupGracePeriod is how long a node keeps the security group after its member is removed, so that open
 	// connections can finish.
@@ -33,8 +33,9 @@ const (
 var (
 	errNoEffect    = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // starts with a proper noun
 	errLeftInError = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
-	// probeBackoff spaces out the no-op writes of plan.Probe. createBackoff applies when creating a load balancer fails
-	// for a reason that may be temporary, and urgentCreateBackoff applies instead if the Service is down meanwhile.
+	// probeBackoff spaces out the no-op updates that test whether an amphora responds.
+	// createBackoff applies after a possibly temporary failure to create a load balancer.
+	// urgentCreateBackoff replaces createBackoff while the Service is down.
 	probeBackoff        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
 	createBackoff       = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 	urgentCreateBackoff = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
@@ -43,12 +44,12 @@ var (
 // attempts tracks the steps that one reconcile has tried, in order to limit retries.
 type attempts struct {
 	memory *retry.Memory
-	// done lists the steps that succeeded. applied counts the successes of each step and replans counts its failures,
-	// both by retry.Key.
+	// done lists the steps that succeeded. The maps count each step's successes (applied) and failures (replans), by
+	// retry.Key.
 	done                     []step.Step
 	applied, replans         map[string]int
 	plans, transientFailures int
-	// probeKey is the retry.Key of the last plan.Probe, or "".
+	// probeKey is the retry.Key of the last no-op update that tests the amphora, or "".
 	probeKey string
 }
 
@@ -59,14 +60,14 @@ func newAttempts(memory *retry.Memory) attempts {
 // forgetApplied resets the success counts, so that steps can run again after the Service or its amphorae have changed.
 func (a *attempts) forgetApplied() { clear(a.applied) }
 
-// runnable returns the steps that can run now, and an error that explains why the other steps are blocked.
+// runnableSteps returns the steps that can run now, and an error that explains why the other steps are blocked.
 func (a *attempts) runnable(observed *observation, steps []step.Step) ([]step.Step, error) {
 	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.checkBackoff(observed, s) })
 	return run, cloud.Join(failures...)
 }
 
 // checkBackoff returns an error if the step must not run now, for example because it failed recently. It also starts a
-// backoff for a step that keeps being planned although its call succeeds.
+// backoff for a step that repeatedly succeeds without any effect.
 func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	if observed.children.Failed && observed.updatesOwnBalancer(s) {
 		return plan.ErrPostponed // a failed update would put the whole load balancer into ERROR, making it immutable
@@ -91,8 +92,6 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	return err
 }
 
-// updatesOwnBalancer reports whether s is an UpdateLoadBalancer step for a load balancer that the Service owns and
-// still needs.
 func (observed *observation) updatesOwnBalancer(s step.Step) bool {
 	update, ok := s.(plan.UpdateLoadBalancer)
 	stays := observed.actual.Owned && !observed.kube.cleaningUp
@@ -109,8 +108,8 @@ func (a *attempts) setCreateFallbacks(job *apply.Job) {
 	}
 }
 
-// recordDone records the steps that succeeded, which are a prefix of planned. If they removed members, it defers the
-// removal of the security group from node ports.
+// recordDone records the steps that succeeded, which are a prefix of planned. After members were removed, their nodes keep
+// the security group for securityGroupGracePeriod.
 func (a *attempts) recordDone(planned, done []step.Step) {
 	a.done = append(a.done, done...)
 	membersRemoved := false
@@ -134,7 +133,7 @@ func (a *attempts) recordDone(planned, done []step.Step) {
 	}
 }
 
-// lastProbe returns the most recently completed step if it was a probe (see plan.Probe), and nil otherwise.
+// lastAmphoraProbe returns the last completed step if it was a no-op update to test the amphora, or nil.
 func (a *attempts) lastProbe() *plan.UpdateListener {
 	if len(a.done) == 0 || !a.isProbe(a.done[len(a.done)-1]) {
 		return nil
@@ -143,7 +142,6 @@ func (a *attempts) lastProbe() *plan.UpdateListener {
 	return &probe
 }
 
-// isProbe reports whether s is the most recently planned probe (see plan.Probe).
 func (a *attempts) isProbe(s step.Step) bool {
 	_, ok := s.(plan.UpdateListener)
 	return ok && a.probeKey != "" && retry.Key(s) == a.probeKey

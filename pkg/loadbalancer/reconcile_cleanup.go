@@ -71,8 +71,8 @@ func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult 
 	return c.beginJob(r, observed, steps)
 }
 
-// cleanupMustWaitForRepair reports whether the next cleanup step would lock a broken load balancer that other Services
-// still use.
+// cleanupMustWaitForRepair reports whether the cleanup has to leave a broken, shared load balancer alone. A write would
+// keep it PENDING for the other Services too.
 func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	if len(steps) == 0 || !observed.health.Broken {
 		return false
@@ -87,9 +87,8 @@ func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	}
 }
 
-// removeStandby starts deleting an unused load balancer that is left from a replacement. It must be deleted before the
-// serving load balancer: it may have listeners of other Services, and only the serving load balancer proves that these
-// are not needed.
+// beginDeletingSpare starts deleting an unused load balancer that a replacement left behind. It is deleted before the
+// serving load balancer, which is the only proof that other Services do not need it.
 func (c *Controller) removeStandby(r *reconcile, observed *observation) iterationResult {
 	b := observed.actual.Balancer
 	if b.Provisioning.Pending() {
@@ -124,9 +123,8 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 	return kube, nil
 }
 
-// waitForEarlierCreate returns a function that waits for any create request of the previous leader that is still in
-// flight. A load balancer that appeared after the cleanup would leak. It returns nil if this reconcile has already
-// waited, or the Service has had an address.
+// waitForEarlierCreate returns a function that waits for a create request sent before the controller restarted. Otherwise
+// the load balancer could appear after the cleanup and leak. It returns nil if no wait is needed.
 func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc {
 	if r.pending.awaitedCreate || assign.Served(kube.Service) {
 		return nil
@@ -138,9 +136,8 @@ func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc
 	}
 }
 
-// handleCleanupReadError handles a failure to read the cloud during a cleanup. If the catalog has no Octavia, there is
-// normally nothing to delete. But if the Service had a load balancer, the catalog or cloud.conf must be wrong. The
-// cleanup then fails, because the Service is the last reference to its resources.
+// handleCleanupReadError ignores a missing Octavia endpoint if the Service never had a load balancer. If it had one, the
+// catalog or cloud.conf must be wrong, and the cleanup fails so that the resources do not leak.
 func (c *Controller) handleCleanupReadError(r *reconcile, err error) iterationResult {
 	service := r.state.service
 	mayHaveHadAddress := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer

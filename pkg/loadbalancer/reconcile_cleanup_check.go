@@ -34,8 +34,8 @@ func (c *Controller) mayCleanUp(service *v1.Service) bool {
 	return couldHaveBeenDeleted(service)
 }
 
-// couldHaveBeenDeleted reports whether a normal deletion can explain the disappearance of a Service, given its last
-// known version. A Service with the finalizer would first have received a deletion timestamp.
+// couldHaveBeenDeleted reports whether a Service that disappeared may have been deleted normally. If its last known version
+// has the finalizer, that version must also have a deletion timestamp or no longer need a load balancer.
 func couldHaveBeenDeleted(last *v1.Service) bool {
 	return !assign.Wants(last) || !helpers.HasLBFinalizer(last)
 }
@@ -60,8 +60,7 @@ func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
 	return func(ctx context.Context) { r.pending.err = poll.Sleep(ctx, maxHandlerLag) }
 }
 
-// abortCleanup stops a cleanup that mayCleanUp does not allow. Unless the Service needs its load balancer again, its
-// in-memory state is dropped. The cloud resources stay, as they would after a restart.
+// abortCleanup stops a cleanup and leaves the cloud resources in place. It forgets a Service that has vanished.
 func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
 	state.retries.End(false)
 	if c.services.current().needsBalancer(state.service) {

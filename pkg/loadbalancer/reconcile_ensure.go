@@ -78,7 +78,7 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	return c.beginJob(r, observed, steps)
 }
 
-// stepsPrecedeRepair reports whether the steps for the serving load balancer are more urgent than its replacement.
+// shouldRunBeforeRepair reports whether the steps are more urgent than failing over or replacing the load balancer.
 func (observed *observation) stepsPrecedeRepair(steps []step.Step) bool {
 	runNow := len(steps) > 0 && !observed.health.Broken && observed.pendingBalancerID(steps) == ""
 	return runNow || observed.removesFloatingIPFirst(steps)
@@ -141,7 +141,6 @@ func (c *Controller) validateNewService(kube kubeState) error {
 	return kube.endpointsErr
 }
 
-// buildDesiredState adds the Service's desired state to an observation.
 func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState, observed *observation) error {
 	kube := &observed.kube
 	var listErr error

@@ -89,8 +89,8 @@ func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.C
 	})
 }
 
-// backOff excludes a failed step from later plans according to schedule. If stale state may have caused the failure, it
-// plans again with fresh lists instead.
+// backOff delays the retry of a failed step according to schedule. If a stale cache may have caused the failure, it reads
+// the cloud again and retries immediately.
 func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
 	key := retry.Key(s)
 	rejected := schedule != retry.Schedule{}

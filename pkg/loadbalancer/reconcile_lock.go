@@ -23,7 +23,6 @@ type lockRequest struct {
 	acquired chan struct{}
 }
 
-// balancerID returns the ID of the load balancer, or "" if the receiver is nil.
 func (l *lockRequest) balancerID() string {
 	if l == nil {
 		return ""
@@ -61,8 +60,8 @@ func (l *balancerLocks) release(req *lockRequest) {
 	}
 }
 
-// lockBalancer requests the lock of a load balancer, and returns a function that waits for it. It returns nil if the
-// lock was free, if id is empty, or if the reconcile already holds a lock.
+// lockBalancer requests the lock of a load balancer. It returns a function that waits for the lock, or nil if there is no
+// need to wait. A reconcile holds at most one lock.
 func (c *Controller) lockBalancer(r *reconcile, id string) waitFunc {
 	if r.lock != nil || id == "" {
 		return nil
@@ -74,7 +73,7 @@ func (c *Controller) lockBalancer(r *reconcile, id string) waitFunc {
 	}
 	priority := r.request.priority
 	if spec.UsesPodMembers(r.state.service) {
-		priority = min(priority, priorityService) // the Service's pods may change during the wait
+		priority = min(priority, priorityService) // pods may change during the wait, and their members must be updated quickly
 	}
 	for _, other := range ahead {
 		c.queue.raisePriority(other.service, priority)

@@ -26,7 +26,7 @@ const (
 // it without holding a worker.
 type waitFunc func(ctx context.Context)
 
-// waitState tracks a reconcile's waits outside a job, such as for a load balancer that was already in a PENDING state.
+// waitState tracks a reconcile's waits for earlier operations, such as a load balancer that was already PENDING.
 type waitState struct {
 	// since is when the reconcile began to wait for the pending load balancer. It is reset when a job starts.
 	since time.Time
@@ -43,9 +43,7 @@ func (e stuckError) Error() string {
 	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, pendingTimeout)
 }
 
-// pendingBalancerID returns the ID of a load balancer that must leave its PENDING state before the steps can run or,
-// without steps, before the reconcile can finish. It returns "" if no wait is needed. Removing the floating IP of an
-// internal Service never waits.
+// pendingBalancerID returns the ID of a PENDING load balancer that the reconcile has to wait for, or "".
 func (observed *observation) pendingBalancerID(steps []step.Step) string {
 	if observed.removesFloatingIPFirst(steps) {
 		return ""
@@ -68,7 +66,7 @@ func (observed *observation) pendingBalancerID(steps []step.Step) string {
 	return ""
 }
 
-// awaitOctavia releases the lock and returns a result that waits while the load balancer or its child resources are PENDING.
+// awaitOctavia unlocks the load balancer, and makes the reconcile wait while it or its child resources are PENDING.
 func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string) iterationResult {
 	pending := &r.pending
 	switch {

@@ -28,41 +28,39 @@ import (
 )
 
 const (
-	// maxStandbyOfKind and maxStandby limit the standby load balancers of a Service, per balancerKind and in total. They
+	// maxSparesOfKind and maxSpares limit a Service's unused load balancers, per balancerKind and in total. Replacements
 	// pile up if Octavia neither finishes creating them nor deletes them.
 	maxStandbyOfKind, maxStandby = 3, 6
-	// maxAddressRejections is how often Octavia may reject a request for the previous private address before the
-	// controller stops trying to restore that address.
+	// maxAddressRejections limits the attempts to give a new load balancer the private VIP of the one it replaces.
 	maxAddressRejections = 3
-	// childResourcePollInterval is the minimum time between two checks of a replacement that is ACTIVE while some of its
-	// child resources are not.
+	// childResourcePollInterval is the minimum time between checks of a new load balancer's unfinished child resources.
 	childResourcePollInterval = 3 * time.Second
 )
 
-// replacer fails over and replaces load balancers as package repair decides. A reconcile never waits for a standby load
-// balancer to be created or deleted, so the members of the serving load balancer are still updated meanwhile.
+// replacer fails over and replaces load balancers. It waits for Octavia in the background, so that the serving load
+// balancer still gets member updates while another is created or deleted.
 type replacer struct {
 	inventory *inventory.Inventory
 	queue     *queue
 	events    *telemetry.DedupRecorder
 	limiter   *createLimiter
 
-	// awaited has the key "<Service> <load balancer ID>" for each running goroutine of requeueWhenNotPending.
+	// awaited keeps requeueWhenNotPending from starting the same wait twice. Its keys are "<Service> <load balancer ID>".
 	awaited sync.Map
 	waits   sync.WaitGroup
 }
 
 // repairJob holds the next steps of a failover or a replacement.
 type repairJob struct {
-	// observed is the observation of the load balancer that the steps modify, which may be a standby.
+	// observed describes the load balancer that the steps modify, which may be the old or the new one.
 	observed *observation
 	steps    []step.Step
-	// noWait is passed on to apply.Job. If it is true, the job does not wait for Octavia to finish the operation.
+	// noWait is true if the job does not wait for Octavia to finish the operation.
 	noWait bool
 }
 
-// trackAttempt records the progress of the current replacement attempt in the Service's history and in the limiter. It
-// reports whether the attempt has failed.
+// recordAttemptProgress updates the backoff and the limiter from the state of the new load balancer. It returns true if
+// that load balancer has failed.
 func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
 	a, history := &observed.repair, &r.state.replacements
 	for _, b := range observed.assigned.Standby {
@@ -109,8 +107,7 @@ func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *obs
 	return false
 }
 
-// unrecordedFailedCreate returns a load balancer of the Service that went to ERROR during its creation and is not yet
-// recorded in the history, or nil.
+// findNewCreateFailure returns a load balancer that went to ERROR during creation and is not in history yet, or nil.
 func (observed *observation) unrecordedFailedCreate(history *replacementHistory) *tree.Balancer {
 	failed := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
 		return b.Provisioning == tree.Failed && b.Origin().Replaces == observed.balancerID()
@@ -174,8 +171,7 @@ func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *
 	return nil
 }
 
-// jobUnlessBackingOff returns a job with the given steps. If one of them is backing off after a failure, it adds a
-// warning and returns nil.
+// jobUnlessBackingOff returns a job for the steps. If one of them failed recently, it warns the user and returns nil.
 func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
 	for _, s := range steps {
 		if err := r.attempts.checkBackoff(observed, s); err != nil {
@@ -186,8 +182,8 @@ func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, step
 	return &repairJob{observed: observed, steps: steps}
 }
 
-// deleteUnusedStandby returns a job that deletes a standby load balancer that is no longer needed, or nil. If the standby
-// has floating IPs, it first returns a job that moves them to the serving load balancer.
+// spareDeletionJob returns a job that deletes an unused load balancer left by a replacement, or nil. Any floating IPs are
+// first moved to the serving load balancer.
 func (p *replacer) deleteUnusedStandby(r *reconcile, observed *observation) *repairJob {
 	for _, b := range observed.unusedStandby() {
 		if moves := observed.moveFloatingIPs(b, observed.actual.Balancer); len(moves) > 0 {
@@ -205,9 +201,8 @@ func (p *replacer) deleteUnusedStandby(r *reconcile, observed *observation) *rep
 	return nil
 }
 
-// useQuotaOfTrial handles a recreation that fails because something else has used the quota freed by deleting the old
-// load balancer. It returns a job that deletes the trial load balancer and creates the real one with that quota. In any
-// other case it returns nil.
+// reclaimQuotaJob handles a quota error while a deleted load balancer is recreated. The job frees quota by deleting the
+// temporary test load balancer, and then retries the create. It is nil in all other cases.
 func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure error) *repairJob {
 	trial := observed.trial()
 	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.steps()) {
@@ -222,7 +217,7 @@ func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure 
 	return &repairJob{observed: observed.withBalancer(trial), steps: []step.Step{deleteStep, plan.CreateReplacement(withoutListeners, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
 }
 
-// configureCandidate returns a job that adds the Service's child resources to the replacement load balancer, or nil.
+// configureReplacementJob returns a job that adds the Service's listeners and pools to the new load balancer, or nil.
 func (p *replacer) configureCandidate(r *reconcile, observed *observation) *repairJob {
 	a := &observed.repair
 	if !observed.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
@@ -260,13 +255,13 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	case a.atStandbyLimit(), restores && a.holderOfAddress() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
-		// Create it immediately, before another port takes the address that is to be restored.
+		// Create the load balancer immediately, before another port takes the original VIP.
 		return true
 	}
 	service, neverStarted := observed.kube.Service, a.evidence.State == repair.NeverStarted
 	var pause time.Duration
-	// The pause lets other Services use the freed quota. A load balancer that never started still occupies its quota, and
-	// deleting it takes long enough.
+	// Pause after a failure, so that other Services can use the freed quota. A load balancer that never started needs no
+	// pause: it still holds its quota, and deleting it takes long enough.
 	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
@@ -289,7 +284,6 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	return p.limiter.allow(keyOf(service), kind, lists.Map(pending, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.PrepareReplacement && !restores)
 }
 
-// backoffSchedule returns the backoff between attempts to create a replacement, which depends on the urgency.
 func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule {
 	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
 	switch {
@@ -302,7 +296,7 @@ func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule
 	}
 }
 
-// atStandbyLimit reports whether a replacement is needed but the Service already has too many standby load balancers.
+// hasTooManySpares reports whether unused load balancers from earlier attempts prevent creating another one.
 func (a *assessment) atStandbyLimit() bool {
 	if a.Action != repair.PrepareReplacement || a.candidateCreated() {
 		return false
@@ -324,8 +318,7 @@ func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
 	return job
 }
 
-// recordResult records the outcome of a repairJob. It returns true if a step failed and the caller does not need to
-// handle the failure.
+// recordResult records the outcome of a repairJob. It returns true if it has handled a failed step.
 func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
 		p.recordCompletedStep(r, job, s)
@@ -333,7 +326,7 @@ func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (ha
 	a := &job.observed.repair
 	switch result.Failed.(type) {
 	case plan.FailoverLoadBalancer:
-		// The next repair decision will choose an action other than a failover.
+		// Do not retry the failover: repair.Decide will choose another action next time.
 		return true
 	case plan.CreateLoadBalancer:
 		p.limiter.recordCreateCall(keyOf(r.state.service))
@@ -352,7 +345,6 @@ func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (ha
 	return false
 }
 
-// recordCreateFailure records that the API call to create a replacement has failed.
 func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
 	history, policy := &r.state.replacements, a.replacement.balancer.VIPQoSPolicyID
 	rejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)

@@ -30,23 +30,24 @@ type assessment struct {
 	// if the assessment failed with assessErr.
 	replacement *replacementSpec
 	assessErr   error
-	// isLeader is true if this Service creates and deletes the load balancers during a replacement. The other Services
-	// that share the load balancer only add their own child resources.
+	// leadsReplacement is true if this Service creates the new load balancer and deletes the old one. Other Services that
+	// share the load balancer only add their own listeners and pools.
 	isLeader bool
 	// candidate is the new load balancer that is being prepared to take over, or nil.
-	// missing describes the configuration that the candidate still needs, and is empty when it is complete.
-	// guestTimedOut is true if a guest Service has to add that configuration and has not done so within guestTimeout.
+	// missing describes the configuration that it still needs, or is empty.
+	// guestTimedOut is true if a Service that shares the load balancer is overdue with adding its listeners.
 	candidate     *tree.Balancer
 	missing       string
 	guestTimedOut bool
-	// failingPort is a port that blocks the takeover because all its members fail the candidate's health check, or nil.
+	// failingPort is a port whose members all fail their health checks on the new load balancer, or nil. It blocks the
+	// switch.
 	failingPort *tree.Key
-	// deferredRequest is the assessment of a user-requested replacement that waits until this repair is done, or nil.
+	// deferredRequest is set if a replacement that the user requested has to wait for this automatic repair.
 	deferredRequest *assessment
 }
 
-// assess decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes no
-// call for a healthy load balancer.
+// assessRepair decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes
+// no API call for a healthy load balancer.
 func (c *Controller) assess(ctx context.Context, state *serviceState, observed *observation) {
 	b := observed.actual.Balancer
 	if b == nil || b.Provisioning == tree.PendingDelete {
@@ -86,8 +87,8 @@ func (c *Controller) assessForAllServices(ctx context.Context, state *serviceSta
 	return userRequest, err
 }
 
-// repairGoesFirst reports whether a repair with the old settings runs now, rather than a user-requested replacement with
-// the new settings. Either of them may keep failing, so neither is allowed to block the other.
+// repairGoesFirst chooses between an automatic repair (true) and a replacement that the user requested (false). They take
+// turns, because either may keep failing.
 func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHistory) bool {
 	switch {
 	case !autoRepair.canProceed():
@@ -103,8 +104,8 @@ func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHi
 
 func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.atStandbyLimit() }
 
-// decide collects the evidence about the load balancer and passes it to repair.Decide. It assesses a user-requested
-// replacement if requested is true, and otherwise an automatic repair.
+// decideRepair collects the load balancer's health and traffic, and calls repair.Decide. requested is true if the user
+// requested a replacement, and false for an automatic repair.
 func (c *Controller) decide(ctx context.Context, state *serviceState, observed *observation, all sharingServices, requested bool) (assessment, error) {
 	rs, err := c.newReplacementSpec(ctx, all, observed.health.InEffect, requested)
 	if err != nil {
@@ -140,7 +141,7 @@ func (c *Controller) decide(ctx context.Context, state *serviceState, observed *
 	e.Replacement = a.progress(history)
 	a.Decision = repair.Decide(*e)
 	if a.Action == repair.Keep {
-		// An invalid guest Service would block a user-requested replacement, so the message must not suggest one.
+		// Do not advise the user to request a replacement: an invalid Service on the load balancer would block it.
 		rs.unsafeErr = cmp.Or(rs.unsafeErr, rs.invalidGuests.err)
 	}
 	if a.Action == repair.Keep || e.State == repair.NeverStarted {
@@ -173,29 +174,26 @@ func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree
 	return tree.Statistics{}, cloud.ErrUnsupported
 }
 
-// managedByCluster reports whether the Service owns the load balancer or the load balancer has this cluster's tag. The
-// controller repairs only such load balancers. For any other, plan.Check refers the user to its owner.
+// managedByCluster reports whether the load balancer belongs to this cluster. No other load balancer is repaired.
 func (observed *observation) managedByCluster() bool {
 	b := observed.actual.Balancer
 	return observed.actual.Owned || observed.kube.Cluster.Marked(b.Tags, b.Description)
 }
 
-// requestsReplacement reports whether the Service owns the load balancer and has a replace annotation that is not
-// fulfilled yet.
+// requestsReplacement reports whether the Service's replace annotation requests a new load balancer now.
 func (observed *observation) requestsReplacement() bool {
 	b := observed.actual.Balancer
 	inCreationOrHandover := b.Provisioning == tree.PendingCreate || observed.kube.Cluster.Awaits(b.Tags)
 	return observed.actual.Owned && !inCreationOrHandover && observed.intent.HasOpenRequest(b)
 }
 
-// hasTemporaryVIP reports whether b has replaced another load balancer and still has to get its private address back.
+// hasTemporaryVIP reports whether b still has to get the private VIP of the load balancer that it replaced.
 func hasTemporaryVIP(b *tree.Balancer) bool {
 	address := b.Origin().Restores
 	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
 }
 
-// isOutdatedFor reports whether the configuration that the load balancer actually runs is missing something that the
-// given Service needs.
+// isOutdatedFor reports whether the load balancer's running configuration lacks something that the Service needs.
 func (observed *observation) isOutdatedFor(service *observation) bool {
 	served := service.actual
 	if observed.health.Unresponsive || observed.children.Failed {
@@ -204,8 +202,7 @@ func (observed *observation) isOutdatedFor(service *observation) bool {
 	return service.invalidErr == nil && plan.Lacks(service.desired, served) != ""
 }
 
-// neverStarted reports whether the load balancer is in ERROR, and cannot have had a client: Octavia has created none of
-// its listeners, or no Service has had an address.
+// balancerNeverStarted reports whether the load balancer went to ERROR before any client could use it.
 func (all sharingServices) neverStarted() bool {
 	b := all[0].actual.Balancer
 	listens := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.PendingCreate })
@@ -213,8 +210,8 @@ func (all sharingServices) neverStarted() bool {
 	return b.Provisioning == tree.Failed && (!listens || !known)
 }
 
-// haveOnlyStaleMembers reports whether the Services have desired members, but the load balancer forwards neither to any
-// of them nor to any other node of the cluster. inEffect is the last configuration that was applied successfully.
+// haveOnlyStaleMembers reports whether the load balancer forwards to no current node or pod, although it should. inEffect
+// is its last successfully applied configuration.
 func (all sharingServices) haveOnlyStaleMembers(inEffect *tree.Balancer) bool {
 	wanted := sets.New[string]()
 	for _, service := range all {
@@ -232,16 +229,15 @@ func membersOf(b *tree.Balancer) (members []tree.Member) {
 	return members
 }
 
-// writable reports whether the load balancer may be written now. A write to an unresponsive one locks it for minutes,
-// during which nobody can fail it over or delete it.
+// mayUpdateBalancer reports whether it is safe to send an update now. Updating an unresponsive load balancer keeps it
+// PENDING for minutes, during which nobody can fail it over or delete it.
 func (observed *observation) writable() bool {
 	retry := observed.health.Unresponsive && !observed.health.Paused && observed.repair.candidate == nil
 	return !observed.health.Broken || retry
 }
 
-// probe returns a no-op update that tests the amphora if child resources stay in ERROR after being rewritten, and
-// otherwise nil. If that update fails too, the amphora is unresponsive. Octavia does not replace such an amphora by
-// itself, because the failed change has excluded it from Octavia's health checks.
+// amphoraProbeStep returns a no-op update that tests whether the amphora responds, or nil. The test is needed when child
+// resources stay in ERROR: after a failed change, Octavia no longer checks the amphora's health itself.
 func (r *reconcile) probe(observed *observation) step.Step {
 	suspect := observed.children.Suspect && observed.children.Pending == 0
 	if !suspect || observed.invalidErr != nil || !observed.writable() {
@@ -254,7 +250,7 @@ func (r *reconcile) probe(observed *observation) step.Step {
 	return nil
 }
 
-// recordProbeResult updates the health of the load balancer when Octavia has finished a probe.
+// recordProbeResult records whether the amphora has responded to the no-op update from amphoraProbeStep.
 func (c *Controller) recordProbeResult(r *reconcile, observed *observation) {
 	b, probed := observed.actual.Balancer, r.attempts.lastProbe()
 	if probed == nil || b == nil || b.Provisioning != tree.Active {

@@ -20,14 +20,14 @@ const (
 	// stalledAfter is the time after which an unfinished replacement is given up and created again. Octavia waits ten
 	// minutes for a new amphora.
 	stalledAfter = 10 * time.Minute
-	// slowAfter is the time after which an unfinished attempt to create a replacement stops blocking other attempts,
-	// whether of other Services or with other settings.
+	// slowAfter is how long other attempts to create a replacement load balancer wait for an unfinished attempt.
 	slowAfter = 3 * time.Minute
 )
 
-// These schedules set the time between the starts of two attempts to create a replacement. urgentReplaceBackoff applies if
-// the Service may be down, repairReplaceBackoff if its old load balancer still serves traffic, and neverServedBackoff if
-// it has never had an address.
+// These schedules space out the attempts to create a replacement load balancer:
+//   - urgentReplaceBackoff: the Service may be down.
+//   - repairReplaceBackoff: the old load balancer still serves traffic.
+//   - neverServedBackoff: the Service has never had an address.
 var (
 	urgentReplaceBackoff = retry.Schedule{First: failurePause, Limit: time.Minute}
 	repairReplaceBackoff = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
@@ -43,11 +43,10 @@ type replacementHistory struct {
 	requested     bool
 	// edited is true if the Service has changed since the last attempt began.
 	edited bool
-	// err is the last failure, or nil. notCreated is true if the failure was that Octavia rejected the new load balancer
-	// or could not start it.
+	// err is the last failure, or nil. notCreated is true if Octavia rejected or could not start the new load balancer.
 	err        error
 	notCreated bool
-	// addressRejections counts how many times in a row Octavia has rejected a request for the previous private address.
+	// addressRejections counts Octavia's consecutive rejections of the original load balancer's private VIP.
 	addressRejections int
 	// rejectedQoSPolicy is the ID of a QoS policy that Octavia has rejected during the current replacement, or "".
 	rejectedQoSPolicy string
@@ -56,7 +55,7 @@ type replacementHistory struct {
 	// failedIDs are the IDs of new load balancers that have failed and must not be used.
 	failedIDs []string
 
-	// candidate is the ID of the replacement that the following fields describe.
+	// candidate is the ID of the new load balancer.
 	// updatedAt is its updated_at value in Octavia, and changed is when that value was first observed.
 	// started is true once it has been ACTIVE.
 	// completeSince is when its configuration became complete, or zero.
@@ -65,7 +64,6 @@ type replacementHistory struct {
 	changed, completeSince time.Time
 }
 
-// begin records that an attempt started at the given time.
 func (h *replacementHistory) begin(at time.Time, requested bool) {
 	if time.Since(h.began) > createBackoffResetAfter {
 		h.count = 0
@@ -74,13 +72,12 @@ func (h *replacementHistory) begin(at time.Time, requested bool) {
 	h.began, h.failed, h.requested, h.edited = at, time.Time{}, requested, false
 }
 
-// fail records that the current attempt has failed.
 func (h *replacementHistory) fail(err error, requested, notCreated bool) {
 	h.err, h.notCreated = err, notCreated
 	h.failed, h.requested, h.edited = time.Now(), requested, false
 }
 
-// untilNext returns the time until the next attempt, which begins at least pause after a failure.
+// timeUntilNextAttempt returns the time until the next attempt, which begins at least pause after a failure.
 func (h *replacementHistory) untilNext(schedule retry.Schedule, pause time.Duration) time.Duration {
 	if h.edited {
 		return 0
@@ -92,7 +89,7 @@ func (h *replacementHistory) untilNext(schedule retry.Schedule, pause time.Durat
 	return time.Until(due)
 }
 
-// prefersRequested reports whether to try the user-requested replacement now, rather than a repair with the old settings.
+// isUserRequestNext reports whether to try the user-requested replacement now, rather than a repair with the old settings.
 // The two alternate whenever an attempt fails or takes longer than slowAfter.
 func (h *replacementHistory) prefersRequested() bool {
 	if h.edited || h.began.IsZero() && h.failed.IsZero() {
@@ -102,8 +99,8 @@ func (h *replacementHistory) prefersRequested() bool {
 	return h.requested != over
 }
 
-// needsTest reports whether a new load balancer should be created to test that new amphorae work. That is the case if no
-// replacement was ready recently, unless the last attempt exceeded the quota.
+// needsAmphoraTest reports whether to create a load balancer just to test that new amphorae work. A recent success makes
+// the test unnecessary, and a quota error makes it impossible.
 func (h *replacementHistory) needsTest() bool {
 	return time.Since(h.lastReady) > createSuccessTTL && !errors.Is(h.err, cloud.ErrQuota)
 }
@@ -121,13 +118,13 @@ func (h *replacementHistory) forgetFailures() {
 	h.err, h.notCreated, h.addressRejections = nil, false, 0
 }
 
-// observeCandidate records the state of the replacement, and reports whether it is ACTIVE for the first time.
+// recordCandidateState returns true the first time that it finds the new load balancer ACTIVE.
 func (h *replacementHistory) observeCandidate(a *assessment) (started bool) {
 	b := a.candidate
 	if h.candidate != b.ID {
 		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}
 	}
-	// The replacement was created before the controller restarted.
+	// The start time is unknown if the attempt began before the controller restarted.
 	if h.began.IsZero() {
 		h.began, h.requested = time.Now(), a.replacement.requested
 	}
@@ -137,7 +134,8 @@ func (h *replacementHistory) observeCandidate(a *assessment) (started bool) {
 	switch complete := a.missing == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
-	// Restart the wait for health checks only for a limited time, or constant pod churn would delay the takeover forever.
+	// A configuration change restarts the wait for health checks, but only until stalledAfter. Otherwise pod churn could
+	// delay the switch to the new load balancer forever.
 	case !complete && time.Since(h.began) < stalledAfter:
 		h.completeSince = time.Time{}
 	}

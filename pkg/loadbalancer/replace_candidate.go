@@ -14,14 +14,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A candidate is a replacement load balancer that has not taken over yet. Each Service that shares the old load balancer
-// adds its own child resources to the candidate. The leader (see sharingServices) decides when it is ready.
+// A candidate is a new load balancer that will replace an old one. Each Service on the old load balancer adds its own
+// listeners and pools to the candidate. The first Service in sharingServices decides when it is ready.
 
-// guestTimeout is how long a replacement waits for a guest Service to add its ports, if the old load balancer has no
-// clients.
+// guestTimeout is how long the other Services on a shared load balancer get to add their listeners to its replacement. It
+// applies only if the old load balancer has no clients.
 const guestTimeout = 90 * time.Second
 
-// findCandidate selects the standby load balancer that is to take over, and records which configuration it is missing.
+// findCandidate sets a.candidate to the new load balancer, if one exists, and a.missing to the configuration it lacks.
 func (a *assessment) findCandidate(observed *observation, history *replacementHistory) {
 	rs := a.replacement
 	restores := !observed.health.Broken && !rs.requested
@@ -41,7 +41,7 @@ func (a *assessment) findCandidate(observed *observation, history *replacementHi
 	}
 	for i, service := range rs.services {
 		if i > 0 && !plan.Serves(service.desired, service.actual) {
-			// The old load balancer does not serve this guest Service either, so it can add its ports after the takeover.
+			// Do not wait for this Service, because it has no listener on the old load balancer either.
 			continue
 		}
 		onStandby := a.observationOnCandidate(service)
@@ -61,42 +61,41 @@ func (a *assessment) candidateCreated() bool {
 	return a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate
 }
 
-// withAnyCertificate clears the listener's certificate references, so that a comparison ignores them. It is used for the
-// listeners of other Services, because only their own reconciles know which certificates were rejected.
+// withoutCertificateRefs makes a comparison ignore the listener's certificates. It is used for other Services' listeners,
+// because this reconcile does not know which of their certificates were rejected.
 func withAnyCertificate(l tree.Listener) tree.Listener {
 	l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 	return l
 }
 
-// observationOnCandidate returns a copy of a Service's observation whose actual and desired states refer to the
-// replacement instead of the old load balancer.
+// observationOnCandidate returns a copy of a Service's actual and desired state, for planning on the new load balancer.
 func (a *assessment) observationOnCandidate(service *observation) *observation {
 	onStandby := service.withBalancer(a.candidate)
 	onStandby.desired = a.replacement.desired[slices.Index(a.replacement.services, service)]
-	// If HAProxy rejects TLS settings, the whole replacement fails. So TLS ports that the old load balancer does not
-	// serve yet are added only after the takeover.
+	// Add new TLS listeners only after traffic has moved. If HAProxy rejected their settings now, the new load balancer
+	// would be discarded.
 	onStandby.desired.Balancer.Listeners = lists.Filter(onStandby.desired.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Protocol != tree.TerminatedHTTPS || a.replacement.inEffect.Listener(l.Key()) != nil
 	})
 	return onStandby
 }
 
-// withBalancer returns a copy of the observation in which the standby b is the actual load balancer. b is nil if the
-// standby has yet to be created.
+// withBalancer returns a copy of observed for planning on b instead of the serving load balancer. b is nil if it has yet to
+// be created.
 func (observed *observation) withBalancer(b *tree.Balancer) *observation {
 	onStandby := *observed
 	onStandby.children = retry.Parts{}
 	onStandby.actual.Balancer, onStandby.actual.Former, onStandby.actual.NeverCreated = nil, nil, nil
 	if b != nil {
 		onStandby.actual.Balancer = new(*b)
-		// Without a name, step descriptions use the ID, which distinguishes the standby from the serving load balancer.
+		// The old and the new load balancer can have the same name. Clear it, so that messages show the ID.
 		onStandby.actual.Balancer.Name = ""
 		onStandby.actual.Aliases = map[string][]string{b.ID: observed.actual.Aliases[observed.balancerID()]}
 	}
 	return &onStandby
 }
 
-// hasCandidate reports whether there is a replacement to which this Service has to add its child resources.
+// hasCandidate reports whether a new load balancer is being prepared for this Service.
 func (observed *observation) hasCandidate() bool {
 	return observed.repair.candidate != nil && slices.Contains(observed.repair.replacement.services, observed)
 }
@@ -114,7 +113,6 @@ func (observed *observation) addSecurityRulesForCandidate() {
 	}
 }
 
-// progress returns whether the replacement is absent, still being prepared, or ready to take over.
 func (a *assessment) progress(history *replacementHistory) repair.Progress {
 	switch {
 	case a.candidate == nil:
@@ -126,7 +124,6 @@ func (a *assessment) progress(history *replacementHistory) repair.Progress {
 	}
 }
 
-// candidateFailure returns an error if the replacement has failed and will not become ready.
 func (a *assessment) candidateFailure(history *replacementHistory) error {
 	switch b := a.candidate; {
 	case b.Provisioning == tree.PendingCreate:

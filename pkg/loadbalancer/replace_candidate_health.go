@@ -21,8 +21,8 @@ const (
 	maxWarmUp = 2 * time.Minute
 )
 
-// warmUpLeft returns how long the health monitors of the candidate still need. A new load balancer counts all members as
-// healthy until the first checks have run.
+// remainingWarmUp returns the time until the new load balancer has run its first health checks. Until then, it reports all
+// members as healthy.
 func (a *assessment) warmUpLeft(history *replacementHistory) (left time.Duration) {
 	for _, pool := range a.candidate.AllPools() {
 		if m := pool.Monitor; m != nil {
@@ -61,7 +61,7 @@ func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, hi
 		return err
 	}
 	var old healthByPort
-	// If the old load balancer has only stale members, its health results are not comparable.
+	// Ignore the old load balancer's health if all its members point to nodes or pods that are gone.
 	if !a.evidence.OnlyStaleMembers {
 		old, err = c.readPortHealth(ctx, a.replacement.old)
 	}
@@ -71,7 +71,7 @@ func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, hi
 	return err
 }
 
-// readPortHealth reads the operating status of the members from Octavia, because the inventory does not keep it current.
+// readPortHealth reads the members' operating status from Octavia, because the cached status may be outdated.
 func (c *Controller) readPortHealth(ctx context.Context, b *tree.Balancer) (_ healthByPort, err error) {
 	var members map[string][]tree.Member
 	if hasMonitor(b) {
@@ -121,7 +121,7 @@ func summarizeHealth(members []tree.Member) portHealth {
 	}
 }
 
-// failing returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
+// failingPorts returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
 // that may still work on the old load balancer.
 func (results healthByPort) failing(old healthByPort) (ports []tree.Key) {
 	for port, result := range results {
@@ -135,11 +135,11 @@ func (results healthByPort) failing(old healthByPort) (ports []tree.Key) {
 	return ports
 }
 
-// findRegressedPort returns a port that may still work on the old load balancer but whose members all fail on the
-// replacement, or nil.
-// The health results of an old load balancer without clients are outdated, so there are two exceptions. If it has no
-// traffic, a Service whose pods are down does not block another Service that passes its checks. If it has only stale
-// members, a single passing port is enough.
+// findRegressedPort returns a port that switching to the new load balancer would break, or nil.
+//
+// If the old load balancer has no clients, its health results are outdated, and the check is relaxed:
+//   - If it has no traffic, one healthy Service on the new load balancer is enough.
+//   - If all its members are gone, one healthy port is enough.
 func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
 	lost := next.failing(old)
 	if len(lost) == 0 {

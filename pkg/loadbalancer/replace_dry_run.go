@@ -19,8 +19,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// useCurrentSettings updates rs to the load balancer that its Services would get if it were created now. It returns an
-// error if they would lose an address, a feature or an access restriction that way. It changes nothing in the cloud.
+// useCurrentSettings makes rs describe a load balancer created from the Services' current settings. It fails if a Service
+// would lose an address, a feature or an access restriction. It changes nothing in the cloud.
 func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec) error {
 	creator, err := c.observeCreator(ctx, rs)
 	if err != nil {
@@ -64,8 +64,8 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 	return nil
 }
 
-// observeCreator simulates the deletion of the current load balancer, and returns the observation of the Service that
-// would then create a new one.
+// simulateRecreation pretends that the load balancer was deleted, and returns the state of the Service that would recreate
+// it.
 func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*observation, error) {
 	for _, current := range rs.services {
 		in := withoutBalancer(&current.assigned, rs.userVIPPortID != "")
@@ -85,8 +85,8 @@ func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*
 	return nil, errors.New("no Service would create a new load balancer")
 }
 
-// withoutBalancer returns a copy of grant.Input as if the assigned load balancer and its standbys were deleted. portStays
-// is true if a user created the VIP port, which then survives together with its floating IPs.
+// withoutBalancer returns a copy of grant.Input as if the Service's load balancers were deleted. portStays is true if a
+// user created the VIP port, which then survives with its floating IPs.
 func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	in, b := *grant.Input, grant.Balancer
 	in.Index = nil
@@ -109,7 +109,7 @@ func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	return &in
 }
 
-// simulateJoining returns the observation that this guest Service would have after another Service has created b.
+// simulateJoining returns the state that this Service would have if it shared b, a load balancer yet to be created.
 func (observed *observation) simulateJoining(b tree.Balancer) *observation {
 	old := observed.actual.Balancer
 	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
@@ -148,7 +148,6 @@ func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.De
 	return nil
 }
 
-// slaacExplanation is the message text that explains why a replacement cannot keep an IPv6 address.
 const slaacExplanation = "its subnet assigns addresses automatically (SLAAC)"
 
 // findSLAACAddress returns a VIP of b whose subnet derives addresses from the port's MAC address, or "". Neutron does not
@@ -197,9 +196,8 @@ func checkRegression(current, next *observation) error {
 	return nil
 }
 
-// checkNodeGroups returns an error if, after the replacement, the nodes' own security groups would block clients or stop
-// restricting them. That can happen when the provider changes: the source address that nodes see is the amphora's with
-// the amphora provider, but the client's with ovn.
+// checkNodeSecurityGroups returns an error if a change of provider would make the nodes' security groups block clients, or
+// stop restricting them. With ovn, nodes see the client's source address; otherwise they see the amphora's.
 func (c *Controller) checkNodeGroups(ctx context.Context, current, next *observation) error {
 	if c.options.Config.ManageSecurityGroups {
 		return nil
@@ -220,9 +218,8 @@ func (c *Controller) checkNodeGroups(ctx context.Context, current, next *observa
 	return nil
 }
 
-// evaluateNodeGroups checks whether the nodes' existing security groups allow the traffic that the load balancer needs,
-// taking the rules of a managed security group as the reference. It returns the most restrictive result and the affected
-// flow, or neutron.Unseen if the groups cannot be read.
+// evaluateNodeSecurityGroups checks whether the nodes' security groups allow the load balancer's traffic. It returns the
+// worst result and the affected traffic, or neutron.Unseen if the groups cannot be read.
 func (c *Controller) evaluateNodeGroups(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
 	observed.kube.Config.ManageSecurityGroups = true
 	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)

@@ -6,28 +6,28 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// invalidGuests describes how a replacement affects guest Services whose settings are invalid.
+// invalidGuests describes the Services with invalid settings that share another Service's load balancer while it is
+// replaced.
 type invalidGuests struct {
-	// err identifies an invalid guest Service that has a port on the old load balancer. It is nil if there is none.
+	// err describes an invalid Service that has a listener on the old load balancer, or is nil.
 	err error
-	// losePorts is true if the replacement omits the ports of such a Service until its settings are corrected.
+	// losePorts is true if an invalid Service gets no listeners on the new load balancer until it is corrected.
 	losePorts bool
 }
 
-// isInvalidGuest reports whether rs.services[i] has invalid settings and is not the leader of the replacement.
 func (rs *replacementSpec) isInvalidGuest(i int) bool {
 	return i > 0 && rs.services[i].invalidErr != nil
 }
 
-// planInvalidGuests decides which listeners each invalid guest Service gets on the replacement. It keeps its current
-// listeners if the invalid setting does not affect them, and otherwise gets none.
+// planListenersOfInvalidServices decides what an invalid Service gets when a shared load balancer is replaced: its current
+// listeners if the mistake does not affect them, and otherwise none.
 func (rs *replacementSpec) planInvalidGuests() {
 	for i, guest := range rs.services {
 		if !rs.isInvalidGuest(i) {
 			continue
 		}
 		desired := &rs.desired[i]
-		// Leave the guest's security group unchanged.
+		// Leave the invalid Service's security group unchanged.
 		desired.SecurityGroup = nil
 		desired.Balancer.Listeners = lists.Filter(desired.Balancer.Listeners, func(l tree.Listener) bool { return rs.old.Listener(l.Key()) != nil })
 		if !plan.Serves(guest.desired, guest.actual) {
@@ -41,8 +41,7 @@ func (rs *replacementSpec) planInvalidGuests() {
 	}
 }
 
-// matchesCurrentListeners reports whether the desired state of an invalid guest Service reproduces its current listeners
-// without allowing additional clients.
+// matchesCurrentListeners reports whether desired reproduces the Service's listeners without allowing more clients.
 func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired tree.Desired) bool {
 	if !guest.certain.Members || checkAccessNotWidened(guest, &rs.balancer, desired) != nil {
 		return false
@@ -53,8 +52,8 @@ func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired t
 	return plan.Lacks(desired, actual) == ""
 }
 
-// onlySettings returns copies of the listeners for a comparison of their settings. It drops the members, which change
-// with the nodes, and resets the provisioning statuses, which a failed member update leaves in ERROR.
+// withoutMembersAndStatus prepares listeners for comparing their settings. Members change with the nodes, and a failed
+// member update leaves the status in ERROR.
 func onlySettings(listeners []tree.Listener) []tree.Listener {
 	return lists.Map(listeners, func(l tree.Listener) tree.Listener {
 		if l.Provisioning = tree.Active; l.Pool != nil {
@@ -65,8 +64,7 @@ func onlySettings(listeners []tree.Listener) []tree.Listener {
 	})
 }
 
-// blockingError returns an error if invalid guest Services prevent the replacement. They do not prevent it if the old
-// load balancer has no clients, or if it is an automatic repair that keeps their ports.
+// blockingError returns an error if replacing the load balancer must wait until the invalid Services on it are corrected.
 func (g invalidGuests) blockingError(requested, servesNobody bool) error {
 	if servesNobody || !requested && !g.losePorts {
 		return nil

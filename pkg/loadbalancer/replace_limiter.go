@@ -11,11 +11,9 @@ import (
 )
 
 const (
-	// createSuccessTTL is how long after a successful create Octavia is assumed to be able to create more load balancers
-	// of the same kind.
+	// createSuccessTTL is how long a successful create counts as proof that Octavia can create similar load balancers.
 	createSuccessTTL = 5 * time.Minute
-	// reservationTTL is how long the limiter waits for a permitted create to appear in Octavia's list, or for a Service
-	// to request the address that it has freed.
+	// reservationTTL is how long the limiter reserves a turn to create a load balancer, or a freed VIP, for a Service.
 	reservationTTL = time.Minute
 	// waiterTTL is how long a Service counts as waiting for the limiter or for quota. A Service that still waits retries
 	// within this time.
@@ -50,7 +48,7 @@ type createLimiter struct {
 	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
 	pending          map[string]time.Time
 	waiting, granted map[string]createTicket
-	// addressFreedAt records, by Service, when it deleted a load balancer whose address it is about to request again.
+	// addressFreedAt records when each Service deleted its load balancer in order to reuse the VIP.
 	addressFreedAt map[string]time.Time
 	// withoutQuota records, by Service, when its repair last failed because a quota was exceeded.
 	withoutQuota map[string]time.Time
@@ -70,9 +68,8 @@ func newCreateLimiter(wake func(service string)) *createLimiter {
 	}
 }
 
-// allow reports whether the Service may create a load balancer now. pendingIDs are other Services' replacements of the
-// same kind that are in PENDING_CREATE. anyAddress is true if the create specifies no address, so that it could take an
-// address that another Service has just freed.
+// allow reports whether the Service may create a load balancer now. pendingIDs are the replacements of this kind that other
+// Services are creating. anyAddress is true if Neutron picks the VIP, and so might pick a reserved address.
 func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -129,19 +126,16 @@ func (l *createLimiter) pendingSince(id string) time.Time {
 	return l.pending[id]
 }
 
-// recordPending records that a replacement was observed in PENDING_CREATE.
 func (l *createLimiter) recordPending(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pendingSince(id)
 }
 
-// recordSuccess records that a replacement has become ACTIVE, and wakes the waiting Services.
 func (l *createLimiter) recordSuccess(kind balancerKind) {
 	l.updateAndWake(func() bool { l.lastSuccess[kind] = time.Now(); return true })
 }
 
-// recordFailure records that the Service's replacement has failed, and wakes the waiting Services.
 func (l *createLimiter) recordFailure(service string, kind balancerKind) {
 	l.updateAndWake(func() bool {
 		delete(l.lastSuccess, kind)
@@ -150,15 +144,14 @@ func (l *createLimiter) recordFailure(service string, kind balancerKind) {
 	})
 }
 
-// recordQuotaExceeded records that the Service's repair has failed because a quota was exceeded.
 func (l *createLimiter) recordQuotaExceeded(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.withoutQuota[service] = time.Now()
 }
 
-// pauseAfterFailure returns how long the Service has to wait after a failed create. If only other Services are waiting
-// for quota, the pause is long enough for them to retry and use the freed quota.
+// pauseAfterFailure returns how long the Service waits after a failed create. The pause is longer if other Services are
+// waiting for quota, so that they can use it first.
 func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,16 +162,15 @@ func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	return failurePause
 }
 
-// reserveFreedAddress records that the Service is deleting a load balancer and will request its address again. Until
-// then, allow defers the creates of other Services that could take the address.
+// reserveFreedAddress protects the VIP of a load balancer that the Service is about to recreate. Other Services' creates
+// wait if they could take that VIP.
 func (l *createLimiter) reserveFreedAddress(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.addressFreedAt[service] = time.Now()
 }
 
-// recordCreateCall records that the Service has called Octavia to create a load balancer. It clears the entries made by
-// reserveFreedAddress and recordQuotaExceeded.
+// recordCreateCall ends the Service's VIP reservation and its wait for quota, once it has sent its create request.
 func (l *createLimiter) recordCreateCall(service string) {
 	l.updateAndWake(func() bool {
 		_, had := l.addressFreedAt[service]

@@ -57,7 +57,7 @@ func (a *assessment) describeAction() string {
 	}
 }
 
-// createReason returns the explanation for the step that creates the replacement, including the settings that change.
+// createReason tells the user why a new load balancer is created, and which settings change.
 func (a *assessment) createReason() string {
 	old, next := a.replacement.old, &a.replacement.balancer
 	parts := []string{"replaces " + old.ID + ", because " + a.reasonText()}
@@ -74,7 +74,7 @@ func (a *assessment) createReason() string {
 	return strings.Join(parts, "; ")
 }
 
-// brokenState returns the phrase that tells the user in which way the load balancer is broken.
+// describeBrokenState returns the phrase that tells the user in which way the load balancer is broken.
 func (observed *observation) brokenState() string {
 	if observed.health.Unresponsive {
 		return "does not accept updates"
@@ -82,8 +82,7 @@ func (observed *observation) brokenState() string {
 	return "is in ERROR"
 }
 
-// explainRepair describes the repair decision for the user, by setting the observation's error, notices or progress
-// message.
+// explainRepair adds a message to observed that tells the user whether the load balancer is being repaired, and why.
 func (observed *observation) explainRepair(history *replacementHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
 	notReplaced := func(advice bool, format string, args ...any) {
@@ -131,8 +130,7 @@ func (a *assessment) standbyLimitMessage() string {
 	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
-// awaitsDeletion reports whether the previous private address cannot be restored because the replaced load balancer still
-// exists, and holds the address, after several minutes.
+// oldBalancerBlocksVIP reports whether the replaced load balancer still holds the original VIP after several minutes.
 func (a *assessment) awaitsDeletion(history *replacementHistory) bool {
 	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.holderOfAddress() != nil
 	return held && time.Since(history.changed) > 3*time.Minute
@@ -189,7 +187,7 @@ func (a *assessment) adviceForBroken(lastFailure error) string {
 	}
 }
 
-// requestCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
+// kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
 func (a *assessment) requestCommand() text.Command {
 	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
 		return ""
@@ -201,7 +199,7 @@ func (a *assessment) requestCommand() text.Command {
 	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID)
 }
 
-// warnOfReplacement adds a notice for a step of a replacement that has failed.
+// warnOfFailedReplacement queues a Warning event for err, unless the step was only postponed.
 func (observed *observation) warnOfReplacement(err error) {
 	if !errors.Is(err, plan.ErrPostponed) {
 		observed.notices = append(observed.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "the replacement of the load balancer is incomplete: " + cloud.Text(err)})

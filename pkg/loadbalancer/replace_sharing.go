@@ -18,13 +18,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// sharingServices holds the observations of the Services that use one load balancer and will stay on it. The owner comes
-// first, then the valid guests by name, then the invalid guests. The first Service is the leader, which manages a
-// replacement for all of them.
+// sharingServices holds the state of each Service that stays on a load balancer. The Service that owns it comes first, then
+// the valid Services by name, then the invalid ones. The first Service replaces the load balancer for all of them.
 type sharingServices []*observation
 
-// observeSharingServices returns the observations of all Services that use the observed load balancer. It reuses the load
-// balancers that were already read.
+// observeSharingServices returns the state of all Services on the load balancer, without reading the load balancer again.
 func (c *Controller) observeSharingServices(ctx context.Context, observed *observation) (all sharingServices, err error) {
 	for i, service := range observed.servicesOn(observed.actual.Balancer) {
 		obs := observed
@@ -57,13 +55,12 @@ func (c *Controller) observeSharingServices(ctx context.Context, observed *obser
 	return all, nil
 }
 
-// hasJoined reports whether the Service owns its load balancer, or has a listener or a tag there.
+// usesBalancer reports whether the Service owns its load balancer, or has a listener or a tag there.
 func (observed *observation) hasJoined() bool {
 	tagged := len(observed.actual.Aliases[observed.balancerID()]) > 0
 	return observed.actual.Owned || plan.Serves(observed.desired, observed.actual) || tagged
 }
 
-// haveInStatus reports whether one of the Services has the address in its status.
 func (all sharingServices) haveInStatus(address string) bool {
 	return slices.ContainsFunc(all, func(obs *observation) bool { return slices.Contains(spec.ShownAddresses(obs.kube.Service), address) })
 }
@@ -73,8 +70,7 @@ func (all sharingServices) has(s *v1.Service) bool {
 	return s != nil && slices.ContainsFunc(all, func(obs *observation) bool { return obs.kube.Service.UID == s.UID })
 }
 
-// departingServices returns the Services that still have a listener on the load balancer, although they no longer need a
-// load balancer or are moving to another one.
+// departingServices returns the Services that no longer need the load balancer but still have a listener on it.
 func (all sharingServices) departingServices() (found []*v1.Service) {
 	for _, l := range lists.Pointers(all[0].actual.Balancer.Listeners) {
 		for _, name := range servicesOfListener(l) {
@@ -86,8 +82,7 @@ func (all sharingServices) departingServices() (found []*v1.Service) {
 	return found
 }
 
-// checkDepartingServices returns an error if a Service that is moving to another load balancer still has this load
-// balancer's address in its status.
+// checkDepartingServices returns an error if a Service that is moving away still publishes this load balancer's address.
 func (all sharingServices) checkDepartingServices() error {
 	for _, s := range all.departingServices() {
 		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.haveInStatus) {
@@ -97,8 +92,7 @@ func (all sharingServices) checkDepartingServices() error {
 	return nil
 }
 
-// servicesOn returns the observed Service, followed by the other Services that need a load balancer and appear in the
-// name, the tags or the child resources of b.
+// servicesOn returns this Service, followed by the other LoadBalancer Services that b's names and tags refer to.
 func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	all := []*v1.Service{observed.kube.Service}
 	for _, name := range lists.Unique(slices.Concat(slices.Concat(b.ServicesOfParts()...), b.Tags, []string{b.Name})) {
@@ -110,9 +104,8 @@ func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	return all
 }
 
-// unknownServiceOn returns a Service name from b's listeners that may belong to another cluster, or "". A name that
-// matches no existing Service still counts as this cluster's if it contains this cluster's name, and the listener either
-// has no members or has one of this cluster's nodes as a member.
+// unknownServiceOn returns the name of a Service on b that may belong to another cluster, or "". Listeners left by this
+// cluster's deleted Services are recognized by the cluster name and their members.
 func (observed *observation) unknownServiceOn(b *tree.Balancer) string {
 	nodes := spec.NodeAddresses(observed.kube.Nodes)
 	for _, l := range lists.Pointers(b.Listeners) {

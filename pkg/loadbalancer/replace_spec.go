@@ -25,18 +25,17 @@ type replacementSpec struct {
 	services      sharingServices
 	// userVIPPortID is the ID of the old load balancer's VIP port if a user created that port, and otherwise "".
 	userVIPPortID string
-	// balancer is the replacement with its final addresses and without listeners. desired[i] is the desired state of
-	// services[i] on the replacement.
+	// balancer is the new load balancer with its final addresses and without listeners. desired[i] is the desired state of
+	// services[i] on it.
 	balancer tree.Balancer
 	desired  []tree.Desired
-	// request is the digest of the latest value of the replace annotation that the replacement fulfills. requested is
-	// true if the old load balancer does not fulfill that value, so that this replacement is user-requested.
+	// request is a digest of the replace annotation, to be stored on the new load balancer. requested is true if that
+	// annotation caused this replacement, and false for an automatic repair.
 	request   string
 	requested bool
 	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
 	unsafeErr error
-	// slaacAddress is a VIP of the old load balancer that was assigned by SLAAC and so cannot move to another port, or
-	// "".
+	// slaacAddress is an IPv6 VIP of the old load balancer that cannot move because SLAAC assigned it, or "".
 	slaacAddress  string
 	invalidGuests invalidGuests
 }
@@ -56,7 +55,7 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices
 	if err != nil && !cloud.Forbidden(err) {
 		return nil, err
 	}
-	// A user's port is recognized by its name, and only the port naming of the amphora and ovn providers is known.
+	// The VIP port's name shows whether Octavia or a user created it, but only with the amphora and ovn providers.
 	knownNames := tree.IsAmphora(old.Provider) || old.Provider == tree.OVN
 	if rs.balancer.VIP.PortID == old.VIP.PortID || knownNames && slices.ContainsFunc(ports, tree.OutlivesBalancer) {
 		rs.userVIPPortID = old.VIP.PortID
@@ -83,7 +82,7 @@ func (all sharingServices) baseBalancer() tree.Balancer {
 	b, old, cluster := leader.desired.Balancer, leader.actual.Balancer, leader.kube.Cluster
 	b.Listeners, b.VIPQoSPolicyID = nil, old.VIPQoSPolicyID
 	if !plan.Alone(leader.desired, leader.actual) && strings.HasPrefix(old.Name, owner.ServicePrefix) {
-		// Keep the name, because guest Services find the shared load balancer by it.
+		// Keep the name, because the other Services find the shared load balancer by it.
 		b.Name = old.Name
 	}
 	if !leader.actual.Owned {
@@ -108,8 +107,8 @@ func (all sharingServices) serviceTags() []string {
 	return lists.Map(all, func(one *observation) string { return one.desired.BalancerName })
 }
 
-// desiredOnReplacement returns the Service's desired state for a new load balancer. It omits the ports that other
-// Services occupy, and the empty values that reset TLS settings, because a new listener already has the defaults.
+// desiredOnReplacement returns the Service's desired state on a new load balancer, without ports that other Services
+// occupy. Empty TLS settings are dropped, because a new listener needs no reset to the defaults.
 func desiredOnReplacement(observed *observation) tree.Desired {
 	desired := observed.desired
 	desired.Balancer.Listeners = plan.AvailableListeners(observed.desired, observed.actual)
@@ -127,8 +126,8 @@ func desiredOnReplacement(observed *observation) tree.Desired {
 	return desired
 }
 
-// checkSafety returns an error if a replacement is unsafe regardless of its settings: the load balancer is not this
-// cluster's alone, a Service is invalid, or a listener, an L7 policy or an access restriction would be lost.
+// checkSafety returns an error if replacing the load balancer could break a Service, affect another cluster, or lose
+// configuration such as L7 policies.
 func (rs *replacementSpec) checkSafety() error {
 	leader := rs.services[0]
 	ofAService := leader.managedByCluster() && strings.HasPrefix(rs.old.Name, owner.ServicePrefix)
@@ -189,8 +188,7 @@ func (rs *replacementSpec) reachedOnlyByFloatingIP() bool {
 	return public && !usesVIP
 }
 
-// atOldAddresses returns the desired replacement with the listeners of all Services and the addresses of the old load
-// balancer.
+// desiredWithOldVIPs describes the new load balancer with all Services' listeners and the old load balancer's VIPs.
 func (rs *replacementSpec) atOldAddresses() tree.Desired {
 	desired := rs.desired[0]
 	desired.Balancer = rs.balancer
@@ -203,8 +201,7 @@ func (rs *replacementSpec) atOldAddresses() tree.Desired {
 	return desired
 }
 
-// atTemporaryAddress returns the desired replacement without a fixed address, so that it can coexist with the old load
-// balancer.
+// desiredWithTemporaryVIP lets Neutron choose the new load balancer's VIP, so that it can coexist with the old one.
 func (rs *replacementSpec) atTemporaryAddress() tree.Desired {
 	desired := rs.atOldAddresses()
 	b, private := &desired.Balancer, rs.old.Public().Address
@@ -225,8 +222,8 @@ func (rs *replacementSpec) atTemporaryAddress() tree.Desired {
 	return desired
 }
 
-// atRestoredAddress returns the desired replacement for a load balancer that has a temporary address. It requests the
-// private address of the original load balancer.
+// desiredWithOriginalVIP describes the second new load balancer of a replacement. The first had a temporary VIP; this one
+// gets the original VIP back.
 func (rs *replacementSpec) atRestoredAddress() tree.Desired {
 	desired := rs.atOldAddresses()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
@@ -234,15 +231,15 @@ func (rs *replacementSpec) atRestoredAddress() tree.Desired {
 	return desired
 }
 
-// origin returns the history to store on the replacement: its predecessors and the replace requests that it fulfills.
-// restores is the private address that still has to be restored afterwards, or "".
+// newOrigin returns the history to store on the new load balancer: its predecessors' IDs and the replace annotations
+// already handled. restores is the private VIP to get back later, or "".
 func (rs *replacementSpec) origin(restores string) owner.Origin {
 	origin := rs.services[0].replacementOrigin(rs.old.Origin(), rs.old.ID)
 	origin.Restores = restores
 	return origin.Fulfilling(rs.request, rs.services[0].intent.FulfilledRequests(rs.old))
 }
 
-// matches reports whether the standby load balancer b was created from an equivalent replacement spec.
+// matches reports whether the existing load balancer b can be used as the replacement that rs describes.
 func (rs *replacementSpec) matches(b *tree.Balancer) bool {
 	want, origin := &rs.balancer, b.Origin()
 	fits := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
@@ -267,9 +264,8 @@ func setOrigin(desired *tree.Desired, origin owner.Origin) {
 	b.Tags, b.Description = origin.Write(desired.Cluster, b.Tags, b.Description)
 }
 
-// trial returns the ACTIVE trial load balancer of a Service whose real load balancer is already deleted, or nil. A trial
-// is created before that deletion to test that creation works. If the controller restarts in between, the trial is the
-// record of the deleted load balancer's settings and address.
+// trialBalancer returns the temporary load balancer that tested creation before the real one was deleted. It preserves the
+// deleted load balancer's settings and address across a restart. The result is nil while a real one exists.
 func (observed *observation) trial() *tree.Balancer {
 	if observed.actual.Balancer != nil {
 		return nil
@@ -277,9 +273,9 @@ func (observed *observation) trial() *tree.Balancer {
 	return lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return owner.IsTrialName(b.Name) && b.Provisioning == tree.Active })
 }
 
-// setOriginOfNew adds the replacement history (owner.Origin) to the desired state of a Service that has no load balancer.
-// A new load balancer gets the current settings, so it fulfills any replace annotation. If a trial load balancer exists,
-// the history, the private address and the QoS policy are taken from it.
+// inheritFromDeletedBalancer records in a new load balancer's desired state which load balancers preceded it, and marks the
+// replace annotation as handled. If a temporary test load balancer exists, it supplies that history, the private VIP and
+// the QoS policy.
 func (observed *observation) setOriginOfNew() {
 	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := observed.trial(); trial != nil {

@@ -13,9 +13,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// maxListenersAddedSeparately is the largest number of listeners that are added to a replacement one by one. A larger
-// number is included in the call that creates the load balancer. That is faster, but Octavia leaks the VIP port if the
-// call exceeds a quota.
+// maxListenersAddedSeparately limits how many listeners are added to a new load balancer one by one. With more, a fully
+// populated create is used. That is faster, but Octavia leaks the VIP port if the call exceeds a quota.
 const maxListenersAddedSeparately = 4
 
 // steps returns an outline of all steps of the failover or replacement, as shown in a dry run.
@@ -52,8 +51,8 @@ func (a *assessment) createStep(history *replacementHistory) step.Step {
 	return plan.CreateReplacement(desired, a.createReason())
 }
 
-// restoresAddress reports whether the next replacement requests the private address of the original load balancer. A
-// replacement that is needed for another reason also requests it, unless that would cause a delay.
+// shouldRequestOriginalVIP reports whether the next load balancer should get back the private VIP that the Service had
+// before an earlier replacement.
 func (a *assessment) restoresAddress(history *replacementHistory) bool {
 	rs := a.replacement
 	possible := a.evidence.HasTemporaryVIP && a.evidence.AddressMovable && rs.balancer.HasVIP(rs.old.VIP.Address)
@@ -61,7 +60,7 @@ func (a *assessment) restoresAddress(history *replacementHistory) bool {
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
-// holderOfAddress returns the standby load balancer that occupies the private address to be restored, or nil.
+// balancerWithOriginalVIP returns the unused load balancer that holds the Service's original private VIP, or nil.
 func (a *assessment) holderOfAddress() *tree.Balancer {
 	return lists.Find(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
@@ -72,7 +71,7 @@ func (a *assessment) takeoverSteps() []step.Step {
 	return append(plan.MarkFloatingIPs(leader.desired, leader.actual), leader.moveFloatingIPs(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
 
-// moveFloatingIPs returns the steps that move all floating IPs between two load balancers, starting with the published
+// floatingIPMoveSteps returns the steps that move all floating IPs between two load balancers, starting with the published
 // address. It returns no steps if to is nil.
 func (observed *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
 	for _, f := range slices.Concat(observed.assigned.Input.FloatingIPs, observed.assigned.Input.Unlisted) {
@@ -96,7 +95,7 @@ func (a *assessment) recreateSteps() []step.Step {
 		plan.CreateReplacement(a.replacement.atOldAddresses(), a.createReason()))
 }
 
-// unusedStandby returns the standby load balancers that are no longer needed and that this Service has to delete.
+// sparesToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
 func (observed *observation) unusedStandby() []*tree.Balancer {
 	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
 	lastToLeave := observed.kube.cleaningUp && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
@@ -110,8 +109,7 @@ func deleteStandby(b *tree.Balancer) step.Step {
 	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no Service publishes its address"}
 }
 
-// shouldAbandonRestore reports whether to stop trying to restore the previous load balancer's private address. That is
-// the case if Octavia keeps rejecting the address, or if a Service has already published the temporary address.
+// shouldKeepTemporaryVIP reports whether to give up on getting the replaced load balancer's private VIP back.
 func (a *assessment) shouldAbandonRestore(history *replacementHistory) bool {
 	rs := a.replacement
 	restores := a.evidence.State == repair.Healthy && a.evidence.HasTemporaryVIP && !a.evidence.Requested
@@ -119,8 +117,8 @@ func (a *assessment) shouldAbandonRestore(history *replacementHistory) bool {
 	return restores && (published || history.addressRejections >= maxAddressRejections)
 }
 
-// abandonRestoreStep returns the step that removes the address to be restored from the load balancer's tags or
-// description, which makes its temporary address permanent.
+// keepTemporaryVIPStep makes the current VIP permanent, by removing the original VIP from the load balancer's tags or
+// description.
 func (a *assessment) abandonRestoreStep() step.Step {
 	b := a.replacement.old
 	origin := b.Origin()

@@ -26,7 +26,8 @@ const (
 	resyncPeriod = 50 * time.Second
 	// maxResyncPause is the longest pause while the cloud cannot be read.
 	maxResyncPause = 5 * time.Minute
-	// idleOrphanCheckPeriod is the time between two searches for orphans in a cluster without Services of type LoadBalancer.
+	// idleOrphanCheckPeriod is how often to look for orphaned cloud resources while the cluster has no LoadBalancer
+	// Service.
 	idleOrphanCheckPeriod = 30 * time.Minute
 )
 
@@ -91,9 +92,8 @@ func (c *Controller) enqueueAll(r request) {
 	}
 }
 
-// resync lists the project's resources once, enqueues all Services, and updates the metrics. A Service whose resources
-// have not changed then needs no further API call. resync returns all orphaned resources, and logs those that are not
-// in reported.
+// resync lists the project's resources once for all Services, enqueues the Services, and updates the metrics. It returns
+// the orphaned resources, and logs each one that is not yet in reported.
 func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool) (map[assign.Orphan]bool, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)

@@ -103,8 +103,8 @@ func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Se
 	return service.Status.LoadBalancer.DeepCopy(), true, nil
 }
 
-// mayHaveBalancer reports whether this controller may have created resources for the Service. Controllers of other load
-// balancer classes use the same finalizer, but they do not write the settings annotation.
+// mayHaveBalancer reports whether this controller may have created resources for the Service. Other controllers use the
+// same finalizer, but only this one writes the load-balancer-settings annotation.
 func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
 		return true
@@ -112,7 +112,7 @@ func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 	return service.Spec.LoadBalancerClass == nil && (helpers.HasLBFinalizer(service) || assign.Served(service))
 }
 
-// GetLoadBalancerName returns the name that is generated for the Service's load balancer.
+// GetLoadBalancerName returns kube_service_<cluster>_<namespace>_<name>.
 func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
 	return owner.Cluster{Name: clusterName}.BalancerName(spec.ServiceOf(service))
 }
@@ -131,9 +131,8 @@ func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 // minResultWait is how long a call from the service controller waits for its result even if all workers are busy.
 const minResultWait = 30 * time.Second
 
-// enqueueAndWait enqueues the Service and returns the result of the next reconcile that starts. After minResultWait, a
-// signal on allBusy (which may be nil) ends the wait with errStillInProgress. The reconcile then continues in the
-// background and reports its own result.
+// enqueueAndWait enqueues the Service and waits for the result. To free a worker, it returns errStillInProgress if allBusy
+// fires after minResultWait; the reconcile then finishes in the background. allBusy may be nil.
 func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
 	c.startedAt.CompareAndSwap(nil, new(time.Now()))
 	done := c.queue.submit(ctx, keyOf(service), r)

@@ -16,13 +16,13 @@ import (
 
 // serviceState is the in-memory state of a Service between reconciles. Only that Service's reconcile accesses it.
 type serviceState struct {
-	// service is the last version of the Service that needed a load balancer, including this controller's patches. It
-	// allows a cleanup after the Service has disappeared. listed is the informer's version at that time.
+	// service is the last version of the Service that needed a load balancer. It is kept for the cleanup. listed is the
+	// same version as the informer delivered it, without this controller's later patches.
 	service, listed *v1.Service
-	// settings is the last value of the settings annotation. It is used if the annotation is removed or reverted.
+	// settings is a copy of the load-balancer-settings annotation, in case someone removes or reverts the annotation.
 	settings string
-	// settingsUnsaved is true if saveAdoptedSettings failed to write the annotation and must retry. No other code writes
-	// the annotation of an invalid Service.
+	// settingsUnsaved makes savePreexistingSettings retry a failed write of the load-balancer-settings annotation. For an
+	// invalid Service, no other code would write it.
 	settingsUnsaved bool
 	retries         retry.Memory
 	certificates    certificates.Set
@@ -45,7 +45,7 @@ type reportedState struct {
 	conditionOutdated bool
 	// notReadyReason is the Service's reason label in the not-ready gauge, or "".
 	notReadyReason string
-	// warnings lists the event reasons of the warnings that still applied in the last reconcile.
+	// warnings lists the reasons of the last reconcile's Warning events.
 	warnings           []string
 	loggedBalancerName string
 	operating          tree.Operating
@@ -95,7 +95,6 @@ func (store *stateStore) wasDeleted(service *v1.Service) (deleted, known bool) {
 	return e.deleted, known && e.uid == service.UID
 }
 
-// get returns the state of the Service with this key, or nil.
 func (store *stateStore) get(key string) *serviceState {
 	store.mu.Lock()
 	defer store.mu.Unlock()
@@ -109,7 +108,7 @@ func (store *stateStore) put(state *serviceState, s serviceSummary) {
 	store.summaryByKey[keyOf(s.service)] = s
 }
 
-// add stores a Service's state. In an existing summary, it replaces only the Service object.
+// add starts tracking a Service, or updates its state. It keeps the known load balancer ID, certificates and pools.
 func (store *stateStore) add(state *serviceState) {
 	known := store.summary(keyOf(state.service))
 	known.service = state.service
@@ -167,8 +166,7 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	return changed
 }
 
-// newEditDetector returns a function that reports whether, in a later snapshot, the Service has been deleted or its
-// load balancer settings have changed.
+// newEditDetector returns a function that reports whether the Service was edited or deleted since this call.
 func (state *serviceState) newEditDetector() func(serviceList) bool {
 	service, known := state.service, state.listed
 	return func(services serviceList) bool {
@@ -180,7 +178,7 @@ func (state *serviceState) newEditDetector() func(serviceList) bool {
 	}
 }
 
-// evaluateEarlierWrites uses an observation to check whether stored certificates and recent TLS changes are still valid.
+// checkTLSChanges detects certificates and recent TLS changes that may have put the load balancer into ERROR.
 func (state *serviceState) evaluateEarlierWrites(observed *observation) {
 	b := observed.actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {
@@ -189,7 +187,6 @@ func (state *serviceState) evaluateEarlierWrites(observed *observation) {
 	state.tls.evaluate(observed, &state.certificates, &state.retries)
 }
 
-// forgetService drops the Service's in-memory state and its not-ready metric.
 func (c *Controller) forgetService(state *serviceState) {
 	state.setNotReadyMetric("")
 	c.gates.Synced(state.service.Namespace, state.service.Name, nil)

@@ -12,9 +12,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// statusToPublish returns the Service's new load balancer status and its IP address. If the reconcile failed and the
-// load balancer does not even partly work, the returned address is empty and the old status is preserved, because it is
-// the only record of the old address. Addresses that the Service has lost are still removed.
+// statusToPublish returns the Service's new load balancer status and IP address. If the load balancer does not work, the
+// address is "" and the status keeps the addresses that the Service still has, because nothing else records them.
 func (observed *observation) statusToPublish(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
 	address := observed.intent.Address(observed.desired, observed.actual)
 	if failure == nil || observed.canPublishDespiteFailure(service, address) {
@@ -41,8 +40,8 @@ func (observed *observation) canPublishDespiteFailure(service *v1.Service, addre
 	if observed.invalidErr == nil {
 		return true
 	}
-	// For an invalid Service, leave a correct status unchanged, and publish no new address whose source ranges may not be
-	// enforced.
+	// An invalid Service gets a new status only if its status is empty or wrong. A new address also requires known source
+	// ranges.
 	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusIsMisleading(service)
 	safe := observed.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
@@ -55,14 +54,13 @@ func (observed *observation) canForwardTraffic() bool {
 	return started && !plan.LacksSecurityGroup(observed.desired, observed.actual)
 }
 
-// statusIsMisleading reports whether the Service has lost the first address in its status, or is internal but has a
-// floating IP on its load balancer.
+// statusIsMisleading reports whether the status shows an address that the Service has lost, or an internal address of a
+// load balancer that has a floating IP.
 func (observed *observation) statusIsMisleading(service *v1.Service) bool {
 	return observed.assigned.Exposed || slices.Contains(observed.assigned.Lost, cmp.Or(spec.ShownAddresses(service)...))
 }
 
-// dropMisleadingAnnotations removes stale address and ID annotations from a Service that may not use the load balancer
-// it refers to, and whose new status has no address.
+// dropMisleadingAnnotations removes the stale address and ID annotations after a Service was denied its load balancer.
 func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, service *v1.Service, status *v1.LoadBalancerStatus) {
 	if observed.assigned.Refused == nil || len(status.Ingress) > 0 {
 		return
@@ -72,14 +70,14 @@ func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, serv
 	if len(service.Status.LoadBalancer.Ingress) == 0 && !evicted {
 		return
 	}
-	// With this annotation and no status, the Service would look like a copy of another.
+	// With an address annotation but no status, the Service would seem to be created from another Service's manifest.
 	patch.annotate(service, spec.LoadBalancerAddress, nil)
 	if observed.actual.MissingID != "" && !wasGuest {
 		patch.annotate(service, spec.LoadBalancerID, nil) // the ID alone would look like a request to share a load balancer
 	}
 }
 
-// wroteBalancerID reports whether the load-balancer-id annotation comes from the controller, rather than from a user
+// controllerWroteIDAnnotation reports whether the load-balancer-id annotation comes from the controller, rather than from a user
 // who wants to share a load balancer.
 func (observed *observation) wroteBalancerID() bool {
 	return observed.actual.Owned || observed.actual.MissingID != "" || observed.assigned.Copied

@@ -57,7 +57,7 @@ func hasUserSpecifiedID(service *v1.Service, ownsBalancer bool) bool {
 	return shares || isPrevious || appliedBy(service, spec.LoadBalancerID) != ""
 }
 
-// appliedBy returns a field manager that has set the annotation with server-side apply, or "".
+// fieldManagerOf returns a field manager that has set the annotation with server-side apply, or "".
 func appliedBy(service *v1.Service, annotation string) string {
 	for _, entry := range lists.Pointers(service.ManagedFields) {
 		applied := entry.Operation == metav1.ManagedFieldsOperationApply && entry.FieldsV1 != nil
@@ -68,7 +68,7 @@ func appliedBy(service *v1.Service, annotation string) string {
 	return ""
 }
 
-// warnOfOverwrittenAnnotations records an event for each annotation in the patch that the Service's manifest sets too.
+// warnOfOverwrittenAnnotations records an event if the patch overwrites an annotation from the user's manifest.
 func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servicePatch) {
 	for key := range p.Metadata.Annotations {
 		if manager := appliedBy(service, key); manager != "" {
@@ -78,22 +78,21 @@ func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servic
 	}
 }
 
-// replacementOrigin returns the origin (the record of predecessors) for a load balancer that replaces the load balancer
-// with the given origin and ID.
+// replacementOrigin adds id, the load balancer being replaced, to the predecessor IDs in origin.
 func (observed *observation) replacementOrigin(origin owner.Origin, id string) owner.Origin {
 	inUse := append(lists.Map(observed.relatedServices(), annotatedID), annotatedID(observed.kube.Service))
 	return origin.Successor(id, inUse...)
 }
 
-// originForRecreation returns the origin (the record of predecessors) for a new load balancer that gets the address of a
-// deleted load balancer. The origin is empty for a copied Service, which has the original's annotations but no status.
+// originForRecreation returns the predecessor IDs to store on a load balancer that is recreated at the same address. A
+// Service without a status gets none, because its annotations may come from another Service's manifest.
 func (observed *observation) originForRecreation() (origin owner.Origin) {
 	lost, claim := observed.actual.MissingID, spec.ClaimOf(observed.kube.Input)
 	switch {
 	case claim.Shown == "", len(observed.assigned.Lost) > 0:
 		return origin
 	case lost == "", !claim.Recorded: // the Service's annotations were removed
-		// Leave Origin.Replaces empty, because it would allow deleting the load balancer that a guest Service refers to.
+		// Leave Origin.Replaces empty: it would allow deleting a load balancer that another Service refers to.
 		return owner.Origin{FormerIDs: owner.NewHistory(observed.missingIDsOfGuests())}
 	}
 	if ids := stored.IDsOf(observed.kube.Service); ids.Current == lost {
@@ -102,8 +101,8 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 	return observed.replacementOrigin(origin, lost)
 }
 
-// missingIDsOfGuests returns the load balancer IDs that this Service's guest Services refer to, and that match neither
-// an existing load balancer nor any of its predecessors.
+// danglingIDsOfSharingServices returns the load-balancer-id annotations that no longer lead to any load balancer. It checks
+// the Services that shared this Service's load balancer.
 func (observed *observation) missingIDsOfGuests() (ids []string) {
 	self := spec.ServiceOf(observed.kube.Service)
 	for _, s := range observed.kube.services {
@@ -118,7 +117,7 @@ func (observed *observation) missingIDsOfGuests() (ids []string) {
 	return lists.Unique(ids)
 }
 
-// differsBeyondID is like spec.Differs, but ignores the load-balancer-id annotation, which some operators keep removing
+// differsIgnoringBalancerID is like spec.Differs, but ignores the load-balancer-id annotation, which some operators keep removing
 // or restoring.
 func differsBeyondID(a, b *v1.Service) bool {
 	a, b = a.DeepCopy(), b.DeepCopy()

@@ -48,7 +48,6 @@ func notReady(reason, message string) metav1.Condition {
 	return newCondition(metav1.ConditionFalse, reason, message)
 }
 
-// conditionForResult returns the LoadBalancerReady condition for a finished reconcile.
 func conditionForResult(service *v1.Service, outcome iterationResult) metav1.Condition {
 	if outcome.err == nil || outcome.isToleratedError() {
 		return conditionForSuccess(outcome.observed)
@@ -60,8 +59,8 @@ func conditionForResult(service *v1.Service, outcome iterationResult) metav1.Con
 	return notReady(reason, cloud.Text(outcome.err))
 }
 
-// isToleratedError reports whether the only failure is the ERROR status of a load balancer that still serves traffic
-// and is up to date. That case has its own warning and alert.
+// isToleratedError reports whether the only problem is that a working, up-to-date load balancer is in ERROR. That case has
+// its own Warning event and alert.
 func (r iterationResult) isToleratedError() bool {
 	observed := r.observed
 	if observed == nil || observed.brokenErr == nil {
@@ -104,12 +103,12 @@ func reasonOfFailure(service *v1.Service, outcome iterationResult) string {
 	return reasonFailed
 }
 
-// waitsForNodes reports whether a failure only says that a new Service came before the first nodes.
+// waitsForNodes reports whether a new Service failed only because there are no nodes yet.
 func waitsForNodes(service *v1.Service, failure error) bool {
 	return errors.Is(failure, spec.ErrNoNodes) && len(service.Status.LoadBalancer.Ingress) == 0
 }
 
-// setCondition adds the condition to the patch unless the Service has it, and sets the gauge.
+// setCondition adds the LoadBalancerReady condition to the patch if it has changed, and updates the not-ready metric.
 func (p *servicePatch) setCondition(state *serviceState, condition metav1.Condition) {
 	state.reported.conditionOutdated = false
 	if condition.Status == metav1.ConditionTrue {
@@ -148,7 +147,7 @@ func (c *Controller) reportProgress(ctx context.Context, state *serviceState, ob
 	c.tryPatchService(ctx, state, &patch)
 }
 
-// reportRepair reports a broken load balancer or a failed write before any further work, which can take minutes.
+// reportBrokenBalancer updates the Service's events and condition right away, because a repair can take minutes.
 func (c *Controller) reportRepair(ctx context.Context, state *serviceState, observed *observation) {
 	var failure error
 	switch b := observed.actual.Balancer; {
@@ -168,7 +167,6 @@ func (c *Controller) reportRepair(ctx context.Context, state *serviceState, obse
 	}
 }
 
-// awaitsBalancer reports whether the Service is waiting for its load balancer to be created.
 func (observed *observation) awaitsBalancer() bool {
 	b := observed.actual.Balancer
 	missing := b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete

@@ -6,9 +6,8 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// recordExemptions stores a condition that lists the Service's exemptions: resources that cloud.conf restricts, but
-// that the Service may keep because its load balancer already uses them. It must run before any step that could delete
-// the load balancer.
+// patchExemptCondition lists, in a Service condition, the resources that cloud.conf forbids but that the Service may keep
+// because it already uses them. It must run before the load balancer, which proves that use, can be deleted.
 func (c *Controller) recordExemptions(ctx context.Context, state *serviceState, observed *observation) {
 	var patch servicePatch
 	patch.storeCondition(state.service.Status.Conditions, spec.ConditionExempt, observed.intent.Exemptions(observed.assigned.ExemptAddresses))

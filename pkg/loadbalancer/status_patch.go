@@ -111,14 +111,14 @@ func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *ob
 // errMoving means that the Service still has child resources on its previous load balancer.
 var errMoving = errors.New("the Service is leaving another load balancer")
 
-// publishBeforeSteps updates the Service's status and annotations in the cases that cannot wait until the steps have run.
+// patchStatusEarly updates the Service's status and annotations before the API calls run, if afterwards would be too late.
 func (c *Controller) publishBeforeSteps(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
 	var patch servicePatch
 	switch b := observed.actual.Balancer; {
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
 		patch.setStatusAndAnnotations(state, observed, errMoving) // the old address is about to stop working
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
-		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused) // once its tag is removed, the rejected Service would look like a copy
+		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused) // otherwise its annotations would later seem copied from another Service
 	}
 	c.tryPatchService(ctx, state, &patch)
 }

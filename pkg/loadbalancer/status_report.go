@@ -96,8 +96,8 @@ func (r *reconcile) shouldReportResult(outcome iterationResult) bool {
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }
 
-// recordFailure records an event for a failed reconcile, unless the service controller is waiting for the result and
-// will record the event itself. It returns true if the service controller has already reported the same error.
+// recordFailure records an event for a failed reconcile, unless the service controller will. It returns true if the service
+// controller has already reported this error.
 func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome iterationResult) (reported bool) {
 	state := r.state
 	state.reported.failed = outcome.err != nil

@@ -29,8 +29,8 @@ const (
 	firstStatisticsPause = 5 * time.Second
 )
 
-// amphoraWait tracks a Service's wait for proof that its amphora is running, before members on stopped nodes are
-// removed. The zero value means that the wait has not started.
+// amphoraWait delays removing the members of stopped nodes until the amphora is known to be running. The zero value means
+// that the wait has not started.
 type amphoraWait struct {
 	began time.Time
 	// firstStatistics is the baseline for later reads. Statistics arrive with heartbeats, so a change proves that the

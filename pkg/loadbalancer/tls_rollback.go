@@ -20,14 +20,14 @@ var errTLSReverted = errors.New("the load balancer refuses these TLS settings, s
 // tlsRollback tracks a change of TLS settings so that it can be reverted. Octavia may accept settings that HAProxy then
 // rejects.
 type tlsRollback struct {
-	// unverified is the TLS change whose outcome is not known yet, and before is the load balancer before that change.
-	// undo is the step that reverts a failed change. Each may be nil.
+	// unverified is a TLS change that Octavia has not finished yet.
+	// undo is the step that reverts a failed change.
+	// before is the load balancer before the change. Each may be nil.
 	unverified, undo step.Step
 	before           *tree.Balancer
 }
 
-// recordJob starts tracking any TLS change that a job has made or may have made. After a rollback job it clears undo,
-// unless an outage prevented the rollback.
+// recordWrites remembers a TLS change that was just sent to Octavia, or that its rollback has been attempted.
 func (t *tlsRollback) recordJob(observed *observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
@@ -47,8 +47,8 @@ func (t *tlsRollback) recordJob(observed *observation, result apply.Result) {
 	}
 }
 
-// evaluate checks the tracked TLS change once Octavia has finished it. If the change put listeners into ERROR, evaluate
-// prepares the rollback. It also backs off from the new certificate or, if no certificate is at fault, from the whole step.
+// prepareIfChangeFailed prepares a rollback if the last TLS change put listeners into ERROR. It also delays the next
+// attempt to use that certificate or those settings.
 func (t *tlsRollback) evaluate(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer
