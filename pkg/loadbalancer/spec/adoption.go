@@ -16,21 +16,21 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Underlay adopts a load balancer of another controller when it first observes it. It compares each listener with the
-// desired state of its port. If they differ in a setting that neither the Service nor cloud.conf specifies, the actual
-// value is saved as a manual setting (see stored.Notes) and preserved. After that, the load balancer is reconciled like
-// any other, except for its allowed CIDRs (see manualRanges).
+// Adoption is the first reconcile of a load balancer that another controller created, usually cloud-provider-openstack.
+// Operators may have tuned it directly in Octavia, for example with a connection limit. If neither the Service nor
+// cloud.conf specifies such a value, adoption saves it in the load-balancer-settings annotation, and later reconciles
+// preserve it. The code calls these values manual settings. Allowed CIDRs have their own rules; see manualRanges.
 
-// These names identify settings that come from the Service's spec and so have no annotation name. Release 0.3.0 stored
-// them in the settings annotation, together with every annotation that was set.
+// These settings come from the Service's spec, so they have no annotation to be named after. Release 0.3.0 stored them
+// under these names in the load-balancer-settings annotation.
 const (
 	sourceRangesSetting    = stored.SourceRanges
 	affinitySetting        = "session-affinity"
 	affinityTimeoutSetting = "session-affinity-timeout"
 )
 
-// withManualSettings returns a copy of the intent with the current manual settings of the load balancer. It captures
-// them at adoption, and refreshes them afterwards. It uses only Version, Balancer, Shared and Exposed of f.
+// withManualSettings returns a copy of the intent that includes the values that were set directly in Octavia. It reads
+// only f.Version, f.Balancer, f.Shared and f.Exposed.
 func (intent Intent) withManualSettings(f Facts) Intent {
 	adopts := intent.needsAdoption(f.Balancer, f.Shared)
 	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
@@ -63,9 +63,9 @@ func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
 	return intent.withManualSettings(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
 }
 
-// needsAdoption reports whether b comes from another controller and its manual settings have yet to be captured. A load
-// balancer with a new ID and this cluster's tag needs no adoption, because it is a replacement that was created from
-// the saved settings. The exception is a load balancer that is being handed over to this cluster.
+// needsAdoption reports whether another controller created b and its settings have yet to be saved. A load balancer
+// that this cluster recreated from the saved settings does not count, although its ID is new. One that is being handed
+// over from another cluster does.
 func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	switch {
 	case intent.adopting, len(intent.ports) == 0, !intent.Adopted(b, shared):
@@ -86,8 +86,8 @@ func (builder *listenerBuilder) captureManualSettings() {
 	builder.dropObsoleteManualSettings()
 }
 
-// saveManualSetting saves a value as a manual setting of the port. It does nothing if the Service or cloud.conf
-// specifies the setting, or if the last reconcile applied it from an annotation.
+// saveManualSetting saves a value found in Octavia so that the port keeps it. It skips settings that the Service or
+// cloud.conf specifies, and values left over from a removed annotation.
 func (builder *listenerBuilder) saveManualSetting(p *portIntent, name, value string) {
 	if !builder.specifies(p, name) && !slices.ContainsFunc(controllingSettings(name), p.annotations.wasApplied) {
 		builder.manualSettings[stored.NoteKey{Name: name, Port: p.key.String()}] = value
@@ -154,8 +154,8 @@ func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desir
 	}
 }
 
-// captureMonitorSettings saves the pool's health monitor as a manual setting if the Service would otherwise get no
-// monitor, or a monitor with another type or port.
+// captureMonitorSettings saves the settings of the pool's existing health monitor, so that the controller does not
+// delete the monitor or change its type or port.
 func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tree.Pool) {
 	if actual.Monitor == nil || builder.probesStaleHealthCheckPort(p, actual) {
 		return
@@ -181,8 +181,8 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 	}
 }
 
-// captureUpstreamBehavior saves the Service-wide behavior in which kubernetes/cloud-provider-openstack differs from
-// Underlay, so that adoption does not change it.
+// captureUpstreamBehavior saves where cloud-provider-openstack treated the Service differently than this controller
+// would, for example in its IP mode. The Service keeps that behavior after the migration.
 func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf := func(condition bool, name, value string) {
 		if condition {
@@ -201,9 +201,11 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf(true, stored.PaddedKeys, strings.Join(builder.whitespaceIgnoredKeys, ","))
 }
 
-// isRefreshedFromCloud reports whether a saved manual setting is updated from the listener's current value. This
-// applies to certificates, which operators renew in Octavia, to settings whose Octavia default cannot be distinguished
-// from a manual value, and to values that are saved only as the placeholder stored.InCloud.
+// isRefreshedFromCloud reports whether a listener's current value overrides the value saved in the
+// load-balancer-settings annotation. This applies to:
+//   - certificates, which operators renew in Octavia
+//   - settings whose Octavia default looks the same as an operator's choice
+//   - values saved only as the placeholder stored.InCloud
 func isRefreshedFromCloud(name, value string) bool {
 	isCertificate := name == tlsContainer || name == sniContainers
 	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.InCloud
@@ -218,8 +220,7 @@ func anyRefreshedFromCloud(all stored.Notes) bool {
 	return false
 }
 
-// refreshManualSettings updates the manual settings that isRefreshedFromCloud selects with the current values of the
-// listeners.
+// refreshManualSettings rereads the saved values that may change in Octavia, such as certificates, from the listeners.
 func (builder *listenerBuilder) refreshManualSettings() {
 	builder.manualSettings = maps.Clone(builder.manualSettings)
 	rows := append(slices.Clone(portSettings()),
@@ -250,7 +251,7 @@ func (intent Intent) ManualSettings() string {
 	return strings.Join(all, "; ")
 }
 
-// noticeManualSettings advises the user to move manually set allowed CIDRs and PROXY protocol settings into the
+// warnAboutManualSettings advises the user to copy allowed CIDRs and PROXY protocol settings from Octavia into the
 // Service, because they determine whether clients can connect.
 func (r *resolver) noticeManualSettings() {
 	for _, group := range r.manualSettings.Grouped() {
@@ -267,8 +268,8 @@ func (r *resolver) noticeManualSettings() {
 	}
 }
 
-// NotedClients returns the allowed CIDRs that were set manually in Octavia on a port of an adopted Service, as saved in
-// its settings annotation. It returns nil if there are none.
+// NotedClients returns the allowed CIDRs that were set directly in Octavia on the port's listener, or nil. It reads the
+// copy in the Service's load-balancer-settings annotation.
 func NotedClients(service *v1.Service, port tree.Key) []string {
 	last := Input{Service: service}.lastApplied()
 	if allowed, found := last.Notes(service.Namespace+"/"+service.Name).Of(port, sourceRangesSetting); found {

@@ -14,10 +14,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// KeepingAddress returns a copy of the intent that ignores spec.loadBalancerIP if the Service was adopted with a
-// different floating IP. openstack-cloud-controller-manager ignores that field once the VIP has a floating IP, so
-// applying it now would change the address that clients use. The field stays without effect until its value changes or
-// the Service loses its floating IP.
+// KeepingAddress returns a copy of the intent that ignores spec.loadBalancerIP if the previous controller ignored it.
+// cloud-provider-openstack does so once the VIP has a floating IP, and applying the field now would change the address
+// that clients use. It takes effect again when its value changes or the Service loses its floating IP.
 func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 	requested, current := intent.floating.address, intent.currentFloatingIP(actual)
 	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.value
@@ -44,9 +43,9 @@ func (intent *Intent) addressRequestWasIgnored() bool {
 	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
 }
 
-// addressRequestPredatesAdoption reports whether spec.loadBalancerIP had its current value before the adoption. Without
-// a settings annotation, it assumes so if another controller created the floating IP or the load balancer, even if the
-// load balancer has this cluster's tag by now.
+// addressRequestPredatesAdoption reports whether spec.loadBalancerIP is unchanged since another controller managed the
+// Service. If no earlier value is recorded, it assumes so for any floating IP or load balancer that another controller
+// created.
 func (intent *Intent) addressRequestPredatesAdoption(actual tree.Actual, current *tree.FloatingIP) bool {
 	if intent.lastApplied.Exists() {
 		return intent.addressRequestWasIgnored()
@@ -68,9 +67,9 @@ func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
 	return lists.First(actual.FloatingIPs, func(f tree.FloatingIP) bool { return isPublished(f) && f.PortID == "" })
 }
 
-// StaysPrivate returns a notice if an external Service was adopted without a floating IP and must not get one, and nil
-// otherwise. openstack-cloud-controller-manager creates no floating IP for a Service that prefers IPv6, even if the VIP
-// is an IPv4 address.
+// StaysPrivate returns a warning if an external Service must keep its private address, and nil otherwise.
+// cloud-provider-openstack gave no floating IP to a Service that prefers IPv6, even with an IPv4 VIP. Such a Service
+// gets none after the migration either.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
 	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.Has(stored.WithoutFloatingIP)

@@ -7,9 +7,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Adopted reports whether another controller created the Service's resources on load balancer b, which may be nil.
-// shared is true if the Service does not own b. The result determines whether manual settings are saved, and whether
-// existing members keep their names and addresses. It does not select the value of any setting.
+// Adopted reports whether another controller created the Service's resources on load balancer b, which may be nil. If
+// so, values that were set directly in Octavia are saved, and existing members keep their names and addresses. shared
+// is true if the Service does not own b.
 func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	switch {
 	case b == nil:
@@ -21,7 +21,7 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	case !shared && owner.HasMark(b.Description) && !slices.Contains(b.Tags, owner.UnwatchedTag):
 		return false
 	}
-	// Underlay tags the pools that it creates.
+	// This controller tags every pool that it creates, so an untagged pool comes from another controller.
 	return slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return l.Pool != nil && !slices.ContainsFunc(l.Pool.Tags, intent.isOwnBalancerName) && intent.ownsChildResource(l.Tags, l.Name, l.Pool)
 	})
@@ -32,8 +32,8 @@ func (intent *Intent) isOwnBalancerName(name string) bool {
 	return intent.service.MatchesBalancerName(name) || name == intent.cluster.BalancerName(intent.service) || name == owner.LegacyBalancerName(intent.service)
 }
 
-// ownsChildResource reports whether a listener or pool belongs to the Service according to its tags or name. If these
-// identify no Service, the pool must have a legacy name or forward to the Service's NodePorts.
+// ownsChildResource reports whether a listener or pool belongs to the Service. Its tags or name normally decide.
+// Failing that, the pool must be named as by older controllers, or forward to the Service's NodePorts.
 func (intent *Intent) ownsChildResource(tags []string, name string, pool *tree.Pool) bool {
 	if services := owner.ServicesOfPart(tags, name); len(services) > 0 {
 		return slices.ContainsFunc(services, intent.isOwnBalancerName)
@@ -41,7 +41,6 @@ func (intent *Intent) ownsChildResource(tags []string, name string, pool *tree.P
 	return pool != nil && (owner.IsLegacyPoolName(pool.Name) || intent.targetsOwnNodePorts(pool))
 }
 
-// targetsOwnNodePorts reports whether the pool has members and all of them use NodePorts of the Service.
 func (intent *Intent) targetsOwnNodePorts(pool *tree.Pool) bool {
 	for _, m := range pool.Members {
 		if !slices.ContainsFunc(intent.ports, func(p portIntent) bool { return int(p.port.NodePort) == m.Port }) {

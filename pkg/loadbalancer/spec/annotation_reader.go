@@ -34,12 +34,12 @@ type reader struct {
 	problems
 	rawValues map[string]string
 	ports     portIndex
-	// lastApplied holds the settings that the last reconcile stored in the settings annotation.
+	// lastApplied is the load-balancer-settings annotation as the last reconcile wrote it.
 	lastApplied stored.Settings
 	// hasIngress is true if the Service has a load balancer ingress in its status.
 	hasIngress bool
-	// deferred holds the invalid annotations that were removed from rawValues, so that the rest of the Service can be
-	// applied. blockingKeys lists the annotations that make the whole Service invalid if they have a problem.
+	// invalid holds the annotations that failed validation and were removed from rawValues, so that the rest of the
+	// Service can be applied. Annotations in blockingKeys are never skipped that way.
 	deferred     deferredSettings
 	blockingKeys []string
 	// exemptions are the values that the Service already uses, and may keep despite the restrict option of cloud.conf.
@@ -48,15 +48,15 @@ type reader struct {
 	oversized bool
 }
 
-// rejectBlocking records a problem that makes the whole Service invalid. It is for well-formed values that must be
+// rejectWholeService records a problem that makes the whole Service invalid. It is for well-formed values that must be
 // neither applied nor ignored.
 func (r *reader) rejectBlocking(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	r.blockingKeys = append(r.blockingKeys, key)
 }
 
-// rejectMismatch records a problem for a value that conflicts with other settings. If the Service has no address yet,
-// the problem makes the whole Service invalid, because there is no previous value to keep.
+// rejectConflictingValue records a problem for a value that conflicts with other settings. If the Service has no
+// address yet, the problem makes the whole Service invalid, because there is no previous value to keep.
 func (r *reader) rejectMismatch(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	if !r.hasIngress {
@@ -82,9 +82,9 @@ type setting[T any] struct {
 
 func (r *reader) serviceScope() annotationScope { return annotationScope{reader: r} }
 
-// sanitizeAnnotations trims the annotation values. It rejects values that cloud.conf forbids, or that are too long for
-// the cloud or for the LoadBalancerSettings annotation. Rejected annotations count as unset afterwards, so that they
-// cannot influence the member updates that an invalid Service still gets.
+// sanitizeAnnotations trims the annotation values, and rejects values that are too long or that cloud.conf forbids. It
+// also unsets the rejected annotations, because an invalid Service still gets member updates and they must not affect
+// these.
 func (r *reader) sanitizeAnnotations(in Input) {
 	texts, remainingBytes := make(map[string]string, len(r.rawValues)), maxRecordedBytes
 	for _, key := range slices.Sorted(maps.Keys(r.rawValues)) {
@@ -146,7 +146,7 @@ func parseAnnotation[T any](s annotationScope, name string, defaultValue T, conv
 	return setting[T]{got, found.key, found.perPort}
 }
 
-// kindDescriptions has the wording for error messages of the kinds whose own name is unsuitable there.
+// kindDescriptions says how error messages refer to a Kind. Other kinds appear under their own name.
 var kindDescriptions = map[Kind]string{
 	Bool: "bool", Int: "valid number for this annotation", Enum: "valid value for this annotation", List: "valid value for this annotation",
 }

@@ -28,23 +28,23 @@ type Claim struct {
 	FloatingIP, VIP, PortID string
 	// VIP6 is the requested IPv6 address, or "".
 	VIP6 string
-	// Ignored is true if FloatingIP has no effect, because the Service had another floating IP when it was adopted.
+	// Ignored is true if FloatingIP has no effect, because the Service keeps a different address that its previous
+	// controller assigned.
 	Ignored bool
-	// HadPortID is the VIP port that the Service specified at its last reconcile, or the VIP port of a shared load
-	// balancer whose floating IP it had inherited. It is "" if there is neither.
+	// HadPortID is the VIP port that the Service specified at its last reconcile, or "". If the Service instead owned
+	// the floating IP of a shared load balancer, it is that load balancer's VIP port.
 	HadPortID string
-	// Shown is the Service's first published address (see ShownAddresses), or "".
+	// Shown is the first address in the Service's status (see ShownAddresses), or "".
 	Shown string
 	// Recorded is true if the LoadBalancerAddress annotation matches a published address of the Service.
 	Recorded bool
-	// SharedWith is the name of the load balancer that the Service used as a guest at its last reconcile, or "".
+	// SharedWith is the name of the load balancer that the Service used but did not own at its last reconcile, or "".
 	SharedWith string
-	// Replaces is the ID of a deleted load balancer that the Service used as a guest and has recreated as its own, or
-	// "".
+	// Replaces is the ID of a deleted shared load balancer in whose place the Service created its own, or "".
 	Replaces string
 }
 
-// ClaimOf reads the claim of in.Service. It needs neither nodes nor pods.
+// ClaimOf returns the resources that in.Service requests or uses. It needs neither nodes nor pods.
 func ClaimOf(in Input) Claim {
 	in.Nodes = nil
 	in.Endpoints = nil
@@ -74,12 +74,12 @@ func ClaimOf(in Input) Claim {
 	return c
 }
 
-// Mentions holds the keys under which a Service is indexed, so that competing Services can be found. It is much cheaper
-// to compute than a Claim, and may include values that the Claim omits.
+// Mentions holds the index keys for finding Services that refer to the same address, VIP port or load balancer. It is
+// much cheaper to compute than a Claim, and may include more values.
 type Mentions struct {
 	// Addresses contains the Service's published and requested addresses, and the ID of its requested VIP port.
 	Addresses []string
-	// SharedWith has the same meaning as Claim.SharedWith.
+	// SharedWith is the name of the load balancer that the Service uses but does not own, or "".
 	SharedWith string
 }
 
@@ -141,7 +141,7 @@ func (intent Intent) WithoutKnownAddresses(lost []string) Intent {
 }
 
 // BalancerID returns the ID in the Service's load-balancer-id annotation, in canonical form. If the Service's status
-// records a replacement for that load balancer, it returns the replacement's ID. A value that is not a UUID is returned
+// says that a new load balancer has replaced that one, it returns the new ID. A value that is not a UUID is returned
 // unchanged.
 func BalancerID(service *v1.Service) string {
 	text := strings.TrimSpace(service.Annotations[LoadBalancerID])

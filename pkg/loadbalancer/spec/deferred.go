@@ -18,11 +18,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// An invalid annotation value normally affects only its own setting, which is then deferred: the Service is parsed
-// again without the annotation, and the setting keeps its current value in the cloud until the user corrects it. The
-// lists in this file contain the settings for which an invalid value blocks more.
+// An invalid annotation normally affects only its own setting. The Service is parsed again without the annotation, and
+// the setting keeps its current value in the cloud until the user corrects it. The lists below are the exceptions.
 
-// SettingHeldBack is the reason of the notice that a setting is left unchanged because its annotation is invalid.
+// SettingHeldBack is the event reason for a setting that is left unchanged because its annotation is invalid.
 var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack",
 	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
 	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})
@@ -43,7 +42,7 @@ var (
 	tlsSecuritySettings = []string{tlsVersions, tlsCiphers, tlsToMembers}
 )
 
-// deferredSettings maps the keys of invalid annotations to their problems. These settings keep their current values
+// invalidAnnotations maps the keys of invalid annotations to their problems. These settings keep their current values
 // while the rest of the Service is applied.
 type deferredSettings map[string]Problem
 
@@ -54,10 +53,9 @@ func (intent Intent) HeldBack() error {
 	return all.join()
 }
 
-// has reports whether a setting is deferred. name is the name of a Service-wide annotation, or a full key.
+// has reports whether an annotation is invalid. name is the name of a Service-wide annotation, or a full key.
 func (d deferredSettings) has(name string) bool { return d[Prefix+name].Key != "" || d[name].Key != "" }
 
-// problemsFor returns the problems of the given Service-wide settings, skipping settings that are not deferred.
 func (d deferredSettings) problemsFor(names []string) []Problem {
 	return lists.Map(lists.Filter(names, d.has), func(name string) Problem { return cmp.Or(d[Prefix+name], d[name]) })
 }
@@ -76,8 +74,8 @@ func (d deferredSettings) removeFrom(original *v1.Service) *v1.Service {
 	return service
 }
 
-// deferredKey returns the key of the invalid annotation that would otherwise determine the setting in this scope, or
-// "".
+// invalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. A valid per-port
+// annotation hides an invalid Service-wide one.
 func (s annotationScope) deferredKey(name string) string {
 	if len(s.deferred) == 0 {
 		return ""
@@ -94,7 +92,8 @@ func (s annotationScope) deferredKey(name string) string {
 	return s.deferred[Prefix+name].Key
 }
 
-// canDefer reports whether an invalid value at the key can be skipped while the rest of the Service is applied.
+// canSkipInvalidValue reports whether an invalid value at the key can be skipped while the rest of the Service is
+// applied.
 func (r *reader) canDefer(in Input, key string) bool {
 	_, annotated := in.Service.Annotations[key]
 	name := cmp.Or(annotationName(key), key)
@@ -114,8 +113,8 @@ func (r *reader) canDefer(in Input, key string) bool {
 	}
 }
 
-// preserveDeferredSettings adds a notice for each invalid annotation, and restores the previous values of Service-wide
-// settings from the Service's status and settings annotation. listenerBuilder preserves the settings of ports.
+// keepValuesOfInvalidAnnotations warns about each invalid annotation, and gives its setting the previous value. It
+// handles Service-wide settings; listenerBuilder does the same for ports.
 func (intent *Intent) preserveDeferredSettings(deferred deferredSettings) {
 	preserved := map[stored.AnnotationKey]string{}
 	for key, p := range deferred {
@@ -166,15 +165,15 @@ func (intent *Intent) publishedIPMode() string {
 	return strings.ToLower(string(ptr.Deref(intent.publishedIngress.IPMode, "")))
 }
 
-// blockCreationIfDeferred prevents the creation of a load balancer or floating IP while an annotation that selects its
-// address or placement is invalid.
+// blockCreationIfPlacementInvalid prevents the creation of a load balancer or floating IP while an annotation that
+// selects its address or placement is invalid.
 func (r *resolver) blockCreationIfDeferred() {
 	deferred, b := r.annotations.deferred, r.facts.Balancer
 	addressProblems := deferred.problemsFor(addressSettings)
 	switch {
 	case b == nil || b.Provisioning == tree.PendingDelete:
 		r.problems = slices.Concat(r.problems, addressProblems, deferred.problemsFor(placementSettings))
-	case b.Provisioning == tree.Failed: // a replacement copies the other settings from the failed load balancer
+	case b.Provisioning == tree.Failed: // the new load balancer copies the other settings from the failed one
 		r.problems = append(r.problems, deferred.problemsFor([]string{portID})...)
 	}
 	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
@@ -200,9 +199,9 @@ func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
 // has leading or trailing white space.
 var whitespaceSensitiveKeys = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
 
-// isIgnoredForWhitespace reports whether kubernetes/cloud-provider-openstack ignored the annotation because of white
-// space around its value, and Underlay has not applied it since. Applying it at adoption would change the Service's
-// protocol or remove its public address.
+// isIgnoredForWhitespace reports whether an annotation has never taken effect because of white space, as in "true ".
+// cloud-provider-openstack ignores such values. Applying one after a migration would change the Service's protocol or
+// remove its public address.
 func isIgnoredForWhitespace(in Input, key string) bool {
 	text := in.Service.Annotations[key]
 	trimmed := strings.TrimSpace(text)
@@ -221,8 +220,8 @@ func isPublic(text string) bool {
 	return err == nil && !address.IsPrivate()
 }
 
-// invalidInternalNotice returns a notice if the annotation that makes the Service internal is invalid and the Service
-// currently has a public address.
+// invalidInternalAnnotationWarning tells the user if the Service is still public because the annotation that should
+// make it internal is invalid.
 func (intent *Intent) invalidInternalNotice(actual tree.Actual) []Notice {
 	invalid := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
 	if invalid == nil || actual.Balancer == nil {

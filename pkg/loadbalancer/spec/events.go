@@ -12,9 +12,8 @@ func declareWarning(e telemetry.Event) string {
 	return e.Reason
 }
 
-// NotAsAsked reports whether the notice means that the Service does not work as requested: clients are affected, or a
-// required feature is missing. It is false for advice, ineffective tuning, unmet preferences, and cloud.conf defaults
-// that changed after the load balancer was created.
+// NotAsAsked reports whether the warning means that clients are affected or a required feature is missing. It is false
+// for mere advice, for example about a tuning option that has no effect.
 func (n Notice) NotAsAsked() bool {
 	switch n.Reason {
 	case UnknownAnnotation, UnwatchedTraffic, SubnetNotFound, SecurityGroupStays, AddressAdmitsNobody:

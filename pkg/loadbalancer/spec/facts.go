@@ -20,8 +20,8 @@ type Facts struct {
 	Balancer *tree.Balancer
 	// Shared is true if the Service uses Balancer but does not own it.
 	Shared bool
-	// Exposed is true if the Service is internal but its load balancer has a floating IP. Its source ranges then come
-	// from Intent.Confined.
+	// Exposed is true if the Service is internal but its load balancer has a floating IP. Intent.Confined then
+	// restricts it to internal clients.
 	Exposed bool
 	// Intent.Needs says which of the following lists are required. The others may be nil, in which case settings are
 	// not validated against them.
@@ -31,12 +31,11 @@ type Facts struct {
 	Ports            []tree.Port
 	// PortIndex is an index of Ports that all Services share. If it is nil, Resolve builds the index.
 	PortIndex *neutron.PortIndex
-	// Filters holds the security group rules that apply to Ports. It is nil unless Checks requests the rules and they
-	// can be read.
+	// Filters holds the security group rules that apply to Ports. It is nil if they are not needed or cannot be read.
 	Filters *tree.Filters
 	// NoSecurityGroups is true if Neutron has no security group API, and so filters no traffic.
 	NoSecurityGroups bool
-	// Groups are the Service's managed security groups.
+	// Groups are the security groups that the controller manages on the nodes for this Service.
 	Groups []tree.SecurityGroup
 	// Services lists all Services of the cluster.
 	Services []*v1.Service
@@ -44,12 +43,12 @@ type Facts struct {
 	// certificates that the controller has stored in Barbican for the Service.
 	Certificates       map[string]Certificate
 	StoredCertificates []tree.Certificate
-	// Gateways are the external networks that are reachable from FloatingSubnet.
+	// Gateways are the external networks that are reachable from the subnet of the IPv4 VIP.
 	Gateways Gateways
 }
 
-// Gateways are the external networks that the routers on a subnet connect to, and those that Neutron reported as
-// unreachable.
+// Gateways lists the external networks that a subnet's routers connect to. Refused lists the networks that Neutron
+// reported as unreachable from the subnet.
 type Gateways struct {
 	tree.Gateways
 	Refused []string
@@ -62,7 +61,7 @@ type Needs struct {
 	Port string
 }
 
-// Needs returns the lists that Resolve will use.
+// Needs returns which Neutron resources the caller must list before calling Resolve.
 func (intent Intent) Needs() Needs {
 	public := !intent.internal && slices.Contains(intent.families, v1.IPv4Protocol)
 	searchesNetwork := public && intent.floating.network.value == ""
@@ -86,7 +85,6 @@ func (intent Intent) needsPorts() bool {
 	return !intent.hasConfiguredMemberSubnet() || !placed || intent.config.ManageSecurityGroups || intent.needsVIPSubnetSearch() || intent.vip.port.value != ""
 }
 
-// hasConfiguredMemberSubnet reports whether the members' subnet is configured.
 func (intent Intent) hasConfiguredMemberSubnet() bool {
 	return intent.vip.memberSubnet != "" || intent.vip.subnet.value != ""
 }
@@ -100,8 +98,7 @@ func (intent Intent) needsVIPSubnetSearch() bool {
 	return len(intent.families) > 1 || byNetwork && intent.families[0] == v1.IPv6Protocol
 }
 
-// needsNodeAddressSelection reports whether a member subnet is configured and a node has several addresses, so that the
-// address in that subnet has to be selected.
+// needsNodeAddressSelection reports whether the configured member subnet must decide among a node's several addresses.
 func (intent Intent) needsNodeAddressSelection() bool {
 	return intent.hasConfiguredMemberSubnet() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
 }
@@ -157,7 +154,6 @@ func (g Gateways) reachable(networks []string) []string {
 	return lists.Filter(networks, func(id string) bool { return !slices.Contains(g.Refused, id) })
 }
 
-// isExternalSubnet reports whether the subnet belongs to an external network.
 func (f Facts) isExternalSubnet(subnetID string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && slices.Contains(n.SubnetIDs, subnetID) })
 }

@@ -8,8 +8,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Checks selects the optional Facts that Resolve uses to validate a Service, in addition to subnets and external
-// networks. Unlike the facts that Needs selects, they may be omitted if they cannot be read.
+// Checks selects cloud state that Resolve uses to validate a Service, besides subnets and external networks. The caller
+// may omit whatever it cannot read.
 type Checks struct {
 	UsableNetworks, Ports bool
 	// Filters is true if security group rules determine which clients can reach the Service.
@@ -18,8 +18,8 @@ type Checks struct {
 	GroupAPI bool
 }
 
-// Checks returns the optional facts that the caller should read for this Service. f must contain the facts that Needs
-// selects, and the subnets if they can be read.
+// Checks returns which optional cloud state the caller should read for this Service. f must already contain the
+// required state (see Needs), and the subnets if they can be read.
 func (intent Intent) Checks(f Facts) Checks {
 	r := intent.newResolver(f)
 	r.resolveBalancer()

@@ -61,7 +61,6 @@ func listField(locate func(*tree.Listener) *[]string) field {
 	}
 }
 
-// sortedListField returns the accessors for a list that is kept sorted and free of duplicates.
 func sortedListField(locate func(*tree.Listener) *[]string) field {
 	f := listField(locate)
 	f.set = func(l *tree.Listener, text string) { *locate(l) = lists.Unique(splitCommas(text)) }

@@ -51,13 +51,12 @@ func (intent Intent) FloatingSubnet(f Facts) string {
 	return r.ipv4VIPSubnet()
 }
 
-// wantsFloatingIP reports whether the Service is external and has an IPv4 VIP to attach a floating IP to.
 func (r *resolver) wantsFloatingIP() bool {
 	return !r.internal && slices.Contains(r.vipFamilies, v1.IPv4Protocol)
 }
 
-// needsNoFloatingIP reports whether a VIP in the subnet is already on the public network that the Service requests. If
-// the Service requests no particular network, any external network qualifies.
+// isOnRequestedPublicNetwork reports whether a VIP in the subnet is already on the public network that the Service
+// requests. If the Service requests no particular network, any external network qualifies.
 func (r *resolver) needsNoFloatingIP(subnetID string) bool {
 	return r.floating.selectsSharedPublic(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
 		wanted := cmp.Or(r.floating.network.value, n.ID) == n.ID
@@ -65,7 +64,6 @@ func (r *resolver) needsNoFloatingIP(subnetID string) bool {
 	})
 }
 
-// ipv4VIPSubnet returns the subnet ID of the load balancer's IPv4 VIP, or "".
 func (r *resolver) ipv4VIPSubnet() string {
 	if r.facts.Balancer != nil {
 		return r.facts.Balancer.Public().SubnetID
@@ -84,7 +82,6 @@ func (r *resolver) ipv4VIPSubnet() string {
 	return ""
 }
 
-// resolveFloatingIP sets the desired floating IP if there is an IPv4 VIP for it.
 func (r *resolver) resolveFloatingIP() {
 	if r.internal {
 		return
@@ -151,8 +148,8 @@ func (r *resolver) floatingNetwork(networks []string) string {
 	return cmp.Or(reachable...)
 }
 
-// floatingIPIsUnusable reports whether a floating IP cannot work for the load balancer, and marks it as unusable if so.
-// That is the case if the VIP is itself on the floating network, or on a user-created port with the ovn provider.
+// markIfFloatingIPUnusable sets desired.Unusable and returns true if a floating IP cannot work. That is the case if the
+// VIP is itself on the floating network, or on a user-created port with the ovn provider.
 func (r *resolver) floatingIPIsUnusable(desired *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
 	configured := r.floating.network

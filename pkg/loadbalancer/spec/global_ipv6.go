@@ -14,7 +14,7 @@ import (
 
 // A global IPv6 address is reachable without a floating IP. If an internal Service has such an address and no source
 // ranges, the controller therefore restricts it to internal clients. A Service that was unrestricted before this rule
-// existed may have clients anywhere, so it stays unrestricted and gets a notice.
+// existed may have clients anywhere, so it stays unrestricted and gets a warning.
 
 // GlobalIPv6 reports whether the prefix has IPv6 addresses that may be routed on the internet.
 func GlobalIPv6(p netip.Prefix) bool {
@@ -43,8 +43,8 @@ func (r *resolver) hasGlobalVIP() bool {
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
-// needsIPv6Restriction reports whether the Service is internal, has a global IPv6 VIP and specifies no source ranges.
-// It is also true despite source ranges if release 0.3.0 restricted the whole Service (see legacyIPv6Restriction).
+// needsIPv6Restriction reports whether an internal Service's global IPv6 VIP should be limited to internal clients. The
+// Service's own source ranges normally take precedence; see legacyIPv6Restriction for the exception.
 func (r *resolver) needsIPv6Restriction() bool {
 	if r.hasSourceRanges {
 		return findLegacyIPv6Restriction(r).coversAllPorts()
@@ -59,16 +59,15 @@ func (r *resolver) listenersCanRestrictClients() bool {
 	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups() && inAllFamilies
 }
 
-// keepsPublicIPv6Access reports whether the Service was already reachable from the IPv6 internet before Underlay began
-// to restrict internal Services. It uses the settings annotation or, if nothing is recorded there yet, the cloud's
-// state. findBackends must have run.
+// keepsPublicIPv6Access reports whether an internal Service stays reachable from the IPv6 internet, because it was
+// reachable before the controller began to block such access. findBackends must have run.
 func (r *resolver) keepsPublicIPv6Access() bool {
 	listeners := r.ownListeners()
 	last := &r.lastApplied
 	neverPublished := !r.hasIngress && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
-		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet() // the entry alone may be copied from another Service
+		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet() // the annotation alone may come from another Service's manifest
 	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
 	case len(listeners) == 0: // the load balancer no longer exists
@@ -100,8 +99,6 @@ func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
 	})
 }
 
-// listenerAllowsIPv6Internet reports whether the listener allows clients from the IPv6 internet. It is false for the
-// Prometheus listener.
 func listenerAllowsIPv6Internet(l *tree.Listener) bool {
 	return parseRanges(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
@@ -112,8 +109,7 @@ func (r *resolver) restrictsIPv6() bool {
 	return canRestrict && r.needsIPv6Restriction() && !r.keepsPublicIPv6Access()
 }
 
-// recordGlobalIPv6 stores whether access to the load balancer's global IPv6 address is restricted, if it has such an
-// address.
+// recordGlobalIPv6 records in applied whether access to the load balancer's global IPv6 address, if any, is restricted.
 func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
@@ -139,7 +135,7 @@ func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
 	internal := r.internalClientRanges(v1.IPv6Protocol)
 	hasVIPOrNode := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
-	internal = append(internal, cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...) // even if they are on an external network
+	internal = append(internal, cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...) // the VIP's and nodes' subnets count even on an external network
 	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
 	if r.facts.UsableNetworks == nil && wasRestricted {
 		internal = append(internal, r.currentlyAllowedSubnets()...) // a failure to list the networks must not lock out clients
@@ -162,8 +158,7 @@ func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
 	return ranges
 }
 
-// currentlyAllowedSubnets returns the CIDRs of the visible subnets that the Service's existing listeners or managed
-// security groups list as allowed sources.
+// currentlyAllowedSubnets returns the subnet CIDRs that the Service's listeners or security groups already allow.
 func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
 	var cidrs []string
 	for _, l := range r.ownListeners() {
@@ -175,8 +170,8 @@ func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
 	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
 }
 
-// globalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after the
-// controller has applied its restrictions.
+// findGlobalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after
+// the controller has applied its restrictions.
 func (r *resolver) globalIPv6Leak() accessLeak {
 	ovn := r.caps.Provider == tree.OVN
 	byUsersGroups := !r.managedGroupEnforcesRanges() && (ovn || r.hasVIPGroups())
@@ -200,8 +195,8 @@ func (r *resolver) globalIPv6Leak() accessLeak {
 	}
 }
 
-// vipGroupsLeak searches the user's security groups on the VIP port for a rule that allows IPv6 sources that isAllowed
-// rejects.
+// findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port let in unwanted IPv6 clients.
+// isAllowed says which sources are wanted.
 func (r *resolver) vipGroupsLeak(isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
 		return accessLeak{cause: causeNoSecurityGroups}
@@ -225,8 +220,8 @@ func (r *resolver) toleratesPublicIPv6() bool {
 	return r.keepsPublicIPv6Access() || r.addsNoExposure() && hadAddress || r.config.AllowUnenforcedRanges
 }
 
-// withoutExposedIPv6 reduces the intent of an internal dual-stack Service to IPv4 if creating its load balancer would
-// newly expose the Service at a global IPv6 address.
+// withoutExposedIPv6 drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
+// internet.
 func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
@@ -244,7 +239,7 @@ func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 }
 
 // restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
-// possible, it adds a notice, or rejects the Service if the Service would be newly exposed.
+// possible, it warns, or rejects the Service if the Service would be newly exposed.
 func (r *resolver) restrictIPv6Access() {
 	switch found := r.globalIPv6Leak(); {
 	case found.cause == "":

@@ -80,7 +80,7 @@ func (p *portIntent) memberProtocol() string {
 	return "http"
 }
 
-// noticeHTTPCheck adds a notice if the port's monitor cannot perform the requested HTTP health check.
+// warnIfHTTPCheckUnsupported warns if the port's monitor cannot perform the requested HTTP health check.
 func (r *resolver) noticeHTTPCheck(p *portIntent, monitor *tree.Monitor) {
 	switch check := p.monitor.http; {
 	case check == nil || monitor == nil:

@@ -39,8 +39,7 @@ func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	return all
 }
 
-// storedEntry returns the entry of the settings annotation that records the requested value of this setting. It returns
-// nil for the provider, which is not recorded.
+// storedEntry returns the field of s that records this setting. It returns nil for the provider, which is not recorded.
 func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] {
 	return map[string]*stored.Entry[string]{
 		flavorID: &s.FlavorID, zone: &s.AvailabilityZone, subnetID: &s.SubnetID, networkID: &s.NetworkID, portID: &s.PortID,
@@ -48,7 +47,7 @@ func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] 
 	}[p.name]
 }
 
-// wasRequested reports whether the settings annotation records that the setting's actual value was once requested.
+// wasRequested reports whether the setting's current value was explicitly requested in an earlier reconcile.
 func (intent *Intent) wasRequested(p immutableSetting) bool {
 	entry := p.storedEntry(&intent.lastApplied)
 	return entry != nil && entry.Is(p.actual)
@@ -64,9 +63,8 @@ func (s setting[T]) describeSource(name string) string {
 	return name + " in cloud.conf"
 }
 
-// noticeImmutableMismatch adds a notice if an immutable setting was changed or removed after the load balancer was
-// created. The notice is only advice unless an annotation requests the value, because cloud.conf merely has the
-// defaults for new load balancers.
+// warnIfImmutableSettingChanged warns if the setting was changed or removed after the load balancer was created. A
+// change in cloud.conf yields only advice, because that file merely has the defaults for new load balancers.
 func (r *resolver) noticeImmutableMismatch(p immutableSetting) {
 	sameProvider := p.name == provider && p.requested.key == "" && tree.IsAmphora(p.requested.value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == provider && p.actual == ""
@@ -77,7 +75,7 @@ func (r *resolver) noticeImmutableMismatch(p immutableSetting) {
 	switch {
 	case unsupported: // a new load balancer would ignore it too
 		r.ignoreUnsupported(p.name, p.requested.key)
-	case r.replacementCanApply(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // the pending replacement is reported instead
+	case r.replacementCanApply(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // no warning: the load balancer is about to be replaced
 	case p.requested.value != "":
 		r.noticeOrAdvise(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
 			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
@@ -86,8 +84,8 @@ func (r *resolver) noticeImmutableMismatch(p immutableSetting) {
 	}
 }
 
-// replacementCanApply reports whether replacing the load balancer would apply the setting and keep the published
-// addresses. The controller checks the other preconditions when the user requests the replacement.
+// canApplyByReplacingBalancer reports whether replacing the load balancer would apply the setting and keep the
+// published addresses. The controller checks the other preconditions when the user requests the replacement.
 func (r *resolver) replacementCanApply(name string) bool {
 	ofNetwork := name == subnetID || name == networkID
 	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.publishedAddresses)), r.facts.Balancer.HasVIP)
@@ -102,7 +100,8 @@ func (r *resolver) howToApply(name string) string {
 	return fixed + "create another Service, and move the clients to its address"
 }
 
-// AddressNotices returns notices for floating IP settings that have no effect because the existing floating IP is kept.
+// AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
+// kept.
 func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
 	if public := intent.invalidInternalNotice(actual); public != nil || len(intent.annotations.deferred.problemsFor(addressSettings)) > 0 {
 		return public

@@ -32,13 +32,13 @@ type Input struct {
 	// Endpoints are the Service's EndpointSlices. They are required if UsesPodMembers is true. With
 	// externalTrafficPolicy=Local they are optional, and show which draining nodes have no pod left.
 	Endpoints []*discovery.EndpointSlice
-	// Settings is the last result of Intent.Settings. It is needed if the Service's settings annotation was removed or
-	// overwritten with an older value.
+	// Settings is the value that the controller last wrote to the load-balancer-settings annotation. It is needed if a
+	// user has since removed or reverted the annotation.
 	Settings string
 	// PodRoutes is true if pod addresses are routable from outside the cluster.
 	PodRoutes bool
 
-	// actual holds the Service's existing cloud resources. Using sets it.
+	// actual holds the Service's existing cloud resources. It is set by Input.Using.
 	actual tree.Actual
 }
 
@@ -57,8 +57,8 @@ type Intent struct {
 	families []v1.IPFamily
 	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
 	prefersDualStack bool
-	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if Confined has
-	// narrowed the ranges because the Service is internal but its load balancer has a floating IP.
+	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if an internal
+	// Service was restricted to internal clients because its load balancer has a floating IP.
 	hasSourceRanges, internalBehindFloatingIP bool
 	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
 	internetRanges string
@@ -67,8 +67,7 @@ type Intent struct {
 	// published address of each IP family.
 	hasIngress         bool
 	publishedAddresses map[v1.IPFamily]string
-	// ipMode is the value of the ip-mode annotation, or "".
-	ipMode string
+	ipMode             string
 	// publishedIngress is the first load balancer ingress in the Service's status, if there is one.
 	publishedIngress v1.LoadBalancerIngress
 	// annotations looks up the Service-wide annotations. class is the Service's load balancer class, and is never nil.
@@ -82,7 +81,7 @@ type Intent struct {
 	ranges     rangesIntent
 	ports      []portIntent
 	prometheus prometheusIntent
-	// poolKeys maps each generated pool name to the key of its port.
+	// poolKeys maps the name that the controller would give each pool to the pool's Service port.
 	poolKeys map[string]tree.Key
 	// nodes are the nodes that become members. allNodes also has the nodes that the node selector does not match, and
 	// is used to find the cluster's subnets.
@@ -91,21 +90,23 @@ type Intent struct {
 	// if any node of the cluster is initialized, even an excluded node.
 	noNodesReason      string
 	anyNodeInitialized bool
-	// unroutedPods lists the pods that no pod route reaches, including pods that restrict=members omits from the pools.
+	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
 	unroutedPods []unroutedPod
 	// affinitySeconds is the session affinity timeout, or 0 without session affinity.
 	affinitySeconds int
-	// lastApplied is the content of the settings annotation from the last reconcile, and applied is the content that
-	// this reconcile will store. manualSettings are the preserved settings that were made manually in Octavia.
+	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile. manualSettings
+	// are values that were set directly in Octavia and must be preserved.
 	lastApplied, applied stored.Settings
 	manualSettings       stored.Notes
-	// adopting is true if the manual settings were just captured, and are not yet in lastApplied.
+	// adopting is true while the load balancer is being taken over from another controller: manualSettings has been
+	// read from Octavia, but not yet saved on the Service.
 	adopting bool
-	// manualSettingsCurrent is true if the manual settings have been updated from the load balancer.
+	// manualSettingsCurrent is true once manualSettings has been updated from Octavia.
 	manualSettingsCurrent bool
 	// whitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
 	whitespaceIgnoredKeys []string
-	// exemptions and oversized are copied from the reader fields of the same names.
+	// exemptions are forbidden values that the Service may keep because it already uses them. oversized is true if the
+	// Service exceeds a size limit.
 	exemptions exemptions
 	oversized  bool
 
@@ -125,9 +126,9 @@ type creationIntent struct {
 	reservedTags []string
 }
 
-// Read parses a Service. Most invalid values only cause a notice, and leave their setting unchanged. The error joins a
-// Problem for each of the other invalid values, which the Intent treats as unset. After an error, the caller may only
-// restrict access and update members (see plan.Essentials).
+// Read parses a Service. Most invalid values only cause a warning, and leave their setting unchanged. More serious ones
+// count as unset, and are returned in the error with one Problem each. After an error, the caller may only restrict
+// access and update members (see plan.Essentials).
 func Read(in Input) (Intent, error) {
 	deferred, exempt := deferredSettings{}, in.exemptions()
 	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
@@ -140,7 +141,7 @@ func Read(in Input) (Intent, error) {
 			intent.whitespaceIgnoredKeys = whitespaceIgnoredKeys
 			intent.loadManualSettings()
 			intent.preserveDeferredSettings(deferred)
-			if !r.hasIngress && len(r.problems) > 0 { // a rejected new Service gets no notices, so report everything in the error
+			if !r.hasIngress && len(r.problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
 				r.problems = slices.AppendSeq(r.problems, maps.Values(deferred))
 			}
 			return intent, r.join()
@@ -197,7 +198,6 @@ func (r *reader) parseIntent(in Input) Intent {
 	return intent
 }
 
-// isInternal reports whether the Service's annotation or internal-lb in cloud.conf makes the Service internal.
 func (in Input) isInternal() bool {
 	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !isIgnoredForWhitespace(in, internalLB)
 	return annotated || in.Config.InternalLB
@@ -284,7 +284,7 @@ func isOwnershipTag(tag string) bool {
 }
 
 // checkUnknownAnnotations reports unknown annotations that have Prefix, and known annotation names with a wrong prefix.
-// An unknown Service-wide key causes only a notice, because other programs may use the prefix. An unknown per-port key
+// An unknown Service-wide key causes only a warning, because other programs may use the prefix. An unknown per-port key
 // makes the Service invalid.
 func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
 	var names, perPort []string
@@ -317,12 +317,12 @@ func suggestAnnotation(name string, names []string) string {
 	return "remove it, or see the annotation reference"
 }
 
-// notice adds a notice that clients are affected, or that a feature that the Service requires is missing.
+// warn queues a Warning event for a problem that affects clients or a feature that the Service requires.
 func (intent *Intent) notice(reason, format string, args ...any) {
 	intent.noticeOrAdvise(true, reason, format, args...)
 }
 
-// advise adds an informational notice, for a Service that still works as requested.
+// addAdvice queues a Warning event that is only informational: the Service still works as requested.
 func (intent *Intent) advise(reason, format string, args ...any) {
 	intent.noticeOrAdvise(false, reason, format, args...)
 }
@@ -331,7 +331,7 @@ func (intent *Intent) noticeOrAdvise(affectsService bool, reason, format string,
 	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
-// noticeSingleStack adds the notice that the load balancer has no address of the Service's second family.
+// warnSingleStack warns that the load balancer has no address of the Service's second IP family.
 func (intent *Intent) noticeSingleStack(missing v1.IPFamily, format string, args ...any) {
 	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
 	intent.noticeOrAdvise(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)

@@ -14,10 +14,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// legacyIPv6Restriction lists the ports of an internal Service that release 0.3.0 restricted to internal IPv6 clients,
-// and that the current rules would expose. That release interpreted ::/0 as "clients inside the project", and
-// restricted ports that were added to an unrestricted Service. These ports stay restricted until the user changes the
-// internet-wide IPv6 source ranges.
+// legacyIPv6Restriction lists the ports of an internal Service that stay closed to the IPv6 internet only because
+// release 0.3.0 closed them. That release was stricter: it read ::/0 as "clients inside the project", and closed new
+// ports of an otherwise open Service. The restriction ends when the user edits an internet-wide source range such as
+// ::/0.
 type legacyIPv6Restriction []string
 
 func (c legacyIPv6Restriction) coversAllPorts() bool { return slices.Contains(c, stored.EveryPort) }
@@ -26,8 +26,8 @@ func (c legacyIPv6Restriction) covers(port tree.Key) bool {
 	return c.coversAllPorts() || slices.Contains(c, port.String())
 }
 
-// findLegacyIPv6Restriction returns the ports that release 0.3.0 restricted. It reads them from the settings annotation
-// or, on the first reconcile after the upgrade, derives them from the cloud's state.
+// findLegacyIPv6Restriction returns the ports that release 0.3.0 closed to the IPv6 internet. The first reconcile after
+// the upgrade finds them in the cloud. Later ones read them from the load-balancer-settings annotation.
 func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	if !r.internal || r.hasSourceRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
 		return nil
@@ -52,7 +52,8 @@ func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	return lists.Map(lists.Filter(r.ownListeners(), hasInternalIPv6Restriction), func(l *tree.Listener) string { return l.Key().String() })
 }
 
-// record stores the restricted ports, if there are any, together with the current internet-wide source ranges.
+// record saves the restricted ports in applied. It also saves internetRanges, because editing them ends the
+// restriction.
 func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
 		applied.ConfinedPorts.Set(stored.ListOf(c))
@@ -60,7 +61,6 @@ func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges s
 	}
 }
 
-// advise adds a notice that explains how to lift the restriction.
 func (c legacyIPv6Restriction) advise(intent *Intent) {
 	if len(c) == 0 {
 		return
@@ -77,8 +77,6 @@ func (c legacyIPv6Restriction) advise(intent *Intent) {
 		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
 }
 
-// hasInternalIPv6Restriction reports whether a listener allows all private IPv6 ranges but not the IPv6 internet, which
-// is the result of restrictIPv6Ranges.
 func hasInternalIPv6Restriction(l *tree.Listener) bool {
 	allowed := parseRanges(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }

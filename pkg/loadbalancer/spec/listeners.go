@@ -68,10 +68,9 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	return r.facts.Balancer.Listener(key)
 }
 
-// preserveNames keeps the existing names of the Service's listener and pool, and leaves an untagged pool untagged. The
-// old names identify the Service just as well, and each update would block other changes in Octavia. If neither its
-// name nor a tag identifies the existing pool, the desired pool keeps its generated name and tag, which a replacement
-// needs.
+// preserveNames avoids renaming or tagging an existing listener and pool, because each update blocks other changes in
+// Octavia. The exception is a pool whose name and tags do not identify the Service. The desired pool then has the
+// standard name and tag, which it needs if it is recreated.
 func (r *resolver) preserveNames(l *tree.Listener) {
 	actual := r.actualListener(l.Key())
 	if actual == nil || !slices.Contains(actual.Tags, r.balancerName) && !strings.HasSuffix(actual.Name, "_"+r.balancerName) {
@@ -94,7 +93,6 @@ func (r *resolver) preserveNames(l *tree.Listener) {
 	}
 }
 
-// isOwnPoolName reports whether a pool name identifies the pool as belonging to the Service.
 func (r *resolver) isOwnPoolName(name string) bool {
 	balancerName := owner.BalancerOfPartName(name)
 	return balancerName == r.balancerName || balancerName == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
@@ -123,8 +121,8 @@ func (r *resolver) checkProtocolSupport(p *portIntent) bool {
 	return len(r.problems) == before
 }
 
-// listenerSettings returns the port's listener settings that the API version and provider support. It adds a notice or
-// a problem for each requested setting that is unsupported.
+// listenerSettings returns the port's listener settings that the API version and provider support. Each unsupported
+// setting causes a warning or an error.
 func (r *resolver) listenerSettings(p *portIntent) tree.ListenerSettings {
 	l := &tree.Listener{Settings: p.settings}
 	for _, row := range listenerFieldSettings {

@@ -13,9 +13,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// manualRanges tracks the manually set allowed CIDRs of an adopted Service that specifies no source ranges. The
-// operator maintains these lists in Octavia, so a restriction found on a listener replaces the saved list. If a
-// listener allows all clients, however, the saved list is restored.
+// manualRanges tracks allowed CIDRs that an operator maintains directly in Octavia, on a load balancer that another
+// controller created. It applies only to a Service without source ranges. The operator's edits replace the saved list,
+// but a listener that allows all clients gets the saved list back.
 type manualRanges struct {
 	builder *listenerBuilder
 	// allowed maps each restricted port to its comma-separated CIDRs. It includes ports just removed from the Service.
@@ -24,8 +24,8 @@ type manualRanges struct {
 	previous, current map[string]int
 }
 
-// updateManualRanges replaces the builder's manual settings with a copy that has the current manually set allowed
-// CIDRs.
+// updateManualRanges updates builder.manualSettings with the allowed CIDRs that were set directly in Octavia. It clones
+// the map first.
 func updateManualRanges(builder *listenerBuilder) {
 	m := manualRanges{builder: builder, allowed: map[string]string{}, previous: builder.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(builder.ports)}
 	if !builder.adopting {
@@ -48,7 +48,6 @@ func updateManualRanges(builder *listenerBuilder) {
 	}
 }
 
-// readListeners records the NodePort and the manually set allowed CIDRs of each existing listener.
 func (m manualRanges) readListeners() {
 	for _, l := range m.builder.existing {
 		if l.Protocol == tree.Prometheus {
@@ -73,8 +72,8 @@ func (m manualRanges) controllerSetRanges() bool {
 	return builder.facts.Exposed || builder.lastApplied.ControllerSetRanges(builder.listenersCanRestrictClients())
 }
 
-// controllerRestrictedIPv6 reports whether a listener's allowed CIDRs come from restrictIPv6Ranges, not from a manual
-// edit.
+// controllerRestrictedIPv6 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
+// block the IPv6 internet.
 func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
 	saved, actual := parseRanges(splitCommas(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
 	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && saved.allowsIPv6Internet()
@@ -124,8 +123,8 @@ func nodePortsOf(ports []portIntent) map[string]int {
 	return all
 }
 
-// recordPorts stores the NodePort of each port if the Service has manually set allowed CIDRs. A later reconcile uses
-// them to recognize a renumbered port.
+// recordNodePorts saves each port's NodePort, by which a later reconcile recognizes a renumbered port. That port can
+// then keep the allowed CIDRs that were set directly in Octavia.
 func (intent *Intent) recordPorts(applied *stored.Settings) {
 	if len(intent.manualSettings.Ranges()) == 0 {
 		applied.NotedPorts.Remove()
@@ -136,9 +135,11 @@ func (intent *Intent) recordPorts(applied *stored.Settings) {
 	})))
 }
 
-// lastAppliedWithRanges returns a copy of lastApplied that also records the current manually set allowed CIDRs, and
-// whether the controller is about to write allowed CIDRs itself. It removes no entry, because the Service may be
-// invalid.
+// lastAppliedWithRanges returns a copy of lastApplied with two additions:
+//   - the allowed CIDRs that were set directly in Octavia
+//   - whether the controller is about to write allowed CIDRs itself
+//
+// It removes nothing, because the Service may be invalid.
 func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 	next := intent.lastApplied
 	notes := next.Notes(intent.namespacedName())

@@ -8,19 +8,17 @@ import (
 	"underlay/pkg/loadbalancer/internal/stored"
 )
 
-// loadManualSettings loads the manual settings from the settings annotation, and drops obsolete entries.
 func (intent *Intent) loadManualSettings() {
 	intent.manualSettings = intent.lastApplied.Notes(intent.namespacedName())
 	intent.dropObsoleteManualSettings()
 }
 
-// namespacedName returns "namespace/name", which ties the saved manual settings to this Service.
 func (intent *Intent) namespacedName() string {
 	return intent.service.Namespace + "/" + intent.service.Name
 }
 
-// dropObsoleteManualSettings removes the manual settings that the Service or cloud.conf now specifies, that belong to a
-// removed port, or that no longer apply.
+// dropObsoleteManualSettings stops preserving a value that was set directly in Octavia, for example once an annotation
+// overrides it or its port is removed.
 func (intent *Intent) dropObsoleteManualSettings() {
 	if len(intent.manualSettings) == 0 {
 		return
@@ -37,8 +35,8 @@ func (intent *Intent) dropObsoleteManualSettings() {
 	})
 }
 
-// upstreamBehaviorStillApplies reports whether a Service-wide behavior that was saved at adoption is still relevant to
-// the Service's current settings. See captureUpstreamBehavior.
+// upstreamBehaviorStillApplies reports whether the Service still needs a behavior that it kept from
+// cloud-provider-openstack. See captureUpstreamBehavior.
 func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 	switch name {
 	case stored.UnwatchedPorts:
@@ -77,7 +75,7 @@ func controllingSettings(name string) []string {
 	}
 }
 
-// specifies reports whether the Service or cloud.conf explicitly determines a setting of the port.
+// isExplicitlySet reports whether the Service or cloud.conf explicitly determines a setting of the port.
 func (intent *Intent) specifies(p *portIntent, name string) bool {
 	return slices.ContainsFunc(controllingSettings(name), func(name string) bool {
 		return p.annotations.annotation(name).key != "" || intent.specifiesWithoutAnnotation(name)
@@ -94,8 +92,7 @@ func (s annotationScope) annotation(name string) setting[string] {
 	return found
 }
 
-// specifiesWithoutAnnotation reports whether cloud.conf, the class or the Service's spec specifies a setting for all
-// ports.
+// isSetByConfigOrSpec reports whether cloud.conf, the class or the Service's spec specifies a setting for all ports.
 func (intent *Intent) specifiesWithoutAnnotation(name string) bool {
 	switch conf := &intent.config; name {
 	case method:

@@ -11,8 +11,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Manual settings are saved in an annotation, so anyone who may edit the Service can forge them. A saved value must
-// therefore pass the same validation as the setting's own annotation, unless the load balancer already uses it.
+// Values that were set directly in Octavia are saved in the load-balancer-settings annotation, where anyone who may
+// edit the Service can forge them. They are therefore validated like user input, unless the load balancer already uses
+// them.
 
 // isValidManualValue reports whether the annotation of that name would accept the value.
 func (intent *Intent) isValidManualValue(name, value string) bool {
@@ -38,7 +39,6 @@ func (intent *Intent) isValidManualValue(name, value string) bool {
 	return len(r.problems) == 0
 }
 
-// invalidValues returns the items of a saved manual setting that fail validation.
 func (intent *Intent) invalidValues(name, value string) []exemption {
 	if value == "" || value == stored.InCloud {
 		return nil
@@ -46,7 +46,6 @@ func (intent *Intent) invalidValues(name, value string) []exemption {
 	return lists.Filter(exemptionValues(name, value), func(v exemption) bool { return !intent.isValidManualValue(name, v.Value) })
 }
 
-// invalidManualValues returns the invalid values of all saved manual settings.
 func (intent *Intent) invalidManualValues() (all []exemption) {
 	for _, group := range intent.manualSettings.Grouped() {
 		all = append(all, intent.invalidValues(group.Name, group.Value)...)
@@ -54,8 +53,9 @@ func (intent *Intent) invalidManualValues() (all []exemption) {
 	return all
 }
 
-// checkManualSettings drops each saved manual setting that is invalid and not in use on the load balancer, and adds a
-// notice. An invalid default certificate is an error instead, because dropping it would turn off TLS on the port.
+// checkManualSettings drops invalid values from the load-balancer-settings annotation, with a warning. Values that the
+// load balancer already uses are accepted. An invalid default certificate is an error instead, because dropping it
+// would turn off TLS.
 func (r *resolver) checkManualSettings() {
 	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.NoteGroup) bool {
 		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))

@@ -46,8 +46,8 @@ func (r *resolver) findBackends() {
 	}
 }
 
-// withWeights gives weight 1 to the backends with the best node state, so that only they get new connections. Nodes
-// that are being removed keep weight 1 while no other node is ready.
+// withWeights gives weight 1 to the backends that should get new connections. Nodes that are being removed get them
+// only while no other node is ready.
 func withWeights(backends []backend) []backend {
 	best := nodeDown
 	for _, m := range backends {
@@ -97,8 +97,8 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	return all
 }
 
-// adoptedAddresses returns the member addresses of an adopted load balancer. A node with several addresses keeps the
-// member address that the previous controller chose, until member-subnet-id changes.
+// adoptedMemberAddresses returns the member addresses of a load balancer that another controller created. A node with
+// several addresses keeps that controller's choice until member-subnet-id changes.
 func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 	if r.memberSubnetChanged() || !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 		return nil
@@ -112,10 +112,11 @@ func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
 	return all
 }
 
-// isWrongMemberSubnet reports whether a member in the subnet may not work because the node's port, which may be nil, is
-// on another network. There are two cases. An external network usually has no route to the node's network. And the ovn
-// provider looks for the port of a monitored member in the subnet's network (ovn_octavia_provider/helper.py,
-// _get_member_lsp).
+// isWrongMemberSubnet reports whether a member in the subnet may fail because its node's port, which may be nil, is on
+// another network. This matters in two cases:
+//   - The subnet is external, and so usually has no route to the node.
+//   - The provider is ovn, which looks for a monitored member's port in the subnet's network
+//     (ovn_octavia_provider/helper.py, _get_member_lsp).
 func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 	if !outsideSubnet(port, subnetID) {
 		return false
@@ -127,8 +128,8 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
 }
 
-// mayBeUnrouted reports whether the subnet is a shared subnet with public addresses that does not contain the node's
-// port. Like an external subnet, it may have no route to the node, whereas the port's own subnet always works.
+// mayLackRouteToNode reports whether the node's port lies outside a shared subnet with public addresses. Like an
+// external subnet, such a subnet may have no route to the node.
 func (r *resolver) mayBeUnrouted(subnetID string, port *tree.Port) bool {
 	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
@@ -138,10 +139,9 @@ func outsideSubnet(port *tree.Port, subnetID string) bool {
 	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// mayOverrideMemberSubnet reports whether new members may use the subnet of their node's port if the configured subnet
-// is unsuitable. An explicit member-subnet-id is never overridden. Neither is a subnet that existing members of a
-// proxying provider use: the proxy would get a port in the nodes' subnet, and connect to all members from a different
-// address.
+// mayOverrideMemberSubnet reports whether new members may use their node's subnet instead of an unsuitable configured
+// one. An explicit member-subnet-id always wins. Except with ovn, so does a subnet that members already use: adding the
+// nodes' subnet would change the address from which the load balancer connects to all members.
 func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
 	if configured == "" || r.vip.memberSubnetSetting.value != "" {
 		return false
@@ -151,7 +151,6 @@ func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
 	})
 }
 
-// existingMembers returns the members of the pools of the Service's existing listeners.
 func (r *resolver) existingMembers() (all []*tree.Member) {
 	for _, l := range r.ownListeners() {
 		if l.Pool != nil {
@@ -181,9 +180,8 @@ func (r *resolver) checkMemberSubnets() {
 	}
 }
 
-// noticeWrongMemberSubnet warns that a member may be unreachable from its subnet. Except with ovn, the warning is
-// omitted if any member is ONLINE. If the subnet is only suspected to be wrong, the warning is merely advice, and is
-// given only when health checks fail.
+// warnAboutWrongMemberSubnet warns that a member may be unreachable from its subnet. It consults the members' operating
+// status to avoid false alarms.
 func (r *resolver) noticeWrongMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
 	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
@@ -211,8 +209,8 @@ func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string 
 	return ""
 }
 
-// configuredMemberSubnet returns the subnet that is configured for the members or else for the VIP, or "". In the
-// second case, the actual VIP subnet of an existing load balancer takes precedence.
+// configuredMemberSubnet returns the subnet configured for members, or "". If only a VIP subnet is configured, the
+// members use the subnet that the VIP is actually in.
 func (r *resolver) configuredMemberSubnet() string {
 	if r.vip.memberSubnet != "" || r.vip.subnet.value == "" {
 		return r.vip.memberSubnet

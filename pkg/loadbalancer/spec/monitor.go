@@ -63,15 +63,13 @@ func (p *portIntent) healthMonitor(caps tree.Capabilities) *tree.Monitor {
 	return desired
 }
 
-// newMonitor returns a monitor of the given type with the port's monitor name, delay, timeout and retry counts.
 func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 	m := p.monitor
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
 }
 
-// tagIfUnmonitored tags an adopted load balancer if a port with externalTrafficPolicy=Local has no monitor. The tag
-// stops older releases from adding a monitor after a rollback. With managed security groups they add it regardless of
-// the tag.
+// tagIfUnmonitored tags another controller's load balancer if a port with externalTrafficPolicy=Local has no monitor.
+// After a rollback, the tag stops older releases from adding one. They ignore the tag with manage-security-groups.
 func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
 	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
 	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
@@ -80,7 +78,7 @@ func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Mo
 	}
 }
 
-// noticeMonitor adds a notice if the requested monitor is unsupported, or if traffic may be lost because no monitor
+// warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic may be lost because no monitor
 // detects the nodes without a pod.
 func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
@@ -109,9 +107,9 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }
 
-// noticeNodePortCheck warns about lost traffic with externalTrafficPolicy=Local if the provider cannot probe
-// kube-proxy. A TCP monitor on the NodePort is sufficient, because a node without a pod drops the probe and fails the
-// check. A UDP monitor is not, because it treats a missing reply as success.
+// warnIfNodePortCheckInsufficient warns that traffic may go to nodes without a pod. It is for
+// externalTrafficPolicy=Local on providers that cannot probe kube-proxy. A TCP monitor on the NodePort suffices,
+// because such nodes drop its probe. A UDP monitor does not, because it treats a missing reply as success.
 func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
 	remedy := "use externalTrafficPolicy: Cluster"
 	if p.key.Transport == tree.TCP {

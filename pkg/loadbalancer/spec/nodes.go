@@ -113,7 +113,6 @@ func nodesWithPods(in Input) map[string]bool {
 	return found
 }
 
-// explainNoNodes returns a message that explains why no node qualifies as a member.
 func explainNoNodes(all []*v1.Node, selector setting[map[string]string]) string {
 	wanted := fmt.Sprintf("the labels %q of %s", text.Short(labels.Set(selector.value).String()), selector.describeSource(nodeSelector))
 	switch {
@@ -171,8 +170,9 @@ func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	return cmp.Or(all...)
 }
 
-// Draining reports whether a node is being removed, or is Down. A node that is being removed gets new connections only for
-// its own pods of a Service with externalTrafficPolicy=Local. A cordon alone does not count: the pods keep running.
+// Draining reports whether a node is being removed, is shut off or is out of service. A cordon alone does not count,
+// because the pods keep running. With externalTrafficPolicy=Local, a node that is being removed still gets new
+// connections for its own pods.
 func Draining(n *v1.Node) bool {
 	return nodestate.MarkedForRemoval(n) || nodestate.BeingReplaced(n) || Down(n)
 }

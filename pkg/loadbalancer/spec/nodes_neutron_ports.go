@@ -8,7 +8,6 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// portAndSubnet holds the Neutron port and the subnet ID of a node address.
 type portAndSubnet struct {
 	port   *tree.Port
 	subnet string

@@ -127,7 +127,6 @@ func (r *resolver) targetPorts(p *portIntent) []int {
 	return lists.Unique(all)
 }
 
-// hasPodMembers reports whether the members of any port are pods.
 func (r *resolver) hasPodMembers() bool {
 	return r.canReachPods() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.usesPodMembers })
 }

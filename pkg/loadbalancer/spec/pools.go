@@ -83,7 +83,6 @@ func affinitySeconds(service *v1.Service) int {
 	return defaultAffinitySeconds
 }
 
-// applyAffinity applies session affinity to the settings of a pool.
 func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	if r.affinitySeconds == 0 {
 		return
@@ -123,8 +122,8 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 }
 
 // affinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of 360
-// seconds. An update cannot remove a timeout. None is therefore added to a pool that already has affinity without it:
-// after a rollback, an older release would expect no timeout and could not reconcile the pool.
+// seconds. It adds no timeout to a pool that already has affinity. Octavia cannot remove a timeout, so after a rollback
+// an older release could not reconcile that pool.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
 func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
 	switch {

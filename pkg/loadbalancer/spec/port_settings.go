@@ -9,16 +9,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// portSetting describes one setting of a port's listener, pool or monitor. Generic code uses it to preserve the value
-// while the annotation is invalid, to save it at adoption, and to copy it to a recreated resource.
+// portSetting describes one setting of a port's listener, pool or monitor, so that generic code can copy its value from
+// an existing resource to the desired state.
 type portSetting struct {
 	// name identifies the setting. If the setting has an annotation, it is the annotation's name.
 	name string
 	field
 	// onlyTLS is true if the setting applies only to listeners that terminate TLS.
 	onlyTLS bool
-	// requiredFeature is the Octavia feature that the setting needs. If it is unsupported, the setting is omitted with
-	// a notice or, if securityCritical is true, the Service is rejected.
+	// requiredFeature is the Octavia feature that the setting needs. Without it, the setting is omitted with a warning.
+	// If securityCritical is true, the Service is rejected instead.
 	requiredFeature  tree.Feature
 	securityCritical bool
 }
@@ -94,7 +94,7 @@ func protocolIndependentSettings(all tree.ListenerSettings) tree.ListenerSetting
 const affinityGranularity = "session-affinity-granularity"
 
 // sslHeaders are the client certificate headers that a listener can insert. They have no annotations, and can only be
-// set manually.
+// set directly in Octavia.
 // Source: octavia/common/constants.py, SUPPORTED_SSL_HEADERS.
 var sslHeaders = []string{
 	"X-SSL-Client-Verify", "X-SSL-Client-Has-Cert", "X-SSL-Client-DN", "X-SSL-Client-CN", "X-SSL-Issuer",
@@ -155,8 +155,8 @@ func (row *portSetting) appliesTo(l *tree.Listener, caps tree.Capabilities) bool
 	return managed
 }
 
-// resetsOnRemoval reports whether the setting must be reset explicitly when its annotation is removed. Such a setting
-// has no default that would overwrite the old value, so the settings annotation records that it was applied.
+// resetsOnRemoval reports whether the setting must be reset explicitly when its annotation is removed, because it has
+// no default that would overwrite the old value.
 func resetsOnRemoval(name string) bool {
 	return annotationsByName[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
 }

@@ -132,9 +132,9 @@ func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScop
 	return annotationScope{s.reader, lists.Filter(s.portRefs, func(portRef string) bool { return portRef != number || portRef == port.Name })}
 }
 
-// checkPortRef reports an annotation for a port that the Service does not have. A tuning annotation causes only a
-// notice, because a Gateway controller may add the port later. Any other annotation makes the Service invalid, because
-// a typo must not leave the intended port without its TLS or protocol settings.
+// checkPortRef reports an annotation for a port that the Service does not have. This normally makes the Service
+// invalid, because a typo must not leave the intended port without its TLS or protocol settings. Timeouts and similar
+// tuning only cause a warning, because a Gateway controller may add the port later.
 func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
 	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:
@@ -145,7 +145,6 @@ func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	}
 }
 
-// isTuning reports whether an annotation only sets a timeout, a connection limit, the algorithm or the health monitor.
 func isTuning(name string) bool {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
 	return slices.ContainsFunc([]string{"timeout-", "connection-limit", method, enableMonitor, "health-monitor-"}, hasPrefix)

@@ -17,7 +17,7 @@ import (
 //
 //	setting              existing port         new port
 //	invalid annotation   its current value     the value of a similar port
-//	manual setting       the saved value       the default (for allowed CIDRs, see manualRanges)
+//	set in Octavia       the saved value       the default (for allowed CIDRs, see manualRanges)
 //	any other            the requested value   the requested value
 type listenerBuilder struct {
 	*resolver
@@ -61,21 +61,20 @@ func (r *resolver) newListenerBuilder() *listenerBuilder {
 	return builder
 }
 
-// setAdoptedDescription records in the description that the load balancer was adopted, if Octavia does not support
-// tags. The cluster's marker then overwrites the original description, which would otherwise show the origin.
+// setAdoptedDescription notes in the load balancer's description that another controller created it. This is needed
+// only if Octavia lacks tags, because the controller then overwrites the original description to identify its cluster.
 func (builder *listenerBuilder) setAdoptedDescription() {
 	if builder.adopted && !builder.caps.Has(tree.Tags) {
 		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
 	}
 }
 
-// isDeferred reports whether any of the settings must stay unchanged for the port because its annotation is invalid.
 func (p *portIntent) isDeferred(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.deferredKey(name) != "" })
 }
 
-// fallbackListener returns the existing listener from which a port copies a setting whose annotation is invalid. That
-// is the port's own listener or, for a new port, a similar listener. It returns nil if the annotation is not invalid.
+// fallbackListener returns the listener to copy a setting from while its annotation is invalid, and nil otherwise. That
+// is the port's existing listener or, for a new port, a similar one.
 func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
 	switch actual := builder.existingByKey[p.key]; {
 	case !p.isDeferred(name):
@@ -87,8 +86,7 @@ func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tr
 	}
 }
 
-// fallbackPool returns the existing pool from which a port copies a pool or monitor setting whose annotation is
-// invalid, or nil.
+// fallbackPool returns the pool to copy a setting from while its annotation is invalid, and nil otherwise.
 func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.Pool {
 	from := builder.fallbackListener(p, name)
 	if from != nil && from.Pool == nil {
@@ -97,8 +95,8 @@ func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.P
 	return ptr.Deref(from, tree.Listener{}).Pool
 }
 
-// preserveSettings copies two kinds of values into a desired listener, its pool and its monitor: manual settings, and
-// the current values of settings whose annotation is invalid.
+// preserveSettings copies the values that must not change into a desired listener, its pool and its monitor. See
+// preservedValue.
 func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener) {
 	if len(builder.manualSettings) == 0 && len(builder.annotations.deferred) == 0 {
 		return
@@ -112,7 +110,7 @@ func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener
 }
 
 // preservedValue returns the value that a setting keeps although the Service does not request it. That is the current
-// value if the annotation is invalid, and otherwise the saved manual setting.
+// value if the annotation is invalid, or else a saved value that was set directly in Octavia.
 func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) (text string, preserved bool) {
 	if from := builder.fallbackListener(p, row.name); from != nil && (isTerminatedHTTPS(from) || !row.onlyTLS) {
 		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: builder.fallbackPool(p, row.name)}); ok {
@@ -136,8 +134,6 @@ func (builder *listenerBuilder) isCompatible(p *portIntent, l *tree.Listener, na
 	}
 }
 
-// hasCookiePersistence reports whether the pool, which may be nil, has the protocol and uses cookie-based session
-// persistence.
 func hasCookiePersistence(pool *tree.Pool, protocol tree.Protocol) bool {
 	if pool == nil || pool.Protocol != protocol {
 		return false
@@ -154,9 +150,9 @@ func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
 	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
 }
 
-// similarListener returns an existing listener to which the same invalid annotation applies as to p, or nil. It prefers
-// a listener with the protocol of p. Listeners of removed ports qualify too, because p may be such a port with a new
-// number.
+// similarListener returns an existing listener from which the new port p can copy a setting, or nil. The same invalid
+// annotation must apply to both, and the same protocol is preferred. Listeners of removed ports qualify, because p may
+// be a renumbered port.
 func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
 	key := p.annotations.deferredKey(name)
 	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
@@ -169,8 +165,8 @@ func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tre
 	return cmp.Or(lists.Find(similar, func(l *tree.Listener) bool { return l.Protocol == p.listenerProtocol }), cmp.Or(similar...))
 }
 
-// withEffectiveProtocols returns a copy of the intent with the protocols of the desired listeners and the IP mode that
-// was preserved at adoption. The Service's status depends on these, and they can differ from the annotations.
+// withEffectiveProtocols returns a copy of the intent with the protocols and IP mode that are really used. The
+// Service's status depends on these, and they can differ from the annotations.
 func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Actual) Intent {
 	intent = intent.withManualSettingsFromActual(actual)
 	intent.ports = slices.Clone(intent.ports)

@@ -19,8 +19,8 @@ func defaultPoolProtocol(listener tree.Protocol) tree.Protocol {
 	return listener
 }
 
-// preserveProtocols keeps the listener and pool protocols of a TCP port if they were set manually or their annotation
-// is invalid. It modifies p, so the caller must pass a copy.
+// preserveProtocols keeps the listener and pool protocols of a TCP port if they were set directly in Octavia or their
+// annotation is invalid. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 	if p.key.Transport != tree.TCP {
 		return
@@ -43,9 +43,8 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 	builder.checkDeferredTLS(p)
 }
 
-// resolveTLSToMembers applies tls-to-members once the port's pool protocol is final. The setting requires an HTTP pool.
-// If an annotation that could select HTTP is invalid, a new port is rejected, so that it does not send unencrypted
-// traffic to the members.
+// resolveTLSToMembers applies tls-to-members, which requires an HTTP pool. The pool protocol must be final. If an
+// invalid annotation leaves it in doubt, a new port is rejected rather than sending unencrypted traffic.
 func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	requested := p.annotations.text(tlsToMembers, "").value == "true"
 	if p.poolProtocol == tree.HTTP {
@@ -60,13 +59,14 @@ func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	}
 }
 
-// rejectDeferred turns the port's invalid annotation, which would otherwise only be skipped, into an error of Resolve.
+// failOnInvalidAnnotation turns the port's invalid annotation, which would otherwise only be skipped, into an error of
+// Resolve.
 func (builder *listenerBuilder) rejectDeferred(p *portIntent, name string) {
 	builder.problems = append(builder.problems, builder.annotations.deferred[p.annotations.deferredKey(name)])
 }
 
-// protocolSource returns the listener whose protocol overrides the port's parsed protocol, or nil. The override comes
-// from a manual setting or an invalid annotation. An invalid annotation never turns TLS termination on or off.
+// protocolSource returns a listener whose protocol the port must keep, or nil. A protocol is kept if it was set
+// directly in Octavia or its annotation is invalid. An invalid annotation never turns TLS termination on or off.
 func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
 	actual, from := builder.existingByKey[p.key], builder.manualProtocolListener(p)
 	switch {
@@ -92,7 +92,8 @@ func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
 	return from
 }
 
-// manualProtocolListener returns a listener with the protocol and certificate from the port's manual settings, or nil.
+// manualProtocolListener returns a stub listener with the port's protocol and certificate if these were set directly in
+// Octavia, or nil.
 func (builder *listenerBuilder) manualProtocolListener(p *portIntent) *tree.Listener {
 	if ref, found := builder.manualSettings.Of(p.key, tlsContainer); found {
 		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
@@ -123,8 +124,8 @@ func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
 	}
 }
 
-// checkDeferredTLS rejects an invalid TLS annotation if the port is about to start or stop using TLS. There is then no
-// current value to keep, and the port might be less secure than the Service requests.
+// checkInvalidTLSAnnotations rejects an invalid TLS annotation if the port is about to start or stop using TLS. There
+// is then no current value to keep, and the port might be less secure than the Service requests.
 func (builder *listenerBuilder) checkDeferredTLS(p *portIntent) {
 	for _, name := range tlsSecuritySettings {
 		if !p.isDeferred(name) {
@@ -142,8 +143,8 @@ func (builder *listenerBuilder) checkDeferredTLS(p *portIntent) {
 	}
 }
 
-// preserveAllowedCIDRs gives a desired listener its manually set allowed CIDRs, or the IPv6 restriction from release
-// 0.3.0. It rejects a manually restricted port if the provider cannot enforce allowed CIDRs.
+// preserveAllowedCIDRs keeps a listener's allowed CIDRs if an operator set them in Octavia, or release 0.3.0 set them
+// to block the IPv6 internet. It rejects the port if the provider cannot enforce the operator's list.
 func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isManual := builder.manualSettings.Of(p.key, sourceRangesSetting)
 	if builder.hasVIPGroups() {

@@ -15,8 +15,8 @@ import (
 // httpCheckAnnotations are the annotations that select the type of the health monitor and implicitly enable it.
 var httpCheckAnnotations = []string{monitorProtocol, monitorPath, monitorCodes, monitorMethod}
 
-// chooseMonitor returns the port's desired health monitor, or nil. memberPort is the monitor port that the members must
-// keep, or nil if none is preserved. It modifies p, so the caller must pass a copy.
+// chooseMonitor returns the port's desired health monitor, or nil. If the members must keep their monitor_port,
+// memberPort is that port. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
 	if pool := builder.fallbackPool(p, enableMonitor); pool != nil {
 		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.deferredKey(enableMonitor)}
@@ -41,15 +41,14 @@ func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Moni
 	return builder.applyManualMonitorSettings(p, monitor)
 }
 
-// mustProbeKubeProxy reports whether a monitor is requested with externalTrafficPolicy=Local. It must then probe
-// kube-proxy, and no other type of check is preserved. The exception is provider-requires-serial-api-calls, with which
-// kubernetes/cloud-provider-openstack checks the NodePorts instead.
+// mustProbeKubeProxy reports whether the port's monitor must check kube-proxy's healthCheckNodePort, whatever it checks
+// now. It is false with provider-requires-serial-api-calls, because cloud-provider-openstack then checks the NodePorts.
 func (builder *listenerBuilder) mustProbeKubeProxy(p *portIntent) bool {
 	return p.healthCheckNodePort != 0 && p.monitor.enabled.value && !builder.config.ProviderRequiresSerialAPICalls
 }
 
-// applyManualMonitorSettings returns the requested monitor, or a monitor of the manually set type if there is one.
-// memberPort is the manually set monitor port of the members, or nil.
+// applyManualMonitorSettings overrides the requested monitor's type if one was set directly in Octavia. memberPort is
+// the members' monitor_port if it was set that way, or nil.
 func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, requested *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
 	monitor = requested
 	if kind, isManual := builder.manualSettings.Of(p.key, monitorProtocol); isManual {
@@ -64,8 +63,8 @@ func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, reques
 	return monitor, memberPort
 }
 
-// fallbackMonitorPool returns the existing pool whose monitor type the port copies while one of httpCheckAnnotations is
-// invalid, or nil.
+// fallbackMonitorPool returns the pool to copy the monitor type from while an HTTP health check annotation is invalid,
+// or nil.
 func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
 	decided := p.healthCheckNodePort != 0 || p.annotations.annotation(monitorProtocol).key != ""
 	if decided || builder.probesStaleHealthCheckPort(p, builder.existingPool(p)) {
@@ -74,7 +73,6 @@ func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
 	return cmp.Or(lists.Map(httpCheckAnnotations, func(name string) *tree.Pool { return builder.fallbackPool(p, name) })...)
 }
 
-// monitorPortOf returns the monitor port of the pool's first member, or nil if the pool has no members.
 func monitorPortOf(pool *tree.Pool) *int {
 	if len(pool.Members) == 0 {
 		return nil
@@ -112,10 +110,10 @@ func (builder *listenerBuilder) probesStaleHealthCheckPort(p *portIntent, pool *
 	return byController || builder.lastApplied.HealthCheckNodePort.Is(stored.NumberOf(port))
 }
 
-// getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor although no setting
-// requests it. An existing monitor is kept. None is added in two cases where it might fail every member. If the load
-// balancer was adopted without monitors, the nodes may allow it to reach only the NodePorts. And third-party drivers,
-// such as VMware NSX and A10, ignore the members' monitor port.
+// getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor without requesting one.
+// An existing monitor is kept. None is added where it might fail every member:
+//   - Another controller created the load balancer without monitors, so only the NodePorts may be open on the nodes.
+//   - Third-party drivers, such as VMware NSX and A10, ignore the members' monitor port.
 func (builder *listenerBuilder) getsMonitorByDefault(p *portIntent) bool {
 	actual := builder.existingPool(p)
 	switch {

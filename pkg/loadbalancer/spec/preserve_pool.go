@@ -11,8 +11,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// preserveMethod keeps the port's load balancing algorithm if it was set manually or its annotation is invalid. The
-// value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
+// preserveMethod keeps the port's load balancing algorithm if it was set directly in Octavia or its annotation is
+// invalid. The value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) preserveMethod(p *portIntent) {
 	value, preserved := builder.manualSettings.Of(p.key, method)
 	if pool := builder.fallbackPool(p, method); pool != nil && pool.Settings.Method != nil {
@@ -23,8 +23,8 @@ func (builder *listenerBuilder) preserveMethod(p *portIntent) {
 	}
 }
 
-// reuseAdoptedPool gives the desired pool the ID of the existing pool on an adopted load balancer. Otherwise a pool
-// that was renamed or created manually would be replaced.
+// reuseAdoptedPool matches the desired pool to the existing one by ID, if another controller created the load balancer.
+// Otherwise a pool that an operator renamed or created would be replaced.
 func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Pool) {
 	if actual := builder.existingPool(p); builder.adopted && actual != nil && len(actual.ListenerIDs) == 1 {
 		desired.ID = actual.ID
@@ -32,8 +32,8 @@ func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Po
 }
 
 // preserveMemberSettings copies settings that a Service cannot specify, such as weights, from the existing members to
-// the desired members. A disabled member stays disabled even if the load balancer was not adopted. Members are matched
-// by address, so that the settings survive a NodePort change. monitorPort is the monitor port to preserve, or nil.
+// the desired members. A disabled member always stays disabled. Members are matched by address, so that the settings
+// survive a NodePort change. monitorPort is the monitor port to preserve, or nil.
 func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []tree.Member, monitorPort *int) {
 	existing := ptr.Deref(builder.existingPool(p), tree.Pool{}).Members
 	_, tuned := builder.manualSettings.Of(p.key, stored.TunedMembers)
@@ -65,8 +65,8 @@ func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []
 	}
 }
 
-// setWeight sets a member's weight. If the member is draining, it saves the weight in DrainedFrom instead. Otherwise,
-// if the settings annotation were lost, the draining weight 0 would be mistaken for a manual setting.
+// setWeight sets a member's weight. A draining member keeps weight 0 and gets the value in DrainedFrom. This shows that
+// the controller set the 0, not an operator, even if the load-balancer-settings annotation is lost.
 func setWeight(m *tree.Member, weight int) {
 	if *m.Weight > 0 {
 		m.Weight = &weight

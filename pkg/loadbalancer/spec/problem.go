@@ -36,8 +36,8 @@ func (p Problem) Error() string {
 // should know.
 type Notice struct {
 	Reason, Message string
-	// Advice is true if the notice is only informational: clients are not affected, and no required feature is missing.
-	// See NotAsAsked.
+	// Advice is true if the warning is only informational: clients are not affected, and no required feature is
+	// missing. See NotAsAsked.
 	Advice bool
 }
 
@@ -66,7 +66,6 @@ func RangesUndetermined(err error) bool {
 	return hasProblemWithKey(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
 }
 
-// hasProblemWithKey reports whether an error has a problem with one of these keys.
 func hasProblemWithKey(err error, keys ...string) bool {
 	return slices.ContainsFunc(Problems(err), func(p Problem) bool { return slices.Contains(keys, p.Key) })
 }
@@ -86,7 +85,6 @@ func hasMultipleInternalIPs(n *v1.Node) bool {
 	return count[v1.IPv4Protocol] > 1 || count[v1.IPv6Protocol] > 1
 }
 
-// problems collects validation problems.
 type problems []Problem
 
 func (all *problems) reject(key, value, message, advice string) {

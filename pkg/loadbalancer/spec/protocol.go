@@ -16,7 +16,6 @@ func protocolOf(value string) tree.Protocol {
 	return tree.Protocol(strings.ToUpper(strings.ReplaceAll(value, "-", "_")))
 }
 
-// headerAnnotations lists the annotations that insert an HTTP header, each with its header.
 var headerAnnotations = []struct{ name, header string }{
 	{forwardedFor, "X-Forwarded-For"}, {forwardedPort, "X-Forwarded-Port"}, {forwardedProto, "X-Forwarded-Proto"},
 }
@@ -150,7 +149,6 @@ func (s annotationScope) rejectLayer7(requested layer7Settings, message string) 
 	}
 }
 
-// readTLSToMembers reads the annotation that enables TLS between the load balancer and the members.
 func (p *portIntent) readTLSToMembers(s annotationScope) {
 	on := s.boolean(tlsToMembers, false)
 	if p.poolProtocol == tree.HTTP {

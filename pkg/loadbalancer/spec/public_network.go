@@ -15,7 +15,7 @@ import (
 // still requested first.
 //
 // The controller can only guess that such a network is public. The guess may cause a warning or select the safer of two
-// actions. It must not fail the condition of a Service, hide an error, or change a published address.
+// actions. It must not set a Service's status condition to False, hide an error, or change a published address.
 
 // isSharedPublicSubnet reports whether a subnet is shared with the project and has public addresses, but is not
 // external.
@@ -35,8 +35,8 @@ func (f Facts) publicNetworks() []tree.Network {
 	return all
 }
 
-// selectsSharedPublic reports whether the subnet is a shared subnet with public addresses, and the Service requests the
-// subnet's network or an address in that network.
+// requestsSharedPublicNetwork reports whether the Service requests its public address from the subnet's network. Only
+// shared, non-external subnets with public addresses count.
 func (i floatingIntent) selectsSharedPublic(f Facts, subnetID string) bool {
 	if !f.isSharedPublicSubnet(subnetID) {
 		return false
@@ -54,17 +54,19 @@ func (r *resolver) vipMayBePublic() bool {
 	return r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 }
 
-// keepsPublishedVIP reports whether an external Service has a possibly public VIP in its status, and has not requested
-// a floating IP since. Clients use that address, so the Service gets no floating IP even if Neutron could now provide
-// one.
+// keepsPublishedVIP reports whether an external Service goes on using its VIP as its public address. Clients know that
+// address from the status, so no floating IP is added until the user explicitly requests one.
 func (r *resolver) keepsPublishedVIP() bool {
 	published := r.publishedAddresses[v1.IPv4Protocol]
 	publishesVIP := r.inVIPNetwork(published) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(published)
 	return published != "" && publishesVIP && r.vipMayBePublic() && !r.explicitlyRequestsFloatingIP()
 }
 
-// explicitlyRequestsFloatingIP reports whether the Service requests a specific address, or has become external or
-// requested another floating network since the last reconcile. Releases up to 0.5.0 did not store the previous request.
+// explicitlyRequestsFloatingIP reports whether the user has done one of the following:
+//   - requested a specific address
+//   - made the Service external, or chosen another floating network, since the last reconcile
+//
+// The second case cannot be detected if release 0.5.0 or older ran that reconcile.
 func (r *resolver) explicitlyRequestsFloatingIP() bool {
 	last, now := r.lastApplied.FloatingIPRequest, r.floatingIPRequest()
 	requestsOtherNetwork := last.HasValue() && !last.Is(now) && now != stored.AnyNetwork
@@ -92,8 +94,8 @@ func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 	}
 }
 
-// adviseOnSharedNetwork warns that an internal Service is on a shared network with public addresses, unless source
-// ranges or VIP security groups restrict its clients.
+// warnIfOnSharedPublicNetwork warns that an internal Service is on a shared network with public addresses, unless
+// source ranges or VIP security groups restrict its clients.
 func (r *resolver) adviseOnSharedNetwork(network string) {
 	if !r.hasSourceRanges && !r.hasVIPGroups() {
 		r.advise(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+

@@ -16,7 +16,6 @@ type rangesIntent setting[[]netip.Prefix]
 
 const sourceRangesField = "spec.loadBalancerSourceRanges"
 
-// readSourceRanges reads spec.loadBalancerSourceRanges or, if that is empty, the source ranges annotation.
 func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
 	annotated := s.cidrs(sourceRanges)
 	if len(service.Spec.LoadBalancerSourceRanges) == 0 {
@@ -43,8 +42,8 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 	v1.IPv6Protocol: netip.MustParsePrefix("::/0"),
 }
 
-// restricted reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone blocks
-// all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
+// blocksSomeClients reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone
+// blocks all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
 func (i rangesIntent) restricted(families ...v1.IPFamily) bool {
 	return slices.ContainsFunc(families, func(family v1.IPFamily) bool {
 		return !slices.Contains(i.forFamilies(family), anyAddressPrefix[family])
@@ -62,10 +61,11 @@ func (i rangesIntent) forFamilies(families ...v1.IPFamily) []netip.Prefix {
 	return lists.Filter(all, func(p netip.Prefix) bool { return slices.Contains(families, familyOf(p.Addr())) })
 }
 
-// Confined returns a copy of the intent that is restricted to internal clients, for an internal Service whose load
-// balancer has a floating IP. Private source ranges are kept. Other IPv4 ranges, including the default of all
-// addresses, are narrowed to the project's internal subnets and the cluster's pods. ok is false if the cloud cannot
-// enforce the restriction. f must contain Subnets, ExternalNetworks and UsableNetworks.
+// Confined returns a copy of the intent that allows only internal clients. It is for an internal Service whose load
+// balancer has a floating IP. Public IPv4 source ranges, including the default 0.0.0.0/0, are narrowed to the project's
+// internal subnets and the cluster's pods. ok is false if the cloud cannot enforce this.
+//
+// f must contain Subnets, ExternalNetworks and UsableNetworks.
 func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	r := intent.newResolver(f)
 	r.resolveBalancer()

@@ -24,9 +24,9 @@ func (r *resolver) desiredAllowedCIDRs() []string {
 	return nil
 }
 
-// needsEmptyAllowedCIDRs reports whether a dual-stack load balancer must allow all clients with an empty list, because
-// this Octavia version may reject a list with both IPv4 and IPv6 CIDRs. If an existing listener already has CIDRs of
-// both families, Octavia evidently accepts them, and the result is false so that the listener is not rewritten.
+// needsEmptyAllowedCIDRs reports whether "allow all" must be written as an empty list rather than 0.0.0.0/0 and ::/0.
+// Some Octavia versions reject a list that mixes IP families. An existing listener with a mixed list proves that this
+// one does not.
 func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
 	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
 	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.restricted(r.vipFamilies...) {

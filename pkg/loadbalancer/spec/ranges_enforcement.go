@@ -24,13 +24,13 @@ type accessLeak struct {
 	// certain is false if the leak is only possible, for example because a security group is not visible to the
 	// project. An uncertain leak never causes a Service to be rejected.
 	certain bool
-	// public is true if clients outside private networks can use the leak. Unenforced source ranges cause a Service to
-	// be rejected only in that case.
+	// public is true if clients outside private networks can get through. Only then is a Service rejected for
+	// unenforced source ranges.
 	public bool
 }
 
-// worseLeak returns the more severe of two leaks. It prefers a public leak to a private leak and a certain leak to an
-// uncertain leak, and otherwise returns the first non-zero leak.
+// worseLeak returns the more severe of two leaks: public outranks private, and certain outranks possible. In a tie, it
+// returns the first non-zero leak.
 func worseLeak(a, b accessLeak) accessLeak {
 	if b.public && !a.public || b.certain && !a.certain {
 		return b
@@ -42,12 +42,11 @@ const causeNoSecurityGroups = "the cloud has no security groups"
 
 // managedGroupEnforcesRanges reports whether the source ranges are enforced by the Service's managed security group on
 // the nodes. This works with ovn, which preserves client addresses. Other security groups on the nodes may still allow
-// more clients; see nodesLeak.
+// more clients; see findLeakInNodeSecurityGroups.
 func (r *resolver) managedGroupEnforcesRanges() bool {
 	return r.caps.Provider == tree.OVN && r.config.ManageSecurityGroups
 }
 
-// ownListeners returns the existing listeners that belong to the Service.
 func (r *resolver) ownListeners() []*tree.Listener {
 	if r.facts.Balancer == nil {
 		return nil
@@ -57,8 +56,8 @@ func (r *resolver) ownListeners() []*tree.Listener {
 	})
 }
 
-// recordRangeEnforcement stores whether the listeners or the nodes' security groups restrict clients, for later use by
-// addsNoExposure. It stores nothing if the listeners could restrict clients but the Service needs no restriction.
+// recordRangeEnforcement saves where clients are filtered: on the listeners or in the nodes' security groups. A later
+// reconcile uses this to tell whether a recreated load balancer would let in more clients.
 func (r *resolver) recordRangeEnforcement(applied *stored.Settings) {
 	switch {
 	case !r.caps.Has(tree.AllowedCIDRs) && r.internal:
@@ -70,8 +69,8 @@ func (r *resolver) recordRangeEnforcement(applied *stored.Settings) {
 	}
 }
 
-// addsNoExposure reports whether the Service already has, or had, a load balancer that lets in the same clients as the
-// desired load balancer. Keeping or recreating the load balancer then exposes the Service to no new clients.
+// allowsNoNewClients reports whether the desired load balancer lets in only clients that the Service's current or
+// previous load balancer let in too.
 func (r *resolver) addsNoExposure() bool {
 	previous := r.lastApplied.LimitedBy
 	onOwnBalancer := r.facts.Balancer != nil && r.hasIngress && !r.facts.Shared
@@ -95,8 +94,8 @@ func (r *resolver) toleratesUnenforcedRanges() bool {
 
 const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
 
-// checkRanges checks whether the cloud enforces the source ranges, and adds a notice if it does not. It rejects the
-// Service only if the Service would become newly reachable by public clients.
+// checkRanges checks whether the cloud enforces the source ranges, and warns if it does not. It rejects the Service
+// only if the Service would become newly reachable by public clients.
 func (r *resolver) checkRanges() {
 	key := r.ranges.key
 	if key == "" || !r.ranges.restricted(r.vipFamilies...) {
@@ -121,7 +120,8 @@ func (r *resolver) checkRanges() {
 	}
 }
 
-// rangesLeak returns the most severe leak through which clients outside the source ranges can reach the Service.
+// findSourceRangeLeak returns the most severe leak through which clients outside the source ranges can reach the
+// Service.
 func (r *resolver) rangesLeak() (found accessLeak) {
 	if r.caps.Has(tree.AllowedCIDRs) {
 		return r.amphoraLeak()
@@ -134,8 +134,8 @@ func (r *resolver) rangesLeak() (found accessLeak) {
 	return found
 }
 
-// familyLeak returns how clients of one IP family can bypass the source ranges, on a load balancer that does not
-// support allowed CIDRs.
+// findSourceRangeLeakForFamily returns how clients of one IP family can bypass the source ranges, on a load balancer
+// that does not support allowed CIDRs.
 func (r *resolver) familyLeak(family v1.IPFamily) accessLeak {
 	switch {
 	case r.caps.Provider != tree.OVN:
@@ -156,9 +156,9 @@ func (r *resolver) familyLeak(family v1.IPFamily) accessLeak {
 	return worseLeak(worseLeak(public, private), guessed)
 }
 
-// adjustLeakSeverity downgrades a leak that matters little. The leak is not public if the load balancer's address of
-// that family is private. It is not certain if the source ranges suggest that the user allows the affected clients
-// anyway.
+// adjustLeakSeverity downgrades a gap in the enforcement of source ranges if it matters little:
+//   - public is cleared if the load balancer's address is private.
+//   - certain is cleared if the ranges suggest that the user accepts these clients anyway.
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
 		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.forFamilies(family)) })
@@ -170,8 +170,6 @@ func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) acce
 	return found
 }
 
-// allowsAllInOtherFamily reports whether an external Service has no source range of the given IP family, and allows all
-// clients of the other family.
 func (r *resolver) allowsAllInOtherFamily(family v1.IPFamily) bool {
 	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.restricted(otherFamily(family))
 	return !r.internal && len(r.ranges.forFamilies(family)) == 0 && otherIsOpen
@@ -189,8 +187,8 @@ func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
 	return !r.internal || r.internalBehindFloatingIP || slices.ContainsFunc(r.desired.Balancer.VIPs(), routed)
 }
 
-// amphoraLeak returns a leak if the provider is amphora and Neutron has no security groups. Allowed CIDRs then have no
-// effect, because amphora implements them as security group rules.
+// findAmphoraAccessLeak returns a leak if the provider is amphora and Neutron has no security groups. Allowed CIDRs
+// then have no effect, because amphora implements them as security group rules.
 func (r *resolver) amphoraLeak() accessLeak {
 	if r.facts.NoSecurityGroups && tree.IsAmphora(r.caps.Provider) {
 		return accessLeak{cause: causeNoSecurityGroups}
@@ -198,8 +196,8 @@ func (r *resolver) amphoraLeak() accessLeak {
 	return accessLeak{}
 }
 
-// noticeFamilyWithoutRanges adds a notice if a dual-stack Service has no source range of one IP family, so that no
-// client can connect to its address of that family.
+// warnIfFamilyHasNoRanges warns if a dual-stack Service has no source range of one IP family, so that no client can
+// connect to its address of that family.
 func (r *resolver) noticeFamilyWithoutRanges() {
 	for _, family := range r.families {
 		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
@@ -209,8 +207,9 @@ func (r *resolver) noticeFamilyWithoutRanges() {
 	}
 }
 
-// nodesLeak searches all security groups on the members' Neutron ports for a rule that opens the NodePorts to sources
-// that isAllowed rejects. A rule with a remote group is not a leak, because it allows only the servers in that group.
+// findLeakInNodeSecurityGroups checks whether any security group on the nodes opens the NodePorts to unwanted clients.
+// isAllowed says which sources are wanted. Rules with a remote group are ignored, because they allow only that group's
+// servers.
 func (r *resolver) nodesLeak(family v1.IPFamily, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.NoSecurityGroups {
 		return accessLeak{cause: causeNoSecurityGroups, certain: true}

@@ -24,7 +24,6 @@ func (f Facts) isExternalNetwork(id string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == id })
 }
 
-// externalRanges returns the CIDRs of the subnets of external networks.
 func (f Facts) externalRanges() []netip.Prefix {
 	return cidrsOf(lists.Filter(f.Subnets, func(s tree.Subnet) bool { return f.isExternalNetwork(s.NetworkID) }))
 }

@@ -15,8 +15,8 @@ import (
 // Replace is the annotation that requests a replacement of the load balancer.
 var Replace = Prefix + replace
 
-// Request returns the digest of the Replace annotation's value, which identifies a replacement request. It returns ""
-// if the annotation is unset.
+// Request returns a digest of the Replace annotation's value, or "" if it is unset. Each new value is a new request to
+// replace the load balancer.
 func (in Input) Request() string { return requestDigest(in.Service.Annotations[Replace]) }
 
 const digestBytes = 8
@@ -29,14 +29,13 @@ func requestDigest(value string) string {
 	return hex.EncodeToString(sum[:digestBytes])
 }
 
-// HasOpenRequest reports whether the Replace annotation requests a replacement that has not been carried out yet. b is
-// the Service's current load balancer.
+// HasOpenRequest reports whether the user's request to replace load balancer b has yet to be carried out.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
 	request := requestDigest(intent.annotations.annotation(replace).value)
 	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
 }
 
-// FulfilledRequests returns the digests of all recorded replacement requests that have been carried out, oldest first.
+// FulfilledRequests returns the digests of the Replace annotation values that have been acted on, oldest first.
 func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	origin, last := b.Origin(), &intent.lastApplied
 	all := slices.Concat(last.EarlierRequests.Value().Items(), origin.EarlierRequests.Items(), []string{last.FulfilledRequest.Value(), origin.Request})
@@ -49,8 +48,8 @@ func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	})
 }
 
-// FulfilledRequest returns the digest of the last replacement request that was carried out, or "". The digest is
-// recorded on both the load balancer and the Service, because either record can be lost.
+// FulfilledRequest returns the digest of the last Replace annotation value that was acted on, or "". It is recorded on
+// both the load balancer and the Service, because either record can be lost.
 func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 	return cmp.Or(b.Origin().Request, intent.lastApplied.FulfilledRequest.Value())
 }

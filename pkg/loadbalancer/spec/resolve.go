@@ -27,16 +27,17 @@ type resolver struct {
 	// backends is sorted by address. preservedMemberSubnets has the subnet IDs that existing members keep.
 	backends               []backend
 	preservedMemberSubnets map[tree.Target]*string
-	// legacyRestriction lists the ports that keep the IPv6 restriction of release 0.3.0. restrictIPv6Access sets it.
+	// legacyRestriction lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them.
+	// restrictIPv6Access sets it.
 	legacyRestriction legacyIPv6Restriction
 	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
 	allowedCIDRs []string
 	desired      tree.Desired
 }
 
-// Resolve returns the Service's desired state in this cloud. Each notice should become a warning event. The error joins
-// a Problem for each setting that can be neither applied nor omitted. After an error, the caller may only restrict
-// access and update members (see plan.Essentials).
+// Resolve returns the Service's desired state in this cloud, and the Warning events to emit. The error contains a
+// Problem for each setting that can be neither applied nor omitted. After an error, the caller may only restrict access
+// and update members (see plan.Essentials).
 //
 // Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
@@ -60,7 +61,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.checkRestrictions()
 	r.resolveSecurityGroup()
 	if slices.Contains(r.problems, noNodesProblem) {
-		r.notices = nil // the notices are unreliable while the VIP's subnet is unknown
+		r.notices = nil // the warnings are unreliable while the VIP's subnet is unknown
 	}
 	slices.SortFunc(r.notices, func(a, b Notice) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
@@ -85,7 +86,6 @@ func DesiredForDeletion(in Input) tree.Desired {
 	}
 }
 
-// newResolver returns a resolver for the facts, with an empty desired state.
 func (intent Intent) newResolver(f Facts) *resolver {
 	r := &resolver{Intent: intent, facts: f, balancerName: intent.cluster.BalancerName(intent.service)}
 	r.notices = slices.Clone(intent.notices)
@@ -120,7 +120,7 @@ func (r *resolver) resolveBalancer() {
 		r.copyImmutableSettings(r.facts.Balancer)
 		return
 	}
-	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() { // lets the manual settings be captured again if the annotation is lost
+	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() { // so that an operator's values can be reread from Octavia if the annotation is lost
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}
 	b.Provider = r.creation.provider.value
@@ -135,7 +135,8 @@ func (r *resolver) resolveBalancer() {
 	r.resolveNewVIPs()
 }
 
-// ignoresTag reports whether a tag is reserved and new to the load balancer, and adds a notice if so.
+// ignoresTag reports whether a user's tag is skipped for having the reserved prefix, and warns if so. Existing tags are
+// kept.
 func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
@@ -167,7 +168,7 @@ func (r *resolver) resolveVIPSecurityGroups() {
 	}
 }
 
-// hasVIPGroups reports whether the VIP port has, or will have, user-defined security groups.
+// hasVIPSecurityGroups reports whether the VIP port has, or will have, user-defined security groups.
 func (r *resolver) hasVIPGroups() bool {
 	if r.creation.vipGroups.key != "" && !r.facts.Shared {
 		return len(r.creation.vipGroups.value) > 0
@@ -175,8 +176,6 @@ func (r *resolver) hasVIPGroups() bool {
 	return r.facts.Balancer != nil && len(r.facts.Balancer.VIPSecurityGroupIDs) > 0
 }
 
-// copyImmutableSettings copies the settings that are fixed at creation from the existing load balancer to the desired
-// state.
 func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	b := &r.desired.Balancer
 	if actual.Name == owner.LegacyBalancerName(r.service) {
@@ -208,8 +207,8 @@ func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	}
 }
 
-// noticeImmutableSettings adds a notice for each requested setting that cannot be changed on the existing load
-// balancer. For a guest Service, it checks only the addresses.
+// warnAboutImmutableSettings warns about requested changes that the existing load balancer cannot take. If the Service
+// does not own it, only the addresses are checked.
 func (r *resolver) noticeImmutableSettings() {
 	actual := r.facts.Balancer
 	if actual == nil {
@@ -241,8 +240,7 @@ func (r *resolver) noticeImmutableAddresses(actual *tree.Balancer) {
 	}
 }
 
-// ignoreUnsupported adds a notice that an optional setting is unsupported and has no effect. It does nothing if key is
-// "".
+// ignoreUnsupported warns that an optional setting is unsupported and has no effect. It does nothing if key is "".
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
 		r.advise(SettingNotSupported, "%s", r.noEffectMessage(name, key))

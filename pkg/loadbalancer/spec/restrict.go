@@ -17,8 +17,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Restriction returns the value of the cloud.conf option restrict that forbids the annotation, or "". load-balancer-id
-// is never forbidden, because the controller writes it too.
+// Restriction returns which value of "restrict" in cloud.conf forbids the annotation, or "". load-balancer-id is never
+// forbidden, because the controller writes it too.
 func (a Annotation) Restriction() config.Restriction {
 	switch {
 	case a.Name == tlsContainer, a.Name == sniContainers:
@@ -39,12 +39,11 @@ func notAllowedMessage(by config.Restriction) string {
 	return "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)"
 }
 
-// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option tolerates them on a Service
-// that already has a floating IP.
+// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option of cloud.conf tolerates them on
+// a Service that already has a floating IP.
 var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
-// exemptionValues splits the value of an annotation or manual setting into items, and normalizes them for comparison
-// with the values in the cloud.
+// normalizedValues splits a setting's value into items that can be compared with the values in the cloud.
 func exemptionValues(name, value string) []exemption {
 	items := []string{strings.TrimSpace(value)}
 	if name == sniContainers || name == vipGroups {
@@ -59,8 +58,8 @@ func exemptionValues(name, value string) []exemption {
 	})
 }
 
-// valuesNeedingExemption returns the items of an annotation or manual setting that the restrict option of cloud.conf
-// forbids unless the Service already uses them.
+// forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. A Service that
+// already uses them may still keep them.
 func valuesNeedingExemption(conf *config.LoadBalancer, name, value string) []exemption {
 	by := annotationsByName[name].Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
@@ -69,13 +68,12 @@ func valuesNeedingExemption(conf *config.LoadBalancer, name, value string) []exe
 	return exemptionValues(name, value)
 }
 
-// allows reports whether the Service may use a value, because the restrict option does not forbid it or it is exempt.
+// allows reports whether cloud.conf permits the value, or the Service already uses it.
 func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
 	return e.hasAll(valuesNeedingExemption(conf, name, value))
 }
 
-// restrictedValues returns the values in the Service's annotations and stored settings that the restrict option forbids
-// unless they are exempt.
+// allForbiddenValues returns the Service's annotated and saved values that the restrict option of cloud.conf forbids.
 func (intent *Intent) restrictedValues() (all []exemption) {
 	for key, value := range intent.annotations.rawValues {
 		all = append(all, valuesNeedingExemption(&intent.config, annotationName(key), value)...)
@@ -110,8 +108,8 @@ func (r *resolver) checkRestrictions() {
 	}
 }
 
-// forbidsCertificate reports whether the restrict option forbids a certificate reference. Certificates from the
-// Service's Secrets and from cloud.conf are always allowed.
+// forbidsCertificate reports whether the restrict option of cloud.conf forbids a certificate reference. Certificates
+// from the Service's Secrets and from cloud.conf are always allowed.
 func (r *resolver) forbidsCertificate(ref string) bool {
 	if ref == r.config.DefaultTLSContainerRef || tree.IsPendingRef(ref) {
 		return false
@@ -121,7 +119,7 @@ func (r *resolver) forbidsCertificate(ref string) bool {
 }
 
 // allowedEndpoints returns the Service's EndpointSlices. With restrict=members in cloud.conf, it omits endpoints whose
-// address is neither in a pod CIDR nor a node address, and adds a notice.
+// address is neither in a pod CIDR nor a node address, and warns.
 func (intent *Intent) allowedEndpoints(in Input) []*discovery.EndpointSlice {
 	if !in.Config.Restricts(config.RestrictMembers) || !UsesPodMembers(in.Service) {
 		return in.Endpoints

@@ -29,15 +29,15 @@ const ConditionExempt = "LoadBalancerExemptions"
 // maxConditionMessage is the API server's limit on the length of a condition message, in bytes.
 const maxConditionMessage = 32 << 10
 
-// exemption is a setting value that a Service may keep if it already uses it. Name is an annotation name,
-// exemptCertificate or exemptFloatingIP.
+// settingValue is one value of a setting, such as one subnet ID. Name is an annotation name, exemptCertificate or
+// exemptFloatingIP.
 type exemption struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
 const (
-	// exemptCertificate is the exemption name for references to both default and SNI certificates.
+	// exemptCertificate is the settingValue.Name of both default and SNI certificates.
 	exemptCertificate = "certificate"
 	exemptFloatingIP  = "floating-ip"
 )
@@ -52,8 +52,8 @@ type exemptions struct {
 	hasFloatingIP bool
 }
 
-// Using returns a copy of the input with the Service's existing cloud resources. Read exempts the values that these
-// resources already use from the restrict option of cloud.conf.
+// Using returns a copy of the input with the Service's existing cloud resources. Read accepts the values that they
+// already use, even if the restrict option of cloud.conf forbids them.
 func (in Input) Using(actual tree.Actual) Input {
 	in.actual = actual
 	return in
@@ -95,8 +95,8 @@ func HadAddress(service *v1.Service, address string) bool {
 	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || storedExemptions(service).Has(exemption{exemptFloatingIP, address})
 }
 
-// valuesInUse returns the setting values of the Service's load balancer and of the Service's listeners on it. The
-// result is empty for a guest Service that has no listener on the load balancer yet.
+// valuesInUse returns the current setting values of the Service's load balancer and listeners. A load balancer that the
+// Service does not own counts only once the Service has a listener on it.
 func (in Input) valuesInUse() sets.Set[exemption] {
 	all, b := sets.New[exemption](), in.actual.Balancer
 	if b == nil {
@@ -142,8 +142,8 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 	return all
 }
 
-// Exemptions returns the desired ConditionExempt condition, or nil if the Service needs none. floatingIPs are the
-// addresses that the Service may use only because it already has them.
+// Exemptions returns the status condition that lists the values that the Service may keep only because it already uses
+// them, or nil if there are none. floatingIPs are added to that list.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all := lists.Map(floatingIPs, func(address string) exemption { return exemption{exemptFloatingIP, address} })
 	all = append(all, lists.Filter(slices.Concat(intent.restrictedValues(), intent.invalidManualValues()), intent.exemptions.has)...)

@@ -68,7 +68,7 @@ func (r *resolver) resolveSecurityGroup() {
 	desired.PortIDs = lists.Unique(desired.PortIDs)
 }
 
-// memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a notice
+// memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a warning
 // reports such nodes. If pods are members, the ports of all nodes are included, because a pod may run on any node.
 func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	if r.hasPodMembers() {
@@ -145,8 +145,9 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAllowImplicitSource)...))
 }
 
-// mayAllowImplicitSource reports whether the Service's security group may allow a source that is not in the source
-// ranges, such as the pod CIDR. A group that was adopted with source ranges keeps such rules, but gets no new ones.
+// mayAllowImplicitSource reports whether the Service's security group may allow a source outside the source ranges,
+// such as the pod CIDR. If another controller created the group from source ranges, no such rule is added, but existing
+// ones stay.
 func (r *resolver) mayAllowImplicitSource(source netip.Prefix) bool {
 	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
 	if adopted == nil || !r.manualSettings.Has(stored.OnlyNamedSources) {

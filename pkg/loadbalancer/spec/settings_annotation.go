@@ -10,14 +10,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// After each reconcile, the controller writes the LoadBalancerSettings annotation (the settings annotation). It records
-// applied settings that could not otherwise be distinguished from manual changes in Octavia. A recorded setting that
-// the Service no longer requests is reset to its default, whereas an unrecorded manual value is kept. Nothing is reset
-// if the annotation is missing, so it is written even if it has no entries. Package stored defines its format.
+// After each reconcile, the controller records the settings that it applied in the load-balancer-settings annotation.
+// This distinguishes them from values that were set directly in Octavia: a recorded setting is reset once the Service
+// stops requesting it, whereas other values are kept. Nothing is reset if the annotation is missing, so it is written
+// even if it is empty. Package stored defines its format.
 
-// lastApplied merges the Service's settings annotation with the value that the controller last wrote, which takes
-// precedence. No applied setting is therefore forgotten if a user applies a manifest with a missing or outdated
-// annotation.
+// lastApplied parses the load-balancer-settings annotation. The value that the controller last wrote is merged over it,
+// in case a user has since applied a manifest with a missing or outdated annotation.
 func (in Input) lastApplied() stored.Settings {
 	annotated := in.Service.Annotations[LoadBalancerSettings]
 	if in.Settings == "" || in.Settings == annotated {
@@ -26,7 +25,7 @@ func (in Input) lastApplied() stored.Settings {
 	return stored.Parse(annotated).Merge(stored.Parse(in.Settings))
 }
 
-// storedKey converts an annotation key to the key under which the settings annotation records its value.
+// storedKey converts an annotation key to the key under which the load-balancer-settings annotation records its value.
 func storedKey(key string) stored.AnnotationKey {
 	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
 }
@@ -36,7 +35,6 @@ func (s annotationScope) wasApplied(name string) bool {
 	return s.isRecorded(name) && s.deferredKey(name) == ""
 }
 
-// isRecorded reports whether lastApplied has the annotation.
 func (s annotationScope) isRecorded(name string) bool {
 	has := func(portRef string) bool {
 		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: portRef, Name: name})
@@ -45,7 +43,8 @@ func (s annotationScope) isRecorded(name string) bool {
 	return has("") || slices.ContainsFunc(s.portRefs, has)
 }
 
-// settingsToRecord returns the entries of the settings annotation that do not depend on the cloud's state.
+// settingsToRecord returns the entries of the load-balancer-settings annotation that do not depend on the cloud's
+// state.
 func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
 	resettable := map[stored.AnnotationKey]string{}
 	for key, text := range annotations {
@@ -67,11 +66,10 @@ func (intent *Intent) settingsToRecord(annotations map[string]string) (all store
 	return all
 }
 
-// manageGroupsKey is the key of cloud.conf that enables managed security groups.
 const manageGroupsKey = "manage-security-groups"
 
-// noticeUnmanagedGroup warns that the Service's security group remains on the nodes, if manage-security-groups was
-// turned off since the last reconcile.
+// warnAboutLeftoverSecurityGroup warns that the Service's security group remains on the nodes, if
+// manage-security-groups was turned off since the last reconcile.
 func (intent *Intent) noticeUnmanagedGroup() {
 	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
 		intent.notice(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
@@ -84,8 +82,10 @@ func (intent *Intent) memberSubnetChanged() bool {
 	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.value)
 }
 
-// Recording returns a copy of the intent whose Settings method also records state that depends on the existing load
-// balancer: its manual settings, how access to it is restricted, and the floating IP request.
+// Recording returns a copy of the intent that also saves the following in the load-balancer-settings annotation:
+//   - the values that were set directly in Octavia
+//   - how access to the load balancer is restricted
+//   - whether a floating IP is requested, and from which network
 func (intent Intent) Recording(f Facts) Intent {
 	if f.Balancer == nil {
 		return intent
@@ -131,8 +131,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	return all.String()
 }
 
-// recordOwnBalancer stores how the load balancer that the Service owns was created: the shared load balancer that it
-// replaces, the replacement requests that it fulfills, and the requested immutable settings.
+// recordBalancerOrigin saves why and with which immutable settings the Service's own load balancer was created.
 func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Actual) {
 	if last := &intent.lastApplied; last.Replaces.HasValue() {
 		applied.Replaces = last.Replaces
@@ -153,10 +152,10 @@ func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Ac
 	}
 }
 
-// SettingsAhead returns the value to write to the LoadBalancerSettings annotation before an adopted load balancer is
-// modified, or "" if no write is needed. Without that write, a setting that is applied and then removed from the
-// Service could be mistaken for a manual setting, and manually set allowed CIDRs would be lost when their listener is
-// deleted.
+// SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer that another
+// controller created, or "" if no write is needed. Writing first prevents two mistakes:
+//   - A value that this controller applies could later be taken for one that an operator set in Octavia.
+//   - Allowed CIDRs that an operator set would be lost when their listener is deleted.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
 	if intent = intent.withManualSettingsFromActual(actual); intent.adopting {
 		return intent.Settings(actual, false)

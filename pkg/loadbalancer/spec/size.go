@@ -87,8 +87,8 @@ func countPodMembers(in *Input) (targets, members int) {
 	return len(all), members
 }
 
-// entriesPerPort returns the maximum number of list items that one port can get from Service-wide settings. It includes
-// manual settings, because a new port may inherit them from another port.
+// maxListItemsPerPort returns the maximum number of list items, such as source ranges, that one port can get from
+// Service-wide settings. Lists set directly in Octavia count too, because a new port may inherit them.
 func (r *reader) entriesPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
@@ -112,8 +112,8 @@ func countItems(list string) int {
 	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxTextLength)
 }
 
-// unchangedListener returns the desired listener for a port of an oversized Service: a copy of the existing listener
-// with updated members. It returns nil if the port has no listener.
+// existingListenerWithNewMembers returns the desired listener for a port of an oversized Service: a copy of the
+// existing listener with updated members. It returns nil if the port has no listener.
 func (builder *listenerBuilder) unchangedListener(p *portIntent) *tree.Listener {
 	actual := builder.existingByKey[p.key]
 	if actual == nil {

@@ -80,9 +80,9 @@ func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	return cmp.Or(all...)
 }
 
-// ingress returns the status entry for one address. With the PROXY protocol or TLS termination, traffic from within the
-// cluster has to pass through the load balancer too, or members would miss the header and clients would get plain HTTP.
-// So the entry sets the IP mode for kube-proxy, or has a host name, which kube-proxy cannot bypass.
+// ingress returns the status entry for one address. With the PROXY protocol or TLS termination, kube-proxy must not
+// bypass the load balancer: members would miss the header, and clients would get plain HTTP. The entry prevents that
+// with its IP mode or a host name.
 func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
 	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.poolProtocol == tree.Proxy || p.poolProtocol == tree.ProxyV2 })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {

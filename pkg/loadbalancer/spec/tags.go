@@ -42,8 +42,7 @@ func parseTags(text string) (parsed []string, advice string) {
 	return parsed, ""
 }
 
-// tagsEntry returns the entry of the stored settings that records a tag annotation. name is "tags" or one of
-// tagAnnotations.
+// tagsEntry returns the field of s that records the tags of the given annotation.
 func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	switch name {
 	case balancerTags:
@@ -80,8 +79,8 @@ func (intent *Intent) obsoleteTags() []string {
 	return append(intent.droppedTags(tags, desired), intent.droppedTags(balancerTags, desired)...)
 }
 
-// addTags adds the user's tags to the desired load balancer, listeners and pools. It does not add the Service's
-// ownership tag to a pool that lacks it, because Adopted recognizes adopted pools by that missing tag.
+// addTags adds the user's tags to the desired load balancer, listeners and pools. It never adds a missing kube_service_
+// tag to a pool, because its absence shows that another controller created the pool.
 func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
 		for _, name := range tagAnnotations {

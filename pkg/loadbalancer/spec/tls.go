@@ -14,7 +14,6 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// readTLSSettings reads the settings of a listener that terminates TLS.
 func (p *portIntent) readTLSSettings(s annotationScope, conf config.LoadBalancer) {
 	from := s.readCertificateSettings(conf)
 	cert := from.effective()
@@ -116,7 +115,6 @@ func isValidCertificateRef(ref string, store string) bool {
 	return len(ref) <= maxTextLength && (store != "barbican" || isID && (kind == "containers" || kind == "secrets"))
 }
 
-// terminatesTLS reports whether any port of the Service terminates TLS.
 func (intent *Intent) terminatesTLS() bool {
 	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listenerProtocol == tree.TerminatedHTTPS })
 }

@@ -51,7 +51,6 @@ func (s annotationScope) readCertificateSettings(conf config.LoadBalancer) certi
 	return all
 }
 
-// effective returns the tls-secrets setting if it lists any Secret, and otherwise the default certificate reference.
 func (c certificateSettings) effective() setting[string] {
 	if len(c.secrets.value) == 0 {
 		return c.ref
@@ -136,9 +135,9 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 	return true
 }
 
-// keepsDefaultCertificate reports whether a listener keeps ref as its default certificate while the port's first Secret
-// has no certificate. It is false if ref comes from another Secret of the port, because it must be updated with that
-// Secret.
+// keepsDefaultCertificate reports whether ref stays the listener's default certificate while the port's first Secret is
+// unusable. A certificate from one of the port's other Secrets does not stay, because it must follow that Secret's
+// updates.
 func (r *resolver) keepsDefaultCertificate(p *portIntent, ref string) bool {
 	c := r.storedCertificate(ref)
 	return ref != "" && (c == nil || !slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret }))
@@ -159,7 +158,6 @@ func (p *portIntent) useExistingProtocols(actual *tree.Listener) {
 	}
 }
 
-// noticeCertificates adds a notice for each Secret whose certificate is not used.
 func (r *resolver) noticeCertificates(p *portIntent, waits bool) {
 	for _, name := range p.secrets {
 		c := r.facts.Certificates[name]

@@ -14,8 +14,8 @@ import (
 	"underlay/internal/lists"
 )
 
-// unroutedPod is a ready pod that no pod route reaches, because its address is neither in a pod CIDR of its node nor an
-// address of the node.
+// unroutedPod is a ready pod whose address is not routed to its node: it is neither in the node's pod CIDRs nor a node
+// address.
 type unroutedPod struct {
 	pod
 	node *node
@@ -63,8 +63,8 @@ func (n node) hostsAddress(address string) bool {
 	})
 }
 
-// noticeUnroutedPods adds one notice for all pod members that no pod route reaches. The notice is only advice and the
-// pods remain members, because static routes, BGP or their own Neutron ports may make them reachable.
+// warnAboutUnroutedPods adds one warning for all pod members outside their node's pod CIDRs. The pods remain members,
+// because static routes, BGP or their own Neutron ports may make them reachable.
 func (r *resolver) noticeUnroutedPods() {
 	if len(r.unroutedPods) == 0 || !r.canReachPods() {
 		return

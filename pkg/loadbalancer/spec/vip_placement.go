@@ -26,9 +26,8 @@ func (r *resolver) resolveNewVIPs() {
 	}
 }
 
-// assignVIPAddress sets the address to request for a VIP: the one that the user chose, else the Service's current
-// address unless that is a floating IP. A user-chosen address may be in another subnet of the network, unless the
-// subnet is configured.
+// assignVIPAddress sets the address to request for a VIP: the user's choice, or else the Service's previous VIP. If no
+// subnet is configured, the user may choose an address from any subnet of the network.
 func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	requested := r.vip.addresses[family]
 	public := family == v1.IPv4Protocol && !r.internal
@@ -64,14 +63,13 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	}
 }
 
-// formatCIDRs returns the CIDRs of the subnets as a comma-separated list.
 func formatCIDRs(subnets []tree.Subnet) string {
 	return strings.Join(lists.Unique(lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })), ", ")
 }
 
-// resolveVIPOnPort places the VIP on a user-created Neutron port. The VIP is the requested address, or else the port's
-// only address. Octavia does not choose among several addresses, so the first address of the Service's preferred family
-// is then requested. If the port is not visible, it is assumed to have the preferred family.
+// resolveVIPOnPort places the VIP on a user-created Neutron port. Octavia does not choose among several addresses of a
+// port, so the default is the first address of the Service's preferred IP family. A port that is not visible is assumed
+// to have that family.
 // Source: octavia/api/v2/controllers/load_balancer.py, _validate_port_and_fill_or_validate_subnet.
 func (r *resolver) resolveVIPOnPort() {
 	family := r.families[0]
@@ -125,7 +123,7 @@ func (r *resolver) hasServers(subnet tree.Subnet) bool {
 	return r.facts.PortIndex.HasServersIn(subnet.ID)
 }
 
-// resolveAdditionalVIP adds the VIP of the second IP family, or a notice if the network has no subnet for it.
+// resolveAdditionalVIP adds the VIP of the second IP family, or a warning if the network has no subnet for it.
 func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
 	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.preferredSubnet(r.facts.networkOf(b.VIP), family))}
@@ -141,7 +139,7 @@ func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 	r.vipFamilies = append(r.vipFamilies, family)
 }
 
-// canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and adds a notice if not.
+// canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and warns if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
 		r.noticeSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
@@ -169,8 +167,8 @@ func (intent Intent) needsInternalVIPCheck() bool {
 }
 
 // checkInternalVIP checks whether an internal Service has a VIP on a public network, where it is reachable without a
-// floating IP. With internal-lb in cloud.conf, it rejects a new load balancer on an external network. Otherwise it adds
-// a notice.
+// floating IP. With internal-lb in cloud.conf, it rejects a new load balancer on an external network. Otherwise it
+// warns.
 func (r *resolver) checkInternalVIP() {
 	if !r.needsInternalVIPCheck() {
 		return
@@ -228,7 +226,7 @@ func (r *resolver) isDefaultVIPSubnet(network, subnet string) bool {
 	return slices.ContainsFunc(r.allNodes, func(n node) bool { return r.subnetOf(n) == subnet })
 }
 
-// noticeUnknownSubnets warns if an annotation refers to a subnet that is about to be used but is not visible to the
+// warnAboutUnknownSubnets warns if an annotation refers to a subnet that is about to be used but is not visible to the
 // project. Octavia's own error does not mention the annotation, and a wrong member subnet only puts the load balancer
 // in ERROR. The Service is not rejected, because some clouds let a project use subnets that it cannot see.
 func (r *resolver) noticeUnknownSubnets() {

@@ -79,9 +79,8 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 	return vip, actual
 }
 
-// previousVIPSubnet returns the subnet of the Service's published VIP, so that a recreated load balancer keeps that
-// address even if cloud.conf or the first node has changed. It returns nil if the Service or its class selects a
-// placement, or if the subnet is unknown, ambiguous or the configured subnet anyway.
+// previousVIPSubnet returns the subnet of the VIP in the Service's status, or nil if the normal choice of subnet
+// applies. It lets a recreated load balancer keep its address even if cloud.conf or the first node has changed.
 func (r *resolver) previousVIPSubnet() *tree.Subnet {
 	chooses := r.vip.placementAnnotation() != "" || len(r.vip.addresses) > 0
 	if chooses || r.lastApplied.SharedWith.HasValue() {
@@ -110,22 +109,22 @@ func (r *resolver) canTranslateFamilies() bool {
 	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.usesPodMembers })
 }
 
-// publishesOrImpliesFamily reports whether the Service should get a VIP of a family that is not in its spec.ipFamilies,
-// because it already publishes only that family or its settings imply it.
+// publishesOrImpliesFamily reports whether the Service should get a VIP of an IP family that spec.ipFamilies does not
+// list.
 func (r *resolver) publishesOrImpliesFamily(family v1.IPFamily) bool {
 	published := r.publishedAddresses[family] != "" && r.publishedAddresses[otherFamily(family)] == ""
 	return published || r.impliesFamily(family)
 }
 
-// impliesFamily reports whether the Service's settings suggest that a VIP of the IP family is intended: all source
-// ranges have that family, or the family is IPv6 and the Service itself selected the VIP's port, subnet or network.
+// impliesFamily reports whether the Service's settings suggest that the user wants a VIP of the IP family, for example
+// because all source ranges have that family.
 func (r *resolver) impliesFamily(family v1.IPFamily) bool {
 	chosen := family == v1.IPv6Protocol && r.vip.placementAnnotation() != ""
 	return chosen || len(r.ranges.forFamilies(otherFamily(family))) == 0
 }
 
-// checkVIPFamily adds a notice if the load balancer has no VIP in any IP family of the Service. It rejects a new guest
-// Service if the shared load balancer cannot forward between the families.
+// checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service. A Service may start sharing
+// such a load balancer only if it can forward between the families.
 func (r *resolver) checkVIPFamily() {
 	actual := r.vipFamilies[0]
 	familyMatches := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
@@ -141,9 +140,9 @@ func (r *resolver) checkVIPFamily() {
 	r.notice(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
 }
 
-// satisfiesSubnetSetting reports whether the load balancer complies with subnet-id even if its primary VIP is in
-// another subnet. That is the case if an additional VIP is in the subnet, or if the load balancer is in the subnet's
-// network and neither has nor needs an address of the subnet's IP family.
+// satisfiesSubnetSetting reports whether subnet-id counts as met although the primary VIP is in another subnet:
+//   - An additional VIP is in the requested subnet.
+//   - Or the network is right, and the requested subnet has an IP family that the load balancer does not need.
 func (r *resolver) satisfiesSubnetSetting(actual *tree.Balancer) bool {
 	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.value }) {
 		return true
