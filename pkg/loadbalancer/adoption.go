@@ -17,7 +17,7 @@ import (
 
 // savePreexistingSettings copies values that were set directly in Octavia to the load-balancer-settings annotation. It must
 // run before this controller first modifies a load balancer that it did not create.
-func (c *Controller) saveAdoptedSettings(ctx context.Context, state *serviceState, observed *observation) {
+func (c *Controller) savePreexistingSettings(ctx context.Context, state *serviceState, observed *observation) {
 	settings := observed.intent.SettingsAhead(observed.actual)
 	if settings == "" && state.settingsUnsaved {
 		settings = state.settings
@@ -38,13 +38,13 @@ func (c *Controller) saveAdoptedSettings(ctx context.Context, state *serviceStat
 
 // throttleTagging filters steps so that load balancers created by cloud-provider-openstack get this cluster's tag one at a
 // time (see retry.Adoptions). Until its turn, a load balancer gets only the updates that cannot wait.
-func (c *Controller) throttleAdoption(r *reconcile, observed *observation, steps []step.Step) []step.Step {
+func (c *Controller) throttleTagging(r *reconcile, observed *observation, steps []step.Step) []step.Step {
 	b := observed.actual.Balancer
 	isTagUpdate := func(s step.Step) bool {
 		update, ok := s.(plan.UpdateLoadBalancer)
 		return ok && update.ID == b.ID && update.VIPSecurityGroupIDs == nil
 	}
-	if !observed.needsThrottledTagging() || !slices.ContainsFunc(steps, isTagUpdate) || c.tryBeginAdoption(r, observed) {
+	if !observed.needsThrottledTagging() || !slices.ContainsFunc(steps, isTagUpdate) || c.tryBeginTagging(r, observed) {
 		return steps
 	}
 	changeStarted := len(plan.Beside(r.attempts.done, &observed.actual)) < len(r.attempts.done) // finish a change that has started
@@ -67,7 +67,7 @@ func (observed *observation) needsThrottledTagging() bool {
 }
 
 // tryBeginTagging reports whether it is this load balancer's turn to get the cluster tag.
-func (c *Controller) tryBeginAdoption(r *reconcile, observed *observation) bool {
+func (c *Controller) tryBeginTagging(r *reconcile, observed *observation) bool {
 	b := observed.actual.Balancer
 	if b.Provisioning != tree.Active {
 		return false
@@ -101,7 +101,7 @@ func findClusterBalancer(cluster owner.Cluster, project []*tree.Balancer, status
 
 // endTagging records whether adding the cluster tag succeeded, and enqueues the next Service that waits for its tag.
 // observed is nil if the cloud could not be read.
-func (c *Controller) endAdoption(r *reconcile, observed *observation) {
+func (c *Controller) endTagging(r *reconcile, observed *observation) {
 	active := observed != nil && observed.actual.Balancer != nil && observed.actual.Balancer.Provisioning == tree.Active
 	if active {
 		c.adoptions.Resume(observed.balancerID())

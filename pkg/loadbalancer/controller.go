@@ -74,7 +74,7 @@ type Controller struct {
 	serviceWorkers    *workerCounter
 	services          serviceLister
 	states            stateStore
-	claims            claimState
+	claims            addressConflictState
 	certificateCensus certificates.Census
 	gates             *readiness.Gates
 	events            *telemetry.DedupRecorder
@@ -116,7 +116,7 @@ func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Con
 	c.serviceWorkers = newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority))
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
-		c.gates = c.newGates(api)
+		c.gates = c.newReadinessGates(api)
 		c.options.Endpoints = c.gates.Endpoints // pods that wait only for their load balancers count as ready
 	}
 	return c
@@ -132,7 +132,7 @@ func (c *Controller) Run(ctx context.Context) {
 	c.replacer.waits.Wait()
 }
 
-func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
+func (c *Controller) newReadinessGates(api cloudapi.Cloud) *readiness.Gates {
 	return readiness.New(readiness.Options{
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,
 		Services: func() []*v1.Service {

@@ -25,9 +25,9 @@ import (
 // recordObservationEvents records events for the observed problems, before the controller tries to fix them.
 func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, observed *observation) {
 	service := observed.kube.Service
-	c.recordRestoredGroup(r.state, observed)
+	c.warnOfRestoredSecurityGroup(r.state, observed)
 	for _, n := range observed.notices {
-		c.recordNotice(service, n.Reason, n.Message)
+		c.recordEventByReason(service, n.Reason, n.Message)
 	}
 	if id := observed.actual.MissingID; id != "" && !observed.actual.Owned && assign.Served(service) {
 		c.events.Event(service, signals.Gone, id, fmt.Sprintf("Load balancer %s no longer exists; Underlay is recreating it", id))
@@ -41,7 +41,7 @@ func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, 
 		return
 	}
 	if observed.refersToReplacedBalancer() && b.Provisioning == tree.Active {
-		c.recordLostAddress(ctx, observed, nil) // the old address is still in the Service's status at this point
+		c.warnOfChangedVIPs(ctx, observed, nil) // the old address is still in the Service's status at this point
 	}
 	// Report the failure immediately, because with a dead amphora each retry takes ten minutes.
 	if observed.children.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
@@ -71,7 +71,7 @@ func logOtherClusterName(ctx context.Context, reported *reportedState, observed 
 	}
 }
 
-func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
+func (c *Controller) recordEventByReason(service *v1.Service, reason, message string) {
 	topic := message
 	if reason == spec.PodsOutsidePodCIDR {
 		topic = "" // do not deduplicate by message: it lists pods, so it changes often
@@ -95,17 +95,17 @@ func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *
 	served := certificates.Served(observed.actual.Certificates, b)
 	c.states.put(state, serviceSummary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
-	c.recordLostAddress(ctx, observed, done)
+	c.warnOfChangedVIPs(ctx, observed, done)
 	c.warnOfExternalIPs(state.service, done)
 	if observed.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
-		c.recordRetainedFloatingIPs(observed)
+		c.reportUnreleasedFloatingIPs(observed)
 	}
 	if len(done) > 0 && !observed.children.Failed {
 		c.recordRenewalOrDriftRepair(r, served, failure)
 	}
 	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.startedRepair
-	if addedMonitor && usesLocalNodes(state.service) && b.Provider != tree.OVN {
-		c.recordNotice(state.service, spec.UnwatchedTraffic,
+	if addedMonitor && usesNodesWithLocalPolicy(state.service) && b.Provider != tree.OVN {
+		c.recordEventByReason(state.service, spec.UnwatchedTraffic,
 			"a pool has a new health monitor; for about a minute, nodes without a pod still receive requests, so some requests are slow")
 	}
 	if !r.request.changed {
@@ -151,7 +151,7 @@ func renewsCertificate(steps []step.Step, certificate tree.Certificate) bool {
 	})
 }
 
-func usesLocalNodes(service *v1.Service) bool {
+func usesNodesWithLocalPolicy(service *v1.Service) bool {
 	return service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(service)
 }
 
@@ -161,7 +161,7 @@ func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	var bad bool
 	switch b.Operating {
 	case tree.Degraded:
-		bad = !usesLocalNodes(state.service) // with policy Local, nodes without a pod always fail the health check
+		bad = !usesNodesWithLocalPolicy(state.service) // with policy Local, nodes without a pod always fail the health check
 	case tree.Offline:
 		bad = before != "" // a new load balancer is OFFLINE until its first heartbeat
 	default:

@@ -20,7 +20,7 @@ import (
 )
 
 // warnOfChangedVIPs records an event if recreating the load balancer has changed a VIP that clients used.
-func (c *Controller) recordLostAddress(ctx context.Context, observed *observation, done []step.Step) {
+func (c *Controller) warnOfChangedVIPs(ctx context.Context, observed *observation, done []step.Step) {
 	b := observed.actual.Balancer
 	for _, old := range observed.previousVIPs(done) {
 		current := lists.First(b.VIPs(), func(vip tree.VIP) bool {
@@ -73,7 +73,7 @@ func (c *Controller) warnOfExternalIPs(service *v1.Service, done []step.Step) {
 
 // reportUnreleasedFloatingIPs records an event for each unused floating IP that stays allocated although keep-floatingip is
 // off. observed may be nil.
-func (c *Controller) recordRetainedFloatingIPs(observed *observation) {
+func (c *Controller) reportUnreleasedFloatingIPs(observed *observation) {
 	if observed == nil || observed.desired.KeepFloatingIP {
 		return
 	}

@@ -38,7 +38,7 @@ type securityGroupChanges struct {
 }
 
 // recordWrites remembers the API calls that may have restored the security group, its rules or its ports.
-func (t *securityGroupTracker) recordJob(observed *observation, result apply.Result) {
+func (t *securityGroupTracker) recordWrites(observed *observation, result apply.Result) {
 	if t.id == "" {
 		return
 	}
@@ -66,10 +66,10 @@ func (t *securityGroupTracker) wasOnPort(portID string) bool {
 }
 
 // detectRestored returns the parts of the security group that were restored since the last call, and updates t.
-func (t *securityGroupTracker) observe(observed *observation) (restored securityGroupChanges) {
+func (t *securityGroupTracker) detectRestored(observed *observation) (restored securityGroupChanges) {
 	desired := observed.desired.SecurityGroup
 	groups := observed.actual.SecurityGroups
-	if desired == nil || observed.invalidErr != nil || replacesGroup(desired, groups) {
+	if desired == nil || observed.invalidErr != nil || willDeleteSecurityGroup(desired, groups) {
 		*t = securityGroupTracker{} // stop tracking, because the controller itself may now remove rules or the group
 		return restored
 	}
@@ -81,19 +81,19 @@ func (t *securityGroupTracker) observe(observed *observation) (restored security
 		restored.recreated = t.rewritten.recreated
 		*t = securityGroupTracker{id: group.ID}
 	}
-	restored.ports = t.observePorts(desired, observed.actual.Ports)
-	restored.rules = t.observeRules(desired, group)
+	restored.ports = t.detectRestoredPorts(desired, observed.actual.Ports)
+	restored.rules = t.detectRestoredRules(desired, group)
 	t.rewritten = securityGroupChanges{}
 	return restored
 }
 
 // willDeleteSecurityGroup is true for a duplicate group, and for a group with the wrong stateless setting.
-func replacesGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
+func willDeleteSecurityGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
 	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
 	return wrongKind || len(groups) > 1
 }
 
-func (t *securityGroupTracker) observePorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
+func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
 	known := make([]string, 0, len(desired.PortIDs))
 	for i := range ports {
 		port := &ports[i]
@@ -114,15 +114,15 @@ func (t *securityGroupTracker) observePorts(desired *tree.DesiredSecurityGroup, 
 	return restored
 }
 
-func (t *securityGroupTracker) observeRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
+func (t *securityGroupTracker) detectRestoredRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
 	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
 	t.rules = lists.Filter(desired.Rules, present.Clone().Insert(t.rules...).Has)
 	return lists.Filter(t.rewritten.rules, present.Has)
 }
 
 // warnOfRestoredSecurityGroup records an event after the controller has undone an outside change to the group.
-func (c *Controller) recordRestoredGroup(state *serviceState, observed *observation) {
-	restored := state.securityGroup.observe(observed)
+func (c *Controller) warnOfRestoredSecurityGroup(state *serviceState, observed *observation) {
+	restored := state.securityGroup.detectRestored(observed)
 	warn := func(message string) {
 		signals.CountGroupRepair()
 		c.events.Reset(state.service, signals.GroupRestored.Reason) // bypass deduplication, so that the event counts every repair

@@ -32,7 +32,7 @@ func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
 	}
-	return usesLocalNodes(service) && c.anyNodeBeingRemoved()
+	return usesNodesWithLocalPolicy(service) && c.anyNodeBeingRemoved()
 }
 
 func (c *Controller) anyNodeBeingRemoved() bool {
@@ -105,7 +105,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 }
 
 // nodeSelectionChanged reports whether a change of the node's labels changes the result of any Service's node selector.
-func (c *Controller) selectionChanged(old, current *v1.Node) bool {
+func (c *Controller) nodeSelectionChanged(old, current *v1.Node) bool {
 	return !maps.Equal(old.Labels, current.Labels) && slices.ContainsFunc(c.states.summaries(), func(s serviceSummary) bool {
 		return spec.Selects(s.service, c.options.Config, old) != spec.Selects(s.service, c.options.Config, current)
 	})
@@ -127,7 +127,7 @@ func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 		return true
 	}
 	sameServer := old.Spec.ProviderID == current.Spec.ProviderID && slices.Equal(old.Status.Addresses, current.Status.Addresses)
-	return !sameServer || c.selectionChanged(old, current)
+	return !sameServer || c.nodeSelectionChanged(old, current)
 }
 
 // anyNodeLeft reports whether a previously usable node is now deleted, excluded from load balancers, or draining.

@@ -84,10 +84,10 @@ func (observed *observation) blockingError() error {
 
 // planSteps returns the API calls that lead from the actual to the desired state. It skips updates of a load balancer that
 // cannot accept them, except during deletion.
-func (observed *observation) steps() []step.Step {
+func (observed *observation) planSteps() []step.Step {
 	steps := plan.Plan(observed.desired, observed.actual)
 	switch {
-	case observed.writable(), observed.desired.Gone:
+	case observed.mayUpdateBalancer(), observed.desired.Gone:
 		return steps
 	case observed.isOutdatedFor(observed):
 		return nil // the listeners are outdated, so attaching a floating IP or security group could expose restricted ports
@@ -100,7 +100,7 @@ func (observed *observation) steps() []step.Step {
 // changes are blocked.
 func (observed *observation) restrictionAndMemberSteps() (restrictions, members []step.Step) {
 	actual := observed.actual
-	if !observed.writable() {
+	if !observed.mayUpdateBalancer() {
 		actual.Balancer = new(*actual.Balancer)
 		actual.Balancer.Provisioning = tree.Failed
 	}
@@ -122,14 +122,14 @@ func (observed *observation) targetBalancerID(steps []step.Step) (id string) {
 
 // readActualState reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
 // buildCleanupState. None of them writes to the cloud.
-func (c *Controller) observe(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
+func (c *Controller) readActualState(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
 	observed, err := c.observeAssignedResources(ctx, kube)
 	if err != nil {
 		return nil, err
 	}
 	observed.children = state.retries.Watch(observed.actual.Balancer)
 	if b := observed.actual.Balancer; b != nil && slices.ContainsFunc(observed.assigned.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
-		c.health.ResumeReplacement(b)
+		c.health.RestoreUnresponsive(b)
 	}
 	observed.health = c.health.Observe(observed.actual.Balancer)
 	observed.actual.NeverCreated = observed.children.NeverCreated

@@ -21,7 +21,7 @@ import (
 )
 
 // addressConflictState keeps two Services from taking the same address or port. The zero value is ready to use.
-type claimState struct {
+type addressConflictState struct {
 	index assign.Index
 	// locks serializes the calls in guardAddresses. The key is an address or a port ID.
 	locks keylock.Locks
@@ -43,7 +43,7 @@ func (observed *observation) dropUnavailableAddresses() {
 }
 
 // isInternalButExposed reports whether an internal Service's load balancer has a floating IP that has to stay.
-func (observed *observation) exposed() bool { return observed.assigned.Exposed }
+func (observed *observation) isInternalButExposed() bool { return observed.assigned.Exposed }
 
 // relatedServices returns the other Services that use or request this Service's load balancer or address.
 func (observed *observation) relatedServices() []*v1.Service { return observed.assigned.Neighbours }
@@ -122,12 +122,12 @@ func (observed *observation) limitToAssignedResources(internalOnly bool) {
 	}
 	for i := range want.Listeners {
 		if port := want.Listeners[i].Key(); g.Reserved[port] != "" {
-			observed.addDenial(&plan.ConflictError{Key: port, Balancer: b.Name, Holders: []string{g.Reserved[port]}})
+			observed.addDeniedError(&plan.ConflictError{Key: port, Balancer: b.Name, Holders: []string{g.Reserved[port]}})
 		}
 	}
 	want.Listeners = slices.DeleteFunc(want.Listeners, func(l tree.Listener) bool { return g.Reserved[l.Key()] != "" })
 	if g.Role == assign.Follower {
-		observed.addDenial(fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
+		observed.addDeniedError(fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
 	}
 	if g.Exposed {
 		observed.handleExposedService(internalOnly)
@@ -154,12 +154,12 @@ func (observed *observation) handleExposedService(internalOnly bool) {
 		effect = "It is reachable from outside, because this load balancer cannot restrict its clients"
 	default:
 		observed.desired.Balancer.Listeners = []tree.Listener{}
-		observed.addDenial(errors.New(cause + " and cannot restrict its clients; the Service is not served until the other Services stop using it"))
+		observed.addDeniedError(errors.New(cause + " and cannot restrict its clients; the Service is not served until the other Services stop using it"))
 		return
 	}
 	observed.notices = append(observed.notices, spec.Notice{Reason: signals.Exposed.Reason, Message: cause + ". " + effect, Advice: internalOnly && !inError})
 }
 
-func (observed *observation) addDenial(why error) {
+func (observed *observation) addDeniedError(why error) {
 	observed.deniedErr = cloud.Join(observed.deniedErr, why)
 }

@@ -62,7 +62,7 @@ func (r referenceChecker) explain(failure error) error {
 	var causes []error
 	for _, rejection := range cloud.Refusals(failure) {
 		for _, key := range slices.Sorted(maps.Keys(r.annotations)) {
-			if cause := r.check(key, rejection); cause != nil && !slices.Contains(causes, cause) {
+			if cause := r.checkAnnotation(key, rejection); cause != nil && !slices.Contains(causes, cause) {
 				causes = append(causes, cause)
 			}
 		}
@@ -71,7 +71,7 @@ func (r referenceChecker) explain(failure error) error {
 }
 
 // checkAnnotation returns an error that describes the mistake in the annotation key, or nil if it did not cause the rejection.
-func (r referenceChecker) check(key string, rejection *cloud.Error) error {
+func (r referenceChecker) checkAnnotation(key string, rejection *cloud.Error) error {
 	name, ours := strings.CutPrefix(key, spec.Prefix)
 	kind, refers := referenceKinds[name[strings.LastIndex(name, ".")+1:]] // strip the prefix of per-port annotations (port.PORT.NAME)
 	if !ours || !refers {

@@ -25,11 +25,11 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	in := observed.kube.Input
 	b := observed.actual.Balancer
 	observed.dropUnavailableAddresses()
-	if trial := observed.trial(); trial != nil {
+	if trial := observed.trialBalancer(); trial != nil {
 		observed.intent = observed.intent.Like(trial)
 	}
 	needs := observed.intent.Needs()
-	if observed.exposed() {
+	if observed.isInternalButExposed() {
 		needs.Subnets, needs.ExternalNetworks, needs.UsableNetworks = true, true, true
 	}
 	facts, err := c.inventory.Facts(ctx, &observed.intent, needs, in.Nodes, b)
@@ -37,7 +37,7 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 		return cloud.Join(observed.invalidErr, err)
 	}
 	facts.Shared = b != nil && !observed.actual.Owned
-	facts.Exposed = observed.exposed()
+	facts.Exposed = observed.isInternalButExposed()
 	facts.Groups = observed.actual.SecurityGroups
 	facts.Services = observed.kube.services
 	facts.StoredCertificates = observed.actual.Certificates
@@ -46,7 +46,7 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	observed.references = referenceChecker{in.Service.Annotations, facts}
 	observed.intent = observed.intent.Recording(facts)
 	internalOnly := false
-	if observed.exposed() {
+	if observed.isInternalButExposed() {
 		observed.intent, internalOnly = observed.intent.Confined(facts)
 	}
 	var problems error
@@ -61,7 +61,7 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 		observed.desired.Shared = b.ID
 	}
 	if b == nil {
-		observed.setOriginOfNew()
+		observed.inheritFromDeletedBalancer()
 	}
 	observed.limitToAssignedResources(internalOnly)
 	observed.notices = append(observed.notices, observed.intent.AddressNotices(observed.desired, observed.actual, facts.Subnets)...)
@@ -90,7 +90,7 @@ func (observed *observation) checkCertificates(ctx context.Context, set *certifi
 		return barbicanErr
 	}
 	observed.desired = checked
-	observed.addDenial(barbicanErr)
+	observed.addDeniedError(barbicanErr)
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (c *Controller) preview(ctx context.Context, state *serviceState, kube kube
 	}
 	if !kube.cleaningUp {
 		p.HeldBack = observed.intent.HeldBack()
-		c.assess(ctx, state, observed)
+		c.assessRepair(ctx, state, observed)
 		if p.Repair = observed.replacementProgress; observed.brokenErr != nil {
 			p.Repair = observed.brokenErr.Error()
 		}
@@ -94,11 +94,11 @@ func (c *Controller) preview(ctx context.Context, state *serviceState, kube kube
 		p.Notices = append(p.Notices, n.Message)
 	}
 	if observed.canPlanFully() {
-		p.Steps = observed.steps()
+		p.Steps = observed.planSteps()
 	} else {
 		p.Steps = slices.Concat(observed.restrictionAndMemberSteps())
 	}
-	p.Steps = slices.Concat(p.Steps, lists.Map(observed.unusedStandby(), deleteStandby), observed.repair.steps())
+	p.Steps = slices.Concat(p.Steps, lists.Map(observed.sparesToDelete(), deleteUnusedBalancerStep), observed.repair.steps())
 	if observed.repair.Action != repair.Keep {
 		observed.brokenErr = nil // the planned steps repair the load balancer
 	}
@@ -118,17 +118,17 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	switch {
 	case err != nil:
 		return err
-	case observed.actual.Balancer == nil || !observed.hasJoined():
+	case observed.actual.Balancer == nil || !observed.usesBalancer():
 		return errNotManagedByCluster
 	}
 	all, err := c.observeSharingServices(ctx, observed)
 	if err != nil {
 		return err
 	}
-	if exposed := lists.Find(all, (*observation).exposed); exposed != nil {
+	if exposed := lists.Find(all, (*observation).isInternalButExposed); exposed != nil {
 		return wouldNotWorkError(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
 	}
-	decision, err := c.decide(ctx, state, observed, all, true)
+	decision, err := c.decideRepair(ctx, state, observed, all, true)
 	if err == nil && decision.Action == repair.Keep {
 		return decision.replacement.unsafeErr
 	}
@@ -143,7 +143,7 @@ func (c *Controller) observeOnce(ctx context.Context, state *serviceState, kube 
 	} else if err := c.validateNewService(kube); err != nil {
 		return nil, err
 	}
-	observed, err := c.observe(ctx, state, kube)
+	observed, err := c.readActualState(ctx, state, kube)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func (t *task) advance(ctx context.Context) (taskResult, waitFunc) {
 	return c.reportEnsureResult(ctx, t.ensuring, outcome), nil
 }
 
-func (t *task) services() serviceList {
+func (t *task) serviceSnapshot() serviceList {
 	if t.request.changed {
 		return t.controller.services.current()
 	}
@@ -71,7 +71,7 @@ func (t *task) services() serviceList {
 }
 
 func (t *task) serviceNeedingBalancer() *v1.Service {
-	listed := t.services().byKey[t.key]
+	listed := t.serviceSnapshot().byKey[t.key]
 	if listed == nil || !assign.Wants(listed) {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (t *task) serviceNeedingBalancer() *v1.Service {
 // beginCleanup returns the reconcile for the cleanup phase, or nil if there is nothing to clean up.
 func (t *task) beginCleanup() *reconcile {
 	c := t.controller
-	services := t.services()
+	services := t.serviceSnapshot()
 	state := c.states.get(t.key)
 	switch listed := services.byKey[t.key]; {
 	case state != nil:

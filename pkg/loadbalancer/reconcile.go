@@ -96,7 +96,7 @@ func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(co
 }
 
 // listCacheCutoff returns a time: resource lists that were cached before it must be read again.
-func (r *reconcile) listsSince() time.Time {
+func (r *reconcile) listCacheCutoff() time.Time {
 	r.since = latest(r.since, time.Now().Add(-maxListAge))
 	return r.since
 }
@@ -177,8 +177,8 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 	}
 	r.job = nil
 	r.attempts.recordDone(job.steps, result.Done)
-	r.state.tls.recordJob(job.observed, result)
-	r.state.securityGroup.recordJob(job.observed, result)
+	r.state.tls.recordWrites(job.observed, result)
+	r.state.securityGroup.recordWrites(job.observed, result)
 	r.backendsStale = result.Preempted || job.isRepair && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
 	c.updateHealthFromJob(job, result)
 	switch {

@@ -61,7 +61,7 @@ func newAttempts(memory *retry.Memory) attempts {
 func (a *attempts) forgetApplied() { clear(a.applied) }
 
 // runnableSteps returns the steps that can run now, and an error that explains why the other steps are blocked.
-func (a *attempts) runnable(observed *observation, steps []step.Step) ([]step.Step, error) {
+func (a *attempts) runnableSteps(observed *observation, steps []step.Step) ([]step.Step, error) {
 	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.checkBackoff(observed, s) })
 	return run, cloud.Join(failures...)
 }
@@ -116,7 +116,7 @@ func (a *attempts) recordDone(planned, done []step.Step) {
 	for _, s := range done {
 		a.applied[retry.Key(s)]++
 		a.memory.Applied(s)
-		if a.isProbe(s) {
+		if a.isAmphoraProbe(s) {
 			a.memory.Hold(retry.Key(s), plan.ErrPostponed, probeBackoff)
 		}
 		switch s := s.(type) {
@@ -134,15 +134,15 @@ func (a *attempts) recordDone(planned, done []step.Step) {
 }
 
 // lastAmphoraProbe returns the last completed step if it was a no-op update to test the amphora, or nil.
-func (a *attempts) lastProbe() *plan.UpdateListener {
-	if len(a.done) == 0 || !a.isProbe(a.done[len(a.done)-1]) {
+func (a *attempts) lastAmphoraProbe() *plan.UpdateListener {
+	if len(a.done) == 0 || !a.isAmphoraProbe(a.done[len(a.done)-1]) {
 		return nil
 	}
 	probe, _ := a.done[len(a.done)-1].(plan.UpdateListener)
 	return &probe
 }
 
-func (a *attempts) isProbe(s step.Step) bool {
+func (a *attempts) isAmphoraProbe(s step.Step) bool {
 	_, ok := s.(plan.UpdateListener)
 	return ok && a.probeKey != "" && retry.Key(s) == a.probeKey
 }

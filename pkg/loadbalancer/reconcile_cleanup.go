@@ -43,21 +43,21 @@ func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult 
 		return waitingFor(lockWait)
 	}
 
-	observed, err := c.observe(ctx, r.state, kube)
+	observed, err := c.readActualState(ctx, r.state, kube)
 	if err != nil {
 		return c.handleCleanupReadError(r, err)
 	}
-	r.state.evaluateEarlierWrites(observed)
+	r.state.checkTLSChanges(observed)
 	if err := c.buildCleanupState(ctx, r.state, observed); err != nil {
 		return r.handleReadError(err)
 	}
 
-	if unused := observed.unusedStandby(); len(unused) > 0 {
-		return c.removeStandby(r, observed.withBalancer(unused[0]))
+	if unused := observed.sparesToDelete(); len(unused) > 0 {
+		return c.beginDeletingSpare(r, observed.withBalancer(unused[0]))
 	}
-	steps, failure := r.attempts.runnable(observed, observed.steps())
+	steps, failure := r.attempts.runnableSteps(observed, observed.planSteps())
 	if observed.cleanupMustWaitForRepair(steps) {
-		steps, failure = nil, fmt.Errorf("load balancer %s %s; %w", observed.actual.Balancer.Label(), observed.brokenState(), apply.ErrFailoverDenied)
+		steps, failure = nil, fmt.Errorf("load balancer %s %s; %w", observed.actual.Balancer.Label(), observed.describeBrokenState(), apply.ErrFailoverDenied)
 	}
 	if undo := r.state.tls.undo; undo != nil {
 		steps = []step.Step{undo}
@@ -89,12 +89,12 @@ func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 
 // beginDeletingSpare starts deleting an unused load balancer that a replacement left behind. It is deleted before the
 // serving load balancer, which is the only proof that other Services do not need it.
-func (c *Controller) removeStandby(r *reconcile, observed *observation) iterationResult {
+func (c *Controller) beginDeletingSpare(r *reconcile, observed *observation) iterationResult {
 	b := observed.actual.Balancer
 	if b.Provisioning.Pending() {
 		return c.awaitOctavia(r, observed, b.ID)
 	}
-	steps, failure := r.attempts.runnable(observed, []step.Step{deleteStandby(b)})
+	steps, failure := r.attempts.runnableSteps(observed, []step.Step{deleteUnusedBalancerStep(b)})
 	if len(steps) == 0 {
 		return finished(observed, failure)
 	}
@@ -118,7 +118,7 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 		state.service.Status.LoadBalancer = published // the API server clears the status when the type changes
 	}
 	r.requireFreshLists()
-	kube := c.newKubeState(state, cluster, services, backends{nodes: c.listNodes()}, r.listsSince())
+	kube := c.newKubeState(state, cluster, services, backends{nodes: c.listNodes()}, r.listCacheCutoff())
 	kube.cleaningUp = true
 	return kube, nil
 }

@@ -29,28 +29,28 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 		return waitingFor(lockWait)
 	}
 
-	observed, err := c.observe(ctx, r.state, kube)
+	observed, err := c.readActualState(ctx, r.state, kube)
 	if err != nil {
 		return r.handleReadError(err)
 	}
-	r.state.evaluateEarlierWrites(observed)
+	r.state.checkTLSChanges(observed)
 	if err := c.buildDesiredState(ctx, r.state, observed); err != nil {
 		return r.handleReadError(err)
 	}
 	c.recordProbeResult(r, observed)
-	c.assess(ctx, r.state, observed)
-	if c.replacer.trackAttempt(ctx, r, observed) {
+	c.assessRepair(ctx, r.state, observed)
+	if c.replacer.recordAttemptProgress(ctx, r, observed) {
 		return nextIteration()
 	}
-	c.saveAdoptedSettings(ctx, r.state, observed)
-	c.recordExemptions(ctx, r.state, observed)
+	c.savePreexistingSettings(ctx, r.state, observed)
+	c.patchExemptCondition(ctx, r.state, observed)
 
 	steps, failure := c.planNextSteps(r, observed)
 	if c.mustWaitForAmphora(ctx, r, observed, steps) {
 		steps = nil
 	}
 	var repair *repairJob
-	if !observed.stepsPrecedeRepair(steps) {
+	if !observed.shouldRunBeforeRepair(steps) {
 		repair = c.replacer.nextJob(r, observed, failure)
 	}
 	c.recordObservationEvents(ctx, r, observed)
@@ -58,7 +58,7 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	if !routine && r.requireFreshLists() {
 		return nextIteration() // the Service may refer to a resource that is newer than the cached lists
 	}
-	c.reportRepair(ctx, r.state, observed)
+	c.reportBrokenBalancer(ctx, r.state, observed)
 	if repair != nil {
 		return c.beginRepair(ctx, r, observed, repair)
 	}
@@ -74,12 +74,12 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 		return nextIteration()
 	}
 	c.reportProgress(ctx, r.state, observed)
-	c.publishBeforeSteps(ctx, r.state, observed, steps)
+	c.patchStatusEarly(ctx, r.state, observed, steps)
 	return c.beginJob(r, observed, steps)
 }
 
 // shouldRunBeforeRepair reports whether the steps are more urgent than failing over or replacing the load balancer.
-func (observed *observation) stepsPrecedeRepair(steps []step.Step) bool {
+func (observed *observation) shouldRunBeforeRepair(steps []step.Step) bool {
 	runNow := len(steps) > 0 && !observed.health.Broken && observed.pendingBalancerID(steps) == ""
 	return runNow || observed.removesFloatingIPFirst(steps)
 }
@@ -91,7 +91,7 @@ func (c *Controller) beginRepair(ctx context.Context, r *reconcile, observed *ob
 	}
 	r.request.changed, r.startedRepair = true, true
 	if b := observed.actual.Balancer; b != nil && b.Origin().Replaces == spec.BalancerID(r.state.service) {
-		c.publishBeforeSteps(ctx, r.state, observed, repair.steps)
+		c.patchStatusEarly(ctx, r.state, observed, repair.steps)
 	}
 	return c.startJob(r, &job{observed: repair.observed, steps: repair.steps, isRepair: true, noWait: repair.noWait})
 }
@@ -120,7 +120,7 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 		r.backendsStale = false
 		r.backends = c.readBackends(ctx, state.service)
 	}
-	return c.newKubeState(state, cluster, services, r.backends, r.listsSince()), nil
+	return c.newKubeState(state, cluster, services, r.backends, r.listCacheCutoff()), nil
 }
 
 // invalidError wraps the validation errors of a Service that were found without reading the cloud.
@@ -168,16 +168,16 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 	if observed.removesFloatingIPFirst(steps) {
 		return steps, failure
 	}
-	if probe := r.probe(observed); probe != nil {
+	if probe := r.amphoraProbeStep(observed); probe != nil {
 		return []step.Step{probe}, failure
 	}
 	if len(steps) > 0 || failure == nil {
 		return steps, failure
 	}
 	restrictions, members := observed.restrictionAndMemberSteps()
-	steps, _ = r.attempts.runnable(observed, restrictions)
+	steps, _ = r.attempts.runnableSteps(observed, restrictions)
 	if len(steps) == 0 {
-		steps, _ = r.attempts.runnable(observed, members)
+		steps, _ = r.attempts.runnableSteps(observed, members)
 	}
 	return steps, failure
 }
@@ -187,6 +187,6 @@ func (c *Controller) planAll(r *reconcile, observed *observation) ([]step.Step, 
 	if !observed.canPlanFully() {
 		return nil, observed.blockingError()
 	}
-	steps, failure := r.attempts.runnable(observed, c.throttleAdoption(r, observed, observed.steps()))
+	steps, failure := r.attempts.runnableSteps(observed, c.throttleTagging(r, observed, observed.planSteps()))
 	return steps, cloud.Join(failure, observed.blockingError())
 }

@@ -27,7 +27,7 @@ func TestReferences_OnlyUnknownNamedIDIsBlamed(t *testing.T) {
 		{key: "subnet-id", value: "unlisted", refused: "unlisted", blamed: true},
 	} {
 		r := referenceChecker{annotations: map[string]string{spec.Prefix + tt.key: tt.value}, facts: facts}
-		got := r.check(spec.Prefix+tt.key, &cloud.Error{Class: cloud.ErrInvalid, Message: "Invalid input: " + tt.refused})
+		got := r.checkAnnotation(spec.Prefix+tt.key, &cloud.Error{Class: cloud.ErrInvalid, Message: "Invalid input: " + tt.refused})
 		if (got != nil) != tt.blamed {
 			t.Errorf("%s=%s with %s refused: got %v, want blamed %t", tt.key, tt.value, tt.refused, got, tt.blamed)
 		}

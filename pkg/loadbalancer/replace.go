@@ -30,7 +30,7 @@ import (
 const (
 	// maxSparesOfKind and maxSpares limit a Service's unused load balancers, per balancerKind and in total. Replacements
 	// pile up if Octavia neither finishes creating them nor deletes them.
-	maxStandbyOfKind, maxStandby = 3, 6
+	maxSparesOfKind, maxSpares = 3, 6
 	// maxAddressRejections limits the attempts to give a new load balancer the private VIP of the one it replaces.
 	maxAddressRejections = 3
 	// childResourcePollInterval is the minimum time between checks of a new load balancer's unfinished child resources.
@@ -61,7 +61,7 @@ type repairJob struct {
 
 // recordAttemptProgress updates the backoff and the limiter from the state of the new load balancer. It returns true if
 // that load balancer has failed.
-func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
+func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
 	a, history := &observed.repair, &r.state.replacements
 	for _, b := range observed.assigned.Standby {
 		p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
@@ -69,7 +69,7 @@ func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *obs
 			p.limiter.recordPending(b.ID)
 		}
 	}
-	if a.Reason == repair.NothingToDo && a.assessErr == nil && !observed.awaitsBalancer() {
+	if a.Reason == repair.NothingToDo && a.assessErr == nil && !observed.awaitsBalancerCreation() {
 		history.forgetFailures()
 	}
 	if b := observed.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.failedIDs, b.Origin().Replaces) {
@@ -77,12 +77,12 @@ func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *obs
 		history.failedIDs = nil
 		p.limiter.recordSuccess(kindOf(b))
 	}
-	if !a.isLeader {
+	if !a.leadsReplacement {
 		return false
 	}
-	if b := observed.unrecordedFailedCreate(history); b != nil {
+	if b := observed.findNewCreateFailure(history); b != nil {
 		history.addFailedID(b.ID, observed.projectBalancers)
-		history.fail(errNotStarted, a.replacement.requested, true)
+		history.failAttempt(errNotStarted, a.replacement.requested, true)
 		p.limiter.recordFailure(keyOf(observed.kube.Service), kindOf(b))
 		return true
 	}
@@ -92,7 +92,7 @@ func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *obs
 	if a.candidate == nil {
 		return false
 	}
-	if history.observeCandidate(a) {
+	if history.recordCandidateState(a) {
 		p.limiter.recordSuccess(kindOf(a.candidate))
 	}
 	if err := a.candidateFailure(history); err != nil {
@@ -100,7 +100,7 @@ func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *obs
 		return true
 	}
 	if a.missing == "" {
-		r.requeueAfter(a.warmUpLeft(history))
+		r.requeueAfter(a.remainingWarmUp(history))
 	} else if a.candidate.Provisioning == tree.Active && len(a.candidate.Unsettled()) > 0 {
 		r.requeueAfter(max(childResourcePollInterval, time.Since(history.changed)/2))
 	}
@@ -108,7 +108,7 @@ func (p *replacer) trackAttempt(ctx context.Context, r *reconcile, observed *obs
 }
 
 // findNewCreateFailure returns a load balancer that went to ERROR during creation and is not in history yet, or nil.
-func (observed *observation) unrecordedFailedCreate(history *replacementHistory) *tree.Balancer {
+func (observed *observation) findNewCreateFailure(history *replacementHistory) *tree.Balancer {
 	failed := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
 		return b.Provisioning == tree.Failed && b.Origin().Replaces == observed.balancerID()
 	})
@@ -120,7 +120,7 @@ func (observed *observation) unrecordedFailedCreate(history *replacementHistory)
 
 // failAttempt records that the replacement attempt has failed. The next iteration deletes the new load balancer.
 func (p *replacer) failAttempt(r *reconcile, a *assessment, err error) {
-	r.state.replacements.fail(err, a.replacement.requested, !a.candidateCreated())
+	r.state.replacements.failAttempt(err, a.replacement.requested, !a.candidateCreated())
 	p.limiter.recordFailure(keyOf(r.state.service), kindOf(&a.replacement.balancer))
 	if a.candidateCreated() {
 		r.state.replacements.addFailedID(a.candidate.ID, a.replacement.services[0].projectBalancers)
@@ -149,16 +149,16 @@ func (p *replacer) requeueWhenNotPending(ctx context.Context, service string, b 
 // that blocks the Service's regular steps, if any.
 func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *repairJob {
 	a := &observed.repair
-	if job := cmp.Or(p.deleteUnusedStandby(r, observed), p.useQuotaOfTrial(r, observed, failure)); job != nil {
+	if job := cmp.Or(p.spareDeletionJob(r, observed), p.reclaimQuotaJob(r, observed, failure)); job != nil {
 		return job
 	}
-	if job := p.configureCandidate(r, observed); job != nil || !a.isLeader {
+	if job := p.configureReplacementJob(r, observed); job != nil || !a.leadsReplacement {
 		return job
 	}
 	locked := observed.actual.Balancer.Provisioning.Pending()
 	switch {
-	case a.shouldAbandonRestore(&r.state.replacements) && !locked:
-		return p.jobUnlessBackingOff(r, observed, a.abandonRestoreStep())
+	case a.shouldKeepTemporaryVIP(&r.state.replacements) && !locked:
+		return p.jobUnlessBackingOff(r, observed, a.keepTemporaryVIPStep())
 	case a.Action == repair.PrepareReplacement && p.mayCreate(r, observed):
 		return &repairJob{observed: observed.withBalancer(nil), steps: []step.Step{a.createStep(&r.state.replacements)}, noWait: true}
 	case a.Action == repair.MoveFloatingIP:
@@ -175,7 +175,7 @@ func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *
 func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
 	for _, s := range steps {
 		if err := r.attempts.checkBackoff(observed, s); err != nil {
-			observed.warnOfReplacement(err)
+			observed.warnOfFailedReplacement(err)
 			return nil
 		}
 	}
@@ -184,15 +184,15 @@ func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, step
 
 // spareDeletionJob returns a job that deletes an unused load balancer left by a replacement, or nil. Any floating IPs are
 // first moved to the serving load balancer.
-func (p *replacer) deleteUnusedStandby(r *reconcile, observed *observation) *repairJob {
-	for _, b := range observed.unusedStandby() {
-		if moves := observed.moveFloatingIPs(b, observed.actual.Balancer); len(moves) > 0 {
+func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repairJob {
+	for _, b := range observed.sparesToDelete() {
+		if moves := observed.floatingIPMoveSteps(b, observed.actual.Balancer); len(moves) > 0 {
 			return p.jobUnlessBackingOff(r, observed, moves...)
 		}
-		deleteStep := deleteStandby(b)
+		deleteStep := deleteUnusedBalancerStep(b)
 		backoffErr := r.state.retries.StepHeld(deleteStep)
 		if tries, _ := r.state.retries.Failures(retry.Key(deleteStep)); tries > 1 {
-			observed.warnOfReplacement(fmt.Errorf("load balancer %s is unused, and Octavia fails to delete it", b.ID))
+			observed.warnOfFailedReplacement(fmt.Errorf("load balancer %s is unused, and Octavia fails to delete it", b.ID))
 		}
 		if backoffErr == nil && !b.Provisioning.Pending() {
 			return &repairJob{observed: observed.withBalancer(b), steps: []step.Step{deleteStep}, noWait: true}
@@ -203,14 +203,14 @@ func (p *replacer) deleteUnusedStandby(r *reconcile, observed *observation) *rep
 
 // reclaimQuotaJob handles a quota error while a deleted load balancer is recreated. The job frees quota by deleting the
 // temporary test load balancer, and then retries the create. It is nil in all other cases.
-func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure error) *repairJob {
-	trial := observed.trial()
-	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.steps()) {
+func (p *replacer) reclaimQuotaJob(r *reconcile, observed *observation, failure error) *repairJob {
+	trial := observed.trialBalancer()
+	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.planSteps()) {
 		return nil
 	}
 	withoutListeners := observed.desired
 	withoutListeners.Balancer.Listeners = nil
-	deleteStep := deleteStandby(trial)
+	deleteStep := deleteUnusedBalancerStep(trial)
 	if r.state.retries.StepHeld(deleteStep) != nil {
 		return nil
 	}
@@ -218,13 +218,13 @@ func (p *replacer) useQuotaOfTrial(r *reconcile, observed *observation, failure 
 }
 
 // configureReplacementJob returns a job that adds the Service's listeners and pools to the new load balancer, or nil.
-func (p *replacer) configureCandidate(r *reconcile, observed *observation) *repairJob {
+func (p *replacer) configureReplacementJob(r *reconcile, observed *observation) *repairJob {
 	a := &observed.repair
 	if !observed.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
 		return nil
 	}
 	onCandidate := a.observationOnCandidate(observed)
-	steps, failure := r.attempts.runnable(onCandidate, plan.Prepare(onCandidate.desired, onCandidate.actual))
+	steps, failure := r.attempts.runnableSteps(onCandidate, plan.Prepare(onCandidate.desired, onCandidate.actual))
 	rejected := failure != nil && !isOutage(failure)
 	switch {
 	case len(steps) > 0 && spec.UsesPodMembers(observed.kube.Service):
@@ -232,11 +232,11 @@ func (p *replacer) configureCandidate(r *reconcile, observed *observation) *repa
 		return &repairJob{observed: onCandidate, steps: steps[:1]}
 	case len(steps) > 0:
 		return &repairJob{observed: onCandidate, steps: steps}
-	case rejected && a.isLeader && plan.ReplacementLacks(onCandidate.desired, onCandidate.actual, a.replacement.inEffect) != "":
+	case rejected && a.leadsReplacement && plan.ReplacementLacks(onCandidate.desired, onCandidate.actual, a.replacement.inEffect) != "":
 		p.failAttempt(r, a, failure)
 		r.requeueAfter(debounce)
 	case rejected:
-		observed.warnOfReplacement(failure)
+		observed.warnOfFailedReplacement(failure)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (p *replacer) configureCandidate(r *reconcile, observed *observation) *repa
 // mayCreate reports whether the backoff and the limits allow the Service to create a replacement now.
 func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	a, history := &observed.repair, &r.state.replacements
-	restores := a.restoresAddress(history)
+	restores := a.shouldRequestOriginalVIP(history)
 	if a.candidate != nil {
 		left := stalledAfter - time.Since(history.began)
 		if r.requeueAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
@@ -252,7 +252,7 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 		}
 	}
 	switch {
-	case a.atStandbyLimit(), restores && a.holderOfAddress() != nil:
+	case a.hasTooManySpares(), restores && a.balancerWithOriginalVIP() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
 		// Create the load balancer immediately, before another port takes the original VIP.
@@ -265,7 +265,7 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
-	if wait := history.untilNext(a.backoffSchedule(history), pause); wait > 0 {
+	if wait := history.timeUntilNextAttempt(a.backoffSchedule(history), pause); wait > 0 {
 		r.requeueAfter(wait)
 		return false
 	}
@@ -297,13 +297,13 @@ func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule
 }
 
 // hasTooManySpares reports whether unused load balancers from earlier attempts prevent creating another one.
-func (a *assessment) atStandbyLimit() bool {
+func (a *assessment) hasTooManySpares() bool {
 	if a.Action != repair.PrepareReplacement || a.candidateCreated() {
 		return false
 	}
 	all, kind := a.replacement.services[0].assigned.Standby, kindOf(&a.replacement.balancer)
 	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
-	return len(ofKind) >= maxStandbyOfKind || len(all) >= maxStandby
+	return len(ofKind) >= maxSparesOfKind || len(all) >= maxSpares
 }
 
 // recreateJob returns the job that deletes the load balancer and creates another at its addresses, or nil.
@@ -357,7 +357,7 @@ func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
 	case errors.Is(err, cloud.ErrQuota) && a.evidence.State == repair.Broken:
 		p.limiter.recordQuotaExceeded(keyOf(r.state.service))
 	}
-	history.begin(time.Now(), a.replacement.requested)
+	history.beginAttempt(time.Now(), a.replacement.requested)
 	p.failAttempt(r, a, err)
 }
 
@@ -368,15 +368,15 @@ func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 		r.forgetFailedSteps()
 	case plan.CreateLoadBalancer:
 		p.limiter.recordCreateCall(keyOf(state.service))
-		state.replacements.begin(job.began, a.evidence.Requested)
+		state.replacements.beginAttempt(job.began, a.evidence.Requested)
 		if state.replacements.addressRejections = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()
-			p.recordReplaced(state, a, "a new load balancer with the same address")
+			p.reportReplaced(state, a, "a new load balancer with the same address")
 		}
 	case plan.MoveFloatingIP:
 		if a.Action == repair.MoveFloatingIP {
 			r.forgetFailedSteps()
-			p.recordReplaced(state, a, a.candidate.ID)
+			p.reportReplaced(state, a, a.candidate.ID)
 		}
 	case plan.DeleteLoadBalancer:
 		// Back off although Octavia accepted the call: the deletion can still fail and leave the load balancer in ERROR.
@@ -391,7 +391,7 @@ func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 	}
 }
 
-func (p *replacer) recordReplaced(state *serviceState, a *assessment, by string) {
+func (p *replacer) reportReplaced(state *serviceState, a *assessment, by string) {
 	if old := a.replacement.old; a.evidence.State != repair.NeverStarted {
 		state.replacements.forgetFailures()
 		p.events.Event(state.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.reasonText()))

@@ -32,7 +32,7 @@ type assessment struct {
 	assessErr   error
 	// leadsReplacement is true if this Service creates the new load balancer and deletes the old one. Other Services that
 	// share the load balancer only add their own listeners and pools.
-	isLeader bool
+	leadsReplacement bool
 	// candidate is the new load balancer that is being prepared to take over, or nil.
 	// missing describes the configuration that it still needs, or is empty.
 	// guestTimedOut is true if a Service that shares the load balancer is overdue with adding its listeners.
@@ -48,7 +48,7 @@ type assessment struct {
 
 // assessRepair decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes
 // no API call for a healthy load balancer.
-func (c *Controller) assess(ctx context.Context, state *serviceState, observed *observation) {
+func (c *Controller) assessRepair(ctx context.Context, state *serviceState, observed *observation) {
 	b := observed.actual.Balancer
 	if b == nil || b.Provisioning == tree.PendingDelete {
 		return
@@ -74,11 +74,11 @@ func (c *Controller) assessForAllServices(ctx context.Context, state *serviceSta
 	if err != nil || len(all) == 0 {
 		return assessment{}, err
 	}
-	autoRepair, err := c.decide(ctx, state, observed, all, false)
+	autoRepair, err := c.decideRepair(ctx, state, observed, all, false)
 	if err != nil || !all[0].requestsReplacement() {
 		return autoRepair, err
 	}
-	userRequest, err := c.decide(ctx, state, observed, all, true)
+	userRequest, err := c.decideRepair(ctx, state, observed, all, true)
 	if repairGoesFirst(&autoRepair, &userRequest, &state.replacements) {
 		userRequest.assessErr = err
 		autoRepair.deferredRequest = &userRequest
@@ -98,25 +98,25 @@ func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHi
 	case userRequest.candidateCreated(), autoRepair.candidateCreated():
 		return !userRequest.candidateCreated()
 	default:
-		return !history.prefersRequested()
+		return !history.isUserRequestNext()
 	}
 }
 
-func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.atStandbyLimit() }
+func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.hasTooManySpares() }
 
 // decideRepair collects the load balancer's health and traffic, and calls repair.Decide. requested is true if the user
 // requested a replacement, and false for an automatic repair.
-func (c *Controller) decide(ctx context.Context, state *serviceState, observed *observation, all sharingServices, requested bool) (assessment, error) {
+func (c *Controller) decideRepair(ctx context.Context, state *serviceState, observed *observation, all sharingServices, requested bool) (assessment, error) {
 	rs, err := c.newReplacementSpec(ctx, all, observed.health.InEffect, requested)
 	if err != nil {
 		return assessment{}, err
 	}
-	a := assessment{replacement: rs, isLeader: all[0] == observed}
+	a := assessment{replacement: rs, leadsReplacement: all[0] == observed}
 	b, e, history := observed.actual.Balancer, &a.evidence, &state.replacements
 	*e = repair.Evidence{Requested: requested, HasTemporaryVIP: hasTemporaryVIP(b), AutoReplaceDisabled: c.options.Config.DisableAutoReplace, AddressMovable: rs.reachedOnlyByFloatingIP()}
 	a.findCandidate(observed, history)
 	switch {
-	case all.neverStarted():
+	case all.balancerNeverStarted():
 		e.State = repair.NeverStarted
 	case observed.health.Broken:
 		e.State = repair.Broken
@@ -125,7 +125,7 @@ func (c *Controller) decide(ctx context.Context, state *serviceState, observed *
 		e.Offline = !b.Serves()
 		e.OnlyStaleMembers = all.haveOnlyStaleMembers(observed.health.InEffect)
 		e.CanFailOver = observed.health.CanFailOver && b.Provider != tree.OVN
-		e.NewAmphoraeUntested = hasMonitor(b) && history.needsTest()
+		e.NewAmphoraeUntested = hasMonitor(b) && history.needsAmphoraTest()
 	}
 	if a.guestTimedOut && e.ServesNobody() {
 		a.missing = ""
@@ -138,7 +138,7 @@ func (c *Controller) decide(ctx context.Context, state *serviceState, observed *
 	if err := c.checkCandidateHealth(ctx, &a, history); err != nil {
 		return assessment{}, err
 	}
-	e.Replacement = a.progress(history)
+	e.Replacement = a.replacementProgress(history)
 	a.Decision = repair.Decide(*e)
 	if a.Action == repair.Keep {
 		// Do not advise the user to request a replacement: an invalid Service on the load balancer would block it.
@@ -203,7 +203,7 @@ func (observed *observation) isOutdatedFor(service *observation) bool {
 }
 
 // balancerNeverStarted reports whether the load balancer went to ERROR before any client could use it.
-func (all sharingServices) neverStarted() bool {
+func (all sharingServices) balancerNeverStarted() bool {
 	b := all[0].actual.Balancer
 	listens := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.PendingCreate })
 	known := b.Serves() || slices.ContainsFunc(all, func(service *observation) bool { return assign.Served(service.kube.Service) })
@@ -231,16 +231,16 @@ func membersOf(b *tree.Balancer) (members []tree.Member) {
 
 // mayUpdateBalancer reports whether it is safe to send an update now. Updating an unresponsive load balancer keeps it
 // PENDING for minutes, during which nobody can fail it over or delete it.
-func (observed *observation) writable() bool {
+func (observed *observation) mayUpdateBalancer() bool {
 	retry := observed.health.Unresponsive && !observed.health.Paused && observed.repair.candidate == nil
 	return !observed.health.Broken || retry
 }
 
 // amphoraProbeStep returns a no-op update that tests whether the amphora responds, or nil. The test is needed when child
 // resources stay in ERROR: after a failed change, Octavia no longer checks the amphora's health itself.
-func (r *reconcile) probe(observed *observation) step.Step {
+func (r *reconcile) amphoraProbeStep(observed *observation) step.Step {
 	suspect := observed.children.Suspect && observed.children.Pending == 0
-	if !suspect || observed.invalidErr != nil || !observed.writable() {
+	if !suspect || observed.invalidErr != nil || !observed.mayUpdateBalancer() {
 		return nil
 	}
 	if probe := plan.Probe(observed.desired, observed.actual); probe != nil && r.state.retries.StepHeld(probe) == nil {
@@ -252,7 +252,7 @@ func (r *reconcile) probe(observed *observation) step.Step {
 
 // recordProbeResult records whether the amphora has responded to the no-op update from amphoraProbeStep.
 func (c *Controller) recordProbeResult(r *reconcile, observed *observation) {
-	b, probed := observed.actual.Balancer, r.attempts.lastProbe()
+	b, probed := observed.actual.Balancer, r.attempts.lastAmphoraProbe()
 	if probed == nil || b == nil || b.Provisioning != tree.Active {
 		return
 	}

@@ -64,7 +64,7 @@ type replacementHistory struct {
 	changed, completeSince time.Time
 }
 
-func (h *replacementHistory) begin(at time.Time, requested bool) {
+func (h *replacementHistory) beginAttempt(at time.Time, requested bool) {
 	if time.Since(h.began) > createBackoffResetAfter {
 		h.count = 0
 	}
@@ -72,13 +72,13 @@ func (h *replacementHistory) begin(at time.Time, requested bool) {
 	h.began, h.failed, h.requested, h.edited = at, time.Time{}, requested, false
 }
 
-func (h *replacementHistory) fail(err error, requested, notCreated bool) {
+func (h *replacementHistory) failAttempt(err error, requested, notCreated bool) {
 	h.err, h.notCreated = err, notCreated
 	h.failed, h.requested, h.edited = time.Now(), requested, false
 }
 
 // timeUntilNextAttempt returns the time until the next attempt, which begins at least pause after a failure.
-func (h *replacementHistory) untilNext(schedule retry.Schedule, pause time.Duration) time.Duration {
+func (h *replacementHistory) timeUntilNextAttempt(schedule retry.Schedule, pause time.Duration) time.Duration {
 	if h.edited {
 		return 0
 	}
@@ -91,7 +91,7 @@ func (h *replacementHistory) untilNext(schedule retry.Schedule, pause time.Durat
 
 // isUserRequestNext reports whether to try the user-requested replacement now, rather than a repair with the old settings.
 // The two alternate whenever an attempt fails or takes longer than slowAfter.
-func (h *replacementHistory) prefersRequested() bool {
+func (h *replacementHistory) isUserRequestNext() bool {
 	if h.edited || h.began.IsZero() && h.failed.IsZero() {
 		return true
 	}
@@ -101,7 +101,7 @@ func (h *replacementHistory) prefersRequested() bool {
 
 // needsAmphoraTest reports whether to create a load balancer just to test that new amphorae work. A recent success makes
 // the test unnecessary, and a quota error makes it impossible.
-func (h *replacementHistory) needsTest() bool {
+func (h *replacementHistory) needsAmphoraTest() bool {
 	return time.Since(h.lastReady) > createSuccessTTL && !errors.Is(h.err, cloud.ErrQuota)
 }
 
@@ -119,7 +119,7 @@ func (h *replacementHistory) forgetFailures() {
 }
 
 // recordCandidateState returns true the first time that it finds the new load balancer ACTIVE.
-func (h *replacementHistory) observeCandidate(a *assessment) (started bool) {
+func (h *replacementHistory) recordCandidateState(a *assessment) (started bool) {
 	b := a.candidate
 	if h.candidate != b.ID {
 		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}

@@ -44,11 +44,11 @@ func (a *assessment) findCandidate(observed *observation, history *replacementHi
 			// Do not wait for this Service, because it has no listener on the old load balancer either.
 			continue
 		}
-		onStandby := a.observationOnCandidate(service)
+		onSpare := a.observationOnCandidate(service)
 		if service != observed {
-			onStandby.desired.Balancer.Listeners = lists.Map(onStandby.desired.Balancer.Listeners, withAnyCertificate)
+			onSpare.desired.Balancer.Listeners = lists.Map(onSpare.desired.Balancer.Listeners, withoutCertificateRefs)
 		}
-		if missing := plan.ReplacementLacks(onStandby.desired, onStandby.actual, rs.inEffect); missing != "" {
+		if missing := plan.ReplacementLacks(onSpare.desired, onSpare.actual, rs.inEffect); missing != "" {
 			a.missing = missing + " for Service " + keyOf(service.kube.Service)
 			a.guestTimedOut = i > 0 && history.candidate == best.ID && time.Since(history.changed) > guestTimeout
 			return
@@ -63,36 +63,36 @@ func (a *assessment) candidateCreated() bool {
 
 // withoutCertificateRefs makes a comparison ignore the listener's certificates. It is used for other Services' listeners,
 // because this reconcile does not know which of their certificates were rejected.
-func withAnyCertificate(l tree.Listener) tree.Listener {
+func withoutCertificateRefs(l tree.Listener) tree.Listener {
 	l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 	return l
 }
 
 // observationOnCandidate returns a copy of a Service's actual and desired state, for planning on the new load balancer.
 func (a *assessment) observationOnCandidate(service *observation) *observation {
-	onStandby := service.withBalancer(a.candidate)
-	onStandby.desired = a.replacement.desired[slices.Index(a.replacement.services, service)]
+	onSpare := service.withBalancer(a.candidate)
+	onSpare.desired = a.replacement.desired[slices.Index(a.replacement.services, service)]
 	// Add new TLS listeners only after traffic has moved. If HAProxy rejected their settings now, the new load balancer
 	// would be discarded.
-	onStandby.desired.Balancer.Listeners = lists.Filter(onStandby.desired.Balancer.Listeners, func(l tree.Listener) bool {
+	onSpare.desired.Balancer.Listeners = lists.Filter(onSpare.desired.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Protocol != tree.TerminatedHTTPS || a.replacement.inEffect.Listener(l.Key()) != nil
 	})
-	return onStandby
+	return onSpare
 }
 
 // withBalancer returns a copy of observed for planning on b instead of the serving load balancer. b is nil if it has yet to
 // be created.
 func (observed *observation) withBalancer(b *tree.Balancer) *observation {
-	onStandby := *observed
-	onStandby.children = retry.Parts{}
-	onStandby.actual.Balancer, onStandby.actual.Former, onStandby.actual.NeverCreated = nil, nil, nil
+	onSpare := *observed
+	onSpare.children = retry.Parts{}
+	onSpare.actual.Balancer, onSpare.actual.Former, onSpare.actual.NeverCreated = nil, nil, nil
 	if b != nil {
-		onStandby.actual.Balancer = new(*b)
+		onSpare.actual.Balancer = new(*b)
 		// The old and the new load balancer can have the same name. Clear it, so that messages show the ID.
-		onStandby.actual.Balancer.Name = ""
-		onStandby.actual.Aliases = map[string][]string{b.ID: observed.actual.Aliases[observed.balancerID()]}
+		onSpare.actual.Balancer.Name = ""
+		onSpare.actual.Aliases = map[string][]string{b.ID: observed.actual.Aliases[observed.balancerID()]}
 	}
-	return &onStandby
+	return &onSpare
 }
 
 // hasCandidate reports whether a new load balancer is being prepared for this Service.
@@ -113,11 +113,11 @@ func (observed *observation) addSecurityRulesForCandidate() {
 	}
 }
 
-func (a *assessment) progress(history *replacementHistory) repair.Progress {
+func (a *assessment) replacementProgress(history *replacementHistory) repair.ReplacementState {
 	switch {
 	case a.candidate == nil:
 		return repair.Absent
-	case a.missing != "", a.warmUpLeft(history) > 0, a.failingPort != nil:
+	case a.missing != "", a.remainingWarmUp(history) > 0, a.failingPort != nil:
 		return repair.Preparing
 	default:
 		return repair.Ready

@@ -23,7 +23,7 @@ const (
 
 // remainingWarmUp returns the time until the new load balancer has run its first health checks. Until then, it reports all
 // members as healthy.
-func (a *assessment) warmUpLeft(history *replacementHistory) (left time.Duration) {
+func (a *assessment) remainingWarmUp(history *replacementHistory) (left time.Duration) {
 	for _, pool := range a.candidate.AllPools() {
 		if m := pool.Monitor; m != nil {
 			seconds := ptr.Deref(m.Delay, 0)*ptr.Deref(m.MaxRetriesDown, 0) + ptr.Deref(m.Timeout, 0)
@@ -53,11 +53,11 @@ type healthByPort map[tree.Key]portHealth
 // replacement is fully configured and its health monitors have run.
 func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, history *replacementHistory) error {
 	complete := a.candidate != nil && a.missing == ""
-	if !a.isLeader || !complete || a.warmUpLeft(history) > 0 {
+	if !a.leadsReplacement || !complete || a.remainingWarmUp(history) > 0 {
 		return nil
 	}
 	next, err := c.readPortHealth(ctx, a.candidate)
-	if err != nil || len(next.failing(nil)) == 0 {
+	if err != nil || len(next.failingPorts(nil)) == 0 {
 		return err
 	}
 	var old healthByPort
@@ -123,7 +123,7 @@ func summarizeHealth(members []tree.Member) portHealth {
 
 // failingPorts returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
 // that may still work on the old load balancer.
-func (results healthByPort) failing(old healthByPort) (ports []tree.Key) {
+func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
 		mayServe := served && before != allFail
@@ -141,7 +141,7 @@ func (results healthByPort) failing(old healthByPort) (ports []tree.Key) {
 //   - If it has no traffic, one healthy Service on the new load balancer is enough.
 //   - If all its members are gone, one healthy port is enough.
 func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
-	lost := next.failing(old)
+	lost := next.failingPorts(old)
 	if len(lost) == 0 {
 		return nil
 	}

@@ -22,7 +22,7 @@ import (
 // useCurrentSettings makes rs describe a load balancer created from the Services' current settings. It fails if a Service
 // would lose an address, a feature or an access restriction. It changes nothing in the cloud.
 func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec) error {
-	creator, err := c.observeCreator(ctx, rs)
+	creator, err := c.simulateRecreation(ctx, rs)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 	b.VIP, b.AdditionalVIPs = created.VIP, created.AdditionalVIPs
 	sameProviderAndVIPs := sameProvider(b.Provider, rs.old.Provider) && b.HasVIP(rs.old.VIP.Address) && len(b.VIPs()) == len(rs.old.VIPs())
 	for i, current := range rs.services {
-		if rs.isInvalidGuest(i) {
+		if rs.isInvalidSharingService(i) {
 			if !sameProviderAndVIPs {
 				rs.desired[i].Balancer.Listeners = nil
 			}
@@ -56,7 +56,7 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 			// The provider and the VIPs are unchanged, so the members keep their weights and subnets.
 			continue
 		}
-		if err := c.checkNodeGroups(ctx, current, next); err != nil {
+		if err := c.checkNodeSecurityGroups(ctx, current, next); err != nil {
 			return wouldNotWorkError(current, err)
 		}
 		rs.desired[i] = desiredOnReplacement(next)
@@ -66,7 +66,7 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 
 // simulateRecreation pretends that the load balancer was deleted, and returns the state of the Service that would recreate
 // it.
-func (c *Controller) observeCreator(ctx context.Context, rs *replacementSpec) (*observation, error) {
+func (c *Controller) simulateRecreation(ctx context.Context, rs *replacementSpec) (*observation, error) {
 	for _, current := range rs.services {
 		in := withoutBalancer(&current.assigned, rs.userVIPPortID != "")
 		grant := assign.Of(in, current.kube.Service, false)
@@ -136,7 +136,7 @@ func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.De
 			sameNetwork := cmp.Or(vip.NetworkID, rs.old.VIP.NetworkID) == rs.old.VIP.NetworkID
 			return vip.Address == existing.Address && cmp.Or(vip.SubnetID, existing.SubnetID) == existing.SubnetID && sameNetwork
 		})
-		if !stays && rs.services.haveInStatus(existing.Address) {
+		if !stays && rs.services.anyHasAddressInStatus(existing.Address) {
 			return fmt.Errorf("the address %s would change", existing.Address)
 		}
 	}
@@ -189,7 +189,7 @@ func checkRegression(current, next *observation) error {
 			return fmt.Errorf("port %s would get a different protocol", existing.Key())
 		case len(pool.Members) == 0 && len(existingPool.Members) > 0:
 			return fmt.Errorf("port %s would have no members", existing.Key())
-		case pool.Monitor == nil && existingPool.Monitor != nil && usesLocalNodes(current.kube.Service):
+		case pool.Monitor == nil && existingPool.Monitor != nil && usesNodesWithLocalPolicy(current.kube.Service):
 			return fmt.Errorf("port %s would lose the health monitor that externalTrafficPolicy Local needs; set the annotation %senable-health-monitor to \"true\"", existing.Key(), spec.Prefix)
 		}
 	}
@@ -198,12 +198,12 @@ func checkRegression(current, next *observation) error {
 
 // checkNodeSecurityGroups returns an error if a change of provider would make the nodes' security groups block clients, or
 // stop restricting them. With ovn, nodes see the client's source address; otherwise they see the amphora's.
-func (c *Controller) checkNodeGroups(ctx context.Context, current, next *observation) error {
+func (c *Controller) checkNodeSecurityGroups(ctx context.Context, current, next *observation) error {
 	if c.options.Config.ManageSecurityGroups {
 		return nil
 	}
-	before, _ := c.evaluateNodeGroups(ctx, *current)
-	after, flow := c.evaluateNodeGroups(ctx, *next)
+	before, _ := c.evaluateNodeSecurityGroups(ctx, *current)
+	after, flow := c.evaluateNodeSecurityGroups(ctx, *next)
 	nodesSeePublicClients := func(observed *observation) bool {
 		return observed.desired.Capabilities.Provider == tree.OVN && observed.desired.FloatingIP != nil
 	}
@@ -220,7 +220,7 @@ func (c *Controller) checkNodeGroups(ctx context.Context, current, next *observa
 
 // evaluateNodeSecurityGroups checks whether the nodes' security groups allow the load balancer's traffic. It returns the
 // worst result and the affected traffic, or neutron.Unseen if the groups cannot be read.
-func (c *Controller) evaluateNodeGroups(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
+func (c *Controller) evaluateNodeSecurityGroups(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
 	observed.kube.Config.ManageSecurityGroups = true
 	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)
 	if err != nil || c.buildDesiredState(ctx, c.newServiceState(observed.kube.Service), &observed) != nil || observed.desired.SecurityGroup == nil {

@@ -15,15 +15,15 @@ type invalidGuests struct {
 	losePorts bool
 }
 
-func (rs *replacementSpec) isInvalidGuest(i int) bool {
+func (rs *replacementSpec) isInvalidSharingService(i int) bool {
 	return i > 0 && rs.services[i].invalidErr != nil
 }
 
 // planListenersOfInvalidServices decides what an invalid Service gets when a shared load balancer is replaced: its current
 // listeners if the mistake does not affect them, and otherwise none.
-func (rs *replacementSpec) planInvalidGuests() {
+func (rs *replacementSpec) planListenersOfInvalidServices() {
 	for i, guest := range rs.services {
-		if !rs.isInvalidGuest(i) {
+		if !rs.isInvalidSharingService(i) {
 			continue
 		}
 		desired := &rs.desired[i]
@@ -48,13 +48,13 @@ func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired t
 	}
 	actual := guest.actual
 	actual.Balancer = new(*rs.old)
-	actual.Balancer.Listeners, desired.Balancer.Listeners = onlySettings(rs.old.Listeners), onlySettings(desired.Balancer.Listeners)
+	actual.Balancer.Listeners, desired.Balancer.Listeners = withoutMembersAndStatus(rs.old.Listeners), withoutMembersAndStatus(desired.Balancer.Listeners)
 	return plan.Lacks(desired, actual) == ""
 }
 
 // withoutMembersAndStatus prepares listeners for comparing their settings. Members change with the nodes, and a failed
 // member update leaves the status in ERROR.
-func onlySettings(listeners []tree.Listener) []tree.Listener {
+func withoutMembersAndStatus(listeners []tree.Listener) []tree.Listener {
 	return lists.Map(listeners, func(l tree.Listener) tree.Listener {
 		if l.Provisioning = tree.Active; l.Pool != nil {
 			l.Pool = new(*l.Pool)

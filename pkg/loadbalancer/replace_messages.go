@@ -75,7 +75,7 @@ func (a *assessment) createReason() string {
 }
 
 // describeBrokenState returns the phrase that tells the user in which way the load balancer is broken.
-func (observed *observation) brokenState() string {
+func (observed *observation) describeBrokenState() string {
 	if observed.health.Unresponsive {
 		return "does not accept updates"
 	}
@@ -93,22 +93,22 @@ func (observed *observation) explainRepair(history *replacementHistory) {
 	}
 	switch {
 	case observed.health.Broken && (observed.managedByCluster() || observed.health.Unresponsive):
-		observed.brokenErr = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.brokenState(), a.describeAction(), a.adviceForBroken(observed.references.explain(history.err)))
+		observed.brokenErr = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.describeBrokenState(), a.describeAction(), a.adviceForBroken(observed.references.explain(history.err)))
 	case !observed.actual.Owned && observed.kube.Request() != "":
 		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
 	case a.assessErr != nil:
 		notReplaced(!observed.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.reasonText())
-	case a.isLeader && a.Reason == repair.ReplacementUnsafe:
+	case a.leadsReplacement && a.Reason == repair.ReplacementUnsafe:
 		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.unsafeErr, a.adviceSuffix())
-	case a.isLeader && a.atStandbyLimit():
-		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.standbyLimitMessage())
-	case a.isLeader && a.Action != repair.Keep && history.err != nil:
+	case a.leadsReplacement && a.hasTooManySpares():
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManySparesMessage())
+	case a.leadsReplacement && a.Action != repair.Keep && history.err != nil:
 		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.describeAction(), describeFailedAttempt(observed.references.explain(history.err)), a.adviceSuffix())
-	case a.isLeader && a.awaitsDeletion(history):
-		old := a.holderOfAddress()
+	case a.leadsReplacement && a.oldBalancerBlocksVIP(history):
+		old := a.balancerWithOriginalVIP()
 		notReplaced(true, "load balancer %s works, but cannot get the private address %s back while the unused load balancer %s is %s. If this persists, ask your OpenStack administrator to delete it",
 			b.ID, old.VIP.Address, old.ID, old.Provisioning)
-	case a.isLeader && a.Action != repair.Keep:
+	case a.leadsReplacement && a.Action != repair.Keep:
 		observed.replacementProgress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.reasonText())
 	}
 }
@@ -125,14 +125,14 @@ func (a *assessment) deferralReason() string {
 	}
 }
 
-func (a *assessment) standbyLimitMessage() string {
+func (a *assessment) tooManySparesMessage() string {
 	ids := lists.Map(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) string { return b.ID })
 	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
 // oldBalancerBlocksVIP reports whether the replaced load balancer still holds the original VIP after several minutes.
-func (a *assessment) awaitsDeletion(history *replacementHistory) bool {
-	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.holderOfAddress() != nil
+func (a *assessment) oldBalancerBlocksVIP(history *replacementHistory) bool {
+	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.balancerWithOriginalVIP() != nil
 	return held && time.Since(history.changed) > 3*time.Minute
 }
 
@@ -159,8 +159,8 @@ func (a *assessment) adviceForBroken(lastFailure error) string {
 	switch {
 	case rs == nil:
 		return askOperators
-	case a.atStandbyLimit():
-		return ". " + a.standbyLimitMessage()
+	case a.hasTooManySpares():
+		return ". " + a.tooManySparesMessage()
 	case a.Action != repair.Keep && lastFailure != nil:
 		return ". " + describeFailedAttempt(lastFailure)
 	case a.Action != repair.Keep:
@@ -175,7 +175,7 @@ func (a *assessment) adviceForBroken(lastFailure error) string {
 	if a.evidence.Traffic == repair.Unreadable {
 		next = ". Its statistics cannot be read; add the access rule GET /v2.0/lbaas/loadbalancers/*/stats to the credential" + askOperators
 	}
-	switch command := string(a.requestCommand()); {
+	switch command := string(a.kubectlReplaceCommand()); {
 	case command == "":
 		return next
 	case a.evidence.AddressMovable:
@@ -188,7 +188,7 @@ func (a *assessment) adviceForBroken(lastFailure error) string {
 }
 
 // kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
-func (a *assessment) requestCommand() text.Command {
+func (a *assessment) kubectlReplaceCommand() text.Command {
 	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
 		return ""
 	}
@@ -200,7 +200,7 @@ func (a *assessment) requestCommand() text.Command {
 }
 
 // warnOfFailedReplacement queues a Warning event for err, unless the step was only postponed.
-func (observed *observation) warnOfReplacement(err error) {
+func (observed *observation) warnOfFailedReplacement(err error) {
 	if !errors.Is(err, plan.ErrPostponed) {
 		observed.notices = append(observed.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "the replacement of the load balancer is incomplete: " + cloud.Text(err)})
 	}

@@ -37,7 +37,7 @@ func (c *Controller) observeSharingServices(ctx context.Context, observed *obser
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("the Service %s cannot be checked: %s", keyOf(service), cloud.Text(err))
-		case obs.balancerID() == observed.balancerID() && obs.hasJoined():
+		case obs.balancerID() == observed.balancerID() && obs.usesBalancer():
 			all = append(all, obs)
 		}
 	}
@@ -56,12 +56,12 @@ func (c *Controller) observeSharingServices(ctx context.Context, observed *obser
 }
 
 // usesBalancer reports whether the Service owns its load balancer, or has a listener or a tag there.
-func (observed *observation) hasJoined() bool {
+func (observed *observation) usesBalancer() bool {
 	tagged := len(observed.actual.Aliases[observed.balancerID()]) > 0
 	return observed.actual.Owned || plan.Serves(observed.desired, observed.actual) || tagged
 }
 
-func (all sharingServices) haveInStatus(address string) bool {
+func (all sharingServices) anyHasAddressInStatus(address string) bool {
 	return slices.ContainsFunc(all, func(obs *observation) bool { return slices.Contains(spec.ShownAddresses(obs.kube.Service), address) })
 }
 
@@ -85,7 +85,7 @@ func (all sharingServices) departingServices() (found []*v1.Service) {
 // checkDepartingServices returns an error if a Service that is moving away still publishes this load balancer's address.
 func (all sharingServices) checkDepartingServices() error {
 	for _, s := range all.departingServices() {
-		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.haveInStatus) {
+		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.anyHasAddressInStatus) {
 			return fmt.Errorf("the Service %s needs it until its new load balancer is ready", keyOf(s))
 		}
 	}

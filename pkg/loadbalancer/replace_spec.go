@@ -66,7 +66,7 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices
 			return nil, err
 		}
 	}
-	rs.planInvalidGuests()
+	rs.planListenersOfInvalidServices()
 	if rs.unsafeErr = rs.checkSafety(); requested {
 		rs.request = leader.kube.Request()
 	}
@@ -138,7 +138,7 @@ func (rs *replacementSpec) checkSafety() error {
 		return fmt.Errorf("it also serves %s, which is not a Service of this cluster", unknown)
 	}
 	for i, current := range rs.services {
-		if rs.isInvalidGuest(i) {
+		if rs.isInvalidSharingService(i) {
 			continue
 		}
 		if current.invalidErr != nil {
@@ -184,12 +184,12 @@ func checkAccessNotWidened(current *observation, next *tree.Balancer, desired tr
 func (rs *replacementSpec) reachedOnlyByFloatingIP() bool {
 	leader := rs.services[0]
 	public := leader.desired.FloatingIP != nil && slices.ContainsFunc(leader.actual.FloatingIPs, rs.old.Behind)
-	usesVIP := rs.userVIPPortID != "" || len(rs.old.AdditionalVIPs) > 0 || rs.services.haveInStatus(rs.old.VIP.Address)
+	usesVIP := rs.userVIPPortID != "" || len(rs.old.AdditionalVIPs) > 0 || rs.services.anyHasAddressInStatus(rs.old.VIP.Address)
 	return public && !usesVIP
 }
 
 // desiredWithOldVIPs describes the new load balancer with all Services' listeners and the old load balancer's VIPs.
-func (rs *replacementSpec) atOldAddresses() tree.Desired {
+func (rs *replacementSpec) desiredWithOldVIPs() tree.Desired {
 	desired := rs.desired[0]
 	desired.Balancer = rs.balancer
 	b := &desired.Balancer
@@ -197,15 +197,15 @@ func (rs *replacementSpec) atOldAddresses() tree.Desired {
 		b.Listeners = append(b.Listeners, rs.desired[i].Balancer.Listeners...)
 	}
 	slices.SortFunc(b.Listeners, func(x, y tree.Listener) int { return x.Key().Compare(y.Key()) })
-	setOrigin(&desired, rs.origin(rs.old.Origin().Restores))
+	setOrigin(&desired, rs.newOrigin(rs.old.Origin().Restores))
 	return desired
 }
 
 // desiredWithTemporaryVIP lets Neutron choose the new load balancer's VIP, so that it can coexist with the old one.
-func (rs *replacementSpec) atTemporaryAddress() tree.Desired {
-	desired := rs.atOldAddresses()
+func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
+	desired := rs.desiredWithOldVIPs()
 	b, private := &desired.Balancer, rs.old.Public().Address
-	origin := rs.origin("")
+	origin := rs.newOrigin("")
 	if b.HasVIP(private) {
 		origin.Restores = cmp.Or(rs.old.Origin().Restores, private)
 	}
@@ -224,16 +224,16 @@ func (rs *replacementSpec) atTemporaryAddress() tree.Desired {
 
 // desiredWithOriginalVIP describes the second new load balancer of a replacement. The first had a temporary VIP; this one
 // gets the original VIP back.
-func (rs *replacementSpec) atRestoredAddress() tree.Desired {
-	desired := rs.atOldAddresses()
+func (rs *replacementSpec) desiredWithOriginalVIP() tree.Desired {
+	desired := rs.desiredWithOldVIPs()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
-	setOrigin(&desired, rs.origin(""))
+	setOrigin(&desired, rs.newOrigin(""))
 	return desired
 }
 
 // newOrigin returns the history to store on the new load balancer: its predecessors' IDs and the replace annotations
 // already handled. restores is the private VIP to get back later, or "".
-func (rs *replacementSpec) origin(restores string) owner.Origin {
+func (rs *replacementSpec) newOrigin(restores string) owner.Origin {
 	origin := rs.services[0].replacementOrigin(rs.old.Origin(), rs.old.ID)
 	origin.Restores = restores
 	return origin.Fulfilling(rs.request, rs.services[0].intent.FulfilledRequests(rs.old))
@@ -266,7 +266,7 @@ func setOrigin(desired *tree.Desired, origin owner.Origin) {
 
 // trialBalancer returns the temporary load balancer that tested creation before the real one was deleted. It preserves the
 // deleted load balancer's settings and address across a restart. The result is nil while a real one exists.
-func (observed *observation) trial() *tree.Balancer {
+func (observed *observation) trialBalancer() *tree.Balancer {
 	if observed.actual.Balancer != nil {
 		return nil
 	}
@@ -276,9 +276,9 @@ func (observed *observation) trial() *tree.Balancer {
 // inheritFromDeletedBalancer records in a new load balancer's desired state which load balancers preceded it, and marks the
 // replace annotation as handled. If a temporary test load balancer exists, it supplies that history, the private VIP and
 // the QoS policy.
-func (observed *observation) setOriginOfNew() {
+func (observed *observation) inheritFromDeletedBalancer() {
 	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
-	if trial := observed.trial(); trial != nil {
+	if trial := observed.trialBalancer(); trial != nil {
 		origin = trial.Origin()
 		deleted := tree.Balancer{VIP: trial.Public()}
 		deleted.VIP.Address, origin.Restores = origin.Restores, ""

@@ -19,7 +19,7 @@ const maxListenersAddedSeparately = 4
 
 // steps returns an outline of all steps of the failover or replacement, as shown in a dry run.
 func (a *assessment) steps() (steps []step.Step) {
-	if !a.isLeader || a.Action == repair.Keep {
+	if !a.leadsReplacement || a.Action == repair.Keep {
 		return nil
 	}
 	old := a.replacement.old
@@ -32,18 +32,18 @@ func (a *assessment) steps() (steps []step.Step) {
 	if !a.evidence.AddressMovable || a.Action == repair.Recreate {
 		return append(steps, a.recreateSteps()...)
 	}
-	steps = slices.Concat(steps, a.takeoverSteps(), []step.Step{deleteStandby(old)})
+	steps = slices.Concat(steps, a.takeoverSteps(), []step.Step{deleteUnusedBalancerStep(old)})
 	if !a.evidence.HasTemporaryVIP && a.replacement.balancer.HasVIP(old.VIP.Address) {
-		steps = append(steps, plan.CreateReplacement(a.replacement.atOldAddresses(), "restores the private address; the floating IP moves once more"))
+		steps = append(steps, plan.CreateReplacement(a.replacement.desiredWithOldVIPs(), "restores the private address; the floating IP moves once more"))
 	}
 	return steps
 }
 
 // createStep returns the step that creates the replacement next to the old load balancer.
 func (a *assessment) createStep(history *replacementHistory) step.Step {
-	desired := a.replacement.atTemporaryAddress()
-	if a.restoresAddress(history) {
-		desired = a.replacement.atRestoredAddress()
+	desired := a.replacement.desiredWithTemporaryVIP()
+	if a.shouldRequestOriginalVIP(history) {
+		desired = a.replacement.desiredWithOriginalVIP()
 	}
 	if history.err != nil || len(desired.Balancer.Listeners) <= maxListenersAddedSeparately {
 		desired.Balancer.Listeners = nil
@@ -53,27 +53,27 @@ func (a *assessment) createStep(history *replacementHistory) step.Step {
 
 // shouldRequestOriginalVIP reports whether the next load balancer should get back the private VIP that the Service had
 // before an earlier replacement.
-func (a *assessment) restoresAddress(history *replacementHistory) bool {
+func (a *assessment) shouldRequestOriginalVIP(history *replacementHistory) bool {
 	rs := a.replacement
 	possible := a.evidence.HasTemporaryVIP && a.evidence.AddressMovable && rs.balancer.HasVIP(rs.old.VIP.Address)
-	freeSoon := a.holderOfAddress() == nil || time.Since(history.changed) < reservationTTL
+	freeSoon := a.balancerWithOriginalVIP() == nil || time.Since(history.changed) < reservationTTL
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
 // balancerWithOriginalVIP returns the unused load balancer that holds the Service's original private VIP, or nil.
-func (a *assessment) holderOfAddress() *tree.Balancer {
+func (a *assessment) balancerWithOriginalVIP() *tree.Balancer {
 	return lists.Find(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
 
 // takeoverSteps returns the steps that move the floating IPs from the old load balancer to its replacement.
 func (a *assessment) takeoverSteps() []step.Step {
 	leader := a.replacement.services[0]
-	return append(plan.MarkFloatingIPs(leader.desired, leader.actual), leader.moveFloatingIPs(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
+	return append(plan.MarkFloatingIPs(leader.desired, leader.actual), leader.floatingIPMoveSteps(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
 
 // floatingIPMoveSteps returns the steps that move all floating IPs between two load balancers, starting with the published
 // address. It returns no steps if to is nil.
-func (observed *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
+func (observed *observation) floatingIPMoveSteps(from, to *tree.Balancer) (steps []step.Step) {
 	for _, f := range slices.Concat(observed.assigned.Input.FloatingIPs, observed.assigned.Input.Unlisted) {
 		if to == nil || !from.Behind(*f) {
 			continue
@@ -92,34 +92,34 @@ func (a *assessment) recreateSteps() []step.Step {
 	leader, old := a.replacement.services[0], a.replacement.old
 	return append(plan.MarkFloatingIPs(leader.desired, leader.actual),
 		plan.DeleteLoadBalancer{ID: old.ID, Label: old.Label(), Cascade: true, Why: "it is recreated at the same addresses, and its Services are down until then"},
-		plan.CreateReplacement(a.replacement.atOldAddresses(), a.createReason()))
+		plan.CreateReplacement(a.replacement.desiredWithOldVIPs(), a.createReason()))
 }
 
 // sparesToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
-func (observed *observation) unusedStandby() []*tree.Balancer {
+func (observed *observation) sparesToDelete() []*tree.Balancer {
 	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
 	lastToLeave := observed.kube.cleaningUp && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
-	if !observed.repair.isLeader && !createsNone && !lastToLeave {
+	if !observed.repair.leadsReplacement && !createsNone && !lastToLeave {
 		return nil
 	}
 	return lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool { return b != observed.repair.candidate })
 }
 
-func deleteStandby(b *tree.Balancer) step.Step {
+func deleteUnusedBalancerStep(b *tree.Balancer) step.Step {
 	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no Service publishes its address"}
 }
 
 // shouldKeepTemporaryVIP reports whether to give up on getting the replaced load balancer's private VIP back.
-func (a *assessment) shouldAbandonRestore(history *replacementHistory) bool {
+func (a *assessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
 	rs := a.replacement
 	restores := a.evidence.State == repair.Healthy && a.evidence.HasTemporaryVIP && !a.evidence.Requested
-	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.services.haveInStatus(vip.Address) })
+	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.services.anyHasAddressInStatus(vip.Address) })
 	return restores && (published || history.addressRejections >= maxAddressRejections)
 }
 
 // keepTemporaryVIPStep makes the current VIP permanent, by removing the original VIP from the load balancer's tags or
 // description.
-func (a *assessment) abandonRestoreStep() step.Step {
+func (a *assessment) keepTemporaryVIPStep() step.Step {
 	b := a.replacement.old
 	origin := b.Origin()
 	origin.Restores = ""

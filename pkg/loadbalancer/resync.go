@@ -104,7 +104,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	if err != nil {
 		return reported, err
 	}
-	c.health.Retain(balancers)
+	c.health.Prune(balancers)
 	addresses, err := c.inventory.FloatingIPs.Since(ctx, began)
 	if err != nil {
 		return reported, fmt.Errorf("list floating IPs: %w", err)

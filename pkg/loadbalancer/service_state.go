@@ -155,7 +155,7 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	if changed {
 		state.reported.conditionOutdated = true
 	}
-	if changed && differsBeyondID(state.service, listed) {
+	if changed && differsIgnoringBalancerID(state.service, listed) {
 		state.edited = true
 		state.replacements.forgetFailures()
 		state.replacements.edited = true
@@ -179,12 +179,12 @@ func (state *serviceState) newEditDetector() func(serviceList) bool {
 }
 
 // checkTLSChanges detects certificates and recent TLS changes that may have put the load balancer into ERROR.
-func (state *serviceState) evaluateEarlierWrites(observed *observation) {
+func (state *serviceState) checkTLSChanges(observed *observation) {
 	b := observed.actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {
 		state.certificates.Forget() // the ERROR may mean that someone deleted a certificate from Barbican
 	}
-	state.tls.evaluate(observed, &state.certificates, &state.retries)
+	state.tls.prepareIfChangeFailed(observed, &state.certificates, &state.retries)
 }
 
 func (c *Controller) forgetService(state *serviceState) {

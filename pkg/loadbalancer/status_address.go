@@ -79,6 +79,6 @@ func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, serv
 
 // controllerWroteIDAnnotation reports whether the load-balancer-id annotation comes from the controller, rather than from a user
 // who wants to share a load balancer.
-func (observed *observation) wroteBalancerID() bool {
+func (observed *observation) controllerWroteIDAnnotation() bool {
 	return observed.actual.Owned || observed.actual.MissingID != "" || observed.assigned.Copied
 }

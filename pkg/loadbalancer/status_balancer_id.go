@@ -54,11 +54,11 @@ func hasUserSpecifiedID(service *v1.Service, ownsBalancer bool) bool {
 	}
 	shares := !ownsBalancer || spec.MentionsOf(service).SharedWith != ""
 	isPrevious := annotated != spec.BalancerID(service) // the controller would have written the current ID
-	return shares || isPrevious || appliedBy(service, spec.LoadBalancerID) != ""
+	return shares || isPrevious || fieldManagerOf(service, spec.LoadBalancerID) != ""
 }
 
 // fieldManagerOf returns a field manager that has set the annotation with server-side apply, or "".
-func appliedBy(service *v1.Service, annotation string) string {
+func fieldManagerOf(service *v1.Service, annotation string) string {
 	for _, entry := range lists.Pointers(service.ManagedFields) {
 		applied := entry.Operation == metav1.ManagedFieldsOperationApply && entry.FieldsV1 != nil
 		if applied && bytes.Contains(entry.FieldsV1.GetRawBytes(), []byte(`"f:`+annotation+`"`)) {
@@ -71,7 +71,7 @@ func appliedBy(service *v1.Service, annotation string) string {
 // warnOfOverwrittenAnnotations records an event if the patch overwrites an annotation from the user's manifest.
 func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servicePatch) {
 	for key := range p.Metadata.Annotations {
-		if manager := appliedBy(service, key); manager != "" {
+		if manager := fieldManagerOf(service, key); manager != "" {
 			c.events.Event(service, signals.AnnotationOverwritten, key, fmt.Sprintf(
 				"Underlay has changed the annotation %s, because it does not describe this Service's load balancer. Remove it from the manifest that %q applies", key, manager))
 		}
@@ -93,7 +93,7 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 		return origin
 	case lost == "", !claim.Recorded: // the Service's annotations were removed
 		// Leave Origin.Replaces empty: it would allow deleting a load balancer that another Service refers to.
-		return owner.Origin{FormerIDs: owner.NewHistory(observed.missingIDsOfGuests())}
+		return owner.Origin{FormerIDs: owner.NewHistory(observed.danglingIDsOfSharingServices())}
 	}
 	if ids := stored.IDsOf(observed.kube.Service); ids.Current == lost {
 		origin.FormerIDs = owner.NewHistory(ids.Former)
@@ -103,7 +103,7 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 
 // danglingIDsOfSharingServices returns the load-balancer-id annotations that no longer lead to any load balancer. It checks
 // the Services that shared this Service's load balancer.
-func (observed *observation) missingIDsOfGuests() (ids []string) {
+func (observed *observation) danglingIDsOfSharingServices() (ids []string) {
 	self := spec.ServiceOf(observed.kube.Service)
 	for _, s := range observed.kube.services {
 		id := annotatedID(s)
@@ -119,7 +119,7 @@ func (observed *observation) missingIDsOfGuests() (ids []string) {
 
 // differsIgnoringBalancerID is like spec.Differs, but ignores the load-balancer-id annotation, which some operators keep removing
 // or restoring.
-func differsBeyondID(a, b *v1.Service) bool {
+func differsIgnoringBalancerID(a, b *v1.Service) bool {
 	a, b = a.DeepCopy(), b.DeepCopy()
 	delete(a.Annotations, spec.LoadBalancerID)
 	delete(b.Annotations, spec.LoadBalancerID)

@@ -137,7 +137,7 @@ func (c *Controller) reportProgress(ctx context.Context, state *serviceState, ob
 	message := "the load balancer is being updated"
 	retrying := hasFailed(state.service) && !state.reported.conditionOutdated
 	switch {
-	case observed != nil && observed.awaitsBalancer() && !retrying:
+	case observed != nil && observed.awaitsBalancerCreation() && !retrying:
 		message = "the load balancer is being created"
 	case !state.reported.conditionOutdated:
 		return
@@ -148,12 +148,12 @@ func (c *Controller) reportProgress(ctx context.Context, state *serviceState, ob
 }
 
 // reportBrokenBalancer updates the Service's events and condition right away, because a repair can take minutes.
-func (c *Controller) reportRepair(ctx context.Context, state *serviceState, observed *observation) {
+func (c *Controller) reportBrokenBalancer(ctx context.Context, state *serviceState, observed *observation) {
 	var failure error
 	switch b := observed.actual.Balancer; {
 	case observed.health.Broken:
 		action := observed.repair.describeAction()
-		c.events.Event(state.service, signals.Failed, b.ID+" "+action, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, observed.brokenState(), action))
+		c.events.Event(state.service, signals.Failed, b.ID+" "+action, fmt.Sprintf("Load balancer %s (%s) %s; %s", b.Name, b.ID, observed.describeBrokenState(), action))
 		if !observed.servesDespiteError() {
 			failure = observed.brokenErr
 		}
@@ -167,7 +167,7 @@ func (c *Controller) reportRepair(ctx context.Context, state *serviceState, obse
 	}
 }
 
-func (observed *observation) awaitsBalancer() bool {
+func (observed *observation) awaitsBalancerCreation() bool {
 	b := observed.actual.Balancer
 	missing := b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete
 	return missing && !observed.desired.Gone && observed.canPlanFully()

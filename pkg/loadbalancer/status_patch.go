@@ -112,7 +112,7 @@ func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *ob
 var errMoving = errors.New("the Service is leaving another load balancer")
 
 // patchStatusEarly updates the Service's status and annotations before the API calls run, if afterwards would be too late.
-func (c *Controller) publishBeforeSteps(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
+func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
 	var patch servicePatch
 	switch b := observed.actual.Balancer; {
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
@@ -147,7 +147,7 @@ func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *
 	if !deleted && observed != nil && assign.Served(state.service) {
 		patch.annotate(state.service, spec.LoadBalancerAddress, nil)
 		patch.annotate(state.service, spec.LoadBalancerSettings, nil)
-		if observed.wroteBalancerID() {
+		if observed.controllerWroteIDAnnotation() {
 			patch.annotate(state.service, spec.LoadBalancerID, nil)
 		}
 	}

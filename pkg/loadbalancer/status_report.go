@@ -16,7 +16,7 @@ import (
 // regardless of what triggered the reconcile.
 func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outcome iterationResult) taskResult {
 	state := r.state
-	c.endAdoption(r, outcome.observed)
+	c.endTagging(r, outcome.observed)
 	res := taskResult{service: state.service, needsBalancer: true}
 	if r.requeueAfter(state.retries.End(outcome.observed != nil)); !r.requeueAt.IsZero() {
 		res.requeueAfter = max(time.Until(r.requeueAt), time.Millisecond)
@@ -76,7 +76,7 @@ func (c *Controller) reportCleanupResult(ctx context.Context, r *reconcile, outc
 	case ctx.Err() != nil:
 		res.err = errStopping
 	case outcome.err == nil, errors.Is(outcome.err, errNoOctavia):
-		c.recordRetainedFloatingIPs(outcome.observed)
+		c.reportUnreleasedFloatingIPs(outcome.observed)
 		res.err = c.removeConditionsAndAnnotations(ctx, state, outcome.observed)
 	default:
 		var patch servicePatch

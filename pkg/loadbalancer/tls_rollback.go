@@ -28,7 +28,7 @@ type tlsRollback struct {
 }
 
 // recordWrites remembers a TLS change that was just sent to Octavia, or that its rollback has been attempted.
-func (t *tlsRollback) recordJob(observed *observation, result apply.Result) {
+func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
 		outage := unanswered || errors.Is(result.Err, cloud.ErrUnavailable)
@@ -49,11 +49,11 @@ func (t *tlsRollback) recordJob(observed *observation, result apply.Result) {
 
 // prepareIfChangeFailed prepares a rollback if the last TLS change put listeners into ERROR. It also delays the next
 // attempt to use that certificate or those settings.
-func (t *tlsRollback) evaluate(observed *observation, set *certificates.Set, memory *retry.Memory) {
+func (t *tlsRollback) prepareIfChangeFailed(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer
-	onStandby := t.before != nil && t.before.ID != observed.balancerID()
-	if onStandby {
+	onSpare := t.before != nil && t.before.ID != observed.balancerID()
+	if onSpare {
 		b = lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return b.ID == t.before.ID })
 	} else if observed.health.Unresponsive {
 		*t = tlsRollback{} // every write fails, so the TLS settings are not the cause
@@ -64,7 +64,7 @@ func (t *tlsRollback) evaluate(observed *observation, set *certificates.Set, mem
 		return
 	}
 	undo, harmful := plan.Undo(s, t.before, b)
-	if *t = (tlsRollback{}); !onStandby { // a failed replacement load balancer is deleted, so it needs no rollback
+	if *t = (tlsRollback{}); !onSpare { // a failed replacement load balancer is deleted, so it needs no rollback
 		t.undo = undo
 	}
 	if harmful && !set.Blame(plan.Refs(s), errTLSReverted, retry.Harmful) && undo != nil {

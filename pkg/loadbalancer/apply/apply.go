@@ -150,19 +150,19 @@ func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 		switch {
 		case r.writePending && r.NoWait, r.needsNewPlan(s):
 			r.stopped = true
-		case r.writePending && r.waitsForLastWrite(octavia):
+		case r.writePending && r.mustWaitForPendingWrite(octavia):
 			return Result{}, false
 		case len(r.parallelPortSteps()) > 1:
 			r.applyPortSteps(ctx, r.parallelPortSteps())
 		default:
-			r.recordOutcome(ctx, s, r.applyWithGuard(ctx, s, octavia))
+			r.recordStepResult(ctx, s, r.applyWithGuard(ctx, s, octavia))
 		}
 	}
 	if r.writePending && r.NoWait {
 		r.writePending = false
 		r.Inventory.Invalidate()
 	}
-	r.refreshCachedGroup(ctx)
+	r.refreshCachedSecurityGroup(ctx)
 	r.wroteRules = false
 	if r.result.Err == nil {
 		r.result.Err = context.Cause(ctx)
@@ -194,14 +194,14 @@ func (p Progress) Await(ctx context.Context) {
 	if mayHaveFailed || status != tree.Active && !deleted {
 		r.stopped = true
 	}
-	if status == tree.Active && r.createdOVNWithListeners() {
+	if status == tree.Active && r.createdOVNBalancerWithListeners() {
 		r.Inventory.AwaitParts(ctx, r.balancer, time.Now())
 	}
 }
 
 // createdOVNBalancerWithListeners reports whether the last write created an ovn load balancer together with listeners.
 // Such a load balancer becomes ACTIVE before its child resources do.
-func (r *jobRun) createdOVNWithListeners() bool {
+func (r *jobRun) createdOVNBalancerWithListeners() bool {
 	return r.lastOperation == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
 }
 
@@ -217,7 +217,7 @@ func (r *jobRun) needsNewPlan(next step.Step) bool {
 	first, _ := r.targets.Of(done[0])
 	id, octavia := r.targets.Of(next)
 	switch {
-	case id != first, r.needsVerification(done[len(done)-1], next):
+	case id != first, r.mustRereadCloudBetween(done[len(done)-1], next):
 		return true
 	case octavia && r.hasEarlierChangePending():
 		return true
@@ -229,13 +229,13 @@ func (r *jobRun) needsNewPlan(next step.Step) bool {
 func (r *jobRun) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
 func (r *jobRun) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
-func (r *jobRun) waitsForLastWrite(octavia bool) bool {
-	return octavia || r.lastOperation == inventory.Delete || r.updatesBalancer
+func (r *jobRun) mustWaitForPendingWrite(nextCallsOctavia bool) bool {
+	return nextCallsOctavia || r.lastOperation == inventory.Delete || r.updatesBalancer
 }
 
 // recordStepResult records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
 // remains a prefix of Steps.
-func (r *jobRun) recordOutcome(ctx context.Context, s step.Step, err error) {
+func (r *jobRun) recordStepResult(ctx context.Context, s step.Step, err error) {
 	if err == nil && r.memberChange == nil {
 		klog.FromContext(ctx).Info("Applied", "step", s.String())
 	}
@@ -277,7 +277,7 @@ func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 		return err
 	}
 	if !octavia {
-		err := r.applyGroupOrPortStep(ctx, s)
+		err := r.applySecurityGroupOrPortStep(ctx, s)
 		if Stale(err) {
 			r.Inventory.Groups.Invalidate()
 		}
@@ -285,7 +285,7 @@ func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 	}
 	ref, _ := plan.PoolOf(s)
 	pool := r.poolID(&ref)
-	err := r.applyOctavia(ctx, s, pool)
+	err := r.applyOctaviaStep(ctx, s, pool)
 	rejectedChange := errors.Is(err, cloud.ErrInvalid) && r.targetID != ""
 	if Stale(err) || rejectedChange {
 		r.Inventory.Invalidate()

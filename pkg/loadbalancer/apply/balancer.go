@@ -26,7 +26,7 @@ var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it 
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
 
 // applyOctaviaStep makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
-func (r *jobRun) applyOctavia(ctx context.Context, s step.Step, pool string) error {
+func (r *jobRun) applyOctaviaStep(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
 		return r.createBalancer(ctx, s.Desired)
@@ -37,7 +37,7 @@ func (r *jobRun) applyOctavia(ctx context.Context, s step.Step, pool string) err
 		r.updatesBalancer = err == nil
 		return err
 	case plan.DeleteLoadBalancer:
-		if err := r.checkReplacement(ctx, s); err != nil {
+		if err := r.checkCanRecreateBalancer(ctx, s); err != nil {
 			return err
 		}
 		return r.recordOperation(inventory.Delete, cloud.IgnoreNotFound(r.Cloud.DeleteLoadBalancer(ctx, s.ID, s.Cascade)))
@@ -58,16 +58,16 @@ func (r *jobRun) applyOctavia(ctx context.Context, s step.Step, pool string) err
 		}
 		return r.recordChange(r.Cloud.UpdateListener(ctx, s.ID, change))
 	case plan.DeleteListener:
-		if err := r.checkListenerReplacement(ctx, s.For); err != nil {
+		if err := r.checkCanRecreateListener(ctx, s.For); err != nil {
 			return err
 		}
 		return r.recordOperation(inventory.Change, cloud.IgnoreNotFound(r.Cloud.DeleteListener(ctx, s.ID)))
 	default:
-		return r.applyPool(ctx, s, pool)
+		return r.applyPoolStep(ctx, s, pool)
 	}
 }
 
-func (r *jobRun) applyPool(ctx context.Context, s step.Step, pool string) error {
+func (r *jobRun) applyPoolStep(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreatePool:
 		created, err := r.Cloud.CreatePool(ctx, r.targetID, s.Desired)
@@ -174,7 +174,7 @@ func (r *jobRun) withoutAutoAssignedAddresses(ctx context.Context, b tree.Balanc
 // checkCanRecreateBalancer guards against deleting a load balancer that still serves traffic and then failing to recreate
 // it. It sends the create request while the old load balancer still has the address. Octavia checks the address last, so
 // an address conflict shows that the rest of the request is valid.
-func (r *jobRun) checkReplacement(ctx context.Context, s plan.DeleteLoadBalancer) error {
+func (r *jobRun) checkCanRecreateBalancer(ctx context.Context, s plan.DeleteLoadBalancer) error {
 	if s.For == nil || !r.balancer.Serves() {
 		return nil
 	}
@@ -203,7 +203,7 @@ func (r *jobRun) createListener(ctx context.Context, s plan.CreateListener) erro
 // checkCanRecreateListener guards against deleting a listener and then failing to recreate it. It sends the create
 // request s while the old listener still has the port. Octavia reads the certificates first, so a port conflict shows
 // that they are usable (octavia/api/v2/controllers/listener.py, post).
-func (r *jobRun) checkListenerReplacement(ctx context.Context, s *plan.CreateListener) error {
+func (r *jobRun) checkCanRecreateListener(ctx context.Context, s *plan.CreateListener) error {
 	if s == nil {
 		return nil
 	}

@@ -44,7 +44,7 @@ func (r *jobRun) setMembers(ctx context.Context, pool string, s *plan.SetMembers
 // completed the update.
 func (r *jobRun) beginMemberChange(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
 	if r.ovnPools.isSmallChange(s) {
-		return newIncrementalChange(memberChangeBase{run: r, pool: pool, step: s}), nil
+		return newOVNMemberChange(memberChangeBase{run: r, pool: pool, step: s}), nil
 	}
 	return r.beginFullMemberChange(ctx, pool, s)
 }
@@ -71,12 +71,12 @@ func (r *jobRun) beginFullMemberChange(ctx context.Context, pool string, s *plan
 	change := memberChangeBase{run: r, pool: pool, step: s}
 	switch {
 	case r.Serial:
-		return newSerialChange(change, current), nil
+		return newSerialMemberChange(change, current), nil
 	case errors.Is(rejection, cloud.ErrTooLarge):
 		return newLargePoolChange(ctx, change, current)
 	}
 	change.rejection = rejection
-	return newBatchedChange(change, current)
+	return newBatchedMemberChange(change, current)
 }
 
 // memberChangeBase holds the state that is common to all implementations of memberChange.
@@ -125,7 +125,7 @@ func isContentRejected(err error) bool {
 // batchedMemberChange adds members in smaller and smaller batches until Octavia accepts no more. Octavia checks the quota
 // against the net number of members that a call adds (octavia/api/v2/controllers/member.py, put), so members removed in
 // the same call free quota.
-type batchedChange struct {
+type batchedMemberChange struct {
 	memberChangeBase
 	batches [][]tree.Member
 	// maxBatchSize is the size of the largest batch that the quota may still allow. tries counts the API calls.
@@ -134,7 +134,7 @@ type batchedChange struct {
 	outdated bool
 }
 
-func newBatchedChange(change memberChangeBase, current []tree.Member) (memberChange, error) {
+func newBatchedMemberChange(change memberChangeBase, current []tree.Member) (memberChange, error) {
 	existing := lists.Filter(change.step.Members, isAmong(current))
 	toAdd := slices.DeleteFunc(slices.Clone(change.step.Members), isAmong(current))
 	if len(toAdd) == 0 {
@@ -142,7 +142,7 @@ func newBatchedChange(change memberChangeBase, current []tree.Member) (memberCha
 	}
 	drainingLast := func(a, b tree.Member) int { return ptr.Deref(b.Weight, 1) - ptr.Deref(a.Weight, 1) }
 	slices.SortStableFunc(toAdd, drainingLast)
-	c := &batchedChange{memberChangeBase: change, batches: halves(toAdd), maxBatchSize: len(toAdd)}
+	c := &batchedMemberChange{memberChangeBase: change, batches: splitInHalf(toAdd), maxBatchSize: len(toAdd)}
 	c.accepted = existing
 	c.outdated = len(existing) < len(current) || len(change.step.Changed) > 0
 	if errors.Is(c.rejection, cloud.ErrQuota) {
@@ -151,7 +151,7 @@ func newBatchedChange(change memberChangeBase, current []tree.Member) (memberCha
 	return c, nil
 }
 
-func (c *batchedChange) next(ctx context.Context) (done bool, err error) {
+func (c *batchedMemberChange) next(ctx context.Context) (done bool, err error) {
 	for len(c.batches) > 0 && c.maxBatchSize > 0 && c.tries < maxBatchAttempts {
 		batch := c.batches[0]
 		c.batches = c.batches[1:]
@@ -165,7 +165,7 @@ func (c *batchedChange) next(ctx context.Context) (done bool, err error) {
 				c.maxBatchSize = len(batch) - 1
 			}
 		}
-		c.batches = append(c.batches, halves(batch)...)
+		c.batches = append(c.batches, splitInHalf(batch)...)
 	}
 	// If Octavia accepted none of the desired members, keep the old members rather than empty the pool.
 	if c.outdated && len(c.accepted) > 0 {
@@ -176,7 +176,7 @@ func (c *batchedChange) next(ctx context.Context) (done bool, err error) {
 	return true, c.rejectionError()
 }
 
-func (c *batchedChange) send(ctx context.Context, members []tree.Member) error {
+func (c *batchedMemberChange) send(ctx context.Context, members []tree.Member) error {
 	c.tries++
 	err := c.run.recordChange(c.run.Cloud.SetMembers(ctx, c.pool, members))
 	if err == nil {
@@ -187,7 +187,7 @@ func (c *batchedChange) send(ctx context.Context, members []tree.Member) error {
 }
 
 // splitInHalf splits a rejected batch in two. It returns nil for a single member, which leaves nothing smaller to try.
-func halves(members []tree.Member) [][]tree.Member {
+func splitInHalf(members []tree.Member) [][]tree.Member {
 	if len(members) < 2 {
 		return nil
 	}
@@ -196,15 +196,15 @@ func halves(members []tree.Member) [][]tree.Member {
 
 // serialMemberChange updates a pool with one API call per member. It adds members first, so that the pool is never empty.
 // It removes a member early only to free quota.
-type serialChange struct {
+type serialMemberChange struct {
 	memberChangeBase
 	// existingIDs contains the IDs of the members that the pool had before the change.
 	existingIDs       map[tree.Target]string
 	toWrite, toRemove []tree.Member
 }
 
-func newSerialChange(change memberChangeBase, current []tree.Member) *serialChange {
-	c := &serialChange{memberChangeBase: change, existingIDs: map[tree.Target]string{}}
+func newSerialMemberChange(change memberChangeBase, current []tree.Member) *serialMemberChange {
+	c := &serialMemberChange{memberChangeBase: change, existingIDs: map[tree.Target]string{}}
 	for _, m := range current {
 		c.existingIDs[m.Target] = m.ID
 	}
@@ -219,7 +219,7 @@ func newSerialChange(change memberChangeBase, current []tree.Member) *serialChan
 	return c
 }
 
-func (c *serialChange) next(ctx context.Context) (done bool, err error) {
+func (c *serialMemberChange) next(ctx context.Context) (done bool, err error) {
 	for len(c.toWrite) > 0 {
 		m := c.toWrite[0]
 		err := c.writeOne(ctx, m)
@@ -242,14 +242,14 @@ func (c *serialChange) next(ctx context.Context) (done bool, err error) {
 	return true, c.rejectionError()
 }
 
-func (c *serialChange) writeOne(ctx context.Context, m tree.Member) error {
+func (c *serialMemberChange) writeOne(ctx context.Context, m tree.Member) error {
 	if id := c.existingIDs[m.Target]; id != "" {
 		return c.run.recordChange(c.run.Cloud.UpdateMember(ctx, c.pool, id, m))
 	}
 	return c.run.recordChange(c.run.Cloud.CreateMember(ctx, c.pool, m))
 }
 
-func (c *serialChange) removeOne(ctx context.Context) error {
+func (c *serialMemberChange) removeOne(ctx context.Context) error {
 	id := c.toRemove[0].ID
 	c.toRemove = c.toRemove[1:]
 	return c.run.recordChange(cloud.IgnoreNotFound(c.run.Cloud.DeleteMember(ctx, c.pool, id)))

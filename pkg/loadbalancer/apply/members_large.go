@@ -24,7 +24,7 @@ type memberAdder interface {
 // additive batches, and then removes the obsolete ones.
 type largePoolChange struct {
 	// serial tracks the accepted and the obsolete members, and can remove the obsolete members one by one.
-	serial *serialChange
+	serial *serialMemberChange
 	adder  memberAdder
 	// batches are the batches that still have to be written. A batch that Octavia rejects is split in two.
 	batches [][]tree.Member
@@ -37,7 +37,7 @@ type largePoolChange struct {
 // newLargePoolChange selects how to update a pool whose members do not fit into one request. The ovn provider is slow
 // with batches, because it rewrites all members for each. It gets batches only to repair a member in ERROR.
 func newLargePoolChange(ctx context.Context, change memberChangeBase, current []tree.Member) (memberChange, error) {
-	serial, provider := newSerialChange(change, current), change.run.balancer.Provider
+	serial, provider := newSerialMemberChange(change, current), change.run.balancer.Provider
 	adder, canAdd := change.run.Cloud.(memberAdder)
 	needsRepair := slices.ContainsFunc(current, func(m tree.Member) bool { return m.Provisioning == tree.Failed })
 	if !canAdd || provider == tree.OVN && !needsRepair {
@@ -64,7 +64,7 @@ func (c *largePoolChange) next(ctx context.Context) (done bool, err error) {
 		err := s.run.recordChange(c.adder.AddMembers(ctx, s.pool, batch))
 		mayRemoveFirst := len(s.toRemove) > 0 && (len(s.accepted) > 0 || len(batch) == 1)
 		if errors.Is(err, cloud.ErrQuota) && mayRemoveFirst {
-			return false, c.remove(ctx)
+			return false, c.removeObsoleteMembers(ctx)
 		}
 		c.batches = c.batches[1:]
 		if err == nil && s.existingIDs[batch[0].Target] == "" {
@@ -73,24 +73,24 @@ func (c *largePoolChange) next(ctx context.Context) (done bool, err error) {
 		if !isContentRejected(err) {
 			return false, err
 		}
-		c.split(batch, err)
+		c.splitRejectedBatch(batch, err)
 	}
 	// If Octavia accepted none of the desired members, keep the old members rather than empty the pool.
 	if len(s.toRemove) > 0 && len(s.accepted) > 0 {
-		return false, c.remove(ctx)
+		return false, c.removeObsoleteMembers(ctx)
 	}
 	return true, s.rejectionError()
 }
 
 // splitRejectedBatch queues the two halves of a batch that Octavia rejected. If the batch has only one member or too many
 // batches were rejected, it drops the batch and records the error.
-func (c *largePoolChange) split(batch []tree.Member, rejection error) {
+func (c *largePoolChange) splitRejectedBatch(batch []tree.Member, rejection error) {
 	tooLarge := errors.Is(rejection, cloud.ErrTooLarge)
 	if !tooLarge {
 		c.rejections++
 	}
 	if len(batch) > 1 && (tooLarge || c.rejections <= maxBatchAttempts) {
-		c.batches = append(halves(batch), c.batches...)
+		c.batches = append(splitInHalf(batch), c.batches...)
 	} else {
 		c.serial.rejection = rejection
 	}
@@ -98,7 +98,7 @@ func (c *largePoolChange) split(batch []tree.Member, rejection error) {
 
 // removeObsoleteMembers tries to remove all obsolete members in one call, by sending the list of the remaining members.
 // If that is not possible, it removes a single obsolete member.
-func (c *largePoolChange) remove(ctx context.Context) error {
+func (c *largePoolChange) removeObsoleteMembers(ctx context.Context) error {
 	s := c.serial
 	if c.tryBulkRemoval && len(s.toRemove) > 1 && len(s.accepted) > 0 {
 		err := s.run.recordChange(s.run.Cloud.SetMembers(ctx, s.pool, lists.Map(s.accepted, withoutOptionalFields)))

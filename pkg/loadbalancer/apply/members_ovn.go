@@ -51,15 +51,15 @@ type memberRef struct{ pool, id string }
 // ovnMemberChange updates a pool of an ovn load balancer one member at a time. Removals come first, because connections
 // fail for as long as a deleted node is a member. For the same reason it also performs the removals that the next steps
 // plan for other pools.
-type incrementalChange struct {
+type ovnMemberChange struct {
 	memberChangeBase
 	removals []memberRef
 	// remaining adds and updates members after the removals.
-	remaining *serialChange
+	remaining *serialMemberChange
 }
 
-func newIncrementalChange(change memberChangeBase) *incrementalChange {
-	c, r := &incrementalChange{memberChangeBase: change}, change.run
+func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
+	c, r := &ovnMemberChange{memberChangeBase: change}, change.run
 	seen := map[string]bool{}
 	for _, next := range r.Steps[len(r.result.Done):] {
 		s, ok := next.(plan.SetMembers)
@@ -74,7 +74,7 @@ func newIncrementalChange(change memberChangeBase) *incrementalChange {
 	return c
 }
 
-func (c *incrementalChange) next(ctx context.Context) (done bool, err error) {
+func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	done, err = c.write(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
 	batchMayWork := denied || isContentRejected(err) && !errors.Is(err, cloud.ErrQuota)
@@ -92,7 +92,7 @@ func (c *incrementalChange) next(ctx context.Context) (done bool, err error) {
 	return r.memberChange == nil, err
 }
 
-func (c *incrementalChange) write(ctx context.Context) (done bool, err error) {
+func (c *ovnMemberChange) write(ctx context.Context) (done bool, err error) {
 	for len(c.removals) > 0 {
 		m := c.removals[0]
 		c.removals = c.removals[1:]
@@ -102,7 +102,7 @@ func (c *incrementalChange) write(ctx context.Context) (done bool, err error) {
 		}
 	}
 	if c.remaining == nil {
-		c.remaining = newSerialChange(c.memberChangeBase, c.run.ovnPools[c.pool])
+		c.remaining = newSerialMemberChange(c.memberChangeBase, c.run.ovnPools[c.pool])
 		delete(c.run.ovnPools, c.pool)
 	}
 	if len(c.remaining.toWrite) > 0 && c.run.isPreempted() {
@@ -112,7 +112,7 @@ func (c *incrementalChange) write(ctx context.Context) (done bool, err error) {
 	return c.remaining.next(ctx)
 }
 
-func (c *incrementalChange) remove(ctx context.Context, m memberRef) error {
+func (c *ovnMemberChange) remove(ctx context.Context, m memberRef) error {
 	r := c.run
 	err := r.recordChange(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
 	r.Inventory.Wrote(r.targetID, m.pool)

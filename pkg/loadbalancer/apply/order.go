@@ -10,7 +10,7 @@ import (
 // mustRereadCloudBetween reports whether the cloud has to be read between two steps. Octavia applies changes
 // asynchronously, so an accepted change can still fail. Nothing is therefore removed, switched or made public until the
 // earlier writes are known to have succeeded.
-func (r *jobRun) needsVerification(last, next step.Step) bool {
+func (r *jobRun) mustRereadCloudBetween(last, next step.Step) bool {
 	if step.Is[plan.StoreCertificate](last) {
 		// Later steps need the Barbican references of the stored certificates, which only a new plan contains.
 		return !step.Is[plan.StoreCertificate](next)

@@ -63,7 +63,7 @@ func (r *jobRun) applyPortSteps(ctx context.Context, steps []step.Step) {
 	}
 	writing.Wait()
 	for i, s := range steps {
-		r.recordOutcome(ctx, s, errs[i])
+		r.recordStepResult(ctx, s, errs[i])
 	}
 }
 

@@ -12,10 +12,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func (r *jobRun) applyGroupOrPortStep(ctx context.Context, s step.Step) error {
+func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) error {
 	switch s := s.(type) {
 	case plan.CreateSecurityGroup:
-		return r.createGroup(ctx, s)
+		return r.createSecurityGroup(ctx, s)
 	case plan.CreateRules:
 		r.wroteRules = true
 		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, s.Rules)
@@ -39,7 +39,7 @@ func (r *jobRun) applyGroupOrPortStep(ctx context.Context, s step.Step) error {
 
 // createSecurityGroup creates the Service's security group. Neutron may ignore the "stateful" attribute and create a
 // group that the ports cannot use. Such a group is deleted at once, so that retries do not pile up unusable groups.
-func (r *jobRun) createGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
+func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
 	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (r *jobRun) groupID(ref plan.GroupRef) string {
 }
 
 // refreshCachedSecurityGroup reads the Service's security group into the inventory if the job has changed its rules.
-func (r *jobRun) refreshCachedGroup(ctx context.Context) {
+func (r *jobRun) refreshCachedSecurityGroup(ctx context.Context) {
 	if !r.wroteRules {
 		return
 	}

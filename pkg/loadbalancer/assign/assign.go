@@ -133,8 +133,8 @@ func newAssigner(l *lookup, service *v1.Service) *assigner {
 	c := l.parse(service)
 	a := &assigner{lookup: l, claimant: *c, generatedName: l.Cluster.BalancerName(c.serviceRef), legacyName: owner.LegacyBalancerName(c.serviceRef)}
 	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(l.Nodes, l.Ports) })
-	a.followReplacement()
-	a.followHandover()
+	a.resolveReplacedBalancerID()
+	a.useIncomingBalancer()
 	return a
 }
 
@@ -163,9 +163,9 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 		found = append(found, a.possibleReplacements()...)
 	}
 	for _, b := range slices.Clone(found) {
-		found = append(found, a.standbyOf(b)...)
+		found = append(found, a.inactiveBalancersOf(b)...)
 	}
-	return sortedByID(append(found, a.orphanedStandby()...))
+	return sortedByID(append(found, a.orphanedReplacements()...))
 }
 
 // NeedsProof reports whether the caller must fill in Input.Ports and Input.Subnets. They are needed to find the owner of a
@@ -208,16 +208,16 @@ func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
 	a.assigned.Input = in
 	a.assigned.Claims.To = map[string]tree.Claim{}
 
-	a.hideStandby()
+	a.hideInactiveBalancers()
 	a.recoverPublishedAddress()
 	a.chooseBalancer()
-	a.assignStandby()
+	a.assignInactiveBalancers()
 	a.applySharingRules()
 
-	a.claimPort()
-	a.claimVIPs()
+	a.checkRequestedPort()
+	a.checkRequestedVIPs()
 	guestIP := a.floatingIPOfGuests()
-	a.claimFloatingIPs(guestIP)
+	a.assignFloatingIPs(guestIP)
 	a.checkPublishedAddresses(guestIP)
 
 	a.assignSecurityGroups()

@@ -30,7 +30,7 @@ import (
 func (a *assigner) chooseBalancer() {
 	g := &a.assigned
 	a.findUsedBalancers()
-	a.findUnproven()
+	a.recordUnprovenBalancers()
 	if requested := a.balancerToShare(); requested != nil && requested != g.Balancer {
 		if err := a.checkSharing(requested); err != nil {
 			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(requested.Label()), err)
@@ -41,7 +41,7 @@ func (a *assigner) chooseBalancer() {
 	}
 	if g.Balancer == nil && g.Refused != nil {
 		// The requested load balancer cannot be used, so the Service stays on its current one.
-		g.Balancer = lists.Find(a.usedBalancers, func(b *tree.Balancer) bool { return a.hasChildrenOn(b) && a.checkSharing(b) == nil })
+		g.Balancer = lists.Find(a.usedBalancers, func(b *tree.Balancer) bool { return a.hasListenerOrPoolOn(b) && a.checkSharing(b) == nil })
 	}
 	for _, b := range a.usedBalancers {
 		if b != g.Balancer {
@@ -57,7 +57,7 @@ func (a *assigner) findUsedBalancers() {
 	g.Aliases = map[string][]string{}
 	sharesAnother := a.wasGuest() && a.claim.Recorded && a.balancerID != ""
 	for _, b := range a.balancersByPreference() {
-		names, _ := a.ownNamesOn(b)
+		names, _ := a.ownTagsOn(b)
 		g.Aliases[b.ID] = names
 		left := sharesAnother && len(names) == 0 && !a.hasAddress(b, a.claim.Shown)
 		first := g.Balancer == nil && !left
@@ -86,7 +86,7 @@ func (a *assigner) balancersByPreference() []*tree.Balancer {
 }
 
 // recordUnprovenBalancers records the load balancers that are named after the Service but may belong to another cluster.
-func (a *assigner) findUnproven() {
+func (a *assigner) recordUnprovenBalancers() {
 	for _, b := range a.matchingBalancers() {
 		referencedAndMatching := b.ID == a.balancerID && a.matchesServiceName(b.Name)
 		if b.Name != a.generatedName && !referencedAndMatching {
@@ -123,7 +123,7 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 			g.Refused = fmt.Errorf("annotation %s names load balancer %s (%s), which belongs to another cluster", spec.LoadBalancerID, b.ID, text.Short(b.Name))
 		}
 		return nil
-	case a.isCopy(b):
+	case a.hasCopiedAnnotations(b):
 		g.Copied = !a.wasGuest()
 		return nil
 	case a.cleaningUp && !usesBalancer:
@@ -151,7 +151,7 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	if a.claim.Shown == "" || !a.wasGuestOnMissingBalancer() {
 		return nil
 	}
-	if recreator := a.otherRecreator(); recreator != nil {
+	if recreator := a.otherRecreatingService(); recreator != nil {
 		g.Role = Follower
 		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists; Service %s has to recreate it first", a.balancerID, recreator.serviceRef)
 	} else if a.wouldBecomePublic(a.targetForIP(a.claim.Shown)) {
@@ -163,7 +163,7 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 // wasGuestOnMissingBalancer reports whether the Service shared the deleted load balancer without owning it. The
 // load-balancer-settings annotation records that. If it was removed, the answer is inferred from the other Services.
 func (a *assigner) wasGuestOnMissingBalancer() bool {
-	holder := a.guestWithBestClaim()
+	holder := a.winningCompetitorOnSameBalancer()
 	otherRecreates := holder != nil && holder.claim.Valid && !a.serviceRef.MatchesBalancerName(holder.claim.SharedWith)
 	return a.wasGuest() || otherRecreates
 }
@@ -195,7 +195,7 @@ func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	case a.hasSameOwner(b):
 		return true
 	}
-	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && previousOwner.sameService(a.otherRecreator()) {
+	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && previousOwner.sameService(a.otherRecreatingService()) {
 		return false
 	}
 	if !b.HasVIP(a.claim.Shown) {
@@ -219,15 +219,15 @@ func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 
 // otherRecreatingService returns the Service that has to recreate a deleted shared load balancer, preferably its previous
 // owner. It returns nil if that is up to this Service.
-func (a *assigner) otherRecreator() *claimant {
-	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreate(previousOwner) {
+func (a *assigner) otherRecreatingService() *claimant {
+	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreateBalancer(previousOwner) {
 		return previousOwner
 	}
-	return a.guestWithBestClaim()
+	return a.winningCompetitorOnSameBalancer()
 }
 
 // willRecreateBalancer reports whether the owner of the missing load balancer is going to create a new one.
-func (a *assigner) willRecreate(c *claimant) bool {
+func (a *assigner) willRecreateBalancer(c *claimant) bool {
 	if c.balancerID == "" {
 		return c.claim.Valid
 	}
@@ -238,7 +238,7 @@ func (a *assigner) willRecreate(c *claimant) bool {
 
 // winningCompetitorOnSameBalancer returns the other Service on the load balancer that has priority for the address in this
 // Service's status, or nil.
-func (a *assigner) guestWithBestClaim() *claimant {
+func (a *assigner) winningCompetitorOnSameBalancer() *claimant {
 	if competitor := a.winningCompetitor(a.targetForIP(a.claim.Shown)); competitor != nil && competitor.balancerID == a.balancerID {
 		return competitor
 	}
@@ -247,8 +247,8 @@ func (a *assigner) guestWithBestClaim() *claimant {
 
 // hasCopiedAnnotations reports whether the Service refers to b only because its manifest was copied from a Service on b.
 // Such a copy has the original's annotations, and its name or one of its ports, but not its status.
-func (a *assigner) isCopy(b *tree.Balancer) bool {
-	names, hasChildren := a.ownNamesOn(b)
+func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
+	names, hasChildren := a.ownTagsOn(b)
 	joining := len(names) > 0 && !a.assigned.Owned
 	if hasChildren || joining || !Served(a.service) {
 		return false

@@ -55,7 +55,7 @@ func (l *lookup) bestClaimant(target claimTarget, claimants []*claimant) *claima
 		return nil
 	}
 	return slices.MinFunc(claimants, func(a, b *claimant) int {
-		return cmp.Or(cmp.Compare(l.priorityOf(a, target), l.priorityOf(b, target)), byAge(a, b))
+		return cmp.Or(cmp.Compare(l.priorityOf(a, target), l.priorityOf(b, target)), oldestFirst(a, b))
 	})
 }
 
@@ -74,7 +74,7 @@ func (l *lookup) claimants(target claimTarget) []*claimant {
 }
 
 func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
-	published, requested := l.publishes(c, target), c.requestedAddress(target)
+	published, requested := l.hasInStatus(c, target), c.requestedAddress(target)
 	requestsNoOther := requested == "" || requested == target.name
 	fallback := noClaim
 	if l.isFloatingIPOf(c.serviceRef, target.floatingIP) {
@@ -107,7 +107,7 @@ func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
 
 // hasInStatus reports whether the target address is in a Service's status. For a port, it reports whether the port still
 // has the address of the Service's deleted load balancer.
-func (l *lookup) publishes(c *claimant, target claimTarget) bool {
+func (l *lookup) hasInStatus(c *claimant, target claimTarget) bool {
 	if !target.isPort {
 		return slices.Contains(spec.ShownAddresses(c.service), target.name) && l.mayUseFloatingIP(c, target.floatingIP)
 	}

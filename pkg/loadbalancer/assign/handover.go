@@ -14,7 +14,7 @@ import (
 
 // useIncomingBalancer points a.balancerID at a load balancer that another cluster is handing over to this Service.
 // Otherwise that load balancer would be deleted as a duplicate.
-func (a *assigner) followHandover() {
+func (a *assigner) useIncomingBalancer() {
 	for _, b := range a.matchingBalancers() {
 		forService := a.matchesServiceName(b.Name) || slices.Contains(b.Tags, a.generatedName)
 		if forService && a.Cluster.Awaits(b.Tags) {

@@ -54,11 +54,11 @@ func (l *lookup) parse(service *v1.Service) *claimant { return l.index.claimantF
 // claimantsByKey returns the Services that match one of the keys and need a load balancer, oldest first.
 func (l *lookup) claimantsByKey(keys ...key) []*claimant {
 	found := lists.Map(lists.Filter(l.services.find(keys...), Wants), l.parse)
-	slices.SortFunc(found, byAge)
+	slices.SortFunc(found, oldestFirst)
 	return found
 }
 
-func byAge(a, b *claimant) int {
+func oldestFirst(a, b *claimant) int {
 	return cmp.Or(a.service.CreationTimestamp.Compare(b.service.CreationTimestamp.Time), strings.Compare(a.serviceRef.String(), b.serviceRef.String()))
 }
 

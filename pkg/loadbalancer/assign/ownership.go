@@ -58,7 +58,7 @@ func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	switch {
 	case a.membersAreNodes(b, b.Name):
 		return true
-	case !a.publishesAddressOf(b):
+	case !a.statusHasAddressOf(b):
 		return false
 	case a.hasMemberInCluster(b, b.Name):
 		return true
@@ -114,10 +114,10 @@ func servicesOn(b *tree.Balancer) map[string]bool {
 }
 
 // ownTagsOn returns the tags that stand for this Service on b, and whether the Service has a listener or pool there.
-func (a *assigner) ownNamesOn(b *tree.Balancer) (names []string, hasChildren bool) {
+func (a *assigner) ownTagsOn(b *tree.Balancer) (names []string, hasChildren bool) {
 	users := servicesOn(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		if a.isOwnNameOn(b, name) {
+		if a.isOwnTagOn(b, name) {
 			names = append(names, name)
 			hasChildren = hasChildren || users[name]
 		}
@@ -125,30 +125,30 @@ func (a *assigner) ownNamesOn(b *tree.Balancer) (names []string, hasChildren boo
 	return names, hasChildren
 }
 
-func (a *assigner) hasChildrenOn(b *tree.Balancer) bool {
-	_, hasChildren := a.ownNamesOn(b)
+func (a *assigner) hasListenerOrPoolOn(b *tree.Balancer) bool {
+	_, hasChildren := a.ownTagsOn(b)
 	return hasChildren
 }
 
 // isOwnTagOn reports whether a kube_service_* tag on b stands for this Service, and not for a Service of the same name in
 // another cluster.
-func (a *assigner) isOwnNameOn(b *tree.Balancer, name string) bool {
+func (a *assigner) isOwnTagOn(b *tree.Balancer, name string) bool {
 	switch {
 	case name == a.legacyName:
 		return true
 	case !a.matchesServiceName(name):
 		return false
-	case a.hasClusterTag(b) && !a.isNameFromOtherCluster(b, name):
+	case a.hasClusterTag(b) && !a.isTagFromOtherCluster(b, name):
 		return true
 	case name == a.generatedName && b.ID == a.balancerID, name == b.Name && a.ownerOf(b) == ownedByService:
 		return true
 	default:
-		return a.membersAreNodes(b, name) || a.hasMemberInCluster(b, name) || a.usesBalancerUnderName(b, name)
+		return a.membersAreNodes(b, name) || a.hasMemberInCluster(b, name) || a.usesBalancerUnderTag(b, name)
 	}
 }
 
 // usesBalancerUnderTag reports whether the listeners and members with the given tag evidently belong to this Service.
-func (a *assigner) usesBalancerUnderName(b *tree.Balancer, name string) bool {
+func (a *assigner) usesBalancerUnderTag(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	refersAndPublishes := b.ID == a.balancerID && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
 	membersFit := len(members) == 0 || spec.UsesPodMembers(a.service) || len(a.nodesAmong(b, members)) > 0
@@ -160,7 +160,7 @@ func (a *assigner) usesBalancerUnderName(b *tree.Balancer, name string) bool {
 
 // isTagFromOtherCluster reports whether a kube_service_* tag on b seems to come from another cluster: it contains an
 // unknown cluster name, and its pool members are not nodes or pods of this cluster.
-func (a *assigner) isNameFromOtherCluster(b *tree.Balancer, name string) bool {
+func (a *assigner) isTagFromOtherCluster(b *tree.Balancer, name string) bool {
 	if name == a.generatedName || owner.ClusterOfBalancerName(name) == owner.ClusterOfBalancerName(b.Name) {
 		return false
 	}
@@ -175,7 +175,7 @@ func (a *assigner) isNameFromOtherCluster(b *tree.Balancer, name string) bool {
 // status is not copied with a manifest.
 //
 // A status with only host names matches any b, until the Service has a load balancer with this cluster's tag.
-func (a *assigner) publishesAddressOf(b *tree.Balancer) bool {
+func (a *assigner) statusHasAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
 		return len(ingress) > 0 && !slices.ContainsFunc(a.matchingBalancers(), func(b *tree.Balancer) bool { return a.isNamedForService(b) && a.hasClusterTag(b) })
@@ -243,7 +243,7 @@ func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 	if a.matchesServiceName(b.Name) || a.Cluster.HandedOver(b.Tags) || !slices.Contains(b.Tags, a.generatedName) {
 		return false
 	}
-	return len(a.nodesAmong(b, membersOf(b, a.generatedName))) > 0 || a.publishesAddressOf(b)
+	return len(a.nodesAmong(b, membersOf(b, a.generatedName))) > 0 || a.statusHasAddressOf(b)
 }
 
 // ClusterUID infers the cluster UID from load balancer tags, for a process that may not read it from Kubernetes. It
@@ -261,7 +261,7 @@ func ClusterUID(in *Input) string {
 			continue
 		}
 		a := newAssigner(l, service)
-		ours := a.isNamedForService(b) && a.publishesAddressOf(b) && !a.mayBeHandedAway(b)
+		ours := a.isNamedForService(b) && a.statusHasAddressOf(b) && !a.mayBeHandedAway(b)
 		if uid := owner.MarkedCluster(b.Tags, b.Description); ours && uid != "" {
 			votes[uid]++
 			total++

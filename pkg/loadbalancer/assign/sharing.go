@@ -27,7 +27,7 @@ var (
 
 // checkSharing returns an error if the Service may not share b. Most checks apply only when the Service first joins b.
 func (a *assigner) checkSharing(b *tree.Balancer) error {
-	names, hasChildren := a.ownNamesOn(b)
+	names, hasChildren := a.ownTagsOn(b)
 	// A deleted Service that has left only its tag behind does not count.
 	others := lists.Filter(a.otherServicesOn(b), func(name string) bool {
 		return a.otherServiceByName(name) != nil || len(listenersOf(b, name)) > 0
@@ -53,7 +53,7 @@ func (a *assigner) checkSharing(b *tree.Balancer) error {
 		return fmt.Errorf("it already serves %s, and max-shared-lb is %d", strings.Join(others, ", "), a.Config.MaxSharedLB)
 	}
 	publishesItsAddress := len(names) > 0 && a.hasClusterTag(b) && a.hasAddress(b, a.claim.Shown)
-	return a.checkPorts(b, publishesItsAddress)
+	return a.checkPortConflicts(b, publishesItsAddress)
 }
 
 // listenersOf returns the listeners of the Service with this kube_service_* tag.
@@ -63,7 +63,7 @@ func listenersOf(b *tree.Balancer, name string) []*tree.Listener {
 
 // checkPortConflicts returns an error if joining b would leave the Service with no port, or cost it a port that it has
 // now. If canWait is true, a port that another Service is giving up counts as free.
-func (a *assigner) checkPorts(b *tree.Balancer, canWait bool) error {
+func (a *assigner) checkPortConflicts(b *tree.Balancer, canWait bool) error {
 	reserved := a.reservedPorts(b)
 	taken := lists.Filter(a.claim.Keys, func(port tree.Key) bool {
 		if l := b.Listener(port); l != nil {
@@ -101,7 +101,7 @@ func (a *assigner) sharingForbidden(b *tree.Balancer) bool {
 
 // otherServicesOn returns one kube_service_* tag for each of the other Services on b, sorted.
 func (a *assigner) otherServicesOn(b *tree.Balancer) (others []string) {
-	mine, _ := a.ownNamesOn(b)
+	mine, _ := a.ownTagsOn(b)
 	seen := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(servicesOn(b))) {
 		service := name
@@ -146,14 +146,14 @@ func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
 	if a.ownerOf(b) == ownedByService {
 		return nil
 	}
-	usesBalancer := a.hasChildrenOn(b)
+	usesBalancer := a.hasListenerOrPoolOn(b)
 	reserved := map[tree.Key]string{}
 	for _, name := range a.otherServicesOn(b) {
 		c := a.otherServiceByName(name)
 		if c == nil {
 			continue
 		}
-		hasPrecedence := usesBalancer && !c.sameService(a.otherOwner(b)) && byAge(&a.claimant, c) < 0
+		hasPrecedence := usesBalancer && !c.sameService(a.otherOwner(b)) && oldestFirst(&a.claimant, c) < 0
 		movesAway := c.balancerID != b.ID && a.balancer(c.balancerID) != nil
 		if hasPrecedence || movesAway {
 			continue
@@ -207,7 +207,7 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 		return Follower
 	case !ownerLeft, f == nil:
 		return Member
-	case a.isUnattached(f) && a.guestWithBestClaim() != nil:
+	case a.isUnattached(f) && a.winningCompetitorOnSameBalancer() != nil:
 		return Follower
 	default:
 		return Deputy

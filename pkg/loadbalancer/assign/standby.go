@@ -46,18 +46,18 @@ func (l *lookup) balancersWithSameName(b *tree.Balancer) []*tree.Balancer {
 }
 
 // isInactive reports whether b is still waiting to replace another load balancer, or has itself been replaced.
-func (l *lookup) onStandby(b *tree.Balancer) bool {
+func (l *lookup) isInactive(b *tree.Balancer) bool {
 	unused := b.Origin().Replaces != "" && l.hasClusterTag(b) && !l.hasTakenOver(b)
 	return unused || slices.ContainsFunc(l.replacementsOf(b.ID), l.hasTakenOver)
 }
 
 // resolveReplacedBalancerID changes a.balancerID from a replaced load balancer to the one that now serves its traffic.
-func (a *assigner) followReplacement() {
+func (a *assigner) resolveReplacedBalancerID() {
 	serves := func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) }
 	next := lists.Find(a.replacementsOf(a.balancerID), serves)
 	if referenced := a.balancer(a.balancerID); referenced == nil || referenced.Provisioning == tree.PendingDelete {
 		later := lists.Filter(sortedByID(a.balancers.find(key{byPredecessor, a.balancerID})), a.hasClusterTag)
-		next = cmp.Or(lists.Find(later, func(b *tree.Balancer) bool { return serves(b) && !a.onStandby(b) }), next)
+		next = cmp.Or(lists.Find(later, func(b *tree.Balancer) bool { return serves(b) && !a.isInactive(b) }), next)
 	}
 	if next != nil {
 		a.balancerID = next.ID
@@ -65,43 +65,43 @@ func (a *assigner) followReplacement() {
 }
 
 // inactiveBalancersOf returns the load balancer that b has replaced, and unused ones that were created to replace either.
-func (l *lookup) standbyOf(b *tree.Balancer) []*tree.Balancer {
+func (l *lookup) inactiveBalancersOf(b *tree.Balancer) []*tree.Balancer {
 	found := l.replacementsOf(b.ID)
 	if replaced := b.Origin().Replaces; replaced != "" && l.hasClusterTag(b) {
 		late := lists.Filter(l.balancersWithSameName(b), func(other *tree.Balancer) bool { return l.balancer(other.Origin().Replaces) == nil })
 		found = slices.Concat(found, l.balancers.find(key{byBalancer, replaced}), l.replacementsOf(replaced), late)
 	}
 	return lists.Filter(found, func(other *tree.Balancer) bool {
-		return other.ID != b.ID && l.onStandby(other) && !l.belongsToOtherCluster(other)
+		return other.ID != b.ID && l.isInactive(other) && !l.belongsToOtherCluster(other)
 	})
 }
 
 // orphanedReplacements returns the Service's unused new load balancers that have nothing left to replace, because the old
 // one was deleted or handed over to another cluster.
-func (a *assigner) orphanedStandby() []*tree.Balancer {
+func (a *assigner) orphanedReplacements() []*tree.Balancer {
 	found := a.balancers.find(key{byName, owner.TrialName(a.generatedName)}, key{byReplaced, a.balancerID})
 	return lists.Filter(found, func(b *tree.Balancer) bool {
 		old := a.balancer(b.Origin().Replaces)
 		orphaned := old == nil || a.belongsToOtherCluster(old)
-		return orphaned && a.hasClusterTag(b) && a.onStandby(b)
+		return orphaned && a.hasClusterTag(b) && a.isInactive(b)
 	})
 }
 
 // hideInactiveBalancers ensures that the Service is not given a load balancer that has been replaced or has not taken over
 // yet. It changes only a copy of Input.Trees.
-func (a *assigner) hideStandby() {
+func (a *assigner) hideInactiveBalancers() {
 	in := *a.Input
 	in.Trees = maps.Clone(in.Trees)
-	maps.DeleteFunc(in.Trees, func(_ string, b *tree.Balancer) bool { return a.onStandby(b) })
+	maps.DeleteFunc(in.Trees, func(_ string, b *tree.Balancer) bool { return a.isInactive(b) })
 	a.Input = &in
 }
 
 // assignInactiveBalancers sets Grant.Standby, and protects the certificates of those load balancers from deletion.
-func (a *assigner) assignStandby() {
+func (a *assigner) assignInactiveBalancers() {
 	g := &a.assigned
-	found := a.orphanedStandby()
+	found := a.orphanedReplacements()
 	if g.Balancer != nil {
-		found = append(found, a.standbyOf(g.Balancer)...)
+		found = append(found, a.inactiveBalancersOf(g.Balancer)...)
 	}
 	for _, listed := range sortedByID(found) {
 		if b := g.Input.Trees[listed.ID]; b != nil {

@@ -68,20 +68,20 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 	all, err := s.Barbican.StoredCertificates(ctx, owner.CertificateName(s.Service))
 	if err != nil {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		s.Memory.Hold(listBackoffKey, err, scheduleOf(err))
+		s.Memory.Hold(listBackoffKey, err, barbicanBackoff(err))
 		return nil, err
 	}
 	s.stored, s.listed = slices.DeleteFunc(all, func(c tree.Certificate) bool { return !cluster.IsTag(c.Owner) }), true
-	s.updateCensus()
+	s.recordWhetherCertificatesExist()
 	return slices.Clone(s.stored), nil
 }
 
-func (s *Set) updateCensus() {
+func (s *Set) recordWhetherCertificatesExist() {
 	s.Census.setMayExist(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
 }
 
 // barbicanBackoff returns the retry schedule for a failed Barbican call.
-func scheduleOf(err error) retry.Schedule {
+func barbicanBackoff(err error) retry.Schedule {
 	if errors.Is(err, cloud.ErrUnavailable) {
 		return retry.Schedule{First: 15 * time.Second, Limit: 30 * time.Second}
 	}
@@ -103,7 +103,7 @@ func (s *Set) Choose(ctx context.Context, cluster owner.Cluster, names []string,
 			ref, problem = s.currentRef(ctx, cluster, name)
 		}
 		if chosen[name] = (spec.Certificate{Ref: ref}); problem != nil {
-			chosen[name] = spec.Certificate{Ref: s.lastGood(name, Served(s.stored, b)), Problem: cloud.Text(problem)}
+			chosen[name] = spec.Certificate{Ref: s.lastGoodRef(name, Served(s.stored, b)), Problem: cloud.Text(problem)}
 		}
 	}
 	return chosen
@@ -146,7 +146,7 @@ func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string
 //   - a certificate that is in use and was not rejected
 //   - the last to expire of those that were not rejected
 //   - a rejected certificate that is still in use
-func (s *Set) lastGood(secret string, served []tree.Certificate) string {
+func (s *Set) lastGoodRef(secret string, served []tree.Certificate) string {
 	var best tree.Certificate
 	bestRank := 0
 	for _, c := range s.stored {
@@ -199,7 +199,7 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 // Store uploads a pending certificate to Barbican. If that fails, Choose skips the certificate until its backoff expires.
 func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	next := s.pending[pendingRef]
-	defer s.updateCensus()
+	defer s.recordWhetherCertificatesExist()
 	file, err := next.content.PKCS12()
 	if err == nil {
 		next.Ref, err = s.Barbican.StoreCertificate(ctx, next.Certificate, file)
@@ -211,7 +211,7 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 		// The upload may have succeeded, so list the certificates again.
 		s.Forget()
 	default:
-		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), scheduleOf(err))
+		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), barbicanBackoff(err))
 	}
 	return err
 }
@@ -230,7 +230,7 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 		return err
 	}
 	s.stored = slices.DeleteFunc(s.stored, func(c tree.Certificate) bool { return c.Ref == ref })
-	s.updateCensus()
+	s.recordWhetherCertificatesExist()
 	return err
 }
 
@@ -272,7 +272,7 @@ func (s *Set) lookUpOwner(ctx context.Context, ref string) error {
 	all, err := s.Barbican.StoredCertificates(ctx, "")
 	if err != nil && !cloud.Forbidden(err) && !errors.Is(err, cloud.ErrUnsupported) {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		memory.Hold(lookUpBackoffKey, err, scheduleOf(err))
+		memory.Hold(lookUpBackoffKey, err, barbicanBackoff(err))
 		return err
 	}
 	if s.otherNamespaceOwners == nil {

@@ -52,14 +52,14 @@ func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
 	}
 	defer unlock()
 	if s.cached == nil || !s.retryAt.IsZero() && time.Now().After(s.retryAt) {
-		if err := s.read(ctx); err != nil {
+		if err := s.refreshIdentity(ctx); err != nil {
 			return owner.Cluster{}, fmt.Errorf("read the identity of this cluster: %w", err)
 		}
 	}
 	return *s.cached, nil
 }
 
-func (s *Source) read(ctx context.Context) error {
+func (s *Source) refreshIdentity(ctx context.Context) error {
 	uid, err := s.ReadUID(ctx)
 	if s.retryAt = (time.Time{}); err != nil {
 		s.retryAt = time.Now().Add(retryPeriod)

@@ -182,13 +182,13 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 	}
 	opts := readOptions{since: since, inProject: !e.otherProject, manyReaders: i.addReader(priority, 0)}
 	if opts.inProject && opts.manyReaders {
-		i.awaitList(ctx, since)
+		i.throttleProjectList(ctx, since)
 	}
-	listeners, err := readShared(ctx, opts, i.listeners, id, func() ([]tree.Listener, error) { return i.cloud.Listeners(ctx, id) })
+	listeners, err := readFromListOrDirectly(ctx, opts, i.listeners, id, func() ([]tree.Listener, error) { return i.cloud.Listeners(ctx, id) })
 	if err != nil {
 		return nil, err
 	}
-	pools, err := readShared(ctx, opts, i.pools, id, func() ([]tree.Pool, error) { return i.cloud.Pools(ctx, id) })
+	pools, err := readFromListOrDirectly(ctx, opts, i.pools, id, func() ([]tree.Pool, error) { return i.cloud.Pools(ctx, id) })
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func (i *Inventory) addReader(priority cloud.Priority, n int) (manyReaders bool)
 }
 
 // throttleProjectList waits until the listeners and pools of the whole project may be listed again.
-func (i *Inventory) awaitList(ctx context.Context, since time.Time) {
+func (i *Inventory) throttleProjectList(ctx context.Context, since time.Time) {
 	priority, hurry := cloud.PriorityOf(ctx)
 	if _, cached := i.listeners.Peek(maxAgeSince(since)); cached || priority == cloud.Urgent {
 		return
@@ -243,7 +243,7 @@ type readOptions struct {
 
 // readFromListOrDirectly takes the objects with this key from a project-wide list if that saves API calls. Otherwise it
 // calls readOne.
-func readShared[T any](ctx context.Context, opts readOptions, list *sharedread.Value[map[string][]T], key string, readOne func() ([]T, error)) ([]T, error) {
+func readFromListOrDirectly[T any](ctx context.Context, opts readOptions, list *sharedread.Value[map[string][]T], key string, readOne func() ([]T, error)) ([]T, error) {
 	if _, cached := list.Peek(maxAgeSince(opts.since)); !opts.inProject || !cached && !opts.manyReaders {
 		return readOne()
 	}
@@ -254,7 +254,7 @@ func readShared[T any](ctx context.Context, opts readOptions, list *sharedread.V
 // readPool reads the health monitor of a pool. It also reads the members, unless the caller passes them in.
 func (i *Inventory) readPool(ctx context.Context, opts readOptions, pool *tree.Pool, members []tree.Member) (err error) {
 	if pool.MonitorID != "" {
-		found, err := readShared(ctx, opts, i.monitors, pool.MonitorID, func() ([]tree.Monitor, error) {
+		found, err := readFromListOrDirectly(ctx, opts, i.monitors, pool.MonitorID, func() ([]tree.Monitor, error) {
 			monitor, err := i.cloud.Monitor(ctx, pool.MonitorID)
 			return []tree.Monitor{monitor}, err
 		})

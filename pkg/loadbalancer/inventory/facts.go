@@ -97,7 +97,7 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 	if checks.Filters || checks.GroupAPI {
 		// Read the security groups after the ports, so that the list includes every group that this process added to a
 		// port.
-		groups := i.optionalGroups(ctx, maxAge)
+		groups := i.securityGroupsIfReadable(ctx, maxAge)
 		if checks.Filters && len(groups) > 0 && facts.Ports != nil {
 			facts.Filters = i.neutron.filtersOf(facts.Ports, groups)
 		}

@@ -126,7 +126,7 @@ func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, referen
 	if referencedID == "" || at >= 0 && (slices.Contains(all[at].Tags, tag) || i.isRefreshedByList(referencedID)) {
 		return all, nil
 	}
-	if err := i.reread(ctx, referencedID); err != nil {
+	if err := i.rereadBalancer(ctx, referencedID); err != nil {
 		return nil, err
 	}
 	return i.balancers.Since(ctx, since)
@@ -141,7 +141,7 @@ func (i *Inventory) isRefreshedByList(id string) bool {
 
 // rereadBalancer refreshes one load balancer in the cache. A permission error means that it exists, because Octavia checks
 // existence first (octavia/api/v2/controllers/load_balancer.py, get_one).
-func (i *Inventory) reread(ctx context.Context, id string) error {
+func (i *Inventory) rereadBalancer(ctx context.Context, id string) error {
 	found, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	switch {
 	case errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err):

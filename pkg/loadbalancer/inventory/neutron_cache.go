@@ -51,7 +51,7 @@ func (n *neutronCache) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup
 	return n.filters
 }
 
-func (i *Inventory) optionalGroups(ctx context.Context, maxAge time.Duration) []*tree.SecurityGroup {
+func (i *Inventory) securityGroupsIfReadable(ctx context.Context, maxAge time.Duration) []*tree.SecurityGroup {
 	return i.neutron.groups.get(ctx, func(ctx context.Context) ([]*tree.SecurityGroup, error) {
 		return i.Groups.Since(ctx, time.Now().Add(-maxAge))
 	})

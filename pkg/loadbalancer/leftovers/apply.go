@@ -90,7 +90,7 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Balancer) (step.Step, error) {
 	switch s := s.(type) {
 	case plan.DeleteFloatingIP:
-		return s, checkUnattached(ctx, r.cloud, s.ID, job.VIPPortID)
+		return s, checkStillDeletable(ctx, r.cloud, s.ID, job.VIPPortID)
 	case plan.DescribeFloatingIP:
 		if job.BalancerID == "" {
 			return recheckFloatingIPOwner(ctx, r.cloud, s)
@@ -113,7 +113,7 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 
 // checkStillDeletable returns an error if, since the floating IP was listed, somebody has attached it elsewhere or marked
 // it to be kept. vipPortID is the port of its deleted load balancer.
-func checkUnattached(ctx context.Context, c Cloud, id, vipPortID string) error {
+func checkStillDeletable(ctx context.Context, c Cloud, id, vipPortID string) error {
 	all, err := c.FloatingIPs(ctx, "")
 	if err != nil {
 		return err

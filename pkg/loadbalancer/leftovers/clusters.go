@@ -25,7 +25,7 @@ func (c Cluster) Selector() Selector {
 
 // Clusters returns the clusters that have resources in the project, sorted by name. Clusters with a UID come first.
 func Clusters(p Project) []Cluster {
-	found, adopters := map[Selector]Cluster{}, findAdopters(p.Balancers)
+	found, uidsByService := map[Selector]Cluster{}, indexClusterUIDs(p.Balancers)
 	record := func(info ownerInfo, count func(*Cluster)) {
 		for _, key := range info.clusters() {
 			c := found[key]
@@ -40,10 +40,10 @@ func Clusters(p Project) []Cluster {
 		record(ownerOfBalancer(&p.Balancers[i]), func(c *Cluster) { c.Balancers++ })
 	}
 	for i := range p.FloatingIPs {
-		record(adopters.withAdopter(ownerOfFloatingIP(&p.FloatingIPs[i])), func(c *Cluster) { c.FloatingIPs++ })
+		record(uidsByService.withClusterUID(ownerOfFloatingIP(&p.FloatingIPs[i])), func(c *Cluster) { c.FloatingIPs++ })
 	}
 	for i := range p.Groups {
-		record(adopters.withAdopter(ownerOfSecurityGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
+		record(uidsByService.withClusterUID(ownerOfSecurityGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b Cluster) int {
 		if (a.UID == "") != (b.UID == "") {

@@ -102,16 +102,16 @@ func (f Found) Phases() [][]Job {
 // finder collects the cleanup jobs for the selected cluster.
 type finder struct {
 	Project
-	selector     Selector
-	found        Found
-	deletedPorts map[string]bool // IDs of the VIP ports that are deleted with their load balancers
-	adopters     adopters
+	selector      Selector
+	found         Found
+	deletedPorts  map[string]bool // IDs of the VIP ports that are deleted with their load balancers
+	uidsByService clusterUIDsByService
 	// clusterNames are the --cluster-name values on the load balancers that have the selected cluster's UID.
 	clusterNames []string
 }
 
 func newFinder(project Project, selector Selector) *finder {
-	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, adopters: findAdopters(project.Balancers)}
+	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, uidsByService: indexClusterUIDs(project.Balancers)}
 	for i := range project.Balancers {
 		if info := ownerOfBalancer(&project.Balancers[i]); len(info.uids) > 0 && info.belongsTo(selector) {
 			f.clusterNames = append(f.clusterNames, info.clusterName)
@@ -125,37 +125,39 @@ func newFinder(project Project, selector Selector) *finder {
 func Find(project Project, selector Selector) Found {
 	f, balancers := newFinder(project, selector), project.balancersWithChildren()
 	for i := range balancers {
-		f.planBalancer(&balancers[i])
+		f.planBalancerCleanup(&balancers[i])
 	}
-	f.reportRetained()
-	f.planFloatingIPs(func(a *tree.FloatingIP) bool { return f.adopters.withAdopter(ownerOfFloatingIP(a)).belongsTo(selector) })
-	f.planSecurityGroups(func(g *tree.SecurityGroup) bool {
-		return f.adopters.withAdopter(ownerOfSecurityGroup(g)).belongsTo(selector)
+	f.reportRetainedFloatingIPs()
+	f.planFloatingIPCleanup(func(a *tree.FloatingIP) bool {
+		return f.uidsByService.withClusterUID(ownerOfFloatingIP(a)).belongsTo(selector)
+	})
+	f.planSecurityGroupDeletion(func(g *tree.SecurityGroup) bool {
+		return f.uidsByService.withClusterUID(ownerOfSecurityGroup(g)).belongsTo(selector)
 	})
 	return f.found
 }
 
 // planBalancerCleanup decides whether to delete b, remove only the cluster's listeners from it, or leave it alone.
-func (f *finder) planBalancer(b *tree.Balancer) {
+func (f *finder) planBalancerCleanup(b *tree.Balancer) {
 	info, children := ownerOfBalancer(b), f.childrenOfCluster(b)
 	switch {
 	case b.Provisioning == tree.Deleted:
 	case !info.belongsTo(f.selector):
 		if len(children.services) > 0 {
-			f.removeFromShared(b, children)
-		} else if name := f.sharedClusterName(info, children); name != "" && !createdByCluster(b) {
+			f.planRemovalFromShared(b, children)
+		} else if name := f.unprovenClusterName(info, children); name != "" && !createdByCluster(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
 				Why: "it serves " + strings.Join(children.otherServices, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
 		}
 	case len(children.otherServices) > 0 || len(info.uids) > 1 || !createdByCluster(b):
-		f.removeFromShared(b, children)
+		f.planRemovalFromShared(b, children)
 	case f.protectionReason(b) != "":
-		f.removeFromShared(b, children)
+		f.planRemovalFromShared(b, children)
 	default:
 		// Also delete a floating IP that cloud-provider-openstack created. Its description has the cluster name but no
 		// UID.
 		f.planBalancerDeletion(b, func(a *tree.FloatingIP) bool {
-			ipOwner := f.adopters.withAdopter(ownerOfFloatingIP(a))
+			ipOwner := f.uidsByService.withClusterUID(ownerOfFloatingIP(a))
 			return ipOwner.belongsTo(f.selector) || len(ipOwner.uids) == 0 && ipOwner.clusterName != "" && ipOwner.clusterName == info.clusterName
 		})
 	}
@@ -188,14 +190,14 @@ func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.Floa
 			description := owner.Cluster{Name: info.clusterName, UID: f.selector.UID}.FloatingIPDescription(parseServiceName(info.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
 		}
-		if !f.skipFloatingIPIfReason(address.Address, f.Spared[address.ID]) {
+		if !f.skipFloatingIPIfBlocked(address.Address, f.Spared[address.ID]) {
 			job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
 		}
 	}
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
-func (f *finder) planFloatingIPs(selected func(*tree.FloatingIP) bool) {
+func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
 		switch {
@@ -203,24 +205,24 @@ func (f *finder) planFloatingIPs(selected func(*tree.FloatingIP) bool) {
 		case address.PortID != "" && f.deletedPorts[address.PortID]: // planBalancerDeletion has handled this floating IP.
 		case f.planRetention(&address):
 		case address.PortID == "":
-			if f.skipFloatingIPIfReason(address.Address, cmp.Or(f.Spared[address.ID], f.handoverReason(&address))) {
+			if f.skipFloatingIPIfBlocked(address.Address, cmp.Or(f.Spared[address.ID], f.handoverReason(&address))) {
 				continue
 			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
 		default:
-			f.skipFloatingIPIfReason(address.Address, "it is attached to "+f.describePort(address.PortID))
+			f.skipFloatingIPIfBlocked(address.Address, "it is attached to "+f.describePort(address.PortID))
 		}
 	}
 }
 
-func (f *finder) planSecurityGroups(selected func(*tree.SecurityGroup) bool) {
+func (f *finder) planSecurityGroupDeletion(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
 	ids, needed := map[string]bool{}, f.neededGroups(groups)
 	for _, group := range groups {
-		if f.skipIfReason("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
+		if f.skipIfBlocked("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
 			continue
 		}
 		ids[group.ID] = true

@@ -44,8 +44,8 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	for _, b := range project.balancersWithChildren() {
 		p := selectChildren(&b, func(service string) bool { return isOrphan[[2]string{b.ID, service}] })
 		if !isOrphan[[2]string{assign.OrphanBalancer, b.ID}] {
-			f.removeOrphanedChildren(&b, p)
-		} else if !f.skipIfReason("load balancer "+b.Label(), f.protectionReason(&b)) {
+			f.planOrphanedListenerRemoval(&b, p)
+		} else if !f.skipIfBlocked("load balancer "+b.Label(), f.protectionReason(&b)) {
 			f.planBalancerDeletion(&b, isOrphanedIP)
 		}
 		for _, tag := range p.otherServices {
@@ -55,8 +55,8 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 			}
 		}
 	}
-	f.planFloatingIPs(isOrphanedIP)
-	f.planSecurityGroups(func(g *tree.SecurityGroup) bool { return isOrphan[[2]string{assign.OrphanGroup, g.ID}] })
+	f.planFloatingIPCleanup(isOrphanedIP)
+	f.planSecurityGroupDeletion(func(g *tree.SecurityGroup) bool { return isOrphan[[2]string{assign.OrphanGroup, g.ID}] })
 	kept := f.found.KeptListeners(project)
 	inUse := func(o assign.Orphan) bool {
 		return o.Kind == assign.OrphanCertificate && ListenerWith(kept, o.ID) != nil
@@ -64,9 +64,9 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	return slices.DeleteFunc(orphans, inUse), f.found
 }
 
-func (f *finder) removeOrphanedChildren(b *tree.Balancer, p selectedChildren) {
+func (f *finder) planOrphanedListenerRemoval(b *tree.Balancer, p selectedChildren) {
 	p, spared := f.withoutProtected(b, p)
-	f.skipIfReason("a listener on load balancer "+b.Label(), spared)
+	f.skipIfBlocked("a listener on load balancer "+b.Label(), spared)
 	if len(p.services) > 0 {
 		f.found.Shared = append(f.found.Shared, p.removalJob(b))
 	}
@@ -82,12 +82,12 @@ func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificat
 		}
 	}
 	for i := range in.FloatingIPs {
-		if info := ownerOfFloatingIP(&in.FloatingIPs[i]); len(info.uids) == 0 && f.adopters.withAdopter(info).belongsTo(f.selector) {
+		if info := ownerOfFloatingIP(&in.FloatingIPs[i]); len(info.uids) == 0 && f.uidsByService.withClusterUID(info).belongsTo(f.selector) {
 			in.FloatingIPs[i].Description = r.FloatingIPDescription(parseServiceName(info.service))
 		}
 	}
 	for i := range in.Groups {
-		if info := ownerOfSecurityGroup(&in.Groups[i]); len(info.uids) == 0 && f.adopters.withAdopter(info).belongsTo(f.selector) {
+		if info := ownerOfSecurityGroup(&in.Groups[i]); len(info.uids) == 0 && f.uidsByService.withClusterUID(info).belongsTo(f.selector) {
 			in.Groups[i].Description = r.SecurityGroupDescription(parseServiceName(info.service))
 		}
 	}

@@ -82,10 +82,10 @@ func servicesOf(tags []string, name string) []string {
 // clusterUIDsByService maps a Service's kube_service_* tag to the cluster UID on its load balancer, or to nil if that is
 // ambiguous. It identifies the owner of floating IPs and security groups that cloud-provider-openstack created without a
 // UID.
-type adopters map[string][]string
+type clusterUIDsByService map[string][]string
 
-func findAdopters(balancers []tree.Balancer) adopters {
-	result := adopters{}
+func indexClusterUIDs(balancers []tree.Balancer) clusterUIDsByService {
+	result := clusterUIDsByService{}
 	for _, b := range lists.Pointers(balancers) {
 		if b.Provisioning == tree.Deleted {
 			continue
@@ -103,7 +103,7 @@ func findAdopters(balancers []tree.Balancer) adopters {
 }
 
 // withClusterUID fills in a missing cluster UID from the load balancer of the same Service.
-func (a adopters) withAdopter(info ownerInfo) ownerInfo {
+func (a clusterUIDsByService) withClusterUID(info ownerInfo) ownerInfo {
 	if len(info.uids) == 0 && info.clusterName != "" && info.service != "" {
 		info.uids = a[owner.Cluster{Name: info.clusterName}.BalancerName(parseServiceName(info.service))]
 	}

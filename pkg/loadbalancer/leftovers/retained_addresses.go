@@ -28,7 +28,7 @@ func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 // without a cluster UID may belong to another cluster, so it is changed only to save it from deletion.
 func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	info := ownerOfFloatingIP(address)
-	identified := len(f.adopters.withAdopter(info).uids) > 0
+	identified := len(f.uidsByService.withClusterUID(info).uids) > 0
 	deletable := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedPorts[address.PortID])
 	if f.Keep[address.ID] == "" || !identified && !deletable {
 		return false
@@ -44,7 +44,7 @@ func (f *finder) planRetention(address *tree.FloatingIP) bool {
 }
 
 // reportRetainedFloatingIPs adds the cluster's floating IPs whose description says to keep them to Found.Kept.
-func (f *finder) reportRetained() {
+func (f *finder) reportRetainedFloatingIPs() {
 	for _, address := range f.FloatingIPs {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {
 			continue

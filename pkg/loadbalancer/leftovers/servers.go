@@ -52,7 +52,7 @@ func (l Life) merge(other Life) Life {
 // Lives returns, for each cluster in the project, the evidence of whether it still exists. The keys are the values of
 // Cluster.Selector.
 func Lives(p Project) map[Selector]Life {
-	lives, adopters, index := map[Selector]Life{}, findAdopters(p.Balancers), indexServers(p)
+	lives, uidsByService, index := map[Selector]Life{}, indexClusterUIDs(p.Balancers), indexServers(p)
 	add := func(info ownerInfo, life Life) {
 		for _, cluster := range info.clusters() {
 			lives[cluster] = lives[cluster].merge(life)
@@ -65,11 +65,11 @@ func Lives(p Project) map[Selector]Life {
 		}
 	}
 	for _, address := range lists.Pointers(p.FloatingIPs) {
-		add(adopters.withAdopter(ownerOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
+		add(uidsByService.withClusterUID(ownerOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
 	}
 	for _, group := range lists.Pointers(p.Groups) {
 		life := Life{Created: p.Created[group.ID], Carriers: index.serversByGroup[group.ID], HadServers: true}
-		add(adopters.withAdopter(ownerOfSecurityGroup(group)), life)
+		add(uidsByService.withClusterUID(ownerOfSecurityGroup(group)), life)
 	}
 	return lives
 }

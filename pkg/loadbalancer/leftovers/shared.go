@@ -85,7 +85,7 @@ func commonClusterName(tags []string) string {
 
 // planRemovalFromShared adds a job that removes the cluster's listeners, pools and tags from a shared load balancer. The
 // load balancer itself is reported in Found.Kept.
-func (f *finder) removeFromShared(b *tree.Balancer, p selectedChildren) {
+func (f *finder) planRemovalFromShared(b *tree.Balancer, p selectedChildren) {
 	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: createdByCluster(b) && ownerOfBalancer(b).belongsTo(f.selector)}
 	if len(p.otherServices) > 0 {
 		kept.Why = "it serves " + strings.Join(p.otherServices, ", ")
@@ -122,7 +122,7 @@ func (p selectedChildren) removalJob(b *tree.Balancer, moreTags ...string) Job {
 
 // unprovenClusterName returns the selected cluster's name if Services on a load balancer match the cluster by that name
 // alone, without a UID to prove it. Otherwise it returns "".
-func (f *finder) sharedClusterName(info ownerInfo, p selectedChildren) string {
+func (f *finder) unprovenClusterName(info ownerInfo, p selectedChildren) string {
 	if len(info.uids) > 0 {
 		return ""
 	}

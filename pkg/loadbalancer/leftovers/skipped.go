@@ -14,14 +14,14 @@ import (
 )
 
 // skipIfBlocked reports whether there is a reason (why) not to delete a resource, and if so adds it to Found.Kept.
-func (f *finder) skipIfReason(what, why string) bool {
+func (f *finder) skipIfBlocked(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
 	}
 	return why != ""
 }
 
-func (f *finder) skipFloatingIPIfReason(address, why string) bool {
+func (f *finder) skipFloatingIPIfBlocked(address, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
 	}

@@ -11,13 +11,13 @@ import (
 )
 
 // floatingIPActions decides what to do with each floating IP, such as attach or release it. The result is cached.
-func (pl *planner) addressActions() address.Decision {
+func (pl *planner) floatingIPActions() address.Decision {
 	if pl.decision != nil {
 		return *pl.decision
 	}
 	g := address.Input{Desired: &pl.desired, Actual: &pl.actual, OtherServices: pl.otherServices, DeletesBalancer: pl.balancerWillBeDeleted()}
 	for i := range pl.actual.Former {
-		if previous := pl.plannerForPrevious(i); previous.balancerWillBeDeleted() {
+		if previous := pl.plannerForPreviousBalancer(i); previous.balancerWillBeDeleted() {
 			g.Abandoned = append(g.Abandoned, address.Abandoned{Balancer: &pl.actual.Former[i], Owned: previous.actual.Owned, HasListener: len(previous.ownListeners()) > 0})
 		}
 	}
@@ -26,15 +26,15 @@ func (pl *planner) addressActions() address.Decision {
 }
 
 func (pl *planner) balancerWillBeDeleted() bool {
-	deletedWithService := pl.desired.Gone && pl.deletesBalancer()
+	deletedWithService := pl.desired.Gone && pl.deletesBalancerWithService()
 	return pl.deleting != nil || pl.shouldRecreate() || deletedWithService
 }
 
 func (pl *planner) filterFloatingIPs(matches func(*address.FloatingIPState) bool) []*address.FloatingIPState {
-	return lists.Filter(pl.addressActions().Addresses, matches)
+	return lists.Filter(pl.floatingIPActions().Addresses, matches)
 }
 
-func mustLeaveVIP(a *address.FloatingIPState) bool {
+func mustBeRemovedFromVIP(a *address.FloatingIPState) bool {
 	return a.Attachment == address.Attached && a.Action.RemovesAddress()
 }
 
@@ -52,7 +52,7 @@ func (pl *planner) planFloatingIP() []step.Step {
 		free := a.PreviousBalancer == nil || cannotWait
 		return a.Attachment != address.Attached && free
 	})
-	return slices.Concat(pl.switchFloatingIP(), markRetained(unattached), release(unattached, why))
+	return slices.Concat(pl.switchFloatingIP(), markFloatingIPsToKeep(unattached), releaseSteps(unattached, why))
 }
 
 // switchFloatingIP returns the steps that replace the floating IP of the VIP, in this order: create the new one, detach
@@ -61,7 +61,7 @@ func (pl *planner) planFloatingIP() []step.Step {
 // If the external network changes, attaching comes before detaching. Neutron rejects the new floating IP if the VIP's
 // router is not connected to that network.
 func (pl *planner) switchFloatingIP() []step.Step {
-	want, chosen, old := pl.desired.FloatingIP, pl.addressActions().Chosen(), pl.filterFloatingIPs(mustLeaveVIP)
+	want, chosen, old := pl.desired.FloatingIP, pl.floatingIPActions().Chosen(), pl.filterFloatingIPs(mustBeRemovedFromVIP)
 	if want == nil {
 		return removeFromVIP(old, "the Service is internal")
 	}
@@ -69,9 +69,9 @@ func (pl *planner) switchFloatingIP() []step.Step {
 	var create []step.Step
 	var attach AttachFloatingIP
 	switch {
-	case pl.addressActions().Create && len(old) == 0:
+	case pl.floatingIPActions().Create && len(old) == 0:
 		return []step.Step{CreateFloatingIP{Intent: *want}}
-	case pl.addressActions().Create:
+	case pl.floatingIPActions().Create:
 		create = []step.Step{CreateFloatingIP{Intent: *want, Unattached: true}}
 		attach = AttachFloatingIP{Address: want.Address, NetworkID: want.NetworkID}
 	case chosen != nil && chosen.Action == address.Attach && chosen.Attachment != address.Attached:
@@ -82,23 +82,23 @@ func (pl *planner) switchFloatingIP() []step.Step {
 	sameNetwork := func(a *address.FloatingIPState) bool { return cmp.Or(attach.NetworkID, a.NetworkID) == a.NetworkID }
 	before := lists.Filter(old, sameNetwork)
 	after := slices.DeleteFunc(slices.Clone(old), sameNetwork)
-	return slices.Concat(create, markRetained(old), detach(before, why), []step.Step{attach}, detach(after, why), release(old, why))
+	return slices.Concat(create, markFloatingIPsToKeep(old), detachSteps(before, why), []step.Step{attach}, detachSteps(after, why), releaseSteps(old, why))
 }
 
 // removeFromVIP returns the steps that detach or release the floating IPs.
 func removeFromVIP(all []*address.FloatingIPState, why string) []step.Step {
 	notReleased := lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action != address.Release })
-	return slices.Concat(markRetained(notReleased), detach(notReleased, why), release(all, why))
+	return slices.Concat(markFloatingIPsToKeep(notReleased), detachSteps(notReleased, why), releaseSteps(all, why))
 }
 
-func detach(all []*address.FloatingIPState, why string) []step.Step {
+func detachSteps(all []*address.FloatingIPState, why string) []step.Step {
 	return lists.Map(all, func(a *address.FloatingIPState) step.Step {
 		return DetachFloatingIP{ID: a.ID, Address: a.Address, Why: why}
 	})
 }
 
 // releaseSteps is the only function that plans the deletion of a floating IP.
-func release(all []*address.FloatingIPState, why string) (steps []step.Step) {
+func releaseSteps(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	for _, a := range all {
 		if a.Action == address.Release {
 			steps = append(steps, DeleteFloatingIP{ID: a.ID, Address: a.Address, Why: why})
@@ -107,7 +107,7 @@ func release(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	return steps
 }
 
-func updateDescriptions(all []*address.FloatingIPState) (steps []step.Step) {
+func descriptionUpdateSteps(all []*address.FloatingIPState) (steps []step.Step) {
 	for _, a := range all {
 		if a.NewDescription != "" {
 			steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.NewDescription})
@@ -118,14 +118,14 @@ func updateDescriptions(all []*address.FloatingIPState) (steps []step.Step) {
 
 // markFloatingIPsToKeep returns the steps that protect the floating IPs that the user wants to keep. A marker in their
 // description stops any Service from releasing them later.
-func markRetained(all []*address.FloatingIPState) []step.Step {
-	return updateDescriptions(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
+func markFloatingIPsToKeep(all []*address.FloatingIPState) []step.Step {
+	return descriptionUpdateSteps(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
 }
 
 // takeOverOrphanedFloatingIPs returns the steps that rewrite the descriptions of floating IPs that were created for a
 // deleted Service. The new description refers to this Service, which becomes responsible for releasing them.
-func (pl *planner) markInheritedFloatingIPs() []step.Step {
-	return updateDescriptions(pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
+func (pl *planner) takeOverOrphanedFloatingIPs() []step.Step {
+	return descriptionUpdateSteps(pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment != address.Vacated && a.Action != address.Keep
 	}))
 }
@@ -140,25 +140,25 @@ func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
 	onUserPort := lists.Filter(all, func(a *address.FloatingIPState) bool {
 		return pl.desired.Gone && a.Action == address.Release && pl.isUserCreatedPort(a.PortID)
 	})
-	return slices.Concat(updateDescriptions(all), detach(onUserPort, "its port is not deleted"))
+	return slices.Concat(descriptionUpdateSteps(all), detachSteps(onUserPort, "its port is not deleted"))
 }
 
 // cleanUpPreviousFloatingIPs returns the steps that release the floating IPs of the previous load balancer b, or update
 // their descriptions. They run before b is deleted, because a user-created VIP port would keep its floating IPs.
-func (pl *planner) cleanUpFloatingIPsOfPrevious(b *tree.Balancer) []step.Step {
+func (pl *planner) cleanUpPreviousFloatingIPs(b *tree.Balancer) []step.Step {
 	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment == address.Vacated && a.PreviousBalancer != nil && a.PreviousBalancer.ID == b.ID
 	})
-	return slices.Concat(updateDescriptions(all), release(all, "its load balancer is deleted"))
+	return slices.Concat(descriptionUpdateSteps(all), releaseSteps(all, "its load balancer is deleted"))
 }
 
 // mustKeepPreviousBalancer reports whether the Service's old load balancer has to stay because its new one is not ready
 // yet.
-func (pl *planner) mustKeepPrevious(previous *tree.Balancer) bool {
+func (pl *planner) mustKeepPreviousBalancer(previous *tree.Balancer) bool {
 	if pl.balancer != nil && pl.balancer.Provisioning == tree.PendingCreate {
 		return true
 	}
-	chosen := pl.addressActions().Chosen()
+	chosen := pl.floatingIPActions().Chosen()
 	if chosen == nil || chosen.PreviousBalancer == nil || pl.desired.FloatingIP.Unusable {
 		return false
 	}

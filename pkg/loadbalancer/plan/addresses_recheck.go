@@ -61,7 +61,7 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 	actual := planned
 	actual.FloatingIPs = now.FloatingIPs
 	actual.Claims = now.Claims
-	actions := newPlanner(desired, actual).addressActions()
+	actions := newPlanner(desired, actual).floatingIPActions()
 	ip, _ := floatingIPOf(s)
 	a := actions.Find(ip)
 	if a == nil {

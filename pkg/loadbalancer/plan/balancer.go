@@ -173,7 +173,7 @@ func containsAll(all, some []string) bool {
 // deletesBalancerWithService reports whether deleting the Service also deletes the load balancer. The last Service on a
 // load balancer deletes it, provided that it was created for a Service of this cluster. That includes load balancers
 // created by cloud-provider-openstack.
-func (pl *planner) deletesBalancer() bool {
+func (pl *planner) deletesBalancerWithService() bool {
 	if pl.balancer == nil || len(pl.otherServices) > 0 {
 		return false
 	}

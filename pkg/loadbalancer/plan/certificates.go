@@ -33,7 +33,7 @@ func (s DeleteCertificate) String() string {
 // withCertificateSteps adds the Barbican steps to a plan: new certificates are stored first, and certificates that no
 // listener uses afterwards are deleted last. A certificate in use is never deleted, because Octavia reads it again at
 // every later change.
-func (pl *planner) withCertificates(steps []step.Step) []step.Step {
+func (pl *planner) withCertificateSteps(steps []step.Step) []step.Step {
 	var written []string
 	// deleted holds the IDs of listeners and load balancers. updates is keyed by listener ID.
 	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{}
@@ -65,7 +65,7 @@ func (pl *planner) withCertificates(steps []step.Step) []step.Step {
 		}
 		for i := range b.Listeners {
 			if l := &b.Listeners[i]; !deleted.Has(l.ID) {
-				used.Insert(refsAfterUpdate(l.Settings, updates[l.ID])...)
+				used.Insert(certificateRefsAfterUpdate(l.Settings, updates[l.ID])...)
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func Refs(s step.Step) []string {
 
 // certificateRefsAfterUpdate returns the certificate references that a listener has after update is applied to its
 // settings.
-func refsAfterUpdate(settings, update tree.ListenerSettings) []string {
+func certificateRefsAfterUpdate(settings, update tree.ListenerSettings) []string {
 	settings.DefaultTLSContainerRef = cmp.Or(update.DefaultTLSContainerRef, settings.DefaultTLSContainerRef)
 	if update.SNIContainerRefs != nil {
 		settings.SNIContainerRefs = update.SNIContainerRefs

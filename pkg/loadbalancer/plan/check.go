@@ -36,11 +36,11 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 	case desired.Gone:
 		return nil
 	case pl.needsCreate():
-		return cloud.Join(pl.checkVIPs(), pl.addressActions().Problem)
+		return cloud.Join(pl.checkVIPs(), pl.floatingIPActions().Problem)
 	case pl.needsExternalRepair():
 		return fmt.Errorf("load balancer %s %w", pl.balancer.Label(), ErrBroken)
 	default:
-		return cloud.Join(append(pl.portConflicts(), pl.addressActions().Problem)...)
+		return cloud.Join(append(pl.portConflicts(), pl.floatingIPActions().Problem)...)
 	}
 }
 
@@ -78,10 +78,10 @@ func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
 	pl := newPlanner(desired, actual)
 	planners := []*planner{pl}
 	for i := range actual.Former {
-		planners = append(planners, pl.plannerForPrevious(i))
+		planners = append(planners, pl.plannerForPreviousBalancer(i))
 	}
 	for _, each := range planners {
-		if each.balancer != nil && !each.deletesBalancer() && each.needsExternalRepair() && each.usesBalancer() {
+		if each.balancer != nil && !each.deletesBalancerWithService() && each.needsExternalRepair() && each.usesBalancer() {
 			return fmt.Errorf("load balancer %s %w", each.balancer.Label(), ErrBroken)
 		}
 	}

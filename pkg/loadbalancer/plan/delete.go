@@ -13,14 +13,14 @@ func (pl *planner) cleanupSteps() []step.Step {
 	// The Service may also have resources on older load balancers. Start with those that are healthier than the current
 	// one, so that they do not wait for its repair. A dead amphora shows only in child resource statuses.
 	cleanUpFirst := func(b *tree.Balancer) bool {
-		if pl.balancer == nil || pl.deletesBalancer() || b.Provisioning == tree.Failed {
+		if pl.balancer == nil || pl.deletesBalancerWithService() || b.Provisioning == tree.Failed {
 			return false
 		}
 		healthier := len(pl.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
 		return pl.needsRepair() || healthier
 	}
-	return slices.Concat(pl.removeFromPrevious(cleanUpFirst), pl.removeFromBalancer("it is no longer used by any Service"), pl.planFloatingIP(), pl.pruneSecurityGroups(),
-		pl.removeFromPrevious(func(b *tree.Balancer) bool { return !cleanUpFirst(b) }))
+	return slices.Concat(pl.removeFromPreviousBalancers(cleanUpFirst), pl.removeFromBalancer("it is no longer used by any Service"), pl.planFloatingIP(), pl.pruneSecurityGroups(),
+		pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !cleanUpFirst(b) }))
 }
 
 // removeFromBalancer returns the steps that delete the load balancer or, if it has to stay, only this Service's
@@ -29,7 +29,7 @@ func (pl *planner) removeFromBalancer(why string) []step.Step {
 	switch {
 	case pl.balancer == nil:
 		return nil
-	case pl.deletesBalancer():
+	case pl.deletesBalancerWithService():
 		return slices.Concat(pl.prepareFloatingIPsForDeletion(), pl.deleteBalancer(why))
 	case pl.needsExternalRepair():
 		return nil
@@ -43,7 +43,7 @@ func (pl *planner) removeFromBalancer(why string) []step.Step {
 	if len(steps) == 0 {
 		return nil
 	}
-	return append(pl.failover(), steps...)
+	return append(pl.failoverIfNeeded(), steps...)
 }
 
 // deleteBalancer returns the steps that delete the load balancer, either by cascade or one child resource at a time. A
@@ -65,7 +65,7 @@ func (pl *planner) deleteBalancer(why string) []step.Step {
 	return append(steps, deletion)
 }
 
-func (pl *planner) failover() []step.Step {
+func (pl *planner) failoverIfNeeded() []step.Step {
 	if !pl.needsRepair() {
 		return nil
 	}
@@ -74,22 +74,22 @@ func (pl *planner) failover() []step.Step {
 
 // removeFromPreviousBalancers returns the steps that remove the Service's resources from its old load balancers, filtered
 // by matches. Only the final cleanup of a Service touches a shared load balancer that is in ERROR.
-func (pl *planner) removeFromPrevious(matches func(*tree.Balancer) bool) []step.Step {
+func (pl *planner) removeFromPreviousBalancers(matches func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
 	for i := range pl.actual.Former {
-		previous := pl.plannerForPrevious(i)
-		awaitsRepair := !pl.desired.Gone && previous.needsRepair() && !previous.deletesBalancer()
+		previous := pl.plannerForPreviousBalancer(i)
+		awaitsRepair := !pl.desired.Gone && previous.needsRepair() && !previous.deletesBalancerWithService()
 		if previous.balancer == nil || awaitsRepair || !matches(previous.balancer) {
 			continue
 		}
-		steps = append(steps, pl.cleanUpFloatingIPsOfPrevious(previous.balancer)...)
+		steps = append(steps, pl.cleanUpPreviousFloatingIPs(previous.balancer)...)
 		steps = append(steps, previous.removeFromBalancer("the Service uses another load balancer")...)
 	}
 	return steps
 }
 
 // plannerForPreviousBalancer returns a planner that removes the Service from its old load balancer actual.Former[i].
-func (pl *planner) plannerForPrevious(i int) *planner {
+func (pl *planner) plannerForPreviousBalancer(i int) *planner {
 	previous := &pl.actual.Former[i]
 	cleanup := tree.Desired{
 		Cluster: pl.desired.Cluster, Service: pl.desired.Service, BalancerName: pl.desired.BalancerName,

@@ -24,7 +24,7 @@ func differ[T comparable](desired, actual *T) bool {
 }
 
 // changedValue returns desired and records name in d if both values are non-nil and differ. Otherwise it returns nil.
-func changed[T comparable](d *differences, name string, desired, actual *T) *T {
+func changedValue[T comparable](d *differences, name string, desired, actual *T) *T {
 	if !differ(desired, actual) {
 		return nil
 	}
@@ -50,17 +50,17 @@ func changedSet(d *differences, name string, desired, actual []string) []string 
 // are updated in a separate step.
 func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
 	c := tree.ListenerSettings{
-		ConnectionLimit:        changed(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
-		TimeoutClientData:      changed(d, "client timeout", desired.TimeoutClientData, actual.TimeoutClientData),
-		TimeoutMemberConnect:   changed(d, "member connect timeout", desired.TimeoutMemberConnect, actual.TimeoutMemberConnect),
-		TimeoutMemberData:      changed(d, "member timeout", desired.TimeoutMemberData, actual.TimeoutMemberData),
-		TimeoutTCPInspect:      changed(d, "inspect timeout", desired.TimeoutTCPInspect, actual.TimeoutTCPInspect),
-		DefaultTLSContainerRef: changed(d, "certificate", desired.DefaultTLSContainerRef, actual.DefaultTLSContainerRef),
+		ConnectionLimit:        changedValue(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
+		TimeoutClientData:      changedValue(d, "client timeout", desired.TimeoutClientData, actual.TimeoutClientData),
+		TimeoutMemberConnect:   changedValue(d, "member connect timeout", desired.TimeoutMemberConnect, actual.TimeoutMemberConnect),
+		TimeoutMemberData:      changedValue(d, "member timeout", desired.TimeoutMemberData, actual.TimeoutMemberData),
+		TimeoutTCPInspect:      changedValue(d, "inspect timeout", desired.TimeoutTCPInspect, actual.TimeoutTCPInspect),
+		DefaultTLSContainerRef: changedValue(d, "certificate", desired.DefaultTLSContainerRef, actual.DefaultTLSContainerRef),
 		SNIContainerRefs:       changedSet(d, "SNI certificates", desired.SNIContainerRefs, actual.SNIContainerRefs),
 		TLSVersions:            changedSet(d, "TLS versions", desired.TLSVersions, actual.TLSVersions),
-		TLSCiphers:             changed(d, "TLS ciphers", desired.TLSCiphers, actual.TLSCiphers),
+		TLSCiphers:             changedValue(d, "TLS ciphers", desired.TLSCiphers, actual.TLSCiphers),
 		ALPNProtocols:          changedList(d, "ALPN protocols", desired.ALPNProtocols, actual.ALPNProtocols),
-		HSTS:                   changed(d, "HSTS", desired.HSTS, actual.HSTS),
+		HSTS:                   changedValue(d, "HSTS", desired.HSTS, actual.HSTS),
 	}
 	if desired.InsertHeaders != nil && actual.InsertHeaders != nil && !maps.Equal(desired.InsertHeaders, actual.InsertHeaders) {
 		c.InsertHeaders = desired.InsertHeaders
@@ -72,9 +72,9 @@ func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree
 // poolChange returns the desired settings that differ from the actual settings.
 func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSettings {
 	return tree.PoolSettings{
-		Method:      changed(d, "method", desired.Method, actual.Method),
-		Persistence: changed(d, "session persistence", desired.Persistence, actual.Persistence),
-		TLSEnabled:  changed(d, "TLS to members", desired.TLSEnabled, actual.TLSEnabled),
+		Method:      changedValue(d, "method", desired.Method, actual.Method),
+		Persistence: changedValue(d, "session persistence", desired.Persistence, actual.Persistence),
+		TLSEnabled:  changedValue(d, "TLS to members", desired.TLSEnabled, actual.TLSEnabled),
 	}
 }
 
@@ -82,12 +82,12 @@ func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSet
 // immutable.
 func monitorChange(d *differences, desired, actual *tree.Monitor) tree.Monitor {
 	return tree.Monitor{
-		Delay:          changed(d, "delay", desired.Delay, actual.Delay),
-		Timeout:        changed(d, "timeout", desired.Timeout, actual.Timeout),
-		MaxRetries:     changed(d, "retries", desired.MaxRetries, actual.MaxRetries),
-		MaxRetriesDown: changed(d, "retries down", desired.MaxRetriesDown, actual.MaxRetriesDown),
-		HTTPMethod:     changed(d, "HTTP method", desired.HTTPMethod, actual.HTTPMethod),
-		URLPath:        changed(d, "URL path", desired.URLPath, actual.URLPath),
-		ExpectedCodes:  changed(d, "expected codes", desired.ExpectedCodes, actual.ExpectedCodes),
+		Delay:          changedValue(d, "delay", desired.Delay, actual.Delay),
+		Timeout:        changedValue(d, "timeout", desired.Timeout, actual.Timeout),
+		MaxRetries:     changedValue(d, "retries", desired.MaxRetries, actual.MaxRetries),
+		MaxRetriesDown: changedValue(d, "retries down", desired.MaxRetriesDown, actual.MaxRetriesDown),
+		HTTPMethod:     changedValue(d, "HTTP method", desired.HTTPMethod, actual.HTTPMethod),
+		URLPath:        changedValue(d, "URL path", desired.URLPath, actual.URLPath),
+		ExpectedCodes:  changedValue(d, "expected codes", desired.ExpectedCodes, actual.ExpectedCodes),
 	}
 }

@@ -21,13 +21,13 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 	pl := newPlanner(desired, actual)
 	hasNoBalancer := pl.balancer == nil && len(actual.Former) == 0
 	if hasNoBalancer || desired.Gone {
-		return pl.markInheritedFloatingIPs(), nil
+		return pl.takeOverOrphanedFloatingIPs(), nil
 	}
 	var address []step.Step
 	if desired.FloatingIP == nil {
 		address = pl.switchFloatingIP()
 	}
-	members, ranges := pl.memberAndRangeSteps(certain)
+	members, ranges := pl.memberAndSourceRangeSteps(certain)
 	for i, previous := range lists.Pointers(pl.actual.Former) {
 		if pl.balancer != nil || i > 0 {
 			// The Service has one security group for all its load balancers, so plan its update only once.
@@ -41,14 +41,14 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 			previousState.SecurityGroups = actual.SecurityGroups
 			previousState.Ports = actual.Ports
 		}
-		itsMembers, itsRanges := newPlanner(desired, previousState).memberAndRangeSteps(certain)
+		itsMembers, itsRanges := newPlanner(desired, previousState).memberAndSourceRangeSteps(certain)
 		members = append(members, itsMembers...)
 		ranges = append(ranges, itsRanges...)
 	}
-	return slices.Concat(pl.markInheritedFloatingIPs(), address, pl.removeFromPrevious(pl.exposesInternalService), ranges), members
+	return slices.Concat(pl.takeOverOrphanedFloatingIPs(), address, pl.removeFromPreviousBalancers(pl.exposesInternalService), ranges), members
 }
 
-func (pl *planner) memberAndRangeSteps(certain Certain) (members, ranges []step.Step) {
+func (pl *planner) memberAndSourceRangeSteps(certain Certain) (members, ranges []step.Step) {
 	usable := pl.balancer != nil && pl.balancer.Provisioning != tree.Failed
 	if certain.Members && usable {
 		members = pl.updateMembersOnly()

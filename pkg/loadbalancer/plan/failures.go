@@ -30,7 +30,7 @@ var (
 //	restrict access                         changes to floating IPs
 //	apply any step                          deleting a security group, and cleaning up a previous load balancer
 func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) error) (run []step.Step, failures []error) {
-	b := blockers{failedListeners: map[tree.Key]bool{}, targets: NewTargets(actual), newListeners: map[tree.Key]bool{}}
+	b := failureTracker{failedListeners: map[tree.Key]bool{}, targets: NewTargets(actual), newListeners: map[tree.Key]bool{}}
 	for _, s := range steps {
 		if create, ok := s.(CreateListener); ok {
 			b.newListeners[create.Desired.Key()] = true
@@ -57,7 +57,7 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 }
 
 // failureTracker records which kinds of steps have failed or are blocked, to decide which later steps must not run.
-type blockers struct {
+type failureTracker struct {
 	targets Targets
 	// newListeners contains the ports for which the plan creates a listener.
 	newListeners map[tree.Key]bool
@@ -73,7 +73,7 @@ type blockers struct {
 	listenerQuotaHit, ruleQuotaHit bool
 }
 
-func (b *blockers) recordFailure(s step.Step, err error) {
+func (b *failureTracker) recordFailure(s step.Step, err error) {
 	quota := errors.Is(err, cloud.ErrQuota)
 	b.anyFailed = true
 	if key, ok := listenerKeyOf(s); ok {
@@ -101,8 +101,8 @@ func (b *blockers) recordFailure(s step.Step, err error) {
 	}
 }
 
-func (b *blockers) blocks(s step.Step) bool {
-	if b.blockAll || b.blocksLeavingPrevious(s) {
+func (b *failureTracker) blocks(s step.Step) bool {
+	if b.blockAll || b.blocksPreviousBalancerStep(s) {
 		return true
 	}
 	key, _ := listenerKeyOf(s)
@@ -132,13 +132,13 @@ func (b *blockers) blocks(s step.Step) bool {
 
 // blocksPreviousBalancerStep reports whether s must wait because it takes something from the Service's old load balancer.
 // After any failure the new load balancer may be incomplete, so the old one has to keep working.
-func (b *blockers) blocksLeavingPrevious(s step.Step) bool {
+func (b *failureTracker) blocksPreviousBalancerStep(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
 	takesFromPrevious := attach.Moves || b.targets.Former(s)
 	return b.anyFailed && takesFromPrevious
 }
 
-func (b *blockers) blocksSecurityGroupStep(s step.Step) bool {
+func (b *failureTracker) blocksSecurityGroupStep(s step.Step) bool {
 	switch s := s.(type) {
 	case SetPortGroups:
 		return b.securityGroupFailed || len(s.Remove) > 0 && (b.rulesFailed || s.Add == nil && len(b.failedListeners) > 0)

@@ -157,7 +157,7 @@ func (pl *planner) deleteObsoleteChildren() []step.Step {
 		}
 	}
 	for _, p := range pl.pools {
-		used := pl.assignedPoolIDs[p.ID] || pl.usedByOtherListeners(p) || pl.usedByPolicy(p)
+		used := pl.assignedPoolIDs[p.ID] || pl.usedByOtherListeners(p) || pl.usedByL7Policy(p)
 		if pl.ownsPool(p) && !used {
 			steps = append(steps, DeletePool{ID: p.ID, Name: p.Name, Why: "no listener uses it"})
 		}
@@ -165,6 +165,6 @@ func (pl *planner) deleteObsoleteChildren() []step.Step {
 	return steps
 }
 
-func (pl *planner) usedByPolicy(p *tree.Pool) bool {
+func (pl *planner) usedByL7Policy(p *tree.Pool) bool {
 	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefaultPool(l, p) && pl.isPortDesired(l) })
 }

@@ -37,12 +37,12 @@ func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID st
 	case len(moved) == 0:
 		return []step.Step{set}
 	}
-	return append(removeMovedMembers(ref, want, have, moved), set)
+	return append(removeMembersChangingSubnet(ref, want, have, moved), set)
 }
 
 // removeMembersChangingSubnet returns the steps that remove the members whose subnet changes. They have to be recreated,
 // because the subnet of a member is immutable. If that would empty the pool, they move in two halves.
-func removeMovedMembers(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
+func removeMembersChangingSubnet(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
 	without := func(removed, movedLater []tree.Target) step.Step {
 		var members []tree.Member
 		for _, m := range want {

@@ -19,7 +19,7 @@ import (
 // the desired or the actual state causes no change.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
 	pl := newPlanner(desired, actual)
-	return pl.withCertificates(append(pl.markInheritedFloatingIPs(), pl.steps()...))
+	return pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.steps()...))
 }
 
 func (pl *planner) steps() []step.Step {
@@ -29,8 +29,8 @@ func (pl *planner) steps() []step.Step {
 	case pl.cannotUseBalancer():
 		return nil
 	}
-	first := pl.removeFromPrevious(pl.exposesInternalService)
-	last := pl.removeFromPrevious(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPrevious(b) })
+	first := pl.removeFromPreviousBalancers(pl.exposesInternalService)
+	last := pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPreviousBalancer(b) })
 	var removeFloatingIP, attachFloatingIP []step.Step
 	if pl.desired.FloatingIP == nil && !pl.shouldRecreate() {
 		removeFloatingIP = pl.planFloatingIP()
@@ -43,7 +43,7 @@ func (pl *planner) steps() []step.Step {
 		}
 		return slices.Concat(first, removeFloatingIP, pl.createBalancer(), pl.updateRules(), attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
 	}
-	return slices.Concat(first, removeFloatingIP, pl.failover(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateRules(),
+	return slices.Concat(first, removeFloatingIP, pl.failoverIfNeeded(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateRules(),
 		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)
 }
 

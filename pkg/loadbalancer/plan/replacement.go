@@ -50,7 +50,7 @@ func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
 func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
 	pl := newPlanner(desired, actual)
 	steps := slices.Concat(pl.updateAllowedCIDRs(), pl.allowTrafficToNodes(), pl.ensureListeners(), pl.deleteObsoleteChildren())
-	return slices.DeleteFunc(pl.withCertificates(steps), step.Is[DeleteCertificate])
+	return slices.DeleteFunc(pl.withCertificateSteps(steps), step.Is[DeleteCertificate])
 }
 
 // allowTrafficToNodes returns the steps that add the managed security group and its rules where they are missing.

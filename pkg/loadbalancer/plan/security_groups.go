@@ -31,7 +31,7 @@ func (pl *planner) managedGroups() managedGroups {
 	}
 	m.ports = sets.New(intent.PortIDs...)
 	for _, g := range m.owned {
-		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || pl.groupRank(g) > pl.groupRank(m.keep)) {
+		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || pl.securityGroupScore(g) > pl.securityGroupScore(m.keep)) {
 			m.keep = g
 		}
 	}
@@ -87,7 +87,7 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	for _, p := range lists.Pointers(pl.actual.Ports) {
 		if groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
-				Add: &ref, Remove: groups.unwantedOn(p)})
+				Add: &ref, Remove: groups.groupsToRemoveFrom(p)})
 		}
 	}
 	return steps
@@ -125,7 +125,7 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 	var steps []step.Step
 	groups := pl.managedGroups()
 	for _, p := range lists.Pointers(pl.actual.Ports) {
-		if remove := groups.unwantedOn(p); len(remove) > 0 && !groups.missingOn(p) {
+		if remove := groups.groupsToRemoveFrom(p); len(remove) > 0 && !groups.missingOn(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs, Remove: remove})
 		}
 	}
@@ -142,7 +142,7 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 }
 
 // groupsToRemoveFrom returns the IDs of the Service's security groups that have to be removed from the port.
-func (m managedGroups) unwantedOn(p *tree.Port) []string {
+func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
 	var remove []string
 	for _, g := range m.owned {
 		stays := m.keep != nil && g.ID == m.keep.ID && m.ports.Has(p.ID)
@@ -176,7 +176,7 @@ func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, othe
 
 // securityGroupScore scores duplicate security groups to select the one to keep. The group on the most ports scores
 // highest, and the number of rules breaks ties.
-func (pl *planner) groupRank(g *tree.SecurityGroup) int {
+func (pl *planner) securityGroupScore(g *tree.SecurityGroup) int {
 	return len(g.Rules) + len(lists.Filter(pl.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
 }
 

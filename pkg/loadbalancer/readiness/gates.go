@@ -49,7 +49,7 @@ const (
 	// the pod's wait for health checks, but only during this period.
 	maxReloadWait = 3 * time.Minute
 	// checkWorkers bounds how many load balancers are read at the same time.
-	maxChecks = 8
+	checkWorkers = 8
 	// waitingIndex is the name of the informer index that lists, by namespace, the pods that wait for the gate.
 	waitingIndex = "waiting"
 )
@@ -206,12 +206,12 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	if delete(g.failures, key); err != nil {
 		g.failures[key] = err.Error()
 	}
-	if len(g.waitingPods(namespace)) > 0 {
+	if len(g.podsWaitingForGate(namespace)) > 0 {
 		g.checks.Add(key)
 	}
 }
 
-func (g *Gates) waitingPods(namespace string) []*pod {
+func (g *Gates) podsWaitingForGate(namespace string) []*pod {
 	// ByIndex fails only for an unknown index.
 	objects, _ := g.informer.GetIndexer().ByIndex(waitingIndex, namespace)
 	pods := make([]*pod, 0, len(objects))
@@ -236,10 +236,10 @@ func (g *Gates) Run(ctx context.Context) {
 	g.checks = workqueue.NewTypedDelayingQueue[string]()
 	context.AfterFunc(ctx, g.checks.ShutDown)
 	var workers sync.WaitGroup
-	for range maxChecks {
+	for range checkWorkers {
 		workers.Go(func() {
 			for key, stop := g.checks.Get(); !stop && ctx.Err() == nil; key, stop = g.checks.Get() {
-				g.check(ctx, key)
+				g.syncGates(ctx, key)
 				g.updateWaitingMetric()
 				g.checks.Done(key)
 			}
@@ -251,9 +251,9 @@ func (g *Gates) Run(ctx context.Context) {
 
 // syncGates checks the load balancer of the Service with this key for pods that wait for the readiness gate. A pod's
 // condition becomes True once it is a member for all its Services.
-func (g *Gates) check(ctx context.Context, key string) {
+func (g *Gates) syncGates(ctx context.Context, key string) {
 	namespace, name, _ := strings.Cut(key, "/")
-	pods := g.waitingPods(namespace)
+	pods := g.podsWaitingForGate(namespace)
 	if len(pods) == 0 {
 		return
 	}
@@ -269,13 +269,13 @@ func (g *Gates) check(ctx context.Context, key string) {
 			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
 		case len(wanted) == 0:
 			g.openGate(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
-		case g.hasJoinedAll(p, wanted):
+		case g.isMemberForAllServices(p, wanted):
 			g.openGate(ctx, p, wanted[0], "Member", "The pod is a member of the load balancers of its Services")
 		}
 	}
 }
 
-func (g *Gates) hasJoinedAll(p *pod, services []*v1.Service) bool {
+func (g *Gates) isMemberForAllServices(p *pod, services []*v1.Service) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.members[p.UID][s.UID].joined })
@@ -302,7 +302,7 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 	for _, p := range pods {
 		state, age := missing, time.Duration(0)
 		if err == nil {
-			state, age = g.observe(p, service, ports, pools, memberIDs)
+			state, age = g.updateMembership(p, service, ports, pools, memberIDs)
 		}
 		switch {
 		case state == joined:
@@ -319,14 +319,14 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 		g.checks.AddAfter(service.Namespace+"/"+service.Name, pause)
 	}
 	if overdue {
-		g.recordWaiting(service, stillWaiting, worst, err)
+		g.warnOfWaitingPods(service, stillWaiting, worst, err)
 	}
 	return stillWaiting
 }
 
 // updateMembership stores and returns the state of a pod in a Service's load balancer. The duration is how long the pod's
 // health checks have been running.
-func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
+func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.members[p.UID] == nil {
@@ -352,7 +352,7 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	return state, age
 }
 
-func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst memberState, err error) {
+func (g *Gates) warnOfWaitingPods(service *v1.Service, pods []*pod, worst memberState, err error) {
 	g.mu.Lock()
 	reason := g.failures[service.Namespace+"/"+service.Name]
 	g.mu.Unlock()
@@ -402,7 +402,7 @@ func (g *Gates) updateWaitingMetric() {
 	defer g.mu.Unlock()
 	all := 0
 	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waitingIndex) {
-		all += len(g.waitingPods(namespace))
+		all += len(g.podsWaitingForGate(namespace))
 	}
 	signals.SetWaitingPods(all)
 }

@@ -81,7 +81,7 @@ func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.M
 			case at >= 0:
 				worst = max(worst, evaluateHealth(unmatched[id], at, age, confirmationDelay(ports)))
 				delete(unmatched, id)
-			case !needsSecret || hasPool(unmatched, port):
+			case !needsSecret || mayHavePool(unmatched, port):
 				return missing
 			}
 		}
@@ -107,7 +107,7 @@ func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool str
 }
 
 // mayHavePool reports whether the port may have a pool already. Any pool counts that is empty or has one of its pods.
-func hasPool(pools map[string][]tree.Member, port spec.PodPort) bool {
+func mayHavePool(pools map[string][]tree.Member, port spec.PodPort) bool {
 	targets := slices.Concat(slices.Collect(maps.Values(port.Targets))...)
 	for _, members := range pools {
 		if len(members) == 0 || slices.ContainsFunc(members, func(m tree.Member) bool { return slices.Contains(targets, m.Target) }) {

@@ -61,7 +61,7 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 			p.NeverCreated = append(p.NeverCreated, part.ID)
 		}
 	}
-	tls := tlsOf(b)
+	tls := encodeTLSSettings(b)
 	if m.childResources.since = since; len(since) == 0 {
 		m.childResources.goodTLS = tls
 	}
@@ -70,7 +70,7 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 }
 
 // encodeTLSSettings serializes the TLS settings of all listeners. It returns "" if no listener terminates TLS.
-func tlsOf(b *tree.Balancer) string {
+func encodeTLSSettings(b *tree.Balancer) string {
 	var all []byte
 	for i := range b.Listeners {
 		if l := &b.Listeners[i]; l.Protocol == tree.TerminatedHTTPS {

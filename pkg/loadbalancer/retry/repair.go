@@ -41,7 +41,7 @@ type Repairs struct {
 	failoverDenied map[string]bool
 	// recreating holds when each Service, identified by its Memory, began to recreate its load balancer. The nil key
 	// stands for an attempt from before the controller restarted.
-	underWay map[*Memory]time.Time
+	recreating map[*Memory]time.Time
 	// failedTrials counts the timed-out attempts to recreate a load balancer. Each doubles the wait for the next.
 	failedTrials int
 	// created is when Octavia last created a load balancer.
@@ -84,21 +84,21 @@ func (r *Repairs) FailoverDenied(b *tree.Balancer) bool {
 func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, begun := r.underWay[m]; begun || !b.Serves() {
+	if _, begun := r.recreating[m]; begun || !b.Serves() {
 		return nil
 	}
-	if len(r.underWay) > 0 && time.Since(r.lastBegun()) >= maxRepairDelay<<min(r.failedTrials, 10) {
-		r.underWay = nil
+	if len(r.recreating) > 0 && time.Since(r.lastRecreationStart()) >= maxRepairDelay<<min(r.failedTrials, 10) {
+		r.recreating = nil
 		r.failedTrials++
 	}
 	limit := 1
 	if time.Since(r.created) < recentCreate && r.created.After(m.failedSince) {
 		limit = maxRecreations
 	}
-	if len(r.underWay) >= limit {
+	if len(r.recreating) >= limit {
 		return fmt.Errorf("load balancer %s is in ERROR; it is recreated after Octavia has successfully created another one", b.Name)
 	}
-	r.begin(m, time.Now())
+	r.recordRecreationStart(m, time.Now())
 	return nil
 }
 
@@ -108,22 +108,22 @@ func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 func (r *Repairs) InheritTrial(started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	knowsNothing := len(r.underWay) == 0 && r.created.IsZero()
+	knowsNothing := len(r.recreating) == 0 && r.created.IsZero()
 	if knowsNothing && time.Since(started) < maxRepairDelay {
-		r.begin(nil, started)
+		r.recordRecreationStart(nil, started)
 	}
 }
 
-func (r *Repairs) begin(m *Memory, at time.Time) {
-	if r.underWay == nil {
-		r.underWay = map[*Memory]time.Time{}
+func (r *Repairs) recordRecreationStart(m *Memory, at time.Time) {
+	if r.recreating == nil {
+		r.recreating = map[*Memory]time.Time{}
 	}
-	r.underWay[m] = at
+	r.recreating[m] = at
 }
 
 // lastRecreationStart panics if no load balancer is being recreated.
-func (r *Repairs) lastBegun() time.Time {
-	return slices.MaxFunc(slices.Collect(maps.Values(r.underWay)), time.Time.Compare)
+func (r *Repairs) lastRecreationStart() time.Time {
+	return slices.MaxFunc(slices.Collect(maps.Values(r.recreating)), time.Time.Compare)
 }
 
 // Attempted records an attempt to repair b, and its error. The first failover that the cloud denies for a provider does
@@ -145,7 +145,7 @@ func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, er
 		m.backoffs, m.childResources.since = nil, nil
 	case b.Serves() && !errors.Is(err, cloud.ErrAmbiguous):
 		// The load balancer was not deleted, so no recreation is running.
-		delete(r.underWay, m)
+		delete(r.recreating, m)
 	}
 }
 
@@ -155,9 +155,9 @@ func (r *Repairs) Healthy(m *Memory, created bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m.failedSince = time.Time{}
-	delete(r.underWay, m)
+	delete(r.recreating, m)
 	if created {
 		r.created, r.failedTrials = time.Now(), 0
-		maps.DeleteFunc(r.underWay, func(of *Memory, began time.Time) bool { return of == nil || time.Since(began) > stalledAfter })
+		maps.DeleteFunc(r.recreating, func(of *Memory, began time.Time) bool { return of == nil || time.Since(began) > stalledAfter })
 	}
 }

@@ -17,55 +17,55 @@ import (
 
 // The first three metrics have the same names as in openstack-cloud-controller-manager.
 var (
-	reconcileDuration = declare(telemetry.Metric{
+	reconcileDuration = declareMetric(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_duration_seconds", Type: "histogram", Labels: []string{"operation"},
 		Meaning: "Duration of calls from the service controller, including the wait for Octavia, by operation: loadbalancer_ensure, loadbalancer_update or loadbalancer_delete.",
 	}).HistogramVec([]float64{0.1, 0.5, 1, 5, 10, 30, 60, 120, 300, 600})
-	reconcileTotal = declare(telemetry.Metric{
+	reconcileTotal = declareMetric(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_total", Type: "counter", Labels: []string{"operation"},
 		Meaning: "Calls of the service controller, by operation.",
 	}).CounterVec()
-	reconcileErrors = declare(telemetry.Metric{
+	reconcileErrors = declareMetric(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_errors_total", Type: "counter", Labels: []string{"operation"},
 		Meaning: "Calls of the service controller that failed, by operation.",
 		Advice:  "If it grows, see the events of the Services.",
 	}).CounterVec()
-	balancersByHealth = declare(telemetry.Metric{
+	balancersByHealth = declareMetric(telemetry.Metric{
 		Name: "underlay_load_balancers", Type: "gauge", Labels: []string{"operating_status"},
 		Meaning: "Load balancers of this cluster by Octavia's operating status, as of the last resync.",
 		Advice:  "ERROR, DEGRADED or OFFLINE above 0: see the event LoadBalancerUnhealthy.",
 	}).GaugeVec()
-	balancersFailed = declare(telemetry.Metric{
+	balancersFailed = declareMetric(telemetry.Metric{
 		Name: "underlay_load_balancers_failed", Type: "gauge",
 		Meaning: "Load balancers of this cluster whose provisioning status is ERROR, as of the last resync.",
 		Advice:  "Above 0 for a long time: see the event LoadBalancerFailed.",
 	}).Gauge()
-	balancersRepaired = declare(telemetry.Metric{
+	balancersRepaired = declareMetric(telemetry.Metric{
 		Name: "underlay_load_balancers_repaired_total", Type: "counter",
 		Meaning: "Load balancers that were repaired after an external change.",
 		Advice:  "If it grows, something else is modifying the load balancers of this cluster.",
 	}).Counter()
-	groupsRepaired = declare(telemetry.Metric{
+	groupsRepaired = declareMetric(telemetry.Metric{
 		Name: "underlay_security_groups_repaired_total", Type: "counter",
 		Meaning: "Managed security groups that were restored after an external change.",
 		Advice:  "If it grows, see the event SecurityGroupRestored.",
 	}).Counter()
-	orphansByKind = declare(telemetry.Metric{
+	orphansByKind = declareMetric(telemetry.Metric{
 		Name: "underlay_load_balancer_orphans", Type: "gauge", Labels: []string{"kind"},
 		Meaning: "Objects of this cluster whose Service was deleted, as of the last resync, by kind: load_balancer, listeners, floating_ip, security_group or certificate. They are kept in case the Service returns.",
 		Advice:  "Above 0 for a long time: `underlay status` lists them, and `underlay cleanup --orphans` removes them.",
 	}).GaugeVec()
-	certificateExpiry = declare(telemetry.Metric{
+	certificateExpiry = declareMetric(telemetry.Metric{
 		Name: "underlay_certificate_expiration_timestamp_seconds", Type: "gauge", Labels: []string{"namespace", "service", "secret"},
 		Meaning: "When the certificate that a load balancer serves from a Secret expires, in seconds since 1970, as of the last resync.",
 		Advice:  "Less than two weeks ahead: see the event CertificateExpires.",
 	}).GaugeVec()
-	servicesNotReady = declare(telemetry.Metric{
+	servicesNotReady = declareMetric(telemetry.Metric{
 		Name: "underlay_service_not_ready", Type: "gauge", Labels: []string{"namespace", "service", "reason"},
 		Meaning: "1 for each Service whose LoadBalancerReady condition is not True.",
 		Advice:  "For more than a few minutes: read the message of the condition.",
 	}).GaugeVec()
-	podsWaiting = declare(telemetry.Metric{
+	podsWaiting = declareMetric(telemetry.Metric{
 		Name: "underlay_load_balancer_waiting_pods", Type: "gauge",
 		Meaning: "Pods with the readiness gate loadbalancer.openstack.org/member that are waiting only for their load balancers.",
 		Advice:  "Above 0 for minutes: see the event PodsWaitForLoadBalancer.",
@@ -74,7 +74,7 @@ var (
 
 var declared []telemetry.Metric
 
-func declare(m telemetry.Metric) telemetry.Metric {
+func declareMetric(m telemetry.Metric) telemetry.Metric {
 	declared = append(declared, m)
 	return m
 }

@@ -78,7 +78,7 @@ func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 }
 
 func (builder *listenerBuilder) captureManualSettings() {
-	builder.manualSettings = stored.Notes{}
+	builder.manualSettings = stored.ManualSettings{}
 	for _, p := range lists.Pointers(builder.ports) {
 		builder.capturePortSettings(p)
 	}
@@ -89,8 +89,8 @@ func (builder *listenerBuilder) captureManualSettings() {
 // saveManualSetting saves a value found in Octavia so that the port keeps it. It skips settings that the Service or
 // cloud.conf specifies, and values left over from a removed annotation.
 func (builder *listenerBuilder) saveManualSetting(p *portIntent, name, value string) {
-	if !builder.specifies(p, name) && !slices.ContainsFunc(controllingSettings(name), p.annotations.wasApplied) {
-		builder.manualSettings[stored.NoteKey{Name: name, Port: p.key.String()}] = value
+	if !builder.isExplicitlySet(p, name) && !slices.ContainsFunc(controllingSettings(name), p.annotations.wasApplied) {
+		builder.manualSettings[stored.ManualSettingKey{Name: name, Port: p.key.String()}] = value
 	}
 }
 
@@ -133,7 +133,7 @@ func (builder *listenerBuilder) captureListenerProtocol(p *portIntent, actual, d
 
 func (builder *listenerBuilder) captureAllowedCIDRs(p *portIntent, actual *tree.Listener) {
 	allowed := parseRanges(actual.Settings.AllowedCIDRs)
-	if allowed.restricted(builder.vipFamilies...) && !builder.lastApplied.GlobalIPv6.Is(stored.Confined) {
+	if allowed.blocksSomeClients(builder.vipFamilies...) && !builder.lastApplied.GlobalIPv6.Is(stored.Confined) {
 		builder.saveManualSetting(p, sourceRangesSetting, strings.Join(actual.Settings.AllowedCIDRs, ","))
 	}
 }
@@ -165,7 +165,7 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 	if probesKubeProxy || builder.mustProbeKubeProxy(p) {
 		return
 	}
-	if !p.monitor.enabled.value && !p.isDeferred(enableMonitor) {
+	if !p.monitor.enabled.value && !p.hasInvalidAnnotation(enableMonitor) {
 		builder.saveManualSetting(p, enableMonitor, "true")
 	}
 	desired, _ := builder.chooseMonitor(new(*p))
@@ -186,7 +186,7 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf := func(condition bool, name, value string) {
 		if condition {
-			builder.manualSettings[stored.NoteKey{Name: name}] = value
+			builder.manualSettings[stored.ManualSettingKey{Name: name}] = value
 		}
 	}
 	unmonitored := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
@@ -211,7 +211,7 @@ func isRefreshedFromCloud(name, value string) bool {
 	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.InCloud
 }
 
-func anyRefreshedFromCloud(all stored.Notes) bool {
+func anyRefreshedFromCloud(all stored.ManualSettings) bool {
 	for key, value := range all {
 		if isRefreshedFromCloud(key.Name, value) {
 			return true
@@ -228,7 +228,7 @@ func (builder *listenerBuilder) refreshManualSettings() {
 		portSetting{name: sourceRangesSetting, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.AllowedCIDRs })})
 	for _, l := range builder.existing {
 		for _, row := range rows {
-			key := stored.NoteKey{Name: row.name, Port: l.Key().String()}
+			key := stored.ManualSettingKey{Name: row.name, Port: l.Key().String()}
 			if value, saved := builder.manualSettings[key]; !saved || !isRefreshedFromCloud(row.name, value) {
 				continue
 			}
@@ -253,16 +253,16 @@ func (intent Intent) ManualSettings() string {
 
 // warnAboutManualSettings advises the user to copy allowed CIDRs and PROXY protocol settings from Octavia into the
 // Service, because they determine whether clients can connect.
-func (r *resolver) noticeManualSettings() {
+func (r *resolver) warnAboutManualSettings() {
 	for _, group := range r.manualSettings.Grouped() {
 		ports := strings.Join(lists.Abridged(group.Ports, 5), ", ")
 		switch group.Name {
 		case sourceRangesSetting:
-			r.advise(ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
+			r.addAdvice(ManualSettingKept, "port %s allows only %s, which the Service does not specify; list the clients in %s",
 				ports, strings.Join(lists.Abridged(splitCommas(group.Value), 10), ", "), sourceRangesField)
 		case proxyProtocol:
 			version := map[bool]string{false: "v1", true: "v2"}[tree.Protocol(group.Value) == tree.ProxyV2]
-			r.advise(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
+			r.addAdvice(ManualSettingKept, "port %s sends the PROXY protocol, which the Service does not specify; set annotation %s to %s, or to false",
 				ports, Prefix+proxyProtocol, version)
 		}
 	}

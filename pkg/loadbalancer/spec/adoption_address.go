@@ -24,7 +24,7 @@ func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 		intent.floating.address = setting[string]{}
 		intent.applied.IgnoredAddress.Set(requested.value)
 		intent.notices = slices.Clone(intent.notices)
-		intent.notice(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
+		intent.warn(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
 			requested.key, requested.value, current.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+requested.value))
 	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
 		intent.lastApplied.IgnoredAddress.Remove()

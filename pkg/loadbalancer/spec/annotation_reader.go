@@ -40,7 +40,7 @@ type reader struct {
 	hasIngress bool
 	// invalid holds the annotations that failed validation and were removed from rawValues, so that the rest of the
 	// Service can be applied. Annotations in blockingKeys are never skipped that way.
-	deferred     deferredSettings
+	invalid      invalidAnnotations
 	blockingKeys []string
 	// exemptions are the values that the Service already uses, and may keep despite the restrict option of cloud.conf.
 	exemptions exemptions
@@ -50,14 +50,14 @@ type reader struct {
 
 // rejectWholeService records a problem that makes the whole Service invalid. It is for well-formed values that must be
 // neither applied nor ignored.
-func (r *reader) rejectBlocking(key, value, message, advice string) {
+func (r *reader) rejectWholeService(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	r.blockingKeys = append(r.blockingKeys, key)
 }
 
 // rejectConflictingValue records a problem for a value that conflicts with other settings. If the Service has no
 // address yet, the problem makes the whole Service invalid, because there is no previous value to keep.
-func (r *reader) rejectMismatch(key, value, message, advice string) {
+func (r *reader) rejectConflictingValue(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	if !r.hasIngress {
 		r.blockingKeys = append(r.blockingKeys, key)
@@ -95,7 +95,7 @@ func (r *reader) sanitizeAnnotations(in Input) {
 		}
 		switch {
 		case !r.exemptions.allows(&in.Config, a.Name, text):
-			r.rejectBlocking(key, text, notAllowedMessage(a.Restriction()), restrictionAdvice[a.Restriction()])
+			r.rejectWholeService(key, text, notAllowedMessage(a.Restriction()), restrictionAdvice[a.Restriction()])
 		case a.MaxLength > 0 && utf8.RuneCountInString(text) > a.MaxLength:
 			r.reject(key, text, "is too long", fmt.Sprintf("the cloud accepts at most %d characters", a.MaxLength))
 		case size > remainingBytes:

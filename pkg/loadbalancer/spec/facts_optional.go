@@ -25,10 +25,10 @@ func (intent Intent) Checks(f Facts) Checks {
 	r.resolveBalancer()
 	ovn := r.caps.Provider == tree.OVN
 	global := r.needsIPv6Restriction() || len(findLegacyIPv6Restriction(r)) > 0
-	restricted := r.ranges.restricted(r.vipFamilies...)
+	restricted := r.ranges.blocksSomeClients(r.vipFamilies...)
 	mayBeInternalOnly := r.internal && f.UsableNetworks != nil
 	byManagedGroup := r.managedGroupEnforcesRanges() && (restricted || mayBeInternalOnly)
-	byAnyGroup := global && (ovn || r.hasVIPGroups())
+	byAnyGroup := global && (ovn || r.hasVIPSecurityGroups())
 	filters := byManagedGroup || byAnyGroup
 	limitsClients := restricted || global || mayBeInternalOnly
 	return Checks{

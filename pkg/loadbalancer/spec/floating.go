@@ -45,7 +45,7 @@ func (s annotationScope) readFloatingIntent(conf config.LoadBalancer, class *con
 func (intent Intent) FloatingSubnet(f Facts) string {
 	r := intent.newResolver(f)
 	r.resolveBalancer()
-	if !r.wantsFloatingIP() || r.needsNoFloatingIP(r.ipv4VIPSubnet()) {
+	if !r.wantsFloatingIP() || r.isOnRequestedPublicNetwork(r.ipv4VIPSubnet()) {
 		return ""
 	}
 	return r.ipv4VIPSubnet()
@@ -57,8 +57,8 @@ func (r *resolver) wantsFloatingIP() bool {
 
 // isOnRequestedPublicNetwork reports whether a VIP in the subnet is already on the public network that the Service
 // requests. If the Service requests no particular network, any external network qualifies.
-func (r *resolver) needsNoFloatingIP(subnetID string) bool {
-	return r.floating.selectsSharedPublic(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
+func (r *resolver) isOnRequestedPublicNetwork(subnetID string) bool {
+	return r.floating.requestsSharedPublicNetwork(r.facts, subnetID) || slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool {
 		wanted := cmp.Or(r.floating.network.value, n.ID) == n.ID
 		return wanted && n.External && slices.Contains(n.SubnetIDs, subnetID)
 	})
@@ -95,7 +95,7 @@ func (r *resolver) resolveFloatingIP() {
 		Description: r.cluster.FloatingIPDescription(r.service),
 	}
 	r.desired.FloatingIP = desired
-	if r.floatingIPIsUnusable(desired) {
+	if r.markIfFloatingIPUnusable(desired) {
 		return
 	}
 	if r.keepsPublishedVIP() {
@@ -115,10 +115,10 @@ func (r *resolver) resolveFloatingIP() {
 	case desired.NetworkID != "":
 		r.resolveFloatingSubnets(desired)
 	case len(networks) == 0:
-		r.notice(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
+		r.warn(NoFloatingNetwork, "no external network with an IPv4 subnet is visible to the project, so no floating IP can be created; set floating-network-id")
 	default:
 		desired.Unusable = true
-		r.notice(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service publishes its private address; "+
+		r.warn(NoFloatingNetwork, "no router connects subnet %s to an external network, so there is no floating IP, and the Service publishes its private address; "+
 			"to get one, connect the subnet to a router with an external gateway", r.ipv4VIPSubnet())
 	}
 }
@@ -150,18 +150,18 @@ func (r *resolver) floatingNetwork(networks []string) string {
 
 // markIfFloatingIPUnusable sets desired.Unusable and returns true if a floating IP cannot work. That is the case if the
 // VIP is itself on the floating network, or on a user-created port with the ovn provider.
-func (r *resolver) floatingIPIsUnusable(desired *tree.DesiredFloatingIP) bool {
+func (r *resolver) markIfFloatingIPUnusable(desired *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
 	configured := r.floating.network
 	inConfiguredNetwork := configured.value != "" && r.facts.networkOf(vip) == configured.value
 	isPublic := r.facts.isExternalNetwork(configured.value) || r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 	if inConfiguredNetwork && len(r.facts.ExternalNetworks) > 0 && !isPublic {
-		r.notice(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service publishes its private address; "+
+		r.warn(NoFloatingNetwork, "%s names the load balancer's own network %s, which is not external, so there is no floating IP, and the Service publishes its private address; "+
 			"specify an external network, or make the Service internal", configured.describeSource(floatNetworkID), configured.value)
 	}
-	if inConfiguredNetwork || r.needsNoFloatingIP(r.ipv4VIPSubnet()) {
+	if inConfiguredNetwork || r.isOnRequestedPublicNetwork(r.ipv4VIPSubnet()) {
 		if b := r.facts.Balancer; b != nil && desired.Address != "" && desired.Address != b.Public().Address {
-			r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.key, desired.Address, b.Public().Address)
+			r.warn(SettingIsFixed, "%s requests address %s, but the load balancer has %s, which cannot be changed after creation", r.floating.address.key, desired.Address, b.Public().Address)
 		}
 		desired.Unusable, desired.Address = true, ""
 		return true
@@ -178,7 +178,7 @@ func (r *resolver) floatingIPIsUnusable(desired *tree.DesiredFloatingIP) bool {
 		r.rejectFloatingIP(desired, Problem{r.vip.port.key, "", why, "remove it, or make the Service internal"})
 	}
 	if desired.Address == "" || r.hasIngress {
-		r.notice(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
+		r.warn(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
 	}
 	return true
 }

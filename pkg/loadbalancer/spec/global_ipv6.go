@@ -56,7 +56,7 @@ func (r *resolver) needsIPv6Restriction() bool {
 // balancer.
 func (r *resolver) listenersCanRestrictClients() bool {
 	inAllFamilies := len(r.vipFamilies) == 1 || r.caps.Has(tree.DualStackCIDRs)
-	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups() && inAllFamilies
+	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPSecurityGroups() && inAllFamilies
 }
 
 // keepsPublicIPv6Access reports whether an internal Service stays reachable from the IPv6 internet, because it was
@@ -85,13 +85,13 @@ func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	case r.managedGroupEnforcesRanges():
 		return slices.ContainsFunc(r.facts.Groups, r.groupAllowsIPv6Internet)
 	case r.caps.Provider == tree.OVN:
-		return r.nodesLeak(v1.IPv6Protocol, notInternet).certain
+		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, isNarrowerThanIPv6Internet).certain
 	default:
 		return slices.ContainsFunc(r.ownListeners(), listenerAllowsIPv6Internet)
 	}
 }
 
-func notInternet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
+func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
 
 func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
 	return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
@@ -172,9 +172,9 @@ func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
 
 // findGlobalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after
 // the controller has applied its restrictions.
-func (r *resolver) globalIPv6Leak() accessLeak {
+func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	ovn := r.caps.Provider == tree.OVN
-	byUsersGroups := !r.managedGroupEnforcesRanges() && (ovn || r.hasVIPGroups())
+	byUsersGroups := !r.managedGroupEnforcesRanges() && (ovn || r.hasVIPSecurityGroups())
 	switch {
 	case !r.needsIPv6Restriction(), ovn && !slices.Contains(r.families, v1.IPv6Protocol):
 		return accessLeak{}
@@ -183,21 +183,21 @@ func (r *resolver) globalIPv6Leak() accessLeak {
 	case r.managedGroupEnforcesRanges() && r.keepsPublicIPv6Access():
 		return accessLeak{cause: "its security group allows all clients", certain: true}
 	case ovn:
-		return r.nodesLeak(v1.IPv6Protocol, notInternet)
-	case r.hasVIPGroups():
-		return r.vipGroupsLeak(notInternet)
+		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, isNarrowerThanIPv6Internet)
+	case r.hasVIPSecurityGroups():
+		return r.findLeakInVIPSecurityGroups(isNarrowerThanIPv6Internet)
 	case !r.listenersCanRestrictClients():
 		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
 	case r.keepsPublicIPv6Access():
 		return accessLeak{cause: "its listeners allow all clients", certain: true}
 	default:
-		return r.amphoraLeak()
+		return r.findAmphoraAccessLeak()
 	}
 }
 
 // findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port let in unwanted IPv6 clients.
 // isAllowed says which sources are wanted.
-func (r *resolver) vipGroupsLeak(isAllowed func(netip.Prefix) bool) (found accessLeak) {
+func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
 		return accessLeak{cause: causeNoSecurityGroups}
 	}
@@ -208,7 +208,7 @@ func (r *resolver) vipGroupsLeak(isAllowed func(netip.Prefix) bool) (found acces
 	filter := r.facts.Filters.OfGroups(ids...)
 	for _, p := range lists.Pointers(r.ports) {
 		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, anyAddressPrefix[v1.IPv6Protocol])
-		found = worseLeak(found, r.filterLeak(filter, flow, isAllowed))
+		found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 	}
 	return found
 }
@@ -217,7 +217,7 @@ func (r *resolver) vipGroupsLeak(isAllowed func(netip.Prefix) bool) (found acces
 // reachable.
 func (r *resolver) toleratesPublicIPv6() bool {
 	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
-	return r.keepsPublicIPv6Access() || r.addsNoExposure() && hadAddress || r.config.AllowUnenforcedRanges
+	return r.keepsPublicIPv6Access() || r.allowsNoNewClients() && hadAddress || r.config.AllowUnenforcedRanges
 }
 
 // withoutExposedIPv6 drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
@@ -230,10 +230,10 @@ func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 	r.resolveBalancer()
 	r.resolveVIPSecurityGroups()
 	r.findBackends()
-	if found := r.globalIPv6Leak(); found.certain && !r.toleratesPublicIPv6() {
+	if found := r.findGlobalIPv6Leak(); found.certain && !r.toleratesPublicIPv6() {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
-		intent.noticeSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
+		intent.warnSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
 	}
 	return intent
 }
@@ -241,19 +241,19 @@ func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 // restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
 // possible, it warns, or rejects the Service if the Service would be newly exposed.
 func (r *resolver) restrictIPv6Access() {
-	switch found := r.globalIPv6Leak(); {
+	switch found := r.findGlobalIPv6Leak(); {
 	case found.cause == "":
 	case !found.certain:
-		r.advise(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
+		r.addAdvice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
 	case r.toleratesPublicIPv6():
-		r.noticeOrAdvise(!r.keepsPublicIPv6Access(), OpenAtGlobalAddress,
+		r.addWarning(!r.keepsPublicIPv6Access(), OpenAtGlobalAddress,
 			"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
 		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
 			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllowUnenforced)
 	}
 	r.legacyRestriction = findLegacyIPv6Restriction(r)
-	r.legacyRestriction.advise(&r.Intent)
+	r.legacyRestriction.explainHowToLift(&r.Intent)
 	if r.restrictsIPv6() {
 		r.ranges = r.restrictIPv6Ranges(r.ranges)
 	}

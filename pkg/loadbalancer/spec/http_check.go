@@ -50,7 +50,7 @@ func (p *portIntent) readHTTPCheck(s annotationScope) {
 	key := ""
 	for _, requested := range []setting[string]{protocol, method, codes, path} {
 		if requested.value != "" && requested.perPort && !isTCP(p.port) {
-			s.rejectMismatch(requested.key, requested.value, "is only for TCP ports", "remove it, or set it for another port")
+			s.rejectConflictingValue(requested.key, requested.value, "is only for TCP ports", "remove it, or set it for another port")
 		}
 		if requested.value != "" {
 			key = requested.key
@@ -81,13 +81,13 @@ func (p *portIntent) memberProtocol() string {
 }
 
 // warnIfHTTPCheckUnsupported warns if the port's monitor cannot perform the requested HTTP health check.
-func (r *resolver) noticeHTTPCheck(p *portIntent, monitor *tree.Monitor) {
+func (r *resolver) warnIfHTTPCheckUnsupported(p *portIntent, monitor *tree.Monitor) {
 	switch check := p.monitor.http; {
 	case check == nil || monitor == nil:
 	case !r.caps.Has(tree.Layer7):
-		r.advise(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
+		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: the provider ovn checks only whether a member accepts connections", check.key, p.key)
 	case p.healthCheckNodePort != 0:
-		r.advise(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
+		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: with externalTrafficPolicy: Local the health monitor asks kube-proxy whether a node has a ready pod; "+
 			"set the path in the pods' readinessProbe", check.key, p.key)
 	}
 }

@@ -65,36 +65,36 @@ func (s setting[T]) describeSource(name string) string {
 
 // warnIfImmutableSettingChanged warns if the setting was changed or removed after the load balancer was created. A
 // change in cloud.conf yields only advice, because that file merely has the defaults for new load balancers.
-func (r *resolver) noticeImmutableMismatch(p immutableSetting) {
+func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 	sameProvider := p.name == provider && p.requested.key == "" && tree.IsAmphora(p.requested.value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == provider && p.actual == ""
-	if p.requested.value == p.actual || sameProvider || unknownProvider || r.annotations.deferred.has(p.name) {
+	if p.requested.value == p.actual || sameProvider || unknownProvider || r.annotations.invalid.has(p.name) {
 		return
 	}
 	unsupported := p.name == flavorID && !r.caps.Has(tree.Flavors) || p.name == zone && !r.caps.Has(tree.AvailabilityZones)
 	switch {
 	case unsupported: // a new load balancer would ignore it too
 		r.ignoreUnsupported(p.name, p.requested.key)
-	case r.replacementCanApply(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // no warning: the load balancer is about to be replaced
+	case r.canApplyByReplacingBalancer(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // no warning: the load balancer is about to be replaced
 	case p.requested.value != "":
-		r.noticeOrAdvise(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
-			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.howToApply(p.name))
+		r.addWarning(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
+			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.adviceForImmutableSetting(p.name))
 	case r.wasRequested(p):
-		r.advise(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.howToApply(p.name))
+		r.addAdvice(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.adviceForImmutableSetting(p.name))
 	}
 }
 
 // canApplyByReplacingBalancer reports whether replacing the load balancer would apply the setting and keep the
 // published addresses. The controller checks the other preconditions when the user requests the replacement.
-func (r *resolver) replacementCanApply(name string) bool {
+func (r *resolver) canApplyByReplacingBalancer(name string) bool {
 	ofNetwork := name == subnetID || name == networkID
 	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.publishedAddresses)), r.facts.Balancer.HasVIP)
 	return slices.Contains([]string{flavorID, zone, provider}, name) || ofNetwork && !publishesVIP
 }
 
-func (r *resolver) howToApply(name string) string {
+func (r *resolver) adviceForImmutableSetting(name string) string {
 	const fixed = "which cannot be changed after creation; to apply the change, "
-	if r.replacementCanApply(name) {
+	if r.canApplyByReplacingBalancer(name) {
 		return fixed + "request a replacement with a new value of the annotation " + Replace
 	}
 	return fixed + "create another Service, and move the clients to its address"
@@ -103,7 +103,7 @@ func (r *resolver) howToApply(name string) string {
 // AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
 // kept.
 func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
-	if public := intent.invalidInternalNotice(actual); public != nil || len(intent.annotations.deferred.problemsFor(addressSettings)) > 0 {
+	if public := intent.invalidInternalAnnotationWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
 		return public
 	}
 	floating := desired.FloatingIP

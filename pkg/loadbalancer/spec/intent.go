@@ -97,7 +97,7 @@ type Intent struct {
 	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile. manualSettings
 	// are values that were set directly in Octavia and must be preserved.
 	lastApplied, applied stored.Settings
-	manualSettings       stored.Notes
+	manualSettings       stored.ManualSettings
 	// adopting is true while the load balancer is being taken over from another controller: manualSettings has been
 	// read from Octavia, but not yet saved on the Service.
 	adopting bool
@@ -130,26 +130,26 @@ type creationIntent struct {
 // count as unset, and are returned in the error with one Problem each. After an error, the caller may only restrict
 // access and update members (see plan.Essentials).
 func Read(in Input) (Intent, error) {
-	deferred, exempt := deferredSettings{}, in.exemptions()
+	invalid, exempt := invalidAnnotations{}, in.exemptions()
 	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
 	for { // parse again after removing invalid values, because other settings may depend on them
-		r := &reader{rawValues: in.Service.Annotations, lastApplied: in.lastApplied(), deferred: deferred, hasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0}
+		r := &reader{rawValues: in.Service.Annotations, lastApplied: in.lastApplied(), invalid: invalid, hasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0}
 		r.exemptions = exempt
 		intent := r.parseIntent(in)
-		deferrable := lists.Filter(r.problems, func(p Problem) bool { return !deferred.has(p.Key) && r.canDefer(in, p.Key) })
+		deferrable := lists.Filter(r.problems, func(p Problem) bool { return !invalid.has(p.Key) && r.canSkipInvalidValue(in, p.Key) })
 		if len(deferrable) == 0 {
 			intent.whitespaceIgnoredKeys = whitespaceIgnoredKeys
 			intent.loadManualSettings()
-			intent.preserveDeferredSettings(deferred)
+			intent.keepValuesOfInvalidAnnotations(invalid)
 			if !r.hasIngress && len(r.problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
-				r.problems = slices.AppendSeq(r.problems, maps.Values(deferred))
+				r.problems = slices.AppendSeq(r.problems, maps.Values(invalid))
 			}
 			return intent, r.join()
 		}
 		for _, p := range deferrable {
-			deferred[p.Key] = cmp.Or(deferred[p.Key], p)
+			invalid[p.Key] = cmp.Or(invalid[p.Key], p)
 		}
-		in.Service = deferred.removeFrom(in.Service)
+		in.Service = invalid.removeFrom(in.Service)
 	}
 }
 
@@ -170,7 +170,7 @@ func (r *reader) parseIntent(in Input) Intent {
 	}
 	intent.internal = in.isInternal()
 	if internal := s.boolean(internalLB, in.Config.InternalLB); intent.internal && !internal.value {
-		intent.advise(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
+		intent.addAdvice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
 	s.uuid(balancerID, "")
 	class := r.readClass(in)
@@ -194,7 +194,7 @@ func (r *reader) parseIntent(in Input) Intent {
 	intent.affinitySeconds = affinitySeconds(in.Service)
 	r.checkUnknownAnnotations(in.Service, &intent)
 	intent.applied = intent.settingsToRecord(r.rawValues)
-	intent.noticeUnmanagedGroup()
+	intent.warnAboutLeftoverSecurityGroup()
 	return intent
 }
 
@@ -268,7 +268,7 @@ func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *con
 	}
 	for _, tag := range result.tags {
 		if isOwnershipTag(tag) || !hasIngress && slices.Contains(result.reservedTags, tag) {
-			s.rejectMismatch(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
+			s.rejectConflictingValue(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {
 			s.reject(Prefix+tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
@@ -300,12 +300,12 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
 		if portRef, name, ok := splitPortKey(key); ok {
 			r.checkPortRef(intent, key, portRef)
 			if !annotationsByName[name].PerPort {
-				r.rejectBlocking(key, value, "is not a per-port annotation", suggestAnnotation(name, perPort))
+				r.rejectWholeService(key, value, "is not a per-port annotation", suggestAnnotation(name, perPort))
 			}
 		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
-			intent.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggestAnnotation(name, names))
+			intent.warn(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggestAnnotation(name, names))
 		} else if intended := intendedKey(key); intended != "" && service.Annotations[intended] == "" {
-			intent.notice(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, intended)
+			intent.warn(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, intended)
 		}
 	}
 }
@@ -318,21 +318,21 @@ func suggestAnnotation(name string, names []string) string {
 }
 
 // warn queues a Warning event for a problem that affects clients or a feature that the Service requires.
-func (intent *Intent) notice(reason, format string, args ...any) {
-	intent.noticeOrAdvise(true, reason, format, args...)
+func (intent *Intent) warn(reason, format string, args ...any) {
+	intent.addWarning(true, reason, format, args...)
 }
 
 // addAdvice queues a Warning event that is only informational: the Service still works as requested.
-func (intent *Intent) advise(reason, format string, args ...any) {
-	intent.noticeOrAdvise(false, reason, format, args...)
+func (intent *Intent) addAdvice(reason, format string, args ...any) {
+	intent.addWarning(false, reason, format, args...)
 }
 
-func (intent *Intent) noticeOrAdvise(affectsService bool, reason, format string, args ...any) {
+func (intent *Intent) addWarning(affectsService bool, reason, format string, args ...any) {
 	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
 // warnSingleStack warns that the load balancer has no address of the Service's second IP family.
-func (intent *Intent) noticeSingleStack(missing v1.IPFamily, format string, args ...any) {
+func (intent *Intent) warnSingleStack(missing v1.IPFamily, format string, args ...any) {
 	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
-	intent.noticeOrAdvise(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)
+	intent.addWarning(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)
 }

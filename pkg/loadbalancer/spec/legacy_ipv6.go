@@ -49,7 +49,7 @@ func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	if restrictedByDefault || newlyInternal {
 		return nil
 	}
-	return lists.Map(lists.Filter(r.ownListeners(), hasInternalIPv6Restriction), func(l *tree.Listener) string { return l.Key().String() })
+	return lists.Map(lists.Filter(r.ownListeners(), allowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
 }
 
 // record saves the restricted ports in applied. It also saves internetRanges, because editing them ends the
@@ -61,7 +61,7 @@ func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges s
 	}
 }
 
-func (c legacyIPv6Restriction) advise(intent *Intent) {
+func (c legacyIPv6Restriction) explainHowToLift(intent *Intent) {
 	if len(c) == 0 {
 		return
 	}
@@ -73,11 +73,11 @@ func (c legacyIPv6Restriction) advise(intent *Intent) {
 	if intent.internetRanges == everybody {
 		everybody = "2000::/3 and fc00::/7"
 	}
-	intent.advise(IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
+	intent.addAdvice(IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
 		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
 }
 
-func hasInternalIPv6Restriction(l *tree.Listener) bool {
+func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
 	allowed := parseRanges(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
 	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)

@@ -40,7 +40,7 @@ func (r *resolver) resolveListeners() {
 func (builder *listenerBuilder) buildListener(port portIntent) *tree.Listener {
 	p := &port
 	if builder.oversized {
-		return builder.unchangedListener(p)
+		return builder.existingListenerWithNewMembers(p)
 	}
 	builder.preserveProtocols(p)
 	if !builder.checkProtocolSupport(p) { // the Service is rejected, but the port's members must still be updated

@@ -35,20 +35,20 @@ func updateManualRanges(builder *listenerBuilder) {
 	if !builder.adopted && len(m.allowed) == 0 {
 		return
 	}
-	m.readListeners()
+	m.readNodePortsAndCIDRs()
 	builder.manualSettings = maps.Clone(builder.manualSettings)
 	for _, p := range lists.Pointers(builder.ports) {
 		allowed := m.allowed[p.key.String()]
 		if builder.existingByKey[p.key] == nil {
 			allowed = cmp.Or(m.inheritedCIDRs(p), allowed)
 		}
-		if allowed != "" && !builder.specifies(p, sourceRangesSetting) {
-			builder.manualSettings[stored.NoteKey{Name: sourceRangesSetting, Port: p.key.String()}] = allowed
+		if allowed != "" && !builder.isExplicitlySet(p, sourceRangesSetting) {
+			builder.manualSettings[stored.ManualSettingKey{Name: sourceRangesSetting, Port: p.key.String()}] = allowed
 		}
 	}
 }
 
-func (m manualRanges) readListeners() {
+func (m manualRanges) readNodePortsAndCIDRs() {
 	for _, l := range m.builder.existing {
 		if l.Protocol == tree.Prometheus {
 			continue
@@ -59,7 +59,7 @@ func (m manualRanges) readListeners() {
 			nodePort = l.Pool.Members[0].Port
 		}
 		m.previous[port] = cmp.Or(m.previous[port], nodePort)
-		restricted := parseRanges(l.Settings.AllowedCIDRs).restricted(m.builder.vipFamilies...)
+		restricted := parseRanges(l.Settings.AllowedCIDRs).blocksSomeClients(m.builder.vipFamilies...)
 		if restricted && !m.controllerSetRanges() && !m.controllerRestrictedIPv6(l) {
 			m.allowed[port] = strings.Join(l.Settings.AllowedCIDRs, ",")
 		}
@@ -77,9 +77,9 @@ func (m manualRanges) controllerSetRanges() bool {
 func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
 	saved, actual := parseRanges(splitCommas(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
 	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && saved.allowsIPv6Internet()
-	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.restricted(v1.IPv4Protocol)
+	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.blocksSomeClients(v1.IPv4Protocol)
 	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.forFamilies(v1.IPv4Protocol), saved.forFamilies(v1.IPv4Protocol))
-	return needsRestriction && hasInternalIPv6Restriction(l) && !editedIPv4
+	return needsRestriction && allowsOnlyInternalIPv6Clients(l) && !editedIPv4
 }
 
 // inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". It first
@@ -125,7 +125,7 @@ func nodePortsOf(ports []portIntent) map[string]int {
 
 // recordNodePorts saves each port's NodePort, by which a later reconcile recognizes a renumbered port. That port can
 // then keep the allowed CIDRs that were set directly in Octavia.
-func (intent *Intent) recordPorts(applied *stored.Settings) {
+func (intent *Intent) recordNodePorts(applied *stored.Settings) {
 	if len(intent.manualSettings.Ranges()) == 0 {
 		applied.NotedPorts.Remove()
 		return
@@ -147,7 +147,7 @@ func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 		return next
 	}
 	for port, allowed := range intent.manualSettings.Ranges() {
-		notes[stored.NoteKey{Name: sourceRangesSetting, Port: port}] = allowed
+		notes[stored.ManualSettingKey{Name: sourceRangesSetting, Port: port}] = allowed
 	}
 	next.SetNotes(intent.namespacedName(), notes)
 	if intent.applied.SourceRanges.HasValue() {

@@ -27,11 +27,11 @@ func (intent *Intent) dropObsoleteManualSettings() {
 	for i := range intent.ports {
 		ports[intent.ports[i].key.String()] = &intent.ports[i]
 	}
-	maps.DeleteFunc(intent.manualSettings, func(key stored.NoteKey, _ string) bool {
+	maps.DeleteFunc(intent.manualSettings, func(key stored.ManualSettingKey, _ string) bool {
 		if key.Port == "" {
 			return !intent.upstreamBehaviorStillApplies(key.Name)
 		}
-		return ports[key.Port] == nil || intent.specifies(ports[key.Port], key.Name)
+		return ports[key.Port] == nil || intent.isExplicitlySet(ports[key.Port], key.Name)
 	})
 }
 
@@ -40,7 +40,9 @@ func (intent *Intent) dropObsoleteManualSettings() {
 func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 	switch name {
 	case stored.UnwatchedPorts:
-		return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.healthCheckNodePort != 0 && !intent.specifies(&p, enableMonitor) })
+		return slices.ContainsFunc(intent.ports, func(p portIntent) bool {
+			return p.healthCheckNodePort != 0 && !intent.isExplicitlySet(&p, enableMonitor)
+		})
 	case ipMode:
 		return intent.ipMode == ""
 	case stored.WithoutFloatingIP:
@@ -76,9 +78,9 @@ func controllingSettings(name string) []string {
 }
 
 // isExplicitlySet reports whether the Service or cloud.conf explicitly determines a setting of the port.
-func (intent *Intent) specifies(p *portIntent, name string) bool {
+func (intent *Intent) isExplicitlySet(p *portIntent, name string) bool {
 	return slices.ContainsFunc(controllingSettings(name), func(name string) bool {
-		return p.annotations.annotation(name).key != "" || intent.specifiesWithoutAnnotation(name)
+		return p.annotations.annotation(name).key != "" || intent.isSetByConfigOrSpec(name)
 	})
 }
 
@@ -93,7 +95,7 @@ func (s annotationScope) annotation(name string) setting[string] {
 }
 
 // isSetByConfigOrSpec reports whether cloud.conf, the class or the Service's spec specifies a setting for all ports.
-func (intent *Intent) specifiesWithoutAnnotation(name string) bool {
+func (intent *Intent) isSetByConfigOrSpec(name string) bool {
 	switch conf := &intent.config; name {
 	case method:
 		return intent.class.LBMethod != "" || conf.Names("lb-method")

@@ -39,14 +39,14 @@ func (intent *Intent) isValidManualValue(name, value string) bool {
 	return len(r.problems) == 0
 }
 
-func (intent *Intent) invalidValues(name, value string) []exemption {
+func (intent *Intent) invalidValues(name, value string) []settingValue {
 	if value == "" || value == stored.InCloud {
 		return nil
 	}
-	return lists.Filter(exemptionValues(name, value), func(v exemption) bool { return !intent.isValidManualValue(name, v.Value) })
+	return lists.Filter(normalizedValues(name, value), func(v settingValue) bool { return !intent.isValidManualValue(name, v.Value) })
 }
 
-func (intent *Intent) invalidManualValues() (all []exemption) {
+func (intent *Intent) invalidManualValues() (all []settingValue) {
 	for _, group := range intent.manualSettings.Grouped() {
 		all = append(all, intent.invalidValues(group.Name, group.Value)...)
 	}
@@ -57,7 +57,7 @@ func (intent *Intent) invalidManualValues() (all []exemption) {
 // load balancer already uses are accepted. An invalid default certificate is an error instead, because dropping it
 // would turn off TLS.
 func (r *resolver) checkManualSettings() {
-	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.NoteGroup) bool {
+	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.ManualSettingGroup) bool {
 		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))
 	})
 	if len(groups) > 0 {
@@ -69,9 +69,9 @@ func (r *resolver) checkManualSettings() {
 			continue
 		}
 		for _, port := range group.Ports {
-			delete(r.manualSettings, stored.NoteKey{Name: group.Name, Port: port})
+			delete(r.manualSettings, stored.ManualSettingKey{Name: group.Name, Port: port})
 		}
-		r.advise(SettingNotSupported, "%s: the value %q of %s is invalid, and has no effect on port %s; set the annotation %s",
+		r.addAdvice(SettingNotSupported, "%s: the value %q of %s is invalid, and has no effect on port %s; set the annotation %s",
 			LoadBalancerSettings, text.Short(group.Value), group.Name, strings.Join(lists.Abridged(group.Ports, 5), ", "), Prefix+group.Name)
 	}
 }

@@ -33,7 +33,7 @@ func (r *resolver) findBackends() {
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
 	awaitsFirstNode := r.facts.Balancer == nil && r.awaitsNodes()
 	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
-		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
+		r.warn(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
 	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation or that setting changed.
 	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSubnetSetting.key == "" && !r.memberSubnetChanged() {
@@ -72,7 +72,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
 	configured, vipSubnetID := r.memberSubnet(family, chosen), r.vipSubnet(family)
 	mayOverride := r.mayOverrideMemberSubnet(configured)
-	adopted := r.adoptedAddresses(family)
+	adopted := r.adoptedMemberAddresses(family)
 	for i, n := range r.nodes {
 		m := backend{node: &r.nodes[i], address: n.addressIn(family, chosen), family: family}
 		if kept := slices.IndexFunc(n.addresses, adopted.Has); kept >= 0 && !adopted.Has(m.address) {
@@ -84,7 +84,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		found := r.facts.portOf(n, m.address)
 		m.port = found.port
 		m.subnet = cmp.Or(configured, found.subnet, vipSubnetID)
-		if mayOverride && (r.isWrongMemberSubnet(m.subnet, m.port) || r.mayBeUnrouted(m.subnet, m.port)) {
+		if mayOverride && (r.isWrongMemberSubnet(m.subnet, m.port) || r.mayLackRouteToNode(m.subnet, m.port)) {
 			m.subnet = found.subnet
 		}
 		switch at, taken := index[m.address]; {
@@ -99,7 +99,7 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 
 // adoptedMemberAddresses returns the member addresses of a load balancer that another controller created. A node with
 // several addresses keeps that controller's choice until member-subnet-id changes.
-func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
+func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 	if r.memberSubnetChanged() || !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 
 // mayLackRouteToNode reports whether the node's port lies outside a shared subnet with public addresses. Like an
 // external subnet, such a subnet may have no route to the node.
-func (r *resolver) mayBeUnrouted(subnetID string, port *tree.Port) bool {
+func (r *resolver) mayLackRouteToNode(subnetID string, port *tree.Port) bool {
 	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
 
@@ -172,8 +172,8 @@ func (r *resolver) checkMemberSubnets() {
 			if !isNode || m.SubnetID == nil {
 				continue
 			}
-			if b := &r.backends[at]; r.isWrongMemberSubnet(*m.SubnetID, b.port) || r.mayBeUnrouted(*m.SubnetID, b.port) {
-				r.noticeWrongMemberSubnet(b, *m.SubnetID)
+			if b := &r.backends[at]; r.isWrongMemberSubnet(*m.SubnetID, b.port) || r.mayLackRouteToNode(*m.SubnetID, b.port) {
+				r.warnAboutWrongMemberSubnet(b, *m.SubnetID)
 				return
 			}
 		}
@@ -182,12 +182,12 @@ func (r *resolver) checkMemberSubnets() {
 
 // warnAboutWrongMemberSubnet warns that a member may be unreachable from its subnet. It consults the members' operating
 // status to avoid false alarms.
-func (r *resolver) noticeWrongMemberSubnet(b *backend, subnetID string) {
+func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
 	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
 	fails := !anyOnline && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
 	addNotice := func(affectsService bool) {
-		r.noticeOrAdvise(affectsService, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
+		r.addWarning(affectsService, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
 			b.name, subnetID, b.port.NetworkID, Prefix+memberSubnetID)
 	}
 	switch certain := r.isWrongMemberSubnet(subnetID, b.port); {

@@ -80,22 +80,22 @@ func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Mo
 
 // warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic may be lost because no monitor
 // detects the nodes without a pod.
-func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
+func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
-		r.advise(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
+		r.addAdvice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
-	r.noticeHTTPCheck(p, monitor)
+	r.warnIfHTTPCheckUnsupported(p, monitor)
 	if p.healthCheckNodePort == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}
 	if !canProbeKubeProxy(p.key.Transport, r.caps) {
-		r.noticeNodePortCheck(p, monitor)
+		r.warnIfNodePortCheckInsufficient(p, monitor)
 		return
 	}
 	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
 	switch {
-	case p.isDeferred(enableMonitor):
-		why = "annotation " + p.annotations.deferredKey(enableMonitor) + " cannot be read"
+	case p.hasInvalidAnnotation(enableMonitor):
+		why = "annotation " + p.annotations.invalidKey(enableMonitor) + " cannot be read"
 	case p.monitor.enabled.key != "":
 	case r.caps.ThirdParty():
 		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",
@@ -104,13 +104,13 @@ func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
 		why = fmt.Sprintf("another controller created the load balancer without a health monitor that queries kube-proxy, and Underlay does not add one; allow the load balancer to reach the nodes' TCP port %d "+
 			"(healthCheckNodePort), then set annotation %s: \"true\"", p.healthCheckNodePort, Prefix+enableMonitor)
 	}
-	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
+	r.warn(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }
 
 // warnIfNodePortCheckInsufficient warns that traffic may go to nodes without a pod. It is for
 // externalTrafficPolicy=Local on providers that cannot probe kube-proxy. A TCP monitor on the NodePort suffices,
 // because such nodes drop its probe. A UDP monitor does not, because it treats a missing reply as success.
-func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
+func (r *resolver) warnIfNodePortCheckInsufficient(p *portIntent, monitor *tree.Monitor) {
 	remedy := "use externalTrafficPolicy: Cluster"
 	if p.key.Transport == tree.TCP {
 		if monitor != nil {
@@ -118,6 +118,6 @@ func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
 		}
 		remedy = fmt.Sprintf("to check the NodePort instead, set annotation %s: \"true\"", cmp.Or(p.monitor.enabled.key, Prefix+enableMonitor))
 	}
-	r.notice(UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
+	r.warn(UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
 		p.key, r.describeOctavia(), remedy)
 }

@@ -93,7 +93,7 @@ func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 		if r.podRoutes {
 			why = "the provider " + r.caps.Provider + " cannot reach pods"
 		}
-		r.notice(NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
+		r.warn(NoMembers, "port %s has no NodePort, and %s: set spec.allocateLoadBalancerNodePorts to true", p.key, why)
 		return members
 	}
 	for _, pod := range p.pods {

@@ -28,7 +28,7 @@ func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
 	}
 	builder.reuseAdoptedPool(p, pool)
 	builder.preserveMemberSettings(p, pool.Members, monitorPort)
-	builder.noticeMonitor(p, monitor)
+	builder.warnAboutMissingMonitor(p, monitor)
 	builder.tagIfUnmonitored(p, monitor)
 	return pool
 }
@@ -60,7 +60,7 @@ func (r *resolver) resolveMethod(p *portIntent) string {
 		chosen, why = roundRobin, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
 	}
 	if why != "" && p.method.key != "" {
-		r.advise(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
+		r.addAdvice(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
 	}
 	return chosen
 }
@@ -89,7 +89,7 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	}
 	s.Persistence.Type = sourceIP
 	if !r.caps.Has(tree.SessionPersistence) {
-		r.notice(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
+		r.warn(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
 		return
 	}
 	var sticky *tree.PoolSettings // the existing pool's settings, if it already has session affinity
@@ -104,7 +104,7 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 		s.Method = new(r.affinityMethod(p, *s.Method, sticky))
 	}
 	if r.affinitySeconds != defaultAffinitySeconds {
-		r.advise(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
+		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
 	}
 }
 
@@ -116,7 +116,7 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
 	}
-	r.advise(SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
+	r.addAdvice(SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
 		"to keep it, set annotation %s: %s, which reassigns clients once", p.key, chosen, Prefix+method, sourceIP)
 	return chosen
 }
@@ -134,6 +134,6 @@ func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int
 	case sticky == nil:
 		return r.affinitySeconds
 	}
-	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityTimeoutField, p.key)
+	r.addAdvice(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityTimeoutField, p.key)
 	return 0
 }

@@ -138,14 +138,14 @@ func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScop
 func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
 	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:
-	case isTuning(annotationName(key)):
-		intent.notice(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.advice())
+	case isTuningAnnotation(annotationName(key)):
+		intent.warn(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.advice())
 	default:
-		r.rejectBlocking(key, "", "the Service has no port "+strconv.Quote(text.Short(portRef)), x.advice())
+		r.rejectWholeService(key, "", "the Service has no port "+strconv.Quote(text.Short(portRef)), x.advice())
 	}
 }
 
-func isTuning(name string) bool {
+func isTuningAnnotation(name string) bool {
 	hasPrefix := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
 	return slices.ContainsFunc([]string{"timeout-", "connection-limit", method, enableMonitor, "health-monitor-"}, hasPrefix)
 }

@@ -69,15 +69,15 @@ func (builder *listenerBuilder) setAdoptedDescription() {
 	}
 }
 
-func (p *portIntent) isDeferred(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.deferredKey(name) != "" })
+func (p *portIntent) hasInvalidAnnotation(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.invalidKey(name) != "" })
 }
 
 // fallbackListener returns the listener to copy a setting from while its annotation is invalid, and nil otherwise. That
 // is the port's existing listener or, for a new port, a similar one.
 func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
 	switch actual := builder.existingByKey[p.key]; {
-	case !p.isDeferred(name):
+	case !p.hasInvalidAnnotation(name):
 		return nil
 	case actual == nil:
 		return builder.similarListener(p, name)
@@ -98,7 +98,7 @@ func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.P
 // preserveSettings copies the values that must not change into a desired listener, its pool and its monitor. See
 // preservedValue.
 func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener) {
-	if len(builder.manualSettings) == 0 && len(builder.annotations.deferred) == 0 {
+	if len(builder.manualSettings) == 0 && len(builder.annotations.invalid) == 0 {
 		return
 	}
 	for _, row := range lists.Pointers(portSettings()) {
@@ -154,13 +154,13 @@ func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
 // annotation must apply to both, and the same protocol is preferred. Listeners of removed ports qualify, because p may
 // be a renumbered port.
 func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
-	key := p.annotations.deferredKey(name)
+	key := p.annotations.invalidKey(name)
 	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
 		if l.Pool == nil || l.Key().Transport != p.key.Transport {
 			return false
 		}
 		other := builder.portsByKey[l.Key()]
-		return other == nil || other.annotations.deferredKey(name) == key
+		return other == nil || other.annotations.invalidKey(name) == key
 	})
 	return cmp.Or(lists.Find(similar, func(l *tree.Listener) bool { return l.Protocol == p.listenerProtocol }), cmp.Or(similar...))
 }

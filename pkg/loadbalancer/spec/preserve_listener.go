@@ -40,7 +40,7 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 		p.poolProtocol = defaultPoolProtocol(p.listenerProtocol)
 	}
 	builder.resolveTLSToMembers(p)
-	builder.checkDeferredTLS(p)
+	builder.checkInvalidTLSAnnotations(p)
 }
 
 // resolveTLSToMembers applies tls-to-members, which requires an HTTP pool. The pool protocol must be final. If an
@@ -53,16 +53,16 @@ func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	}
 	p.tlsToMembers = nil
 	for _, name := range []string{useAppProtocol, forwardedFor, forwardedPort, forwardedProto} {
-		if requested && p.isDeferred(name) && builder.existingByKey[p.key] == nil {
-			builder.rejectDeferred(p, name)
+		if requested && p.hasInvalidAnnotation(name) && builder.existingByKey[p.key] == nil {
+			builder.failOnInvalidAnnotation(p, name)
 		}
 	}
 }
 
 // failOnInvalidAnnotation turns the port's invalid annotation, which would otherwise only be skipped, into an error of
 // Resolve.
-func (builder *listenerBuilder) rejectDeferred(p *portIntent, name string) {
-	builder.problems = append(builder.problems, builder.annotations.deferred[p.annotations.deferredKey(name)])
+func (builder *listenerBuilder) failOnInvalidAnnotation(p *portIntent, name string) {
+	builder.problems = append(builder.problems, builder.annotations.invalid[p.annotations.invalidKey(name)])
 }
 
 // protocolSource returns a listener whose protocol the port must keep, or nil. A protocol is kept if it was set
@@ -76,11 +76,11 @@ func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
 		return from
 	case isTerminatedHTTPS(actual):
 		return nil
-	case p.isDeferred(useAppProtocol):
+	case p.hasInvalidAnnotation(useAppProtocol):
 		return actual
 	}
 	for _, h := range headerAnnotations {
-		if p.isDeferred(h.name) {
+		if p.hasInvalidAnnotation(h.name) {
 			from = builder.fallbackListener(p, h.name)
 		} else if p.settings.InsertHeaders[h.header] != "" {
 			return nil
@@ -126,9 +126,9 @@ func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
 
 // checkInvalidTLSAnnotations rejects an invalid TLS annotation if the port is about to start or stop using TLS. There
 // is then no current value to keep, and the port might be less secure than the Service requests.
-func (builder *listenerBuilder) checkDeferredTLS(p *portIntent) {
+func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 	for _, name := range tlsSecuritySettings {
-		if !p.isDeferred(name) {
+		if !p.hasInvalidAnnotation(name) {
 			continue
 		}
 		from := builder.fallbackListener(p, name)
@@ -138,7 +138,7 @@ func (builder *listenerBuilder) checkDeferredTLS(p *portIntent) {
 			wants = p.poolProtocol == tree.HTTP
 		}
 		if had != wants {
-			builder.rejectDeferred(p, name)
+			builder.failOnInvalidAnnotation(p, name)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (builder *listenerBuilder) checkDeferredTLS(p *portIntent) {
 // to block the IPv6 internet. It rejects the port if the provider cannot enforce the operator's list.
 func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isManual := builder.manualSettings.Of(p.key, sourceRangesSetting)
-	if builder.hasVIPGroups() {
+	if builder.hasVIPSecurityGroups() {
 		return
 	}
 	manual := splitCommas(text)
@@ -176,7 +176,7 @@ func (builder *listenerBuilder) preserveEmptyAllowedCIDRs(p *portIntent, l *tree
 	if actual == nil || actual.Settings.AllowedCIDRs == nil || l.Settings.AllowedCIDRs == nil {
 		return
 	}
-	if len(actual.Settings.AllowedCIDRs) == 0 && !builder.ranges.restricted(builder.vipFamilies...) {
+	if len(actual.Settings.AllowedCIDRs) == 0 && !builder.ranges.blocksSomeClients(builder.vipFamilies...) {
 		l.Settings.AllowedCIDRs = []string{}
 	}
 }
@@ -184,7 +184,7 @@ func (builder *listenerBuilder) preserveEmptyAllowedCIDRs(p *portIntent, l *tree
 // preservedMetricsListeners returns the existing Prometheus listener while the prometheus-port annotation is invalid.
 // It omits the listener if a port of the Service needs the same port number.
 func (builder *listenerBuilder) preservedMetricsListeners() (preserved []tree.Listener) {
-	if !builder.annotations.deferred.has(promPort) {
+	if !builder.annotations.invalid.has(promPort) {
 		return nil
 	}
 	for _, l := range builder.existing {

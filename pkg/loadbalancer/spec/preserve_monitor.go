@@ -19,7 +19,7 @@ var httpCheckAnnotations = []string{monitorProtocol, monitorPath, monitorCodes, 
 // memberPort is that port. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
 	if pool := builder.fallbackPool(p, enableMonitor); pool != nil {
-		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.deferredKey(enableMonitor)}
+		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.invalidKey(enableMonitor)}
 	}
 	requested := p.monitor.enabled
 	if !requested.value && requested.key != "" {

@@ -39,7 +39,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 		return nil
 	}
 	if !r.caps.Has(tree.PrometheusListeners) {
-		r.notice(SettingNotSupported, "%s", r.noEffectMessage(promPort, r.prometheus.port.key))
+		r.warn(SettingNotSupported, "%s", r.noEffectMessage(promPort, r.prometheus.port.key))
 		return nil
 	}
 	l := tree.Listener{
@@ -51,9 +51,9 @@ func (r *resolver) metricsListener() []tree.Listener {
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
 		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")
-	case r.hasVIPGroups() && ranges.restricted(r.vipFamilies...):
+	case r.hasVIPSecurityGroups() && ranges.blocksSomeClients(r.vipFamilies...):
 		r.reject(Prefix+promRanges, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups and use 0.0.0.0/0 (and ::/0) here, or remove them with an empty "+vipGroups)
-	case r.hasVIPGroups(), r.needsEmptyAllowedCIDRs(ranges):
+	case r.hasVIPSecurityGroups(), r.needsEmptyAllowedCIDRs(ranges):
 		l.Settings.AllowedCIDRs = []string{}
 	}
 	r.preserveNames(&l)

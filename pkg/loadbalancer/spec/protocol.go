@@ -77,7 +77,7 @@ func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer
 func (s annotationScope) readLayer7Settings(conf config.LoadBalancer) layer7Settings {
 	requested := layer7Settings{
 		explicitProtocol: s.enum(protocol, ""),
-		cert:             s.readCertificateSettings(conf).effective(),
+		cert:             s.readCertificateSettings(conf).secretsOrDefaultRef(),
 		proxy:            s.enum(proxyProtocol, "false"),
 	}
 	for _, h := range headerAnnotations {
@@ -124,7 +124,7 @@ func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) 
 		p.requestedBy[forwardedFor] = h.key
 		if requested.proxy.value != "false" { // the two settings conflict, and it is unknown which one the user intends
 			const advice = "turn one of them off, for the port or for the Service"
-			s.rejectMismatch(h.key, "true", "cannot be used together with "+requested.proxy.key, advice)
+			s.rejectConflictingValue(h.key, "true", "cannot be used together with "+requested.proxy.key, advice)
 			if s.hasIngress {
 				s.reject(requested.proxy.key, requested.proxy.value, "cannot be used together with "+h.key, advice)
 			}
@@ -138,14 +138,14 @@ func (s annotationScope) rejectLayer7(requested layer7Settings, message string) 
 	const advice = "remove it, or set it for another port"
 	for _, h := range requested.headers {
 		if h.perPort {
-			s.rejectMismatch(h.key, "true", message, advice)
+			s.rejectConflictingValue(h.key, "true", message, advice)
 		}
 	}
 	if requested.cert.perPort && requested.cert.value != "" {
 		s.reject(requested.cert.key, requested.cert.value, message, advice)
 	}
 	if requested.proxy.perPort && requested.proxy.value != "false" {
-		s.rejectMismatch(requested.proxy.key, requested.proxy.value, message, advice)
+		s.rejectConflictingValue(requested.proxy.key, requested.proxy.value, message, advice)
 	}
 }
 

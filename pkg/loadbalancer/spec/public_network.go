@@ -37,7 +37,7 @@ func (f Facts) publicNetworks() []tree.Network {
 
 // requestsSharedPublicNetwork reports whether the Service requests its public address from the subnet's network. Only
 // shared, non-external subnets with public addresses count.
-func (i floatingIntent) selectsSharedPublic(f Facts, subnetID string) bool {
+func (i floatingIntent) requestsSharedPublicNetwork(f Facts, subnetID string) bool {
 	if !f.isSharedPublicSubnet(subnetID) {
 		return false
 	}
@@ -96,9 +96,9 @@ func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 
 // warnIfOnSharedPublicNetwork warns that an internal Service is on a shared network with public addresses, unless
 // source ranges or VIP security groups restrict its clients.
-func (r *resolver) adviseOnSharedNetwork(network string) {
-	if !r.hasSourceRanges && !r.hasVIPGroups() {
-		r.advise(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+
+func (r *resolver) warnIfOnSharedPublicNetwork(network string) {
+	if !r.hasSourceRanges && !r.hasVIPSecurityGroups() {
+		r.addAdvice(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+
 			"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 	}
 }

@@ -44,7 +44,7 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 
 // blocksSomeClients reports whether the ranges block some clients of the given IP families. Note that 0.0.0.0/0 alone
 // blocks all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
-func (i rangesIntent) restricted(families ...v1.IPFamily) bool {
+func (i rangesIntent) blocksSomeClients(families ...v1.IPFamily) bool {
 	return slices.ContainsFunc(families, func(family v1.IPFamily) bool {
 		return !slices.Contains(i.forFamilies(family), anyAddressPrefix[family])
 	})
@@ -69,7 +69,7 @@ func (i rangesIntent) forFamilies(families ...v1.IPFamily) []netip.Prefix {
 func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	r := intent.newResolver(f)
 	r.resolveBalancer()
-	byListeners := r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups()
+	byListeners := r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPSecurityGroups()
 	if !byListeners && !r.managedGroupEnforcesRanges() {
 		return intent, false
 	}
@@ -91,10 +91,10 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	intent.ranges.value = sortPrefixes(allowed)
 	intent.internalBehindFloatingIP = true
 	if byListeners {
-		return intent, r.amphoraLeak().cause == ""
+		return intent, r.findAmphoraAccessLeak().cause == ""
 	}
 	r.findBackends()
 	clusterAddrs := r.clusterAddresses()
-	found := r.nodesLeak(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || clusterAddrs.MayCover(remote, internal) })
+	found := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || clusterAddrs.MayCover(remote, internal) })
 	return intent, !found.certain
 }

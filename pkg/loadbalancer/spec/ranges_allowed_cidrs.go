@@ -12,7 +12,7 @@ import (
 // them; checkRanges reports that case to the user.
 func (r *resolver) desiredAllowedCIDRs() []string {
 	switch {
-	case r.hasVIPGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
+	case r.hasVIPSecurityGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
 		return []string{}
 	case r.caps.Has(tree.AllowedCIDRs):
 		ranges := r.ranges.forFamilies(r.vipFamilies...)
@@ -29,7 +29,7 @@ func (r *resolver) desiredAllowedCIDRs() []string {
 // one does not.
 func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
 	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
-	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.restricted(r.vipFamilies...) {
+	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.blocksSomeClients(r.vipFamilies...) {
 		return false
 	}
 	return r.facts.Balancer == nil || !slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {

@@ -71,7 +71,7 @@ func (r *resolver) recordRangeEnforcement(applied *stored.Settings) {
 
 // allowsNoNewClients reports whether the desired load balancer lets in only clients that the Service's current or
 // previous load balancer let in too.
-func (r *resolver) addsNoExposure() bool {
+func (r *resolver) allowsNoNewClients() bool {
 	previous := r.lastApplied.LimitedBy
 	onOwnBalancer := r.facts.Balancer != nil && r.hasIngress && !r.facts.Shared
 	switch {
@@ -89,7 +89,7 @@ func (r *resolver) addsNoExposure() bool {
 // toleratesUnenforcedRanges reports whether the Service is accepted even though public clients outside its source
 // ranges can reach it.
 func (r *resolver) toleratesUnenforcedRanges() bool {
-	return r.addsNoExposure() || r.config.AllowUnenforcedRanges
+	return r.allowsNoNewClients() || r.config.AllowUnenforcedRanges
 }
 
 const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
@@ -98,7 +98,7 @@ const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allo
 // only if the Service would become newly reachable by public clients.
 func (r *resolver) checkRanges() {
 	key := r.ranges.key
-	if key == "" || !r.ranges.restricted(r.vipFamilies...) {
+	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
 		return
 	}
 	reason, advice := SourceRangesNotEnforced, "open the NodePorts only in the managed security groups, or use another provider with lb-provider"
@@ -108,13 +108,13 @@ func (r *resolver) checkRanges() {
 	if r.caps.Provider == tree.OVN && !r.managedGroupEnforcesRanges() {
 		advice = "set manage-security-groups=true in cloud.conf, or choose another provider with lb-provider"
 	}
-	switch found := r.rangesLeak(); {
+	switch found := r.findSourceRangeLeak(); {
 	case found.cause == "":
-		r.noticeFamilyWithoutRanges()
+		r.warnIfFamilyHasNoRanges()
 	case !found.certain:
-		r.advise(reason, "%s may not be enforced: %s", key, found.cause)
+		r.addAdvice(reason, "%s may not be enforced: %s", key, found.cause)
 	case !found.public || r.toleratesUnenforcedRanges():
-		r.notice(reason, "%s is not enforced: %s; %s", key, found.cause, advice)
+		r.warn(reason, "%s is not enforced: %s; %s", key, found.cause, advice)
 	default:
 		r.reject(key, "", "cannot be enforced: "+found.cause, advice+adviceAllowUnenforced)
 	}
@@ -122,13 +122,13 @@ func (r *resolver) checkRanges() {
 
 // findSourceRangeLeak returns the most severe leak through which clients outside the source ranges can reach the
 // Service.
-func (r *resolver) rangesLeak() (found accessLeak) {
+func (r *resolver) findSourceRangeLeak() (found accessLeak) {
 	if r.caps.Has(tree.AllowedCIDRs) {
-		return r.amphoraLeak()
+		return r.findAmphoraAccessLeak()
 	}
 	for _, family := range r.vipFamilies {
-		if r.ranges.restricted(family) {
-			found = worseLeak(found, r.adjustLeakSeverity(r.familyLeak(family), family))
+		if r.ranges.blocksSomeClients(family) {
+			found = worseLeak(found, r.adjustLeakSeverity(r.findSourceRangeLeakForFamily(family), family))
 		}
 	}
 	return found
@@ -136,7 +136,7 @@ func (r *resolver) rangesLeak() (found accessLeak) {
 
 // findSourceRangeLeakForFamily returns how clients of one IP family can bypass the source ranges, on a load balancer
 // that does not support allowed CIDRs.
-func (r *resolver) familyLeak(family v1.IPFamily) accessLeak {
+func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 	switch {
 	case r.caps.Provider != tree.OVN:
 		return accessLeak{cause: "it needs Octavia 2.12, but this is " + r.describeOctavia(), certain: true, public: true}
@@ -144,12 +144,12 @@ func (r *resolver) familyLeak(family v1.IPFamily) accessLeak {
 		return accessLeak{cause: "the provider ovn cannot restrict clients, and manage-security-groups is disabled", certain: true, public: true}
 	}
 	clusterAddrs, clients := r.clusterAddresses(), r.ranges.forFamilies(family)
-	public := r.nodesLeak(family, func(remote netip.Prefix) bool {
+	public := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool {
 		return neutron.Unrouted(remote) || clusterAddrs.Covers(remote, clients)
 	})
 	public.public = public.certain
-	private := r.nodesLeak(family, func(remote netip.Prefix) bool { return clusterAddrs.MayCover(remote, clients) })
-	guessed := r.nodesLeak(family, func(remote netip.Prefix) bool { return clusterAddrs.Covers(remote, clients) })
+	private := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool { return clusterAddrs.MayCover(remote, clients) })
+	guessed := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool { return clusterAddrs.Covers(remote, clients) })
 	if guessed.certain {
 		guessed = accessLeak{cause: guessed.cause + ", which may include clients other than pods; set --cluster-cidr so that Underlay can check this"}
 	}
@@ -171,7 +171,7 @@ func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) acce
 }
 
 func (r *resolver) allowsAllInOtherFamily(family v1.IPFamily) bool {
-	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.restricted(otherFamily(family))
+	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(otherFamily(family))
 	return !r.internal && len(r.ranges.forFamilies(family)) == 0 && otherIsOpen
 }
 
@@ -189,7 +189,7 @@ func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
 
 // findAmphoraAccessLeak returns a leak if the provider is amphora and Neutron has no security groups. Allowed CIDRs
 // then have no effect, because amphora implements them as security group rules.
-func (r *resolver) amphoraLeak() accessLeak {
+func (r *resolver) findAmphoraAccessLeak() accessLeak {
 	if r.facts.NoSecurityGroups && tree.IsAmphora(r.caps.Provider) {
 		return accessLeak{cause: causeNoSecurityGroups}
 	}
@@ -198,11 +198,11 @@ func (r *resolver) amphoraLeak() accessLeak {
 
 // warnIfFamilyHasNoRanges warns if a dual-stack Service has no source range of one IP family, so that no client can
 // connect to its address of that family.
-func (r *resolver) noticeFamilyWithoutRanges() {
+func (r *resolver) warnIfFamilyHasNoRanges() {
 	for _, family := range r.families {
 		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
 		if published && len(r.ranges.forFamilies(family)) == 0 {
-			r.notice(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, anyAddressPrefix[family])
+			r.warn(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, anyAddressPrefix[family])
 		}
 	}
 }
@@ -210,7 +210,7 @@ func (r *resolver) noticeFamilyWithoutRanges() {
 // findLeakInNodeSecurityGroups checks whether any security group on the nodes opens the NodePorts to unwanted clients.
 // isAllowed says which sources are wanted. Rules with a remote group are ignored, because they allow only that group's
 // servers.
-func (r *resolver) nodesLeak(family v1.IPFamily, isAllowed func(netip.Prefix) bool) (found accessLeak) {
+func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.NoSecurityGroups {
 		return accessLeak{cause: causeNoSecurityGroups, certain: true}
 	}
@@ -229,7 +229,7 @@ func (r *resolver) nodesLeak(family v1.IPFamily, isAllowed func(netip.Prefix) bo
 			for _, p := range lists.Pointers(r.ports) {
 				for _, number := range r.targetPorts(p) {
 					flow := neutron.FlowTo(string(p.key.Transport), number, anyAddressPrefix[family])
-					found = worseLeak(found, r.filterLeak(filter, flow, isAllowed))
+					found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 				}
 			}
 		}
@@ -237,7 +237,7 @@ func (r *resolver) nodesLeak(family v1.IPFamily, isAllowed func(netip.Prefix) bo
 	return found
 }
 
-func (r *resolver) filterLeak(filter *neutron.Filter, flow neutron.Flow, isAllowed func(netip.Prefix) bool) accessLeak {
+func (r *resolver) findLeakInRules(filter *neutron.Filter, flow neutron.Flow, isAllowed func(netip.Prefix) bool) accessLeak {
 	decision, rule := filter.Unwanted(flow, func(rule *neutron.Rule) bool { return isAllowed(rule.Remote) || r.isManagedRule(rule) })
 	if decision == neutron.Refused {
 		return accessLeak{}

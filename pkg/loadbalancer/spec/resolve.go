@@ -44,20 +44,20 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r := intent.withManualSettings(f).withoutExposedIPv6(f).newResolver(f)
 	r.checkManualSettings()
 	r.resolveBalancer()
-	r.noticeImmutableSettings()
+	r.warnAboutImmutableSettings()
 	r.checkVIPFamily()
 	r.checkInternalVIP()
-	r.noticeUnknownSubnets()
+	r.warnAboutUnknownSubnets()
 	r.resolveVIPSecurityGroups()
 	r.findBackends()
 	r.checkRanges()
 	r.restrictIPv6Access()
 	r.resolveListeners()
-	r.noticeManualSettings()
+	r.warnAboutManualSettings()
 	r.checkMemberSubnets()
-	r.noticeUnroutedPods()
+	r.warnAboutUnroutedPods()
 	r.resolveFloatingIP()
-	r.blockCreationIfDeferred()
+	r.blockCreationIfPlacementInvalid()
 	r.checkRestrictions()
 	r.resolveSecurityGroup()
 	if slices.Contains(r.problems, noNodesProblem) {
@@ -141,7 +141,7 @@ func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
-	r.advise(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedTagPrefix)
+	r.addAdvice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedTagPrefix)
 	return true
 }
 
@@ -163,13 +163,13 @@ func (r *resolver) resolveVIPSecurityGroups() {
 	if len(groups.value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
 		r.rejectUnsupported(vipGroups, groups.key)
 	}
-	if r.hasVIPGroups() && r.ranges.restricted(r.vipFamilies...) {
+	if r.hasVIPSecurityGroups() && r.ranges.blocksSomeClients(r.vipFamilies...) {
 		r.reject(r.ranges.key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+vipGroups)
 	}
 }
 
 // hasVIPSecurityGroups reports whether the VIP port has, or will have, user-defined security groups.
-func (r *resolver) hasVIPGroups() bool {
+func (r *resolver) hasVIPSecurityGroups() bool {
 	if r.creation.vipGroups.key != "" && !r.facts.Shared {
 		return len(r.creation.vipGroups.value) > 0
 	}
@@ -203,30 +203,30 @@ func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 		r.vipFamilies = r.families[:1]
 	}
 	if len(r.families) > 1 && len(r.vipFamilies) < 2 && r.canHaveAdditionalVIP(otherFamily(r.vipFamilies[0])) {
-		r.noticeSingleStack(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
+		r.warnSingleStack(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
 	}
 }
 
 // warnAboutImmutableSettings warns about requested changes that the existing load balancer cannot take. If the Service
 // does not own it, only the addresses are checked.
-func (r *resolver) noticeImmutableSettings() {
+func (r *resolver) warnAboutImmutableSettings() {
 	actual := r.facts.Balancer
 	if actual == nil {
 		return
 	}
-	r.noticeImmutableAddresses(actual)
+	r.warnAboutImmutableAddresses(actual)
 	ownAfterRename := !r.facts.Shared && r.service.MatchesBalancerName(actual.Name)
 	if actual.Name != r.balancerName && !ownAfterRename {
 		return
 	}
 	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
 		if p.name != subnetID || !r.satisfiesSubnetSetting(actual) {
-			r.noticeImmutableMismatch(p)
+			r.warnIfImmutableSettingChanged(p)
 		}
 	}
 }
 
-func (r *resolver) noticeImmutableAddresses(actual *tree.Balancer) {
+func (r *resolver) warnAboutImmutableAddresses(actual *tree.Balancer) {
 	for _, vip := range actual.VIPs() {
 		requested := r.vip.addresses[familyOfAddress(vip.Address)]
 		if requested.value == "" || requested.value == vip.Address {
@@ -234,16 +234,16 @@ func (r *resolver) noticeImmutableAddresses(actual *tree.Balancer) {
 		}
 		advice := "and is shared; remove the request, or stop sharing"
 		if !r.facts.Shared {
-			advice = r.howToApply(balancerIP)
+			advice = r.adviceForImmutableSetting(balancerIP)
 		}
-		r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", requested.key, requested.value, vip.Address, advice)
+		r.warn(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", requested.key, requested.value, vip.Address, advice)
 	}
 }
 
 // ignoreUnsupported warns that an optional setting is unsupported and has no effect. It does nothing if key is "".
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
-		r.advise(SettingNotSupported, "%s", r.noEffectMessage(name, key))
+		r.addAdvice(SettingNotSupported, "%s", r.noEffectMessage(name, key))
 	}
 }
 

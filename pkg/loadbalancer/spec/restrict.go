@@ -44,45 +44,45 @@ func notAllowedMessage(by config.Restriction) string {
 var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
 // normalizedValues splits a setting's value into items that can be compared with the values in the cloud.
-func exemptionValues(name, value string) []exemption {
+func normalizedValues(name, value string) []settingValue {
 	items := []string{strings.TrimSpace(value)}
 	if name == sniContainers || name == vipGroups {
 		items = splitCommas(value)
 	}
-	return lists.Map(items, func(item string) exemption {
+	return lists.Map(items, func(item string) settingValue {
 		if name == tlsContainer || name == sniContainers {
-			return exemption{exemptCertificate, item}
+			return settingValue{exemptCertificate, item}
 		}
 		id, _ := config.ParseUUID(item)
-		return exemption{name, cmp.Or(id, item)}
+		return settingValue{name, cmp.Or(id, item)}
 	})
 }
 
 // forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. A Service that
 // already uses them may still keep them.
-func valuesNeedingExemption(conf *config.LoadBalancer, name, value string) []exemption {
+func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingValue {
 	by := annotationsByName[name].Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
-	return exemptionValues(name, value)
+	return normalizedValues(name, value)
 }
 
 // allows reports whether cloud.conf permits the value, or the Service already uses it.
 func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
-	return e.hasAll(valuesNeedingExemption(conf, name, value))
+	return e.hasAll(forbiddenValues(conf, name, value))
 }
 
 // allForbiddenValues returns the Service's annotated and saved values that the restrict option of cloud.conf forbids.
-func (intent *Intent) restrictedValues() (all []exemption) {
+func (intent *Intent) allForbiddenValues() (all []settingValue) {
 	for key, value := range intent.annotations.rawValues {
-		all = append(all, valuesNeedingExemption(&intent.config, annotationName(key), value)...)
+		all = append(all, forbiddenValues(&intent.config, annotationName(key), value)...)
 	}
 	for _, group := range intent.manualSettings.Grouped() {
-		all = append(all, valuesNeedingExemption(&intent.config, group.Name, group.Value)...)
+		all = append(all, forbiddenValues(&intent.config, group.Name, group.Value)...)
 	}
 	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet
-		all = append(all, valuesNeedingExemption(&intent.config, subnetID, previous)...)
+		all = append(all, forbiddenValues(&intent.config, subnetID, previous)...)
 	}
 	return all
 }
@@ -102,7 +102,7 @@ func (r *resolver) checkRestrictions() {
 		return
 	}
 	for _, name := range floatingSubnetAnnotations {
-		if requested := r.annotations.text(name, ""); len(valuesNeedingExemption(&r.config, name, requested.value)) > 0 {
+		if requested := r.annotations.text(name, ""); len(forbiddenValues(&r.config, name, requested.value)) > 0 {
 			ip.BlockedReason = Problem{requested.key, requested.value, notAllowedMessage(config.RestrictCloudIDs), restrictionAdvice[config.RestrictCloudIDs]}.Error()
 		}
 	}
@@ -139,7 +139,7 @@ func (intent *Intent) allowedEndpoints(in Input) []*discovery.EndpointSlice {
 		all = append(all, &s)
 	}
 	if len(outside) > 0 {
-		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
+		intent.warn(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
 			text.Short(strings.Join(lists.Unique(outside), ", ")))
 	}
 	return all

@@ -31,7 +31,7 @@ const maxConditionMessage = 32 << 10
 
 // settingValue is one value of a setting, such as one subnet ID. Name is an annotation name, exemptCertificate or
 // exemptFloatingIP.
-type exemption struct {
+type settingValue struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
@@ -45,9 +45,9 @@ const (
 // exemptions holds the values that the Service's load balancer uses, or used until it was deleted. The Service may keep
 // them even if they would now be rejected.
 type exemptions struct {
-	stored sets.Set[exemption]
+	stored sets.Set[settingValue]
 	// inUse returns the values that the load balancer currently uses. It is called only when a value would be rejected.
-	inUse func() sets.Set[exemption]
+	inUse func() sets.Set[settingValue]
 	// hasFloatingIP is true if a floating IP is attached to the Service's load balancer.
 	hasFloatingIP bool
 }
@@ -68,19 +68,19 @@ func (in Input) exemptions() exemptions {
 	}
 }
 
-func (e exemptions) has(value exemption) bool {
+func (e exemptions) has(value settingValue) bool {
 	if e.stored.Has(value) || e.hasFloatingIP && slices.Contains(floatingSubnetAnnotations, value.Name) {
 		return true
 	}
 	return e.inUse().Has(value)
 }
 
-func (e exemptions) hasAll(values []exemption) bool {
-	return !slices.ContainsFunc(values, func(value exemption) bool { return !e.has(value) })
+func (e exemptions) hasAll(values []settingValue) bool {
+	return !slices.ContainsFunc(values, func(value settingValue) bool { return !e.has(value) })
 }
 
-func storedExemptions(service *v1.Service) sets.Set[exemption] {
-	var all []exemption
+func storedExemptions(service *v1.Service) sets.Set[settingValue] {
+	var all []settingValue
 	condition := meta.FindStatusCondition(service.Status.Conditions, ConditionExempt)
 	if condition == nil || json.Unmarshal([]byte(condition.Message), &all) != nil {
 		return nil
@@ -92,13 +92,13 @@ func storedExemptions(service *v1.Service) sets.Set[exemption] {
 // LoadBalancerAddress annotation, which users can write.
 func HadAddress(service *v1.Service, address string) bool {
 	hasAddress := func(i v1.LoadBalancerIngress) bool { return i.IP != "" && canonicalIP(i.IP) == address }
-	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || storedExemptions(service).Has(exemption{exemptFloatingIP, address})
+	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || storedExemptions(service).Has(settingValue{exemptFloatingIP, address})
 }
 
 // valuesInUse returns the current setting values of the Service's load balancer and listeners. A load balancer that the
 // Service does not own counts only once the Service has a listener on it.
-func (in Input) valuesInUse() sets.Set[exemption] {
-	all, b := sets.New[exemption](), in.actual.Balancer
+func (in Input) valuesInUse() sets.Set[settingValue] {
+	all, b := sets.New[settingValue](), in.actual.Balancer
 	if b == nil {
 		return all
 	}
@@ -112,7 +112,7 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 	}
 	add := func(name string, values ...string) {
 		for _, value := range values {
-			all.Insert(exemption{name, value})
+			all.Insert(settingValue{name, value})
 		}
 	}
 	add(flavorID, b.FlavorID)
@@ -145,12 +145,12 @@ func (in Input) valuesInUse() sets.Set[exemption] {
 // Exemptions returns the status condition that lists the values that the Service may keep only because it already uses
 // them, or nil if there are none. floatingIPs are added to that list.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
-	all := lists.Map(floatingIPs, func(address string) exemption { return exemption{exemptFloatingIP, address} })
-	all = append(all, lists.Filter(slices.Concat(intent.restrictedValues(), intent.invalidManualValues()), intent.exemptions.has)...)
+	all := lists.Map(floatingIPs, func(address string) settingValue { return settingValue{exemptFloatingIP, address} })
+	all = append(all, lists.Filter(slices.Concat(intent.allForbiddenValues(), intent.invalidManualValues()), intent.exemptions.has)...)
 	if len(all) == 0 {
 		return nil
 	}
-	slices.SortFunc(all, func(a, b exemption) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value)) })
+	slices.SortFunc(all, func(a, b settingValue) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Value, b.Value)) })
 	all = slices.Compact(all)
 	message, _ := json.Marshal(all) // strings always marshal
 	for len(message) > maxConditionMessage {

@@ -90,7 +90,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 		}
 	}
 	if unknown = lists.Unique(unknown); len(unknown) > 0 {
-		r.advise(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
+		r.addAdvice(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
 			len(unknown), len(r.nodes), unknown[0])
 	}
 	return ports
@@ -134,7 +134,7 @@ func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
 // clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
 func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []netip.Prefix {
 	all := r.ranges.forFamilies(family)
-	if !r.ranges.restricted(family) {
+	if !r.ranges.blocksSomeClients(family) {
 		return all
 	}
 	monitored := slices.ContainsFunc(r.desired.Balancer.Listeners, func(l tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor != nil })

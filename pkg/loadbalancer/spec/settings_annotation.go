@@ -32,10 +32,10 @@ func storedKey(key string) stored.AnnotationKey {
 
 // wasApplied reports whether the last reconcile applied the annotation, so that its absence resets the setting.
 func (s annotationScope) wasApplied(name string) bool {
-	return s.isRecorded(name) && s.deferredKey(name) == ""
+	return s.isInLastApplied(name) && s.invalidKey(name) == ""
 }
 
-func (s annotationScope) isRecorded(name string) bool {
+func (s annotationScope) isInLastApplied(name string) bool {
 	has := func(portRef string) bool {
 		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: portRef, Name: name})
 		return found
@@ -70,9 +70,9 @@ const manageGroupsKey = "manage-security-groups"
 
 // warnAboutLeftoverSecurityGroup warns that the Service's security group remains on the nodes, if
 // manage-security-groups was turned off since the last reconcile.
-func (intent *Intent) noticeUnmanagedGroup() {
+func (intent *Intent) warnAboutLeftoverSecurityGroup() {
 	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
-		intent.notice(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
+		intent.warn(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
 			"to remove it earlier, allow the load balancer in the nodes' own groups, then remove the group from their ports and delete it", manageGroupsKey, owner.SecurityGroupName(intent.service))
 	}
 }
@@ -116,12 +116,12 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 		intent.manualSettings = nil
 	}
 	all.SetNotes(intent.namespacedName(), intent.manualSettings)
-	intent.recordPorts(&all)
+	intent.recordNodePorts(&all)
 	all.SharedWith.Remove()
 	switch {
 	case actual.Balancer == nil:
 	case actual.Owned:
-		intent.recordOwnBalancer(&all, actual)
+		intent.recordBalancerOrigin(&all, actual)
 	default:
 		all.SharedWith.Set(actual.Balancer.Label())
 		if f := lists.First(actual.FloatingIPs, actual.Balancer.Behind); f != nil && intent.cluster.CreatedFloatingIP(intent.service, f.Description) {
@@ -132,7 +132,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 }
 
 // recordBalancerOrigin saves why and with which immutable settings the Service's own load balancer was created.
-func (intent *Intent) recordOwnBalancer(applied *stored.Settings, actual tree.Actual) {
+func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree.Actual) {
 	if last := &intent.lastApplied; last.Replaces.HasValue() {
 		applied.Replaces = last.Replaces
 	} else if actual.MissingID != "" && last.SharedWith.HasValue() {

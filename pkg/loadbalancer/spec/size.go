@@ -43,7 +43,7 @@ func (r *reader) checkSize(in *Input) {
 			in.Endpoints = nil
 		}
 	}
-	entries := r.entriesPerPort(in.Service)
+	entries := r.maxListItemsPerPort(in.Service)
 	if ports*entries <= maxEntries {
 		return
 	}
@@ -89,7 +89,7 @@ func countPodMembers(in *Input) (targets, members int) {
 
 // maxListItemsPerPort returns the maximum number of list items, such as source ranges, that one port can get from
 // Service-wide settings. Lists set directly in Octavia count too, because a new port may inherit them.
-func (r *reader) entriesPerPort(service *v1.Service) int {
+func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
 		entries = countItems(r.rawValues[sourceRanges])
@@ -114,7 +114,7 @@ func countItems(list string) int {
 
 // existingListenerWithNewMembers returns the desired listener for a port of an oversized Service: a copy of the
 // existing listener with updated members. It returns nil if the port has no listener.
-func (builder *listenerBuilder) unchangedListener(p *portIntent) *tree.Listener {
+func (builder *listenerBuilder) existingListenerWithNewMembers(p *portIntent) *tree.Listener {
 	actual := builder.existingByKey[p.key]
 	if actual == nil {
 		return nil

@@ -67,7 +67,7 @@ func (a tagsByAnnotation) record(applied *stored.Settings) {
 
 // droppedTags returns the tags that an annotation had at the last reconcile and that are no longer desired.
 func (intent *Intent) droppedTags(name string, desired []string) []string {
-	if intent.annotations.deferred.has(name) {
+	if intent.annotations.invalid.has(name) {
 		return nil
 	}
 	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(desired, tag) || isOwnershipTag(tag) })

@@ -16,14 +16,14 @@ import (
 
 func (p *portIntent) readTLSSettings(s annotationScope, conf config.LoadBalancer) {
 	from := s.readCertificateSettings(conf)
-	cert := from.effective()
+	cert := from.secretsOrDefaultRef()
 	if p.listenerProtocol != tree.TerminatedHTTPS {
 		if cert.perPort && cert.value != "" && p.listenerProtocol.Transport() == tree.TCP {
 			s.reject(cert.key, cert.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 		}
 		for _, name := range tlsOnlyAnnotations() {
 			if f := s.text(name, ""); f.perPort {
-				s.rejectMismatch(f.key, f.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
+				s.rejectConflictingValue(f.key, f.value, "needs a port that is terminated-https", "set the port's protocol, or remove it")
 			}
 		}
 		return
@@ -127,7 +127,7 @@ func (intent *Intent) checkTLSUsed(r *reader) {
 	}
 	for _, name := range tlsOnlyAnnotations() {
 		if f := r.serviceScope().text(name, ""); f.value != "" {
-			r.rejectMismatch(f.key, f.value, "has no effect: no port of the Service is terminated-https", "specify a certificate with tls-secrets or default-tls-container-ref, or remove it")
+			r.rejectConflictingValue(f.key, f.value, "has no effect: no port of the Service is terminated-https", "specify a certificate with tls-secrets or default-tls-container-ref, or remove it")
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (s annotationScope) readCertificateSettings(conf config.LoadBalancer) certi
 	return all
 }
 
-func (c certificateSettings) effective() setting[string] {
+func (c certificateSettings) secretsOrDefaultRef() setting[string] {
 	if len(c.secrets.value) == 0 {
 		return c.ref
 	}
@@ -116,7 +116,7 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 			refs = append(refs, ref)
 		}
 	}
-	r.noticeCertificates(p, len(refs) == 0 && actual == nil)
+	r.warnAboutUnusableTLSSecrets(p, len(refs) == 0 && actual == nil)
 	secured := actual != nil && actual.Protocol == tree.TerminatedHTTPS
 	switch {
 	case len(refs) == 0 && actual == nil:
@@ -158,7 +158,7 @@ func (p *portIntent) useExistingProtocols(actual *tree.Listener) {
 	}
 }
 
-func (r *resolver) noticeCertificates(p *portIntent, waits bool) {
+func (r *resolver) warnAboutUnusableTLSSecrets(p *portIntent, waits bool) {
 	for _, name := range p.secrets {
 		c := r.facts.Certificates[name]
 		effect := "the port is served without the certificate"
@@ -170,6 +170,6 @@ func (r *resolver) noticeCertificates(p *portIntent, waits bool) {
 		case waits:
 			effect = "the port is not served until the certificate is usable"
 		}
-		r.notice(CertificateNotUsed, "port %s: %s. The certificate in Secret %s is not used: %s", cmp.Or(p.port.Name, p.key.String()), effect, name, c.Problem)
+		r.warn(CertificateNotUsed, "port %s: %s. The certificate in Secret %s is not used: %s", cmp.Or(p.port.Name, p.key.String()), effect, name, c.Problem)
 	}
 }

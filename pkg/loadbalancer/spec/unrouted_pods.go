@@ -65,7 +65,7 @@ func (n node) hostsAddress(address string) bool {
 
 // warnAboutUnroutedPods adds one warning for all pod members outside their node's pod CIDRs. The pods remain members,
 // because static routes, BGP or their own Neutron ports may make them reachable.
-func (r *resolver) noticeUnroutedPods() {
+func (r *resolver) warnAboutUnroutedPods() {
 	if len(r.unroutedPods) == 0 || !r.canReachPods() {
 		return
 	}
@@ -83,7 +83,7 @@ func (r *resolver) noticeUnroutedPods() {
 	if slices.ContainsFunc(pods, func(p unroutedPod) bool { return len(p.node.podCIDRs) == 0 }) {
 		allocate = "run kube-controller-manager with --allocate-node-cidrs, "
 	}
-	r.advise(PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
+	r.addAdvice(PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
 		"To fix this, %smake the network plugin use the nodes' pod CIDRs (Cilium: ipam.mode=kubernetes; Calico: host-local IPAM) and recreate the pods, "+
 		"or set spec.allocateLoadBalancerNodePorts to true",
 		strings.Join(lists.Abridged(lists.Map(pods, unroutedPod.describe), 3), ", "), allocate)

@@ -32,7 +32,7 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	requested := r.vip.addresses[family]
 	public := family == v1.IPv4Protocol && !r.internal
 	subnet := r.facts.subnet(vip.SubnetID)
-	if public && r.needsNoFloatingIP(cmp.Or(vip.SubnetID, r.preferredSubnet(vip.NetworkID, family))) {
+	if public && r.isOnRequestedPublicNetwork(cmp.Or(vip.SubnetID, r.preferredSubnet(vip.NetworkID, family))) {
 		requested = r.floating.address
 	}
 	if vip.Address = requested.value; vip.Address == "" {
@@ -128,7 +128,7 @@ func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
 	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.preferredSubnet(r.facts.networkOf(b.VIP), family))}
 	if vip.SubnetID == "" {
-		r.noticeSingleStack(family, "there is no %s address: the VIP's network has no subnet of that family", family)
+		r.warnSingleStack(family, "there is no %s address: the VIP's network has no subnet of that family", family)
 		return
 	}
 	if subnet := r.facts.subnet(vip.SubnetID); subnet != nil && familyOfSubnet(subnet) != family {
@@ -142,7 +142,7 @@ func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 // canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and warns if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
-		r.noticeSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
+		r.warnSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
 	}
 	return r.caps.Has(tree.AdditionalVIPs)
 }
@@ -187,11 +187,11 @@ func (r *resolver) checkInternalVIP() {
 		switch network := r.publicNetworkOf(vip); {
 		case network == "", key == "" && r.config.InternalLB:
 		case !r.facts.isExternalNetwork(network):
-			r.adviseOnSharedNetwork(network)
+			r.warnIfOnSharedPublicNetwork(network)
 		case rejects:
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
 		default:
-			r.notice(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; "+
+			r.warn(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; "+
 				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 		}
 	}
@@ -229,11 +229,11 @@ func (r *resolver) isDefaultVIPSubnet(network, subnet string) bool {
 // warnAboutUnknownSubnets warns if an annotation refers to a subnet that is about to be used but is not visible to the
 // project. Octavia's own error does not mention the annotation, and a wrong member subnet only puts the load balancer
 // in ERROR. The Service is not rejected, because some clouds let a project use subnets that it cannot see.
-func (r *resolver) noticeUnknownSubnets() {
+func (r *resolver) warnAboutUnknownSubnets() {
 	creates := r.facts.Balancer == nil || r.facts.Balancer.Provisioning == tree.Failed
 	check := func(configured setting[string]) {
 		if id := configured.value; configured.key != "" && id != "" && len(r.facts.Subnets) > 0 && r.facts.subnet(id) == nil && !r.facts.isExternalSubnet(id) {
-			r.notice(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", configured.key, id)
+			r.warn(SubnetNotFound, "annotation %s names subnet %s, which does not exist or is not visible to the project; correct the ID, see `openstack subnet list`", configured.key, id)
 		}
 	}
 	if creates && r.vip.port.value == "" {

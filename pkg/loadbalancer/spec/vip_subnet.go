@@ -137,7 +137,7 @@ func (r *resolver) checkVIPFamily() {
 			"specify another load balancer, or remove it")
 		return
 	}
-	r.notice(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
+	r.warn(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
 }
 
 // satisfiesSubnetSetting reports whether subnet-id counts as met although the primary VIP is in another subnet:

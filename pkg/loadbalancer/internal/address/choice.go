@@ -37,7 +37,7 @@ func (c choice) providesFloatingIP() bool {
 //
 // A Service that does not own the load balancer attaches only the floating IP in its status, because any other would make
 // the ports of other Services public.
-func (in *Input) choose() choice {
+func (in *Input) chooseFloatingIP() choice {
 	all, desired := in.floatingIPs(), in.Desired.FloatingIP
 	attached := lists.Filter(all, func(f *tree.FloatingIP) bool { return in.attachment(f) == Attached })
 	if desired == nil || in.Desired.Gone {
@@ -50,16 +50,16 @@ func (in *Input) choose() choice {
 		current:   cmp.Or(lists.Find(attached, isRequested), lists.Find(attached, isPublished), cmp.Or(attached...)),
 	}
 	if c.current != nil {
-		return in.chooseReplacement(c)
+		return in.keepOrReplaceCurrent(c)
 	}
 	return in.chooseInitial(c)
 }
 
 // keepOrReplaceCurrent chooses between the floating IP on the VIP and the one that the Service requests.
-func (in *Input) chooseReplacement(c choice) choice {
+func (in *Input) keepOrReplaceCurrent(c choice) choice {
 	mayReplace := in.Desired.FloatingIP.Address != "" && in.isSoleUser()
 	switch {
-	case mayReplace && in.available(c.requested) && !in.tooEarlyToMove(c.requested):
+	case mayReplace && in.canAttach(c.requested) && !in.tooEarlyToMove(c.requested):
 		c.chosen = c.requested
 		c.replacesOthers = true
 	case mayReplace && c.requested == nil && in.canCreate():
@@ -75,7 +75,7 @@ func (in *Input) chooseReplacement(c choice) choice {
 func (in *Input) chooseInitial(c choice) choice {
 	desired := in.Desired.FloatingIP
 	usable := lists.Filter(in.floatingIPs(), func(f *tree.FloatingIP) bool {
-		return in.available(f) && !slices.Contains(desired.Unreachable, f.NetworkID)
+		return in.canAttach(f) && !slices.Contains(desired.Unreachable, f.NetworkID)
 	})
 	published := lists.Find(usable, in.isPublished)
 	// If Neutron has rejected the requested floating IP, prefer the one in the Service's status over trying again.
@@ -83,7 +83,7 @@ func (in *Input) chooseInitial(c choice) choice {
 	switch {
 	case !in.ownsBalancer() && !in.Actual.Claims.Leads:
 		return c
-	case in.ownsBalancer() && in.available(c.requested) && worthTrying:
+	case in.ownsBalancer() && in.canAttach(c.requested) && worthTrying:
 		c.chosen = c.requested
 	case !in.ownsBalancer(), desired.Address != "":
 		c.chosen = published
@@ -97,7 +97,7 @@ func (in *Input) chooseInitial(c choice) choice {
 	return c
 }
 
-func (in *Input) available(f *tree.FloatingIP) bool {
+func (in *Input) canAttach(f *tree.FloatingIP) bool {
 	return f != nil && ActionFor(Facts{Attachment: in.attachment(f), Denied: in.claim(f).Denied != "", Chosen: true}) == Attach
 }
 
@@ -140,7 +140,7 @@ func (in *Input) tooEarlyToMove(f *tree.FloatingIP) bool {
 }
 
 // explainUnmetRequest returns why a floating IP cannot be attached or detached as the Service requests, or nil.
-func (in *Input) problem(c choice) error {
+func (in *Input) explainUnmetRequest(c choice) error {
 	desired := in.Desired.FloatingIP
 	switch {
 	case desired == nil && c.current != nil:

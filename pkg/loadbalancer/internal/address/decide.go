@@ -61,8 +61,8 @@ func (d Decision) Chosen() *FloatingIPState {
 
 // Decide selects an action for each floating IP in Input.Actual.
 func Decide(in Input) Decision {
-	c := in.choose()
-	d := Decision{Create: c.create, Problem: in.problem(c)}
+	c := in.chooseFloatingIP()
+	d := Decision{Create: c.create, Problem: in.explainUnmetRequest(c)}
 	for _, f := range in.floatingIPs() {
 		a := &FloatingIPState{FloatingIP: f, Facts: in.facts(f, c), PreviousBalancer: in.abandonedBalancerOf(f)}
 		a.Action = ActionFor(a.Facts)
@@ -119,7 +119,7 @@ func (in *Input) attachment(f *tree.FloatingIP) Attachment {
 		return Unattached
 	case in.attachedToVIP(f):
 		return Attached
-	case in.isVacated(f):
+	case in.isOnVacatedPort(f):
 		return Vacated
 	default:
 		return Elsewhere
@@ -139,7 +139,7 @@ func (in *Input) attachedToVIP(f *tree.FloatingIP) bool {
 	}
 }
 
-func (in *Input) isVacated(f *tree.FloatingIP) bool {
+func (in *Input) isOnVacatedPort(f *tree.FloatingIP) bool {
 	if onPortOf(in.Actual.Balancer, f) {
 		lastOnUserBalancer := in.Desired.Gone && len(in.OtherServices) == 0 && in.createdForService(f)
 		return in.DeletesBalancer || lastOnUserBalancer

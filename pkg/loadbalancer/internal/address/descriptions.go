@@ -7,7 +7,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func (in *Input) hasClusterMarker(f *tree.FloatingIP) bool {
+func (in *Input) descriptionHasClusterUID(f *tree.FloatingIP) bool {
 	return in.Desired.Cluster.Marked(nil, f.Description)
 }
 
@@ -17,9 +17,9 @@ func (in *Input) belongsToService(f *tree.FloatingIP) bool {
 	cluster, service := in.Desired.Cluster, in.Desired.Service
 	switch in.claim(f).Title {
 	case tree.Heir:
-		return in.hasClusterMarker(f) || in.mayBelongToCluster(f)
+		return in.descriptionHasClusterUID(f) || in.mayBelongToCluster(f)
 	case tree.Holder:
-		return in.hasClusterMarker(f)
+		return in.descriptionHasClusterUID(f)
 	default:
 		return cluster.CreatedFloatingIP(service, f.Description) || cluster.KeptFloatingIP(service, f.Description)
 	}

@@ -87,13 +87,13 @@ func TestTracker_FailedWrites(t *testing.T) {
 		want("when all parts are ACTIVE", good, false, false)
 
 		time.Sleep(probePause)
-		tracker.ResumeReplacement(failed)
+		tracker.RestoreUnresponsive(failed)
 		want("with a replacement of this process", failed, false, false)
 		tracker.RecordPending("lb", 3*time.Minute)
 		want("while a retry hangs", balancer(tree.PendingUpdate, tree.PendingUpdate), true, false)
 
 		var restarted Tracker
-		if restarted.ResumeReplacement(failed); !restarted.Observe(failed).Unresponsive {
+		if restarted.RestoreUnresponsive(failed); !restarted.Observe(failed).Unresponsive {
 			t.Error("a restart interrupts the replacement")
 		}
 	})
@@ -110,7 +110,7 @@ func TestTracker_Failovers(t *testing.T) {
 			t.Error("no second failover is allowed")
 		}
 		tracker.RecordFailover(b, true)
-		if tracker.Retain(nil); len(tracker.entries) > 0 || tracker.Observe(b).CanFailOver {
+		if tracker.Prune(nil); len(tracker.entries) > 0 || tracker.Observe(b).CanFailOver {
 			t.Error("want the load balancer forgotten, and the denial remembered")
 		}
 	})

@@ -56,7 +56,7 @@ type balancerState struct {
 	inEffect                                    *tree.Balancer
 	traffic                                     trafficWatch
 	// pendingFrom and pendingUntil span the load balancer's current PENDING state, as far as observed, or are zero.
-	lockedFrom, lockedUntil   time.Time
+	pendingFrom, pendingUntil time.Time
 	pausedUntil, lastFailover time.Time
 }
 
@@ -78,7 +78,7 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 		return Status{InEffect: b}
 	}
 	t.update(b.ID, func(e *balancerState) {
-		e.observe(b)
+		e.updateFrom(b)
 		s = Status{
 			Broken: e.inError || e.unresponsive, Unresponsive: e.unresponsive, InEffect: e.inEffect,
 			Paused:      e.unresponsive && time.Now().Before(e.pausedUntil),
@@ -91,23 +91,23 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	return s
 }
 
-func (e *balancerState) observe(b *tree.Balancer) {
+func (e *balancerState) updateFrom(b *tree.Balancer) {
 	if b.Provisioning.Pending() {
 		e.markPending(time.Now())
-		retryHangs := e.childResourcesFailed && e.lockedUntil.Sub(e.lockedFrom) >= 2*SlowWrite
+		retryHangs := e.childResourcesFailed && e.pendingUntil.Sub(e.pendingFrom) >= 2*SlowWrite
 		e.unresponsive = e.unresponsive || retryHangs
 		return
 	}
-	locked := e.lockedUntil.Sub(e.lockedFrom)
-	e.lockedFrom, e.lockedUntil = time.Time{}, time.Time{}
+	pendingFor := e.pendingUntil.Sub(e.pendingFrom)
+	e.pendingFrom, e.pendingUntil = time.Time{}, time.Time{}
 	e.inError = b.Provisioning == tree.Failed
 	e.childResourcesFailed = !e.inError && b.Provider != tree.OVN && b.HasFailedParts()
 	switch {
 	case !e.childResourcesFailed:
 		e.unresponsive = false
-	case locked >= SlowWrite:
+	case pendingFor >= SlowWrite:
 		e.unresponsive = true
-		e.pausedUntil = time.Now().Add(min(2*locked, maxPause))
+		e.pausedUntil = time.Now().Add(min(2*pendingFor, maxPause))
 	}
 	if settled := !e.inError && len(b.Unsettled()) == 0; settled || e.inEffect == nil {
 		e.inEffect, e.traffic = b, trafficWatch{}
@@ -115,10 +115,10 @@ func (e *balancerState) observe(b *tree.Balancer) {
 }
 
 func (e *balancerState) markPending(since time.Time) {
-	if e.lockedFrom.IsZero() {
-		e.lockedFrom = since
+	if e.pendingFrom.IsZero() {
+		e.pendingFrom = since
 	}
-	e.lockedUntil = time.Now()
+	e.pendingUntil = time.Now()
 }
 
 // RecordPending records that the load balancer has been PENDING for d.
@@ -128,7 +128,7 @@ func (t *Tracker) RecordPending(id string, d time.Duration) {
 
 // RestoreUnresponsive restores the Unresponsive status, which a controller restart loses. Call it if b is already being
 // replaced: child resources in ERROR are then proof enough, without another test of the amphora.
-func (t *Tracker) ResumeReplacement(b *tree.Balancer) {
+func (t *Tracker) RestoreUnresponsive(b *tree.Balancer) {
 	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }
 
@@ -152,7 +152,7 @@ func (t *Tracker) RecordFailover(b *tree.Balancer, denied bool) {
 }
 
 // Prune drops the state of all load balancers that are not in existing.
-func (t *Tracker) Retain(existing []*tree.Balancer) {
+func (t *Tracker) Prune(existing []*tree.Balancer) {
 	ids := sets.New[string]()
 	for _, b := range existing {
 		ids.Insert(b.ID)

@@ -34,11 +34,11 @@ const (
 )
 
 // ReplacementState is the state of the new load balancer that is to replace the current one.
-type Progress int
+type ReplacementState int
 
 const (
 	// Absent means that no new load balancer exists.
-	Absent Progress = iota
+	Absent ReplacementState = iota
 	// Preparing means that the new load balancer does not serve all ports yet.
 	Preparing
 	// Ready means that the new load balancer is ACTIVE and has the ports of all its Services.
@@ -70,7 +70,7 @@ type Evidence struct {
 	// NewAmphoraeUntested is true if a test load balancer should first prove that new amphorae can reach the members. A
 	// failover to amphorae that cannot reach them could not be undone.
 	NewAmphoraeUntested bool
-	Replacement         Progress
+	Replacement         ReplacementState
 }
 
 // ServesNobody reports whether the load balancer has never started, or shows no sign of serving a client.
@@ -145,8 +145,8 @@ func Decide(e Evidence) Decision {
 	switch {
 	case automatic && e.AutoReplaceDisabled && reason != HasTraffic:
 		return Decision{Keep, TurnedOff}
-	case failsOver && e.awaitsTest():
-		return Decision{PrepareReplacement, reasonToTest(reason, wanted)}
+	case failsOver && e.needsTestBeforeFailover():
+		return Decision{PrepareReplacement, reasonForTestBalancer(reason, wanted)}
 	case failsOver && e.Replacement == Absent:
 		return Decision{FailOver, MayBeDown}
 	case !wanted:
@@ -167,13 +167,13 @@ func Decide(e Evidence) Decision {
 }
 
 // needsTestBeforeFailover reports whether a test load balancer must first prove that new amphorae work.
-func (e Evidence) awaitsTest() bool {
+func (e Evidence) needsTestBeforeFailover() bool {
 	mayForward := !e.OnlyStaleMembers
 	canBuild := !e.Unsafe && e.Replacement != Ready
 	return e.NewAmphoraeUntested && mayForward && canBuild
 }
 
-func reasonToTest(reason Reason, wanted bool) Reason {
+func reasonForTestBalancer(reason Reason, wanted bool) Reason {
 	if wanted {
 		return reason
 	}

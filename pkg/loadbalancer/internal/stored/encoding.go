@@ -32,12 +32,12 @@ func (s Settings) String() string {
 }
 
 func fromEntries(entries map[string]string) Settings {
-	s := Settings{notes: map[manualSettingKey]string{}, replacedListeners: map[string]replacedListener{}, annotations: map[AnnotationKey]string{}}
+	s := Settings{notes: map[manualEntryKey]string{}, replacedListeners: map[string]replacedListener{}, annotations: map[AnnotationKey]string{}}
 	for key, text := range entries {
 		if fieldOf, found := fields[key]; found {
 			fieldOf(&s).setText(text)
 		} else if note, found := strings.CutPrefix(key, notePrefix); found {
-			s.notes[manualSettingKey(note)] = text
+			s.notes[manualEntryKey(note)] = text
 		} else if port, found := strings.CutPrefix(key, replacedListenerPrefix); found {
 			s.replacedListeners[port] = replacedListener(text)
 		} else {

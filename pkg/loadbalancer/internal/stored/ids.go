@@ -15,7 +15,7 @@ const ConditionReplaced = "LoadBalancerReplaced"
 
 const idsSeparator = " replaces "
 
-// BalancerIDs holds the ID of a Service's load balancer, and the IDs of those that it replaced, oldest first.
+// IDs holds the ID of a Service's load balancer, and the IDs of those that it replaced, oldest first.
 type IDs struct {
 	Current string
 	Former  []string

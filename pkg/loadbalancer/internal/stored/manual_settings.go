@@ -12,10 +12,10 @@ import (
 // ManualSettings are values that were set directly in Octavia before this controller took over the load balancer. Each is
 // treated as if the Service requested it, until the Service or cloud.conf specifies that setting. The values also apply
 // when the load balancer is replaced. Nil means that no load balancer was taken over.
-type Notes map[NoteKey]string
+type ManualSettings map[ManualSettingKey]string
 
 // ManualSettingKey identifies a value that was set directly in Octavia.
-type NoteKey struct {
+type ManualSettingKey struct {
 	// Name is the name of the setting. If an annotation exists for the setting, it has the same name.
 	Name string
 	// Port has the format of tree.Key.String, such as "TCP/80". It is empty for a Service-wide setting.
@@ -53,19 +53,19 @@ const (
 
 // manualEntryKey is a JSON key without its "manual." prefix, such as "members" for the whole Service or
 // "source-ranges@TCP/80,TCP/443" for two ports.
-type manualSettingKey string
+type manualEntryKey string
 
 // Notes returns the saved values that were set directly in Octavia. It returns nil unless they were saved for service
 // (NAMESPACE/NAME).
-func (s Settings) Notes(service string) Notes {
+func (s Settings) Notes(service string) ManualSettings {
 	if !s.NotedFor.Is(service) {
 		return nil
 	}
-	all := Notes{}
+	all := ManualSettings{}
 	for _, entry := range slices.Sorted(maps.Keys(s.notes)) {
 		name, ports, _ := strings.Cut(string(entry), "@")
 		for port := range strings.SplitSeq(ports, ",") {
-			all[NoteKey{name, port}] = s.notes[entry]
+			all[ManualSettingKey{name, port}] = s.notes[entry]
 		}
 	}
 	return all
@@ -78,8 +78,8 @@ func (s Settings) CopiedTo(service string) bool {
 
 // SetNotes saves the values that were set directly in Octavia, and the Service that they belong to. A nil map removes
 // both.
-func (s *Settings) SetNotes(service string, all Notes) {
-	s.notes = map[manualSettingKey]string{}
+func (s *Settings) SetNotes(service string, all ManualSettings) {
+	s.notes = map[manualEntryKey]string{}
 	if all == nil {
 		s.NotedFor.Remove()
 		return
@@ -87,7 +87,7 @@ func (s *Settings) SetNotes(service string, all Notes) {
 	s.NotedFor.Set(service)
 	room := maxManualSettingsBytes
 	for _, group := range all.Grouped() {
-		entry := manualSettingKey(strings.TrimSuffix(group.Name+"@"+strings.Join(group.Ports, ","), "@"))
+		entry := manualEntryKey(strings.TrimSuffix(group.Name+"@"+strings.Join(group.Ports, ","), "@"))
 		if len(group.Value) > room {
 			s.notes[entry] = InCloud
 			continue
@@ -98,20 +98,20 @@ func (s *Settings) SetNotes(service string, all Notes) {
 }
 
 // ManualSettingGroup lists the ports that have the same value for a setting.
-type NoteGroup struct {
+type ManualSettingGroup struct {
 	Name, Value string
 	Ports       []string
 }
 
 // Grouped groups the ports by setting name and value, and sorts the groups in that order.
-func (all Notes) Grouped() (groups []NoteGroup) {
-	inOrder := func(a, b NoteKey) int {
+func (all ManualSettings) Grouped() (groups []ManualSettingGroup) {
+	inOrder := func(a, b ManualSettingKey) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(all[a], all[b]), cmp.Compare(a.Port, b.Port))
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(all), inOrder) {
 		last := len(groups) - 1
 		if last < 0 || groups[last].Name != key.Name || groups[last].Value != all[key] {
-			groups = append(groups, NoteGroup{Name: key.Name, Value: all[key]})
+			groups = append(groups, ManualSettingGroup{Name: key.Name, Value: all[key]})
 			last++
 		}
 		groups[last].Ports = append(groups[last].Ports, key.Port)
@@ -120,19 +120,19 @@ func (all Notes) Grouped() (groups []NoteGroup) {
 }
 
 // Of returns the value of a port's setting. found is false if there is none, or if it was too long to store.
-func (all Notes) Of(port tree.Key, name string) (text string, found bool) {
+func (all ManualSettings) Of(port tree.Key, name string) (text string, found bool) {
 	if len(all) == 0 {
 		return "", false
 	}
-	text, found = all[NoteKey{name, port.String()}]
+	text, found = all[ManualSettingKey{name, port.String()}]
 	return text, found && text != InCloud
 }
 
 // Has reports whether the named setting has a Service-wide value.
-func (all Notes) Has(name string) bool { return all[NoteKey{Name: name}] != "" }
+func (all ManualSettings) Has(name string) bool { return all[ManualSettingKey{Name: name}] != "" }
 
 // Ranges returns the allowed CIDRs that were set directly in Octavia, by port. The result is never nil.
-func (all Notes) Ranges() map[string]string {
+func (all ManualSettings) Ranges() map[string]string {
 	byPort := map[string]string{}
 	for key, value := range all {
 		if key.Name == SourceRanges {

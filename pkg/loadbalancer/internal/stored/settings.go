@@ -68,7 +68,7 @@ type Settings struct {
 	HealthCheckNodePort Entry[Number]
 
 	// notes holds the "manual.*" keys: values that were set directly in Octavia.
-	notes             map[manualSettingKey]string
+	notes             map[manualEntryKey]string
 	replacedListeners map[string]replacedListener
 	// annotations holds all other keys: last applied annotation values, and unknown keys of a later release.
 	annotations map[AnnotationKey]string

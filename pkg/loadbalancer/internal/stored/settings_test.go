@@ -32,7 +32,7 @@ func TestSettings_CopyIsIndependent(t *testing.T) {
 	original := Parse(text)
 	copied := original
 	copied.AddAnnotations(map[AnnotationKey]string{{Name: "tls-ciphers"}: "b"})
-	copied.SetNotes("shop/other", Notes{{Name: "ip-mode"}: "proxy"})
+	copied.SetNotes("shop/other", ManualSettings{{Name: "ip-mode"}: "proxy"})
 	if got := original.String(); got != text {
 		t.Errorf("the original has become %s", got)
 	}
@@ -57,7 +57,7 @@ func TestHasTLSSecrets(t *testing.T) {
 }
 
 func TestNotes_BelongToOneService(t *testing.T) {
-	notes := Notes{{"connection-limit", "TCP/80"}: "7", {"connection-limit", "TCP/443"}: "7", {"connection-limit", "UDP/53"}: "8", {Name: "ip-mode"}: "vip"}
+	notes := ManualSettings{{"connection-limit", "TCP/80"}: "7", {"connection-limit", "TCP/443"}: "7", {"connection-limit", "UDP/53"}: "8", {Name: "ip-mode"}: "vip"}
 	var s Settings
 	s.SetNotes("shop/web", notes)
 	const want = `{"manual.connection-limit@TCP/443,TCP/80":"7","manual.connection-limit@UDP/53":"8","manual.ip-mode":"vip","noted":"shop/web"}`
@@ -81,7 +81,7 @@ func TestNotes_BelongToOneService(t *testing.T) {
 func TestNotes_LongValuesStayInTheCloud(t *testing.T) {
 	long := strings.Repeat("x", maxManualSettingsBytes)
 	var s Settings
-	s.SetNotes("shop/web", Notes{{"a", "TCP/80"}: long, {"b", "TCP/80"}: "y"})
+	s.SetNotes("shop/web", ManualSettings{{"a", "TCP/80"}: long, {"b", "TCP/80"}: "y"})
 	notes := s.Notes("shop/web")
 	if got, found := notes.Of(port80, "a"); got != long || !found {
 		t.Errorf("got %d bytes of a value that fits", len(got))
@@ -92,7 +92,7 @@ func TestNotes_LongValuesStayInTheCloud(t *testing.T) {
 }
 
 func TestNotes_Ranges(t *testing.T) {
-	notes := Notes{{SourceRanges, "TCP/80"}: "192.0.2.0/24", {"connection-limit", "TCP/443"}: "7"}
+	notes := ManualSettings{{SourceRanges, "TCP/80"}: "192.0.2.0/24", {"connection-limit", "TCP/443"}: "7"}
 	if diff := cmp.Diff(map[string]string{"TCP/80": "192.0.2.0/24"}, notes.Ranges()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -44,25 +44,27 @@ var (
 
 // invalidAnnotations maps the keys of invalid annotations to their problems. These settings keep their current values
 // while the rest of the Service is applied.
-type deferredSettings map[string]Problem
+type invalidAnnotations map[string]Problem
 
 // HeldBack returns an error that joins a Problem for each setting that is left unchanged because its value is invalid.
 // It returns nil if there is none.
 func (intent Intent) HeldBack() error {
-	all := problems(slices.Collect(maps.Values(intent.annotations.deferred)))
+	all := problems(slices.Collect(maps.Values(intent.annotations.invalid)))
 	return all.join()
 }
 
 // has reports whether an annotation is invalid. name is the name of a Service-wide annotation, or a full key.
-func (d deferredSettings) has(name string) bool { return d[Prefix+name].Key != "" || d[name].Key != "" }
+func (d invalidAnnotations) has(name string) bool {
+	return d[Prefix+name].Key != "" || d[name].Key != ""
+}
 
-func (d deferredSettings) problemsFor(names []string) []Problem {
+func (d invalidAnnotations) problemsFor(names []string) []Problem {
 	return lists.Map(lists.Filter(names, d.has), func(name string) Problem { return cmp.Or(d[Prefix+name], d[name]) })
 }
 
 // removeFrom returns a copy of the Service without the invalid values. If the load-balancer-ip annotation is invalid,
 // it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
-func (d deferredSettings) removeFrom(original *v1.Service) *v1.Service {
+func (d invalidAnnotations) removeFrom(original *v1.Service) *v1.Service {
 	service := original.DeepCopy()
 	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return d.has(key) })
 	if d.has(addressField) || d.has(balancerIP) {
@@ -76,25 +78,25 @@ func (d deferredSettings) removeFrom(original *v1.Service) *v1.Service {
 
 // invalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. A valid per-port
 // annotation hides an invalid Service-wide one.
-func (s annotationScope) deferredKey(name string) string {
-	if len(s.deferred) == 0 {
+func (s annotationScope) invalidKey(name string) string {
+	if len(s.invalid) == 0 {
 		return ""
 	}
 	for _, portRef := range s.portRefs {
 		key := portPrefix + portRef + "." + name
-		if s.deferred.has(key) {
+		if s.invalid.has(key) {
 			return key
 		}
 		if s.isSet(annotationsByName[name], key) {
 			return ""
 		}
 	}
-	return s.deferred[Prefix+name].Key
+	return s.invalid[Prefix+name].Key
 }
 
 // canSkipInvalidValue reports whether an invalid value at the key can be skipped while the rest of the Service is
 // applied.
-func (r *reader) canDefer(in Input, key string) bool {
+func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 	_, annotated := in.Service.Annotations[key]
 	name := cmp.Or(annotationName(key), key)
 	switch {
@@ -115,41 +117,41 @@ func (r *reader) canDefer(in Input, key string) bool {
 
 // keepValuesOfInvalidAnnotations warns about each invalid annotation, and gives its setting the previous value. It
 // handles Service-wide settings; listenerBuilder does the same for ports.
-func (intent *Intent) preserveDeferredSettings(deferred deferredSettings) {
+func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations) {
 	preserved := map[stored.AnnotationKey]string{}
-	for key, p := range deferred {
-		intent.notice(SettingHeldBack, "%v. Until then, %s", p, describeDeferral(key))
+	for key, p := range invalid {
+		intent.warn(SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
 		if value, found := intent.lastApplied.Annotation(storedKey(key)); found {
 			preserved[storedKey(key)] = value
 		}
 	}
 	intent.applied.AddAnnotations(preserved)
-	if deferred.has(keepFloatingIP) {
+	if invalid.has(keepFloatingIP) {
 		intent.keepFloatingIP = true
 	}
-	if deferred.has(tags) {
+	if invalid.has(tags) {
 		intent.creation.tags = nil // no tag is added, and obsoleteTags removes none
 	}
-	for _, name := range lists.Filter(tagAnnotations, deferred.has) {
+	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
 		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
 	}
-	if deferred.has(memberSubnetID) {
+	if invalid.has(memberSubnetID) {
 		intent.vip.memberSubnetSetting.value = intent.lastApplied.MemberSubnetID.Value()
 		intent.vip.memberSubnet = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.vip.memberSubnet)
 	}
-	if deferred.has(subnetID) {
+	if invalid.has(subnetID) {
 		intent.vip.subnet.value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.value)
 	}
 	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.publishedIngress.Hostname, intent.config.IngressHostnameSuffix)
-	if deferred.has(hostname) && !derived {
+	if invalid.has(hostname) && !derived {
 		intent.hostname = intent.publishedIngress.Hostname
 	}
-	if deferred.has(ipMode) {
+	if invalid.has(ipMode) {
 		intent.ipMode = intent.publishedIPMode()
 	}
 }
 
-func describeDeferral(key string) string {
+func describeEffectOfInvalidValue(key string) string {
 	switch key {
 	case Prefix + keepFloatingIP:
 		return "the floating IP is kept, even if the Service is deleted"
@@ -167,14 +169,14 @@ func (intent *Intent) publishedIPMode() string {
 
 // blockCreationIfPlacementInvalid prevents the creation of a load balancer or floating IP while an annotation that
 // selects its address or placement is invalid.
-func (r *resolver) blockCreationIfDeferred() {
-	deferred, b := r.annotations.deferred, r.facts.Balancer
-	addressProblems := deferred.problemsFor(addressSettings)
+func (r *resolver) blockCreationIfPlacementInvalid() {
+	invalid, b := r.annotations.invalid, r.facts.Balancer
+	addressProblems := invalid.problemsFor(addressSettings)
 	switch {
 	case b == nil || b.Provisioning == tree.PendingDelete:
-		r.problems = slices.Concat(r.problems, addressProblems, deferred.problemsFor(placementSettings))
+		r.problems = slices.Concat(r.problems, addressProblems, invalid.problemsFor(placementSettings))
 	case b.Provisioning == tree.Failed: // the new load balancer copies the other settings from the failed one
-		r.problems = append(r.problems, deferred.problemsFor([]string{portID})...)
+		r.problems = append(r.problems, invalid.problemsFor([]string{portID})...)
 	}
 	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
 		ip.BlockedReason = addressProblems[0].Error()
@@ -183,7 +185,7 @@ func (r *resolver) blockCreationIfDeferred() {
 
 // skipNewNodesIfSelectorInvalid drops the backends that are not yet members if the node-selector annotation is invalid.
 func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
-	if !builder.annotations.deferred.has(nodeSelector) {
+	if !builder.annotations.invalid.has(nodeSelector) {
 		return
 	}
 	members := sets.New[string]()
@@ -209,27 +211,27 @@ func isIgnoredForWhitespace(in Input, key string) bool {
 	if !padded || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
 		return false
 	}
-	if key == internalLB && (trimmed != "true" || !isPublic(ShownAddress(in.Service))) {
+	if key == internalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
 		return false
 	}
 	return in.lastApplied().NeverAppliedPadded(key, storedKey(key))
 }
 
-func isPublic(text string) bool {
+func isPublicIP(text string) bool {
 	address, err := netip.ParseAddr(text)
 	return err == nil && !address.IsPrivate()
 }
 
 // invalidInternalAnnotationWarning tells the user if the Service is still public because the annotation that should
 // make it internal is invalid.
-func (intent *Intent) invalidInternalNotice(actual tree.Actual) []Notice {
+func (intent *Intent) invalidInternalAnnotationWarning(actual tree.Actual) []Notice {
 	invalid := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
 	if invalid == nil || actual.Balancer == nil {
 		return nil
 	}
 	floating := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
 	vips := lists.Map(actual.Balancer.VIPs(), func(vip tree.VIP) string { return vip.Address })
-	address := cmp.Or(append(floating, lists.Filter(vips, isPublic)...)...)
+	address := cmp.Or(append(floating, lists.Filter(vips, isPublicIP)...)...)
 	if address == "" {
 		return nil
 	}
