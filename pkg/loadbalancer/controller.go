@@ -34,27 +34,28 @@ import (
 type Options struct {
 	Config  config.LoadBalancer
 	Classes map[string]*config.LoadBalancerClass
-	// ClusterCIDRs are --cluster-cidr, allowed by managed security groups.
+	// ClusterCIDRs is the value of --cluster-cidr. Managed security groups allow traffic from these ranges.
 	ClusterCIDRs []netip.Prefix
 	// ClusterName is --cluster-name.
 	ClusterName string
-	// Endpoints gives the EndpointSlices of a Service whose ports no node serves. nil:
-	// pods cannot be reached by their own addresses.
+	// Endpoints returns the EndpointSlices of a Service whose members depend on its pods. It is nil if load balancers
+	// cannot reach pod IPs.
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
-	// Pods reads the pods with a readiness gate for load balancers, and opens the gate. nil disables this.
+	// Pods is the client that reads pods and sets their load balancer readiness gates. If it is nil, readiness gates are
+	// disabled.
 	Pods kubernetes.Interface
-	// Certificates and Secrets let Services name the Secrets with their certificates. Secrets gives one
-	// Secret, nil if there is none.
+	// Certificates (the Barbican API) and Secrets let Services use certificates from TLS Secrets. Secrets returns nil if
+	// the Secret does not exist.
 	Certificates cloudapi.Certificates
 	Secrets      func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	Events       telemetry.Recorder
-	// FrameworkWorkers is --concurrent-service-syncs; 0 is its default, 128.
+	// FrameworkWorkers is the service controller's number of workers (--concurrent-service-syncs). 0 means 128.
 	FrameworkWorkers int
 }
 
-// Controller keeps one load balancer for each Service of type LoadBalancer, or the Service's part of a shared one. It
-// is the cloudprovider.LoadBalancer of the framework's service controller. Whatever asks for work only adds a Service to
-// the queue; the framework's calls then wait for the result.
+// Controller manages a load balancer for each Service of type LoadBalancer, or the Service's listeners on a shared load
+// balancer. It implements cloudprovider.LoadBalancer. All work goes through a queue: event handlers only enqueue a
+// Service, and calls from the service controller enqueue it and wait for the result.
 type Controller struct {
 	options      Options
 	kubernetes   kubernetes.Interface
@@ -67,55 +68,55 @@ type Controller struct {
 	health    health.Tracker
 	replacer  *replacer
 	adoptions retry.Adoptions
-	// firstAdoption looks for a tag of the previous leader that is still under way.
-	firstAdoption sync.Once
-	turns         turns
-	callers       *callers
-	services      serviceLister
-	records       records
-	claims        claims
-	census        certificates.Census
-	gates         *readiness.Gates
-	events        *telemetry.DedupRecorder
-	identity      *identity.Source
-	// started is the time of the framework's first call: from then on its service controller runs, and the Services
-	// are ours to serve.
-	started atomic.Pointer[time.Time]
+	// firstAdoption runs a check after startup: is Octavia still adding a cluster tag for the previous process?
+	firstAdoption     sync.Once
+	locks             balancerLocks
+	serviceWorkers    *workerCounter
+	services          serviceLister
+	states            stateStore
+	claims            addressConflictState
+	certificateCensus certificates.Census
+	gates             *readiness.Gates
+	events            *telemetry.DedupRecorder
+	identity          *identity.Source
+	// startedAt is the time of the service controller's first call. While it is nil, the service controller may not be
+	// running, so no Service is reconciled.
+	startedAt atomic.Pointer[time.Time]
 	// lastUpdate is when UpdateLoadBalancer last returned, or nil.
 	lastUpdate   atomic.Pointer[time.Time]
-	nodesChanged chan struct{} // holds one while a change of nodes waits
+	nodesChanged chan struct{} // holds a value while a node change is waiting to be handled
 }
 
 var _ cloudprovider.LoadBalancer = (*Controller)(nil)
 
-// New returns a Controller. It makes no call: the cloud may be down at start.
+// New returns a Controller. It makes no API call, because the cloud may be down at startup.
 //
 // kube writes the annotations and the status of Services. readUID returns the UID of the kube-system namespace; it is
-// called until it succeeds once, and a Forbidden error is not fatal. nodes and services list all of an informer's cache,
-// and are not modified.
+// called until it succeeds once, and a Forbidden error is not fatal. nodes and services return the contents of an
+// informer's cache, which the Controller does not modify.
 func New(api cloudapi.Cloud, kube kubernetes.Interface, readUID func(context.Context) (string, error),
 	nodes func() []*v1.Node, services func() []*v1.Service, o Options,
 ) *Controller {
 	signals.Register()
 	c := &Controller{
 		options: o, kubernetes: kube, listNodes: nodes, listServices: services,
-		inventory:    inventory.New(api),
-		events:       telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
-		census:       certificates.Census{Barbican: o.Certificates},
-		records:      records{byKey: map[string]*record{}, public: map[string]summary{}, exits: map[string]exit{}},
-		nodesChanged: make(chan struct{}, 1),
+		inventory:         inventory.New(api),
+		events:            telemetry.NewDedupRecorder(o.Events, telemetry.EventLifetime),
+		certificateCensus: certificates.Census{Barbican: o.Certificates},
+		states:            stateStore{byKey: map[string]*serviceState{}, summaryByKey: map[string]serviceSummary{}, removals: map[string]cacheRemoval{}},
+		nodesChanged:      make(chan struct{}, 1),
 	}
 	c.identity = &identity.Source{Name: o.ClusterName, ReadUID: readUID, Services: services, Inventory: c.inventory}
 	c.applier = &apply.Applier{Cloud: api, Inventory: c.inventory, Serial: o.Config.ProviderRequiresSerialAPICalls}
 	c.queue = newQueue(c.newTask)
 	c.replacer = &replacer{
 		inventory: c.inventory, queue: c.queue, events: c.events,
-		limiter: newBuildLimiter(func(service string) { c.queue.add(service, forService, 0) }),
+		limiter: newCreateLimiter(func(service string) { c.queue.add(service, priorityService, 0) }),
 	}
-	c.callers = newCallers(cmp.Or(o.FrameworkWorkers, workers))
+	c.serviceWorkers = newWorkerCounter(cmp.Or(o.FrameworkWorkers, workersPerPriority))
 	c.services.list = services
 	if o.Endpoints != nil && o.Pods != nil {
-		c.gates = c.newGates(api)
+		c.gates = c.newReadinessGates(api)
 		c.options.Endpoints = c.gates.Endpoints // pods that wait only for their load balancers count as ready
 	}
 	return c
@@ -131,15 +132,14 @@ func (c *Controller) Run(ctx context.Context) {
 	c.replacer.waits.Wait()
 }
 
-// newGates connects the readiness gates of pods.
-func (c *Controller) newGates(api cloudapi.Cloud) *readiness.Gates {
+func (c *Controller) newReadinessGates(api cloudapi.Cloud) *readiness.Gates {
 	return readiness.New(readiness.Options{
 		Kubernetes: c.options.Pods, Endpoints: c.options.Endpoints, Changed: c.EndpointsChanged, Events: c.events, Config: c.options.Config,
 		Services: func() []*v1.Service {
 			return slices.DeleteFunc(slices.Clone(c.listServices()), func(s *v1.Service) bool { return !assign.Wants(s) || !spec.UsesPodMembers(s) })
 		},
 		Members: func(ctx context.Context, service *v1.Service) (map[string][]tree.Member, error) {
-			known := c.records.summary(keyOf(service))
+			known := c.states.summary(keyOf(service))
 			if known.balancerID == "" {
 				return nil, nil
 			}

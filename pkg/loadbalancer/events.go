@@ -22,59 +22,59 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// recordFindings records the events about what an observation shows, before anything is done about it.
-func (c *Controller) recordFindings(ctx context.Context, r *reconcile, seen *observation) {
-	service := seen.query.Service
-	c.recordRestoredGroup(r.record, seen)
-	for _, n := range seen.notices {
-		c.recordNotice(service, n.Reason, n.Message)
+// recordObservationEvents records events for the observed problems, before the controller tries to fix them.
+func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, observed *observation) {
+	service := observed.kube.Service
+	c.warnOfRestoredSecurityGroup(r.state, observed)
+	for _, n := range observed.notices {
+		c.recordEventByReason(service, n.Reason, n.Message)
 	}
-	if id := seen.actual.MissingID; id != "" && !seen.actual.Owned && assign.Served(service) {
+	if id := observed.actual.MissingID; id != "" && !observed.actual.Owned && assign.Served(service) {
 		c.events.Event(service, signals.Gone, id, fmt.Sprintf("Load balancer %s no longer exists; Underlay is recreating it", id))
 	}
-	for _, other := range seen.grant.Unproven {
+	for _, other := range observed.assigned.Unproven {
 		c.events.Event(service, signals.NameTaken, other.ID, fmt.Sprintf(
 			"Load balancer %s (%s) has this Service's name, but Underlay cannot confirm that it belongs to this cluster, and does not modify it", other.Name, other.ID))
 	}
-	b := seen.actual.Balancer
+	b := observed.actual.Balancer
 	if b == nil {
 		return
 	}
-	if seen.replacesNamed() && b.Provisioning == tree.Active {
-		c.recordLostAddress(ctx, seen, nil) // while the Service still shows it
+	if observed.refersToReplacedBalancer() && b.Provisioning == tree.Active {
+		c.warnOfChangedVIPs(ctx, observed, nil) // the old address is still in the Service's status at this point
 	}
-	// At once: with a dead amphora each further attempt takes ten minutes.
-	if seen.parts.Failed && len(r.attempts.done) > 0 && r.record.tls.undo == nil {
+	// Report the failure immediately, because with a dead amphora each retry takes ten minutes.
+	if observed.children.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
 			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left listeners, pools or members in ERROR", b.Name, b.ID))
 	}
-	if len(seen.actual.NeverCreated) > 0 {
-		if parts := strings.Join(plan.NeverCreated(seen.desired, seen.actual), ", "); parts != "" {
+	if len(observed.actual.NeverCreated) > 0 {
+		if parts := strings.Join(plan.NeverCreated(observed.desired, observed.actual), ", "); parts != "" {
 			c.events.Event(service, signals.Incomplete, parts, fmt.Sprintf(
 				"Load balancer %s (%s) is ACTIVE, but Octavia has not created %s. Underlay is recreating them", b.Name, b.ID, parts))
 		}
 	}
-	if !r.request.changed && seen.actual.Owned {
-		logOtherClusterName(ctx, &r.record.reported, seen)
+	if !r.request.changed && observed.actual.Owned {
+		logOtherClusterName(ctx, &r.state.reported, observed)
 	}
 }
 
-func logOtherClusterName(ctx context.Context, reported *reported, seen *observation) {
-	name := seen.actual.Balancer.Name
-	if name == seen.desired.BalancerName || name == reported.renamed {
+func logOtherClusterName(ctx context.Context, reported *reportedState, observed *observation) {
+	name := observed.actual.Balancer.Name
+	if name == observed.desired.BalancerName || name == reported.loggedBalancerName {
 		return
 	}
-	reported.renamed = name
+	reported.loggedBalancerName = name
 	if cluster := owner.ClusterOfBalancerName(name); cluster != "" {
 		klog.FromContext(ctx).Info("The load balancer was created under another --cluster-name; it keeps its name, and stays the Service's",
-			"then", cluster, "now", seen.query.Cluster.Name)
+			"then", cluster, "now", observed.kube.Cluster.Name)
 	}
 }
 
-func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
+func (c *Controller) recordEventByReason(service *v1.Service, reason, message string) {
 	topic := message
 	if reason == spec.PodsOutsidePodCIDR {
-		topic = "" // the message names pods, and changes with each that comes or goes
+		topic = "" // do not deduplicate by message: it lists pods, so it changes often
 	}
 	if i := slices.IndexFunc(signals.Events, func(e telemetry.Event) bool { return e.Reason == reason }); i >= 0 {
 		c.events.Event(service, signals.Events[i], topic, message)
@@ -83,59 +83,59 @@ func (c *Controller) recordNotice(service *v1.Service, reason, message string) {
 
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
-// recordState records the events about what a reconcile has done and verified, and updates the summary.
-func (c *Controller) recordState(ctx context.Context, r *reconcile, seen *observation, failure error) {
-	rec := r.record
+// recordOutcome records events for the changes that a reconcile has made, and stores the new serviceSummary.
+func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *observation, failure error) {
+	state := r.state
 	done := r.attempts.done
-	b := seen.actual.Balancer
+	b := observed.actual.Balancer
 	if b == nil {
-		c.records.put(rec, summary{service: rec.service})
+		c.states.put(state, serviceSummary{service: state.service})
 		return
 	}
-	served := certificates.Served(seen.actual.Certificates, b)
-	c.records.put(rec, summary{service: rec.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
+	served := certificates.Served(observed.actual.Certificates, b)
+	c.states.put(state, serviceSummary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
-	c.recordLostAddress(ctx, seen, done)
-	c.warnOfExternalIPs(rec.service, done)
-	if seen.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
-		c.recordKeptAddresses(seen)
+	c.warnOfChangedVIPs(ctx, observed, done)
+	c.warnOfExternalIPs(state.service, done)
+	if observed.desired.FloatingIP == nil && hasStep[plan.DetachFloatingIP](done) {
+		c.reportUnreleasedFloatingIPs(observed)
 	}
-	if len(done) > 0 && !seen.parts.Failed {
-		c.recordUnaskedSteps(r, served, failure)
+	if len(done) > 0 && !observed.children.Failed {
+		c.recordRenewalOrDriftRepair(r, served, failure)
 	}
-	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.repairs
-	if addedMonitor && usesLocalNodes(rec.service) && b.Provider != tree.OVN {
-		c.recordNotice(rec.service, spec.UnwatchedTraffic,
+	addedMonitor := hasStep[plan.CreateMonitor](done) && !hasStep[plan.CreateLoadBalancer](done) && !r.startedRepair
+	if addedMonitor && usesNodesWithLocalPolicy(state.service) && b.Provider != tree.OVN {
+		c.recordEventByReason(state.service, spec.UnwatchedTraffic,
 			"a pool has a new health monitor; for about a minute, nodes without a pod still receive requests, so some requests are slow")
 	}
 	if !r.request.changed {
-		c.recordHealth(rec, b)
+		c.warnIfUnhealthy(state, b)
 	}
-	c.recordExpiries(rec, served)
+	c.warnOfExpiringCertificates(state, served)
 }
 
-// forgetEndedCauses lets a cause that has ended get a new event if it returns.
-func (c *Controller) forgetEndedCauses(rec *record, seen *observation, failure error) {
-	warnings := lists.Map(seen.notices, func(n spec.Notice) string { return n.Reason })
-	ended := lists.Filter(rec.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
-	if failure == nil && rec.reported.failed {
-		ended = append(ended, signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason)
+// resetResolvedEvents resets event deduplication for resolved problems, so that a recurring problem gets a new event.
+func (c *Controller) resetResolvedEvents(state *serviceState, observed *observation, failure error) {
+	warnings := lists.Map(observed.notices, func(n spec.Notice) string { return n.Reason })
+	resolved := lists.Filter(state.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
+	if failure == nil && state.reported.failed {
+		resolved = append(resolved, signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason)
 	}
-	c.events.ResetAll(rec.service, ended...)
-	rec.reported.warnings = warnings
+	c.events.ResetAll(state.service, resolved...)
+	state.reported.warnings = warnings
 }
 
-// recordUnaskedSteps records an event for steps that no change of the Service has asked for: the renewal of a
-// certificate, or the repair of drift.
-func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate, failure error) {
-	service := r.record.service
+// recordRenewalOrDriftRepair records an event if the reconcile renewed a certificate or repaired drift. These changes
+// happen without an edit of the Service.
+func (c *Controller) recordRenewalOrDriftRepair(r *reconcile, served []tree.Certificate, failure error) {
+	service := r.state.service
 	done := r.attempts.done
 	steps := plan.Describe(done)
-	renewed := slices.ContainsFunc(served, func(certificate tree.Certificate) bool { return renews(done, certificate) })
-	byFramework, _ := c.queue.awaited(keyOf(service))
-	drifted := !r.request.changed && !r.record.reported.failed && !hasStep[plan.StoreCertificate](done)
+	renewed := slices.ContainsFunc(served, func(certificate tree.Certificate) bool { return renewsCertificate(done, certificate) })
+	hasWaiter, _ := c.queue.hasWaiters(keyOf(service))
+	drifted := !r.request.changed && !r.state.reported.failed && !hasStep[plan.StoreCertificate](done)
 	switch {
-	case renewed && !byFramework:
+	case renewed && !hasWaiter:
 		c.events.Event(service, signals.CertificateReplaced, steps+served[0].Digest, steps)
 	case drifted && failure == nil:
 		signals.CountRepair()
@@ -143,60 +143,60 @@ func (c *Controller) recordUnaskedSteps(r *reconcile, served []tree.Certificate,
 	}
 }
 
-// renews reports whether steps store a certificate, and give it to an existing load balancer.
-func renews(steps []step.Step, certificate tree.Certificate) bool {
+// renewsCertificate reports whether the steps store the certificate and install it on an existing load balancer.
+func renewsCertificate(steps []step.Step, certificate tree.Certificate) bool {
 	var store step.Step = plan.StoreCertificate{PendingRef: certificate.PendingRef()}
 	return slices.Contains(steps, store) && slices.ContainsFunc(steps, func(s step.Step) bool {
 		return !step.Is[plan.CreateLoadBalancer](s) && slices.Contains(plan.Refs(s), certificate.Ref)
 	})
 }
 
-// usesLocalNodes reports whether the members are nodes, of which only those with a pod answer.
-func usesLocalNodes(service *v1.Service) bool {
+func usesNodesWithLocalPolicy(service *v1.Service) bool {
 	return service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(service)
 }
 
-// recordHealth records an event if the operating status has become bad.
-func (c *Controller) recordHealth(rec *record, b *tree.Balancer) {
-	before := rec.reported.operating
-	rec.reported.operating = b.Operating
+func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
+	before := state.reported.operating
+	state.reported.operating = b.Operating
 	var bad bool
 	switch b.Operating {
 	case tree.Degraded:
-		bad = !usesLocalNodes(rec.service) // there nodes without a pod fail their check
+		bad = !usesNodesWithLocalPolicy(state.service) // with policy Local, nodes without a pod always fail the health check
 	case tree.Offline:
 		bad = before != "" // a new load balancer is OFFLINE until its first heartbeat
 	default:
 		bad = b.Operating == tree.Unhealthy
 	}
 	if bad && b.Operating != before {
-		c.events.Event(rec.service, signals.Unhealthy, string(b.Operating), fmt.Sprintf(
+		c.events.Event(state.service, signals.Unhealthy, string(b.Operating), fmt.Sprintf(
 			"The operating status of load balancer %s (%s) is %s", b.Name, b.ID, b.Operating))
 	}
 }
 
-// expiryWarning is the earliest that a certificate's expiry is reported in advance.
-const expiryWarning = 14 * 24 * time.Hour
+// expiryWarningPeriod is how long before a certificate expires the Service gets a Warning event, at most.
+const expiryWarningPeriod = 14 * 24 * time.Hour
 
-// recordExpiries records one event for each served certificate that expires soon, and one when it has.
-func (c *Controller) recordExpiries(rec *record, served []tree.Certificate) {
+// warnOfExpiringCertificates records one event when a certificate in use is about to expire, and another when it has
+// expired.
+func (c *Controller) warnOfExpiringCertificates(state *serviceState, served []tree.Certificate) {
 	reported := map[string]bool{}
 	for _, certificate := range served {
-		left := time.Until(certificate.Expires)
-		if left > min(expiryWarning, certificate.Expires.Sub(certificate.Issued)/5) { // cert-manager renews when a third is left
+		remaining := time.Until(certificate.Expires)
+		// Warn only in the last fifth of the lifetime, because cert-manager renews when a third remains.
+		if remaining > min(expiryWarningPeriod, certificate.Expires.Sub(certificate.Issued)/5) {
 			continue
 		}
 		verb := "expires on"
-		if left <= 0 {
+		if remaining <= 0 {
 			verb = "expired on"
 		}
 		topic := verb + certificate.Ref
 		reported[topic] = true
-		if !rec.reported.expiries[topic] {
-			c.events.Event(rec.service, signals.CertificateExpires, topic, fmt.Sprintf(
+		if !state.reported.expiries[topic] {
+			c.events.Event(state.service, signals.CertificateExpires, topic, fmt.Sprintf(
 				"The certificate that the load balancer serves from Secret %s %s %s, and the Secret has no newer one that can be used",
 				certificate.Secret, verb, certificate.Expires.Format(time.DateTime+" MST")))
 		}
 	}
-	rec.reported.expiries = reported
+	state.reported.expiries = reported
 }

@@ -21,17 +21,18 @@ const debounce = 500 * time.Millisecond
 
 // EndpointsChanged schedules an update of a Service's members, if they depend on its pods. It does not block.
 func (c *Controller) EndpointsChanged(namespace, name string) {
-	if service := c.records.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
-		c.queue.add(keyOf(service), forPods, debounce)
+	if service := c.states.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
+		c.queue.add(keyOf(service), priorityPods, debounce)
 	}
 }
 
-// needsEndpoints reports whether pods are the Service's members, or keep a node that is being removed one.
+// needsEndpoints reports whether the Service's pool members depend on its pods. That is so if the pods are the members.
+// With externalTrafficPolicy Local, pods also matter on a node that is being removed: they keep it in the pool.
 func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
 	}
-	return usesLocalNodes(service) && c.anyNodeBeingRemoved()
+	return usesNodesWithLocalPolicy(service) && c.anyNodeBeingRemoved()
 }
 
 func (c *Controller) anyNodeBeingRemoved() bool {
@@ -40,51 +41,53 @@ func (c *Controller) anyNodeBeingRemoved() bool {
 
 // SecretChanged schedules an update of the load balancers that serve the Secret's certificate. It does not block.
 func (c *Controller) SecretChanged(namespace, name string) {
-	for _, s := range c.records.summaries() {
+	for _, s := range c.states.summaries() {
 		if s.service.Namespace == namespace && spec.NamesSecret(s.service, name) {
-			c.queue.add(keyOf(s.service), forService, debounce)
+			c.queue.add(keyOf(s.service), priorityService, debounce)
 		}
 	}
 }
 
-// ServiceHandler schedules what the framework does not see: a Service that is deleted without the finalizer, or whose
-// status somebody has changed. Without it, the next resync does. It also tells a deleted Service from a lost one.
+// ServiceHandler returns a handler for changes that the service controller ignores: the deletion of a Service without
+// the finalizer, and an overwritten status. Without the handler, these wait for the next resync. It also records
+// whether a Service was really deleted or only vanished from the cache, as after an etcd restore.
 func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
 	changed := func(service *v1.Service) {
-		if c.records.summary(keyOf(service)).service != nil {
-			c.queue.add(keyOf(service), forService, debounce)
+		if c.states.summary(keyOf(service)).service != nil {
+			c.queue.add(keyOf(service), priorityService, debounce)
 		}
 	}
-	// watched is false for a Service that is only missing from a new list.
-	left := func(object any, watched bool) {
+	// sawDeleteEvent is false if the informer only found the Service missing when it relisted.
+	removed := func(object any, sawDeleteEvent bool) {
 		if last, ok := object.(*v1.Service); ok {
-			c.records.noteExit(last, !assign.Wants(last) || watched && canLeave(last))
+			c.states.recordCacheRemoval(last, !assign.Wants(last) || sawDeleteEvent && couldHaveBeenDeleted(last))
 			changed(last)
 		}
 	}
 	return cache.ResourceEventHandlerFuncs{
 		DeleteFunc: func(object any) {
 			if missing, ok := object.(cache.DeletedFinalStateUnknown); ok {
-				left(missing.Obj, false)
+				removed(missing.Obj, false)
 			} else {
-				left(object, true)
+				removed(object, true)
 			}
 		},
 		UpdateFunc: func(before, after any) {
-			was, ok := before.(*v1.Service)
-			is, also := after.(*v1.Service)
+			old, ok := before.(*v1.Service)
+			current, currentOK := after.(*v1.Service)
 			switch {
-			case !ok || !also:
-			case was.UID != is.UID:
-				left(was, false)
-			case statusOverwritten(was, is):
-				changed(is)
+			case !ok || !currentOK:
+			case old.UID != current.UID:
+				removed(old, false)
+			case statusOverwritten(old, current):
+				changed(current)
 			}
 		},
 	}
 }
 
-// NodeHandler schedules an update of all members when a node comes or goes, or changes in something that they depend on.
+// NodeHandler returns a handler that enqueues all Services when a node is added, is deleted, or changes in a way that
+// affects pool members.
 func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	changed := func(any) {
 		select {
@@ -93,42 +96,41 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 		}
 	}
 	return cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(before, after any) {
-		was, ok := before.(*v1.Node)
-		is, also := after.(*v1.Node)
-		if ok && also && c.memberChanged(was, is) {
-			changed(is)
+		old, ok := before.(*v1.Node)
+		current, currentOK := after.(*v1.Node)
+		if ok && currentOK && c.nodeChangeAffectsMembers(old, current) {
+			changed(current)
 		}
 	}}
 }
 
-// selectionChanged reports whether a change of labels makes the node a member of some Service, or no member any more.
-func (c *Controller) selectionChanged(was, is *v1.Node) bool {
-	return !maps.Equal(was.Labels, is.Labels) && slices.ContainsFunc(c.records.summaries(), func(s summary) bool {
-		return spec.Selects(s.service, c.options.Config, was) != spec.Selects(s.service, c.options.Config, is)
+// nodeSelectionChanged reports whether a change of the node's labels changes the result of any Service's node selector.
+func (c *Controller) nodeSelectionChanged(old, current *v1.Node) bool {
+	return !maps.Equal(old.Labels, current.Labels) && slices.ContainsFunc(c.states.summaries(), func(s serviceSummary) bool {
+		return spec.Selects(s.service, c.options.Config, old) != spec.Selects(s.service, c.options.Config, current)
 	})
 }
 
-// statusOverwritten reports whether the address that a Service showed has changed.
-func statusOverwritten(was, is *v1.Service) bool {
-	showed := len(was.Status.LoadBalancer.Ingress) > 0
-	return assign.Wants(is) && showed && !helpers.LoadBalancerStatusEqual(&was.Status.LoadBalancer, &is.Status.LoadBalancer)
+// statusOverwritten reports whether the load balancer status has changed on a Service that already had an address.
+func statusOverwritten(old, current *v1.Service) bool {
+	hadAddress := len(old.Status.LoadBalancer.Ingress) > 0
+	return assign.Wants(current) && hadAddress && !helpers.LoadBalancerStatusEqual(&old.Status.LoadBalancer, &current.Status.LoadBalancer)
 }
 
-// memberChanged reports whether a node has changed in something that its members depend on.
-func (c *Controller) memberChanged(was, is *v1.Node) bool {
+func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
-		if state(was) != state(is) {
+		if state(old) != state(current) {
 			return true
 		}
 	}
-	if nodestate.NotReady(was) != nodestate.NotReady(is) && c.anyNodeBeingRemoved() {
+	if nodestate.NotReady(old) != nodestate.NotReady(current) && c.anyNodeBeingRemoved() {
 		return true
 	}
-	sameServer := was.Spec.ProviderID == is.Spec.ProviderID && slices.Equal(was.Status.Addresses, is.Status.Addresses)
-	return !sameServer || c.selectionChanged(was, is)
+	sameServer := old.Spec.ProviderID == current.Spec.ProviderID && slices.Equal(old.Status.Addresses, current.Status.Addresses)
+	return !sameServer || c.nodeSelectionChanged(old, current)
 }
 
-// anyNodeLeft reports whether a node that could get new connections before is now deleted, excluded or draining.
+// anyNodeLeft reports whether a previously usable node is now deleted, excluded from load balancers, or draining.
 func anyNodeLeft(before, now []*v1.Node) bool {
 	serving := func(nodes []*v1.Node) sets.Set[string] {
 		names := sets.New[string]()

@@ -20,128 +20,131 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// query is the Service to observe, with what the cluster has for it.
-type query struct {
+// kubeState holds the Kubernetes objects needed to reconcile a Service: the Service, nodes, endpoints and other Services.
+type kubeState struct {
 	spec.Input
-	// services are all of the cluster. The slice is the same one while no Service changes.
+	// services lists all Services of the cluster. The same slice is reused until a Service changes.
 	services []*v1.Service
-	// endpointsErr is why the pods, which are the members, are unknown.
+	// endpointsErr is the error from reading the EndpointSlices of a Service whose members are pods.
 	endpointsErr error
-	// leaving: the Service no longer wants a load balancer.
-	leaving bool
-	// since is how new the lists of the project have to be.
+	// cleaningUp is true if the Service no longer needs a load balancer.
+	cleaningUp bool
+	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// trees are load balancers with their parts that need no read, by id.
-	trees map[string]*tree.Balancer
+	// preloadedBalancers holds load balancers, by ID, whose child resources are known and need not be read.
+	preloadedBalancers map[string]*tree.Balancer
 }
 
 // observation is the actual and the desired state of one Service.
 type observation struct {
-	query   query
-	grant   assign.Grant
-	intent  spec.Intent
-	actual  tree.Actual
-	desired tree.Desired
-	parts   retry.Parts
-	notices []spec.Notice
-	// invalid is why the Service cannot have what it asks for; certain is what is known of that all the same.
-	invalid    error
+	kube     kubeState
+	assigned assign.Grant
+	intent   spec.Intent
+	actual   tree.Actual
+	desired  tree.Desired
+	children retry.Parts
+	notices  []spec.Notice
+	// invalidErr describes the Service's invalid settings. The field certain tells whether the desired members and source
+	// ranges could be computed anyway.
+	invalidErr error
 	certain    plan.Certain
-	references references
-	// denied is what it asks for and others have a claim to.
-	denied error
-	// project are all load balancers, without their parts.
-	project []*tree.Balancer
-	// groups are all security groups of the project, where those were read.
-	groups []*tree.SecurityGroup
-	health health.Status
-	repair assessment
-	// broken says what becomes of a load balancer that accepts no change; nil for any other.
-	broken error
-	// progress says why a working load balancer is being replaced, or is "".
-	progress string
+	references referenceChecker
+	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.
+	deniedErr error
+	// projectBalancers lists all load balancers of the project, without their child resources.
+	projectBalancers []*tree.Balancer
+	// projectGroups lists all security groups of the project. It is nil if they were not read.
+	projectGroups []*tree.SecurityGroup
+	health        health.Status
+	repair        assessment
+	// brokenErr is set if the load balancer is in ERROR or unresponsive. Its message tells the user what happens next.
+	brokenErr error
+	// replacementProgress explains why a working load balancer is being replaced. Otherwise it is empty.
+	replacementProgress string
 }
 
-func (seen *observation) balancerID() string {
-	if seen.actual.Balancer == nil {
+func (observed *observation) balancerID() string {
+	if observed.actual.Balancer == nil {
 		return ""
 	}
-	return seen.actual.Balancer.ID
+	return observed.actual.Balancer.ID
 }
 
-// problem is everything that no step can bring about.
-func (seen *observation) problem() error {
+// blockingError returns the problems that no step can fix, such as invalid settings and conflicts with other Services.
+func (observed *observation) blockingError() error {
 	switch {
-	case seen.desired.Gone:
-		return cloud.Join(seen.invalid, seen.grant.Refused, plan.CheckDeletion(seen.desired, seen.actual))
-	case seen.invalid != nil:
-		return cloud.Join(seen.invalid, seen.grant.Refused)
+	case observed.desired.Gone:
+		return cloud.Join(observed.invalidErr, observed.assigned.Refused, plan.CheckDeletion(observed.desired, observed.actual))
+	case observed.invalidErr != nil:
+		return cloud.Join(observed.invalidErr, observed.assigned.Refused)
 	default:
-		return cloud.Join(seen.grant.Refused, seen.denied, seen.broken, plan.Check(seen.desired, seen.actual))
+		return cloud.Join(observed.assigned.Refused, observed.deniedErr, observed.brokenErr, plan.Check(observed.desired, observed.actual))
 	}
 }
 
-// steps are those towards all that the Service wants, as far as its load balancer takes them.
-func (seen *observation) steps() []step.Step {
-	steps := plan.Plan(seen.desired, seen.actual)
+// planSteps returns the API calls that lead from the actual to the desired state. It skips updates of a load balancer that
+// cannot accept them, except during deletion.
+func (observed *observation) planSteps() []step.Step {
+	steps := plan.Plan(observed.desired, observed.actual)
 	switch {
-	case seen.writable(), seen.desired.Gone:
+	case observed.mayUpdateBalancer(), observed.desired.Gone:
 		return steps
-	case seen.isOutdatedFor(seen):
-		return nil // the steps beside the load balancer could open what the Service has closed
+	case observed.isOutdatedFor(observed):
+		return nil // the listeners are outdated, so attaching a floating IP or security group could expose restricted ports
 	default:
-		return plan.Beside(steps, &seen.actual)
+		return plan.Beside(steps, &observed.actual)
 	}
 }
 
-// essentials are plan.Essentials, as far as the load balancer takes them.
-func (seen *observation) essentials() (closing, members []step.Step) {
-	actual := seen.actual
-	if !seen.writable() {
+// restrictionAndMemberSteps returns the steps that restrict client access and update pool members. These run even if other
+// changes are blocked.
+func (observed *observation) restrictionAndMemberSteps() (restrictions, members []step.Step) {
+	actual := observed.actual
+	if !observed.mayUpdateBalancer() {
 		actual.Balancer = new(*actual.Balancer)
 		actual.Balancer.Provisioning = tree.Failed
 	}
-	return plan.Essentials(seen.desired, actual, seen.certain)
+	return plan.Essentials(observed.desired, actual, observed.certain)
 }
 
-// closesFirst reports whether steps begin with the removal of a floating IP from a Service that has become internal.
-func (seen *observation) closesFirst(steps []step.Step) bool {
-	return len(steps) > 0 && plan.Closes(&seen.desired, steps[0])
+// removesFloatingIPFirst reports whether the first step removes the floating IP of a Service that became internal.
+func (observed *observation) removesFloatingIPFirst(steps []step.Step) bool {
+	return len(steps) > 0 && plan.Closes(&observed.desired, steps[0])
 }
 
-// targetOf returns the id of the load balancer that the first of the steps belongs to; "" for none.
-func (seen *observation) targetOf(steps []step.Step) (id string) {
+// targetBalancerID returns the ID of the load balancer that the first step applies to, or "" if there is none.
+func (observed *observation) targetBalancerID(steps []step.Step) (id string) {
 	if len(steps) > 0 {
-		id, _ = plan.NewTargets(&seen.actual).Of(steps[0])
+		id, _ = plan.NewTargets(&observed.actual).Of(steps[0])
 	}
 	return id
 }
 
-// observe reads what the cloud has for the Service. desireServed or desireRemoved completes the observation. None of
-// them writes.
-func (c *Controller) observe(ctx context.Context, rec *record, q query) (*observation, error) {
-	seen, err := c.readGrant(ctx, q)
+// readActualState reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
+// buildCleanupState. None of them writes to the cloud.
+func (c *Controller) readActualState(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
+	observed, err := c.observeAssignedResources(ctx, kube)
 	if err != nil {
 		return nil, err
 	}
-	seen.parts = rec.memory.Watch(seen.actual.Balancer)
-	if b := seen.actual.Balancer; b != nil && slices.ContainsFunc(seen.grant.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
-		c.health.Resume(b)
+	observed.children = state.retries.Watch(observed.actual.Balancer)
+	if b := observed.actual.Balancer; b != nil && slices.ContainsFunc(observed.assigned.Standby, func(next *tree.Balancer) bool { return next.Origin().Replaces == b.ID }) {
+		c.health.RestoreUnresponsive(b)
 	}
-	seen.health = c.health.Observe(seen.actual.Balancer)
-	seen.actual.NeverCreated = seen.parts.NeverCreated
-	return seen, nil
+	observed.health = c.health.Observe(observed.actual.Balancer)
+	observed.actual.NeverCreated = observed.children.NeverCreated
+	return observed, nil
 }
 
-// members are the nodes and, where the members depend on them, the pods of a Service.
-type members struct {
+// backends holds the nodes and EndpointSlices from which a Service's pool members are computed.
+type backends struct {
 	nodes        []*v1.Node
 	endpoints    []*discovery.EndpointSlice
 	endpointsErr error
 }
 
-func (c *Controller) readMembers(ctx context.Context, service *v1.Service) members {
-	m := members{nodes: c.listNodes()}
+func (c *Controller) readBackends(ctx context.Context, service *v1.Service) backends {
+	m := backends{nodes: c.listNodes()}
 	if c.options.Endpoints == nil || !c.needsEndpoints(service) {
 		return m
 	}
@@ -153,12 +156,12 @@ func (c *Controller) readMembers(ctx context.Context, service *v1.Service) membe
 	return m
 }
 
-func (c *Controller) newQuery(rec *record, cluster owner.Cluster, services serviceList, m members, since time.Time) query {
+func (c *Controller) newKubeState(state *serviceState, cluster owner.Cluster, services serviceList, m backends, since time.Time) kubeState {
 	in := spec.Input{
-		Service: rec.service, Settings: rec.settings,
+		Service: state.service, Settings: state.settings,
 		Nodes: m.nodes, Endpoints: m.endpoints, PodRoutes: c.options.Endpoints != nil,
 		Config: c.options.Config, Classes: c.options.Classes,
 		Cluster: cluster, ClusterCIDRs: c.options.ClusterCIDRs,
 	}
-	return query{Input: in, services: services.all, endpointsErr: m.endpointsErr, since: since}
+	return kubeState{Input: in, services: services.all, endpointsErr: m.endpointsErr, since: since}
 }

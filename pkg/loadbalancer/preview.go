@@ -19,36 +19,38 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// Preview is what would be done for one Service.
+// Preview describes the changes that a reconcile would make for one Service.
 type Preview struct {
 	Service owner.Service
 	// BalancerID is the load balancer that the Service has, or "".
 	BalancerID string
 	Steps      []step.Step
-	// Notices are about settings without effect, Err is why the Service is not served.
+	// Notices are messages about settings that have no effect. Err explains why the Service cannot be reconciled.
 	Notices []string
 	Err     error
-	// Warnings are the notices with the reasons of their events.
+	// Warnings has the same messages as Notices, each with its event reason.
 	Warnings []spec.Notice
-	// HeldBack has the values that cannot be read, and hold back only their own settings. Each has a notice too.
+	// HeldBack describes invalid settings that are skipped while the rest of the Service is applied. Each is also in
+	// Notices.
 	HeldBack error
-	// Repair says what becomes of a load balancer that is broken or is being replaced; "" for any other.
+	// Repair describes how a broken load balancer is handled, or why a working one is being replaced. Otherwise it is empty.
 	Repair string
 }
 
-// Plan is the dry run: for each Service that this controller serves or is to clean up after, by name, what would be
-// done now. It changes nothing, and costs a few lists and a call for each pool.
+// Plan is a dry run. It returns a Preview for each Service that this controller would reconcile or clean up, sorted by
+// namespace and name. It changes nothing, and costs a few list calls plus one call for each pool.
 func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
-	return c.planOf(ctx, c.listServices())
+	return c.previewServices(ctx, c.listServices())
 }
 
-// PlanOnce is Plan for some Services, by a Controller that is used for nothing else. It is a second quicker.
+// PlanOnce is like Plan, but covers only the given Services and is about a second faster. The Controller must not be
+// used for anything else.
 func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	c.inventory.Once = true
-	return c.planOf(ctx, services)
+	return c.previewServices(ctx, services)
 }
 
-func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Preview, error) {
+func (c *Controller) previewServices(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
@@ -56,94 +58,94 @@ func (c *Controller) planOf(ctx context.Context, services []*v1.Service) ([]Prev
 	}
 	services = slices.DeleteFunc(slices.Clone(services), func(s *v1.Service) bool {
 		awaitsCleanUp := s.Spec.LoadBalancerClass == nil && helpers.HasLBFinalizer(s)
-		return !assign.Wants(s) && !leftBehind(s) && !awaitsCleanUp
+		return !assign.Wants(s) && !movedToOtherClass(s) && !awaitsCleanUp
 	})
 	slices.SortFunc(services, func(a, b *v1.Service) int { return strings.Compare(keyOf(a), keyOf(b)) })
-	listed := c.services.now()
+	listed := c.services.current()
 	previews := make([]Preview, len(services))
-	workqueue.ParallelizeUntil(ctx, workers, len(services), func(i int) {
-		rec := c.newRecord(services[i])
-		q := c.newQuery(rec, cluster, listed, c.readMembers(ctx, rec.service), began)
-		q.leaving = !assign.Wants(rec.service)
-		previews[i] = c.preview(ctx, rec, q)
+	workqueue.ParallelizeUntil(ctx, workersPerPriority, len(services), func(i int) {
+		state := c.newServiceState(services[i])
+		kube := c.newKubeState(state, cluster, listed, c.readBackends(ctx, state.service), began)
+		kube.cleaningUp = !assign.Wants(state.service)
+		previews[i] = c.preview(ctx, state, kube)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) preview(ctx context.Context, rec *record, q query) Preview {
-	p := Preview{Service: spec.ServiceOf(q.Service)}
-	seen, err := c.observeOnce(ctx, rec, q)
-	if seen != nil {
-		p.BalancerID = seen.balancerID()
+func (c *Controller) preview(ctx context.Context, state *serviceState, kube kubeState) Preview {
+	p := Preview{Service: spec.ServiceOf(kube.Service)}
+	observed, err := c.observeOnce(ctx, state, kube)
+	if observed != nil {
+		p.BalancerID = observed.balancerID()
 	}
 	if err != nil {
 		p.Err = err
 		return p
 	}
-	if !q.leaving {
-		p.HeldBack = seen.intent.HeldBack()
-		c.assess(ctx, rec, seen)
-		if p.Repair = seen.progress; seen.broken != nil {
-			p.Repair = seen.broken.Error()
+	if !kube.cleaningUp {
+		p.HeldBack = observed.intent.HeldBack()
+		c.assessRepair(ctx, state, observed)
+		if p.Repair = observed.replacementProgress; observed.brokenErr != nil {
+			p.Repair = observed.brokenErr.Error()
 		}
 	}
-	p.Warnings = seen.notices
-	for _, n := range seen.notices {
+	p.Warnings = observed.notices
+	for _, n := range observed.notices {
 		p.Notices = append(p.Notices, n.Message)
 	}
-	if seen.plannable() {
-		p.Steps = seen.steps()
+	if observed.canPlanFully() {
+		p.Steps = observed.planSteps()
 	} else {
-		p.Steps = slices.Concat(seen.essentials())
+		p.Steps = slices.Concat(observed.restrictionAndMemberSteps())
 	}
-	p.Steps = slices.Concat(p.Steps, lists.Map(seen.unusedStandby(), deleteStandby), seen.repair.steps())
-	if seen.repair.Action != repair.Keep {
-		seen.broken = nil // the steps repair it
+	p.Steps = slices.Concat(p.Steps, lists.Map(observed.sparesToDelete(), deleteUnusedBalancerStep), observed.repair.steps())
+	if observed.repair.Action != repair.Keep {
+		observed.brokenErr = nil // the planned steps repair the load balancer
 	}
-	p.Err = seen.problem()
+	p.Err = observed.blockingError()
 	return p
 }
 
-// CheckDeletion is a dry run for deleting a Service's load balancer by hand. It returns nil if every Service on it would
-// be served again, at its address and to no more clients.
+// CheckDeletion checks whether it is safe to delete a Service's load balancer manually. It returns nil if the
+// controller would restore every Service on it with the same address, and without allowing additional clients.
 func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) error {
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	rec := c.newRecord(service)
-	seen, err := c.observeOnce(ctx, rec, c.newQuery(rec, cluster, c.services.now(), c.readMembers(ctx, service), time.Now().Add(-maxListAge)))
+	state := c.newServiceState(service)
+	observed, err := c.observeOnce(ctx, state, c.newKubeState(state, cluster, c.services.current(), c.readBackends(ctx, service), time.Now().Add(-maxListAge)))
 	switch {
 	case err != nil:
 		return err
-	case seen.actual.Balancer == nil || !seen.hasJoined():
-		return errNotOurs
+	case observed.actual.Balancer == nil || !observed.usesBalancer():
+		return errNotManagedByCluster
 	}
-	all, err := c.observeSharers(ctx, seen)
+	all, err := c.observeSharingServices(ctx, observed)
 	if err != nil {
 		return err
 	}
-	if exposed := lists.Find(all, (*observation).exposed); exposed != nil {
-		return notServed(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
+	if exposed := lists.Find(all, (*observation).isInternalButExposed); exposed != nil {
+		return wouldNotWorkError(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
 	}
-	asked, err := c.decide(ctx, rec, seen, all, true)
-	if err == nil && asked.Action == repair.Keep {
-		return asked.blueprint.harm
+	decision, err := c.decideRepair(ctx, state, observed, all, true)
+	if err == nil && decision.Action == repair.Keep {
+		return decision.replacement.unsafeErr
 	}
 	return err
 }
 
-// observeOnce returns the observation of the first round of serve or remove.
-func (c *Controller) observeOnce(ctx context.Context, rec *record, q query) (*observation, error) {
-	desire := c.desireServed
-	if q.leaving {
-		desire = c.desireRemoved
-	} else if err := c.invalidAndNew(q); err != nil {
+// observeOnce reads a Service's actual state and computes its desired state, without changing anything.
+func (c *Controller) observeOnce(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
+	buildDesired := c.buildDesiredState
+	if kube.cleaningUp {
+		buildDesired = c.buildCleanupState
+	} else if err := c.validateNewService(kube); err != nil {
 		return nil, err
 	}
-	seen, err := c.observe(ctx, rec, q)
+	observed, err := c.readActualState(ctx, state, kube)
 	if err != nil {
 		return nil, err
 	}
-	return seen, desire(ctx, rec, seen)
+	return observed, buildDesired(ctx, state, observed)
 }

@@ -16,133 +16,136 @@ import (
 )
 
 const (
-	// workers bounds how many Services of each priority read, plan or make a call at the same time.
-	workers = 128
-	// A reconcile that failed is repeated after firstRetry, which doubles. After maxRetries the resync repeats it.
-	firstRetry = 5 * time.Second
-	maxRetries = 3
-	// outagePeriod is the time between further attempts while the cloud is down, so that a change is applied within a
-	// minute after its return.
-	outagePeriod = 30 * time.Second
+	// workersPerPriority limits how many Services of each priority are processed at the same time.
+	workersPerPriority = 128
+	// A failed reconcile is retried with exponential backoff, starting at firstRetryDelay. After maxRetries, further
+	// retries are left to the periodic resync.
+	firstRetryDelay = 5 * time.Second
+	maxRetries      = 3
+	// outageRetryPeriod is the time between retries while the cloud is down. It is short enough that a change is applied
+	// within a minute after the cloud recovers.
+	outageRetryPeriod = 30 * time.Second
 )
 
 // queueNames label the metrics of the workqueues.
 var queueNames = [cloud.Priorities]string{
-	forPods:    "load_balancer_pods",
-	forService: "load_balancer",
-	forAll:     "load_balancer_background",
+	priorityPods:       "load_balancer_pods",
+	priorityService:    "load_balancer",
+	priorityBackground: "load_balancer_background",
 }
 
-// queue runs the tasks of each Service, one after the other. Each priority has its own workers, and a task that waits
-// has none.
+// queue runs at most one task at a time for each Service. Each priority has its own workers. A task releases its worker
+// while it waits.
 type queue struct {
-	begin func(key string, r request) *task
-	// inline has the keys whose callers run the task themselves.
-	inline  keylock.Locks
-	stopped chan struct{}
-	// created is when the first outagePeriod began.
+	newTask func(key string, r request) *task
+	// inlineLocks has a lock per Service. It is used before the queue has started, when submit runs tasks directly.
+	inlineLocks keylock.Locks
+	stopped     chan struct{}
+	// created is the queue's creation time. Retries during an outage are aligned to it.
 	created time.Time
 
 	mu sync.Mutex
-	// keys has a workqueue for each priority; nil until run. A key there only means that its entry may be due.
-	keys    []workqueue.TypedDelayingInterface[string]
-	entries map[string]*entry
+	// workqueues has one workqueue for each priority, and is nil until run is called. A queued key may be stale, so workers
+	// check the entries map before they run a task.
+	workqueues []workqueue.TypedDelayingInterface[string]
+	entries    map[string]*queueEntry
 }
 
-// entry is the state of one key.
-type entry struct {
-	// current is the request that the task is for. next is all that was asked since that began. Each may be nil.
+// queueEntry holds the requests and the running task of one Service.
+type queueEntry struct {
+	// current is the request being processed. next combines all requests that arrived since. Either may be nil.
 	current, next *request
 	task          *task
-	// busy: the task advances or waits.
+	// busy is true while the task is running on a worker or is blocked in a wait.
 	busy bool
-	// hurry makes the calls of the running advance urgent.
-	hurry   func()
-	retries int
+	// expedite raises the API calls of the running task to urgent priority.
+	expedite func()
+	retries  int
 }
 
-func newQueue(begin func(string, request) *task) *queue {
-	return &queue{begin: begin, entries: map[string]*entry{}, stopped: make(chan struct{}), created: time.Now()}
+func newQueue(newTask func(string, request) *task) *queue {
+	return &queue{newTask: newTask, entries: map[string]*queueEntry{}, stopped: make(chan struct{}), created: time.Now()}
 }
 
-// add asks for a reconcile after a delay, because something has changed.
+// add requests a reconcile after a delay, in response to a change.
 func (q *queue) add(key string, priority cloud.Priority, after time.Duration) {
 	now := time.Now()
 	q.put(key, request{priority: priority, since: now, due: now.Add(after), changed: true})
 }
 
-// put merges a request into the one that waits for the key.
+// put merges r into the key's pending request, and schedules the key.
 func (q *queue) put(key string, r request) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
 	if e == nil {
-		e = &entry{hurry: func() {}}
+		e = &queueEntry{expedite: func() {}}
 		q.entries[key] = e
 	}
-	e.next = r.with(e.next)
-	e.raise(r.priority)
+	e.next = r.merge(e.next)
+	e.raisePriority(r.priority)
 	q.schedule(key, e)
 }
 
-// raise gives the task under way for a key at least this priority, because another Service waits for it.
-func (q *queue) raise(key string, priority cloud.Priority) {
+// raisePriority gives the key's current task at least this priority. It is used when another Service waits for that task.
+func (q *queue) raisePriority(key string, priority cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if e := q.entries[key]; e != nil {
-		e.raise(priority)
+		e.raisePriority(priority)
 		q.schedule(key, e)
 	}
 }
 
-func (e *entry) raise(priority cloud.Priority) {
+func (e *queueEntry) raisePriority(priority cloud.Priority) {
 	if e.current != nil && priority < e.current.priority {
 		e.current.priority = priority
-		e.hurry()
+		e.expedite()
 	}
 }
 
-// schedule hands a key to the workers, or forgets it if nothing is asked. The caller holds the lock.
-func (q *queue) schedule(key string, e *entry) {
+// schedule adds the key to a workqueue, or drops its entry if no request is left. The caller must hold q.mu.
+func (q *queue) schedule(key string, e *queueEntry) {
 	r := cmp.Or(e.current, e.next)
 	switch {
 	case r == nil && e.retries == 0:
 		delete(q.entries, key)
-	case r == nil, e.busy, q.keys == nil:
+	case r == nil, e.busy, q.workqueues == nil:
 	case r.isDue():
-		q.keys[r.priority].Add(key)
+		q.workqueues[r.priority].Add(key)
 	default:
-		q.keys[r.priority].AddAfter(key, time.Until(r.due))
+		q.workqueues[r.priority].AddAfter(key, time.Until(r.due))
 	}
 }
 
-// ask returns where the result of the next reconcile of the key arrives. Until the queue runs, the caller runs the task.
-func (q *queue) ask(ctx context.Context, key string, r request) chan result {
-	done := make(chan result, 1)
+// submit enqueues a request and returns a channel that receives the result of the key's next reconcile. If the queue
+// has not started yet, submit runs the task on the caller's goroutine.
+func (q *queue) submit(ctx context.Context, key string, r request) chan taskResult {
+	done := make(chan taskResult, 1)
 	r.since = time.Now()
 	r.changed = true
-	r.waiters = []chan result{done}
+	r.waiters = []chan taskResult{done}
 	q.put(key, r)
 
-	unlock, err := q.inline.Lock(ctx, key)
+	unlock, err := q.inlineLocks.Lock(ctx, key)
 	if err != nil {
 		return done
 	}
 	defer unlock()
-	for len(done) == 0 && !q.runs() {
-		q.await(ctx, key, q.advance(ctx, key))
+	for len(done) == 0 && !q.isRunning() {
+		q.waitAndReschedule(ctx, key, q.advance(ctx, key))
 	}
 	return done
 }
 
-func (q *queue) runs() bool {
+func (q *queue) isRunning() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.keys != nil
+	return q.workqueues != nil
 }
 
-// withdraw notes that a caller of ask no longer waits. The task goes on.
-func (q *queue) withdraw(key string, done chan result) {
+// removeWaiter unregisters a channel returned by submit. The task keeps running.
+func (q *queue) removeWaiter(key string, done chan taskResult) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -151,27 +154,27 @@ func (q *queue) withdraw(key string, done chan result) {
 	}
 	for _, r := range []*request{e.current, e.next} {
 		if r != nil {
-			r.waiters = slices.DeleteFunc(r.waiters, func(waiter chan result) bool { return waiter == done })
+			r.waiters = slices.DeleteFunc(r.waiters, func(waiter chan taskResult) bool { return waiter == done })
 		}
 	}
 }
 
-// awaited reports whether a caller of ask waits for the task under way for a key, and for the next.
-func (q *queue) awaited(key string) (now, next bool) {
+// hasWaiters reports whether a caller is blocked on the Service's current reconcile, and on its next reconcile.
+func (q *queue) hasWaiters(key string) (current, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
 	return len(e.current.waiters) > 0, e.next != nil && len(e.next.waiters) > 0
 }
 
-// run works until ctx ends, and returns when all calls and waits have.
+// run processes tasks until ctx is canceled, and returns when all its goroutines have exited.
 func (q *queue) run(ctx context.Context) {
 	var running sync.WaitGroup
 	q.mu.Lock()
 	for _, name := range queueNames {
 		keys := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[string]{Name: name})
 		context.AfterFunc(ctx, keys.ShutDown)
-		q.keys = append(q.keys, keys)
+		q.workqueues = append(q.workqueues, keys)
 		running.Go(func() { q.dispatch(ctx, keys) })
 	}
 	for key, e := range q.entries {
@@ -186,7 +189,7 @@ func (q *queue) run(ctx context.Context) {
 func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[string]) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	slots := make(chan struct{}, workers)
+	slots := make(chan struct{}, workersPerPriority)
 	for {
 		slots <- struct{}{}
 		key, stop := keys.Get()
@@ -197,27 +200,27 @@ func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[stri
 			waiting := q.advance(ctx, key)
 			keys.Done(key)
 			<-slots
-			q.await(ctx, key, waiting)
+			q.waitAndReschedule(ctx, key, waiting)
 		})
 	}
 }
 
-// advance runs the task that is due for a key, and returns what the task waits for; nil if for nothing.
-func (q *queue) advance(ctx context.Context, key string) wait {
-	hurry := make(chan struct{})
-	task, priority := q.take(key, sync.OnceFunc(func() { close(hurry) }))
+// advance runs the key's task, if one is due. It returns a wait function if the task is blocked, and nil otherwise.
+func (q *queue) advance(ctx context.Context, key string) waitFunc {
+	expedite := make(chan struct{})
+	task, priority := q.takeTask(key, sync.OnceFunc(func() { close(expedite) }))
 	if task == nil {
 		return nil
 	}
-	result, waiting := task.advance(cloud.WithPriority(ctx, priority, hurry))
+	result, waiting := task.advance(cloud.WithPriority(ctx, priority, expedite))
 	if waiting == nil {
 		q.finish(key, result)
 	}
 	return waiting
 }
 
-// take marks a key as busy and returns its task; nil if none is due.
-func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
+// takeTask marks a key as busy and returns its task. It returns nil if no task is due.
+func (q *queue) takeTask(key string, expedite func()) (*task, cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -231,15 +234,14 @@ func (q *queue) take(key string, hurry func()) (*task, cloud.Priority) {
 		}
 		e.current = e.next
 		e.next = nil
-		e.task = q.begin(key, *e.current)
+		e.task = q.newTask(key, *e.current)
 	}
 	e.busy = true
-	e.hurry = hurry
+	e.expedite = expedite
 	return e.task, e.current.priority
 }
 
-// await hands a key back to the workers when its wait (nil: none) is over.
-func (q *queue) await(ctx context.Context, key string, waiting wait) {
+func (q *queue) waitAndReschedule(ctx context.Context, key string, waiting waitFunc) {
 	if waiting == nil {
 		return
 	}
@@ -251,8 +253,8 @@ func (q *queue) await(ctx context.Context, key string, waiting wait) {
 	q.schedule(key, e)
 }
 
-// finish answers those who wait for a result, and schedules what comes next.
-func (q *queue) finish(key string, result result) {
+// finish sends a task's result to the waiting callers, and schedules any retry or pending request.
+func (q *queue) finish(key string, result taskResult) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -263,13 +265,13 @@ func (q *queue) finish(key string, result result) {
 	case result.err == nil:
 		e.retries = 0
 	case len(e.current.waiters) == 0 && e.retries < maxRetries:
-		e.repeat(backoff.Delay(firstRetry, resyncPeriod, e.retries))
+		e.requeueAfter(backoff.Delay(firstRetryDelay, resyncPeriod, e.retries))
 		e.retries++
 	case isOutage(result.err):
-		e.repeat(outagePeriod - time.Since(q.created)%outagePeriod) // all Services together, so that they share their reads
+		e.requeueAfter(outageRetryPeriod - time.Since(q.created)%outageRetryPeriod) // retry all Services at once, so that they share list calls
 	}
-	if result.again > 0 && result.again < resyncPeriod {
-		e.repeat(result.again)
+	if result.requeueAfter > 0 && result.requeueAfter < resyncPeriod {
+		e.requeueAfter(result.requeueAfter)
 	}
 	e.current = nil
 	e.task = nil
@@ -282,8 +284,7 @@ func isOutage(err error) bool {
 	return errors.Is(err, cloud.ErrUnavailable) || errors.Is(err, cloud.ErrAmbiguous)
 }
 
-// repeat asks for another reconcile after a delay.
-func (e *entry) repeat(after time.Duration) {
+func (e *queueEntry) requeueAfter(after time.Duration) {
 	due := time.Now().Add(after)
-	e.next = request{priority: e.current.priority, since: due, due: due, changed: true}.with(e.next)
+	e.next = request{priority: e.current.priority, since: due, due: due, changed: true}.merge(e.next)
 }

@@ -11,195 +11,199 @@ import (
 	"underlay/pkg/loadbalancer/plan"
 )
 
-// maxListAge is the age at which the lists of the project are read again in any case.
+// maxListAge is the maximum age of the cached lists of cloud resources that a reconcile uses.
 const maxListAge = time.Minute
 
-// reconcile is what the rounds of serve, or of remove, keep between them.
+// reconcile is the state of one reconcile of a Service, which may read, plan and apply several times.
 type reconcile struct {
-	record  *record
+	state   *serviceState
 	request request
-	// since is how new the lists of the project have to be.
+	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// members are those of the first write: later changes have added the key again.
-	// After a job of a replacement, which can take long, or one that was preempted, staleMembers has them read again.
-	members      members
-	staleMembers bool
-	attempts     attempts
+	// backends caches the nodes and endpoints from the first write on; later changes enqueue the Service anyway.
+	// backendsStale forces a new read after a node has left or a slow repair has run.
+	backends      backends
+	backendsStale bool
+	attempts      attempts
 	// job is the plan that is being applied, or nil.
 	job *job
-	// turn is the Service's place among those that change one load balancer, or nil.
-	turn *turn
-	// pending is the wait for a change of the load balancer that no job is waiting for.
-	pending pending
-	// adopting is the id of the load balancer for which this reconcile has the turn of retry.Adoptions.
-	adopting string
-	// repairs: it has begun a job of a failover or a replacement.
-	repairs bool
-	// due is when a replacement can go on; zero if none waits.
-	due time.Time
+	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
+	lock *lockRequest
+	// pending tracks waiting for earlier operations, such as a load balancer that was already PENDING.
+	pending waitState
+	// adoptingID is the ID of the existing load balancer to which this reconcile is adding the cluster tag, or "".
+	adoptingID string
+	// startedRepair is true once this reconcile has started a job for a failover or a replacement.
+	startedRepair bool
+	// requeueAt is when the Service must be reconciled again, or zero.
+	requeueAt time.Time
 }
 
-// job is a plan while it is applied.
+// job is a list of planned API calls (steps) that is being executed.
 type job struct {
 	apply.Progress
-	seen  *observation
-	steps []step.Step
-	// repairs: it was a repairJob. noWait is that of apply.Job.
-	repairs, noWait bool
-	began           time.Time
+	observed *observation
+	steps    []step.Step
+	// isRepair is true for a failover or a load balancer replacement. noWait skips waiting for Octavia to finish.
+	isRepair, noWait bool
+	began            time.Time
 }
 
-func newReconcile(rec *record, req request) *reconcile {
+func newReconcile(state *serviceState, req request) *reconcile {
 	listAge := inventory.Recent
-	if req.admitted && req.priority == forAll {
-		listAge *= 2 // after a start, the framework's calls for unchanged Services go on for minutes
+	if req.hasFinalizer && req.priority == priorityBackground {
+		listAge *= 2 // reuse lists for longer during the initial sync of unchanged Services, which takes minutes
 	}
-	return &reconcile{record: rec, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&rec.memory)}
+	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.retries)}
 }
 
-// roundResult is how a round ends. With the zero value the next round follows at once.
-type roundResult struct {
-	// wait has to be over before the next round.
-	wait wait
-	// seen is the last observation, which has verified every write. err is what is not as asked; without an
-	// observation, it says why that is unknown.
-	seen *observation
-	err  error
+// iterationResult is the outcome of one iteration of a reconcile. The zero value starts the next iteration immediately.
+type iterationResult struct {
+	// wait, if set, must return before the next iteration starts.
+	wait waitFunc
+	// observed is the state after all writes, or nil if the reconcile was aborted. err explains why the desired state was
+	// not reached.
+	observed *observation
+	err      error
 }
 
-func nextRound() roundResult        { return roundResult{} }
-func waitingFor(w wait) roundResult { return roundResult{wait: w} }
-func failed(err error) roundResult  { return roundResult{err: err} }
-func finished(seen *observation, failure error) roundResult {
-	return roundResult{seen: seen, err: failure}
+func nextIteration() iterationResult        { return iterationResult{} }
+func waitingFor(w waitFunc) iterationResult { return iterationResult{wait: w} }
+func failed(err error) iterationResult      { return iterationResult{err: err} }
+func finished(observed *observation, failure error) iterationResult {
+	return iterationResult{observed: observed, err: failure}
 }
 
-func (r roundResult) isFinal() bool { return r.seen != nil || r.err != nil }
+func (r iterationResult) isFinal() bool { return r.observed != nil || r.err != nil }
 
-// converge repeats a round, and applies the job that it begins, until the reconcile is over or has to wait.
-func (c *Controller) converge(ctx context.Context, r *reconcile, round func(context.Context, *reconcile) roundResult) roundResult {
-	var end roundResult
-	for !end.isFinal() && end.wait == nil {
+// converge calls iterate repeatedly and applies each job that it starts, until the reconcile finishes or has to wait.
+func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(context.Context, *reconcile) iterationResult) iterationResult {
+	var outcome iterationResult
+	for !outcome.isFinal() && outcome.wait == nil {
 		switch {
 		case ctx.Err() != nil:
-			end = failed(errStopping)
+			outcome = failed(errStopping)
 		case r.job != nil:
-			end = c.advanceJob(ctx, r)
+			outcome = c.advanceJob(ctx, r)
 		default:
-			end = round(ctx, r)
+			outcome = iterate(ctx, r)
 		}
 	}
-	if end.isFinal() {
-		c.leaveTurn(r)
+	if outcome.isFinal() {
+		c.unlockBalancer(r)
 	}
-	return end
+	return outcome
 }
 
-// listsSince returns how new the lists of the next observation have to be.
-func (r *reconcile) listsSince() time.Time {
+// listCacheCutoff returns a time: resource lists that were cached before it must be read again.
+func (r *reconcile) listCacheCutoff() time.Time {
 	r.since = latest(r.since, time.Now().Add(-maxListAge))
 	return r.since
 }
 
-// renewLists makes the next observation as new as the request, and reports whether the last one may have been older.
-func (r *reconcile) renewLists() bool {
+// requireFreshLists stops using resource lists that were cached before this reconcile was requested. It returns true if
+// such lists were allowed until now.
+func (r *reconcile) requireFreshLists() bool {
 	older := r.since.Before(r.request.since)
 	r.since = latest(r.since, r.request.since)
 	return older
 }
 
-// repeatAfter asks for another reconcile, unless the delay is over.
-func (r *reconcile) repeatAfter(delay time.Duration) {
-	if at := time.Now().Add(delay); delay > 0 && (r.due.IsZero() || at.Before(r.due)) {
-		r.due = at
+// requeueAfter requests another reconcile within delay. It ignores a delay that is not positive.
+func (r *reconcile) requeueAfter(delay time.Duration) {
+	if at := time.Now().Add(delay); delay > 0 && (r.requeueAt.IsZero() || at.Before(r.requeueAt)) {
+		r.requeueAt = at
 	}
 }
 
-// forgetFailedSteps is for a Service that has got other amphorae, on which those steps may work.
+// forgetFailedSteps clears the backoff of steps that ended in ERROR or had no effect. It is called when the Service has
+// new amphorae, on which these steps may succeed.
 func (r *reconcile) forgetFailedSteps() {
-	r.record.memory.Release(func(err error) bool { return errors.Is(err, errFailed) || errors.Is(err, errNoEffect) })
+	r.state.retries.Release(func(err error) bool { return errors.Is(err, errLeftInError) || errors.Is(err, errNoEffect) })
 	r.attempts.forgetApplied()
 }
 
-// readFailed ends a round whose observation has failed.
-func (r *reconcile) readFailed(err error) roundResult {
-	if !r.attempts.replan("read", err) {
+// handleReadError retries a failed observation with fresh lists if that may help. Otherwise it fails the reconcile.
+func (r *reconcile) handleReadError(err error) iterationResult {
+	if !r.attempts.shouldReplan("read", err) {
 		return failed(err)
 	}
 	r.since = time.Now()
-	return nextRound()
+	return nextIteration()
 }
 
-// beginJob makes steps the job of the reconcile. If they write another load balancer than the one whose turn it has, it
-// takes that turn instead: other Services may have written there since the observation.
-func (c *Controller) beginJob(r *reconcile, seen *observation, steps []step.Step) roundResult {
-	return c.startJob(r, &job{seen: seen, steps: steps})
+// beginJob starts applying the steps. If it first has to lock the load balancer, it discards them and plans again, because
+// another Service may have changed the load balancer.
+func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
+	return c.startJob(r, &job{observed: observed, steps: steps})
 }
 
-func (c *Controller) startJob(r *reconcile, job *job) roundResult {
-	seen, steps := job.seen, job.steps
+func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
+	observed, steps := job.observed, job.steps
 	r.attempts.plans++
-	if r.attempts.plans > 32+8*len(seen.query.Service.Spec.Ports)+len(seen.query.Nodes) {
+	if r.attempts.plans > 32+8*len(observed.kube.Service.Spec.Ports)+len(observed.kube.Nodes) {
 		return failed(errors.New("the load balancer keeps changing"))
 	}
-	if target := seen.targetOf(steps); target != r.turn.balancerID() {
-		c.leaveTurn(r)
+	if target := observed.targetBalancerID(steps); target != r.lock.balancerID() {
+		c.unlockBalancer(r)
 		if target != "" {
-			return waitingFor(c.takeTurn(r, target))
+			return waitingFor(c.lockBalancer(r, target))
 		}
 	}
 	r.pending.since = time.Time{}
-	isEdited := r.record.editCheck()
+	isEdited := r.state.newEditDetector()
 	planned := apply.Job{
-		Actual: &seen.actual, Steps: steps, Certificates: &r.record.certificates, NoWait: job.noWait,
-		Obsolete:  func() bool { return !seen.query.leaving && isEdited(c.services.now()) },
-		Preempted: func() bool { return r.attempts.plans <= maxPreemptions && anyNodeLeft(seen.query.Nodes, c.listNodes()) },
+		Actual: &observed.actual, Steps: steps, Certificates: &r.state.certificates, NoWait: job.noWait,
+		Obsolete: func() bool { return !observed.kube.cleaningUp && isEdited(c.services.current()) },
+		Preempted: func() bool {
+			return r.attempts.plans <= maxPreemptions && anyNodeLeft(observed.kube.Nodes, c.listNodes())
+		},
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
-			return c.guardAddresses(ctx, seen, s, c.whileEnded(seen, call))
+			return c.guardAddresses(ctx, observed, s, c.guardCleanup(observed, call))
 		},
 	}
-	r.attempts.prepareCreate(&planned)
+	r.attempts.setCreateFallbacks(&planned)
 	job.Progress = c.applier.Begin(planned)
 	job.began, r.job = time.Now(), job
-	return nextRound()
+	return nextIteration()
 }
 
 // advanceJob applies steps until Octavia has work to do, or the cloud has to be read again.
-func (c *Controller) advanceJob(ctx context.Context, r *reconcile) roundResult {
+func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResult {
 	job := r.job
 	result, done := job.Advance(ctx)
 	if !done {
-		return waitingFor(c.unlessEdited(r.record, job.Await))
+		return waitingFor(c.cancelOnEdit(r.state, job.Await))
 	}
 	r.job = nil
-	r.attempts.noteDone(job.steps, result.Done)
-	r.record.tls.noteJob(job.seen, result)
-	r.record.group.noteJob(job.seen, result)
-	r.staleMembers = result.Preempted || job.repairs && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
-	c.noteHealth(job, result)
+	r.attempts.recordDone(job.steps, result.Done)
+	r.state.tls.recordWrites(job.observed, result)
+	r.state.securityGroup.recordWrites(job.observed, result)
+	r.backendsStale = result.Preempted || job.isRepair && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
+	c.updateHealthFromJob(job, result)
 	switch {
 	case ctx.Err() != nil:
 		return failed(errStopping)
-	case job.repairs && c.replacer.noteResult(r, job, result):
-		return nextRound()
+	case job.isRepair && c.replacer.recordResult(r, job, result):
+		return nextIteration()
 	case result.Failed != nil:
-		return c.stepFailed(ctx, r, job.seen, result.Failed, result.Err)
+		return c.handleStepFailure(ctx, r, job.observed, result.Failed, result.Err)
 	case result.Err != nil:
 		return failed(result.Err)
 	}
-	return nextRound()
+	return nextIteration()
 }
 
-// noteHealth records what a job has shown about the load balancer that it wrote.
-func (c *Controller) noteHealth(job *job, result apply.Result) {
-	target := job.seen.targetOf(job.steps)
-	if target == "" || target != job.seen.balancerID() {
+// updateHealthFromJob tells the health tracker how long the job waited for Octavia, and whether it attempted a failover.
+func (c *Controller) updateHealthFromJob(job *job, result apply.Result) {
+	target := job.observed.targetBalancerID(job.steps)
+	if target == "" || target != job.observed.balancerID() {
 		return
 	}
 	if result.Waited > 0 {
-		c.health.Waited(target, result.Waited)
+		c.health.RecordPending(target, result.Waited)
 	}
 	if hasStep[plan.FailoverLoadBalancer](result.Done) || step.Is[plan.FailoverLoadBalancer](result.Failed) {
-		c.health.FailedOver(job.seen.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
+		c.health.RecordFailover(job.observed.actual.Balancer, errors.Is(result.Err, apply.ErrFailoverDenied))
 	}
 }

@@ -28,105 +28,107 @@ import (
 )
 
 const (
-	// maxStandbyOfKind and maxStandby limit the load balancers beside one that serves, where Octavia neither finishes nor
-	// deletes them.
-	maxStandbyOfKind, maxStandby = 3, 6
-	// maxRefusals is how often Octavia may refuse a private address until it is given up.
-	maxRefusals = 3
-	// partsPeriod is the time between two checks of a candidate that is ACTIVE before its parts are.
-	partsPeriod = 3 * time.Second
+	// maxSparesOfKind and maxSpares limit a Service's unused load balancers, per balancerKind and in total. Replacements
+	// pile up if Octavia neither finishes creating them nor deletes them.
+	maxSparesOfKind, maxSpares = 3, 6
+	// maxAddressRejections limits the attempts to give a new load balancer the private VIP of the one it replaces.
+	maxAddressRejections = 3
+	// childResourcePollInterval is the minimum time between checks of a new load balancer's unfinished child resources.
+	childResourcePollInterval = 3 * time.Second
 )
 
-// replacer carries out the verdicts of package repair. No reconcile waits for a load balancer on standby to be created or
-// deleted, so the one that serves follows its pods meanwhile.
+// replacer fails over and replaces load balancers. It waits for Octavia in the background, so that the serving load
+// balancer still gets member updates while another is created or deleted.
 type replacer struct {
 	inventory *inventory.Inventory
 	queue     *queue
 	events    *telemetry.DedupRecorder
-	limiter   *buildLimiter
+	limiter   *createLimiter
 
-	// awaited has a key for each Service and load balancer that one of waits is for.
+	// awaited keeps requeueWhenNotPending from starting the same wait twice. Its keys are "<Service> <load balancer ID>".
 	awaited sync.Map
 	waits   sync.WaitGroup
 }
 
-// repairJob is the next part of a failover or a replacement.
+// repairJob holds the next steps of a failover or a replacement.
 type repairJob struct {
-	// seen has the load balancer that the steps write.
-	seen  *observation
-	steps []step.Step
-	// noWait is that of apply.Job.
+	// observed describes the load balancer that the steps modify, which may be the old or the new one.
+	observed *observation
+	steps    []step.Step
+	// noWait is true if the job does not wait for Octavia to finish the operation.
 	noWait bool
 }
 
-// review updates what is known of the attempt under way, and reports whether it has failed.
-func (p *replacer) review(ctx context.Context, r *reconcile, seen *observation) (failed bool) {
-	a, history := &seen.repair, &r.record.builds
-	for _, b := range seen.grant.Standby {
-		p.wakeWhenSettled(ctx, keyOf(seen.query.Service), b)
+// recordAttemptProgress updates the backoff and the limiter from the state of the new load balancer. It returns true if
+// that load balancer has failed.
+func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
+	a, history := &observed.repair, &r.state.replacements
+	for _, b := range observed.assigned.Standby {
+		p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
 		if b.Provisioning == tree.PendingCreate {
-			p.limiter.sawPending(b.ID)
+			p.limiter.recordPending(b.ID)
 		}
 	}
-	if a.Reason == repair.NothingToDo && a.unchecked == nil && !seen.awaitsBalancer() {
+	if a.Reason == repair.NothingToDo && a.assessErr == nil && !observed.awaitsBalancerCreation() {
 		history.forgetFailures()
 	}
-	if b := seen.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.rejected, b.Origin().Replaces) {
-		history.rejected = nil // it replaces one that never started
-		p.limiter.succeeded(kindOf(b))
+	if b := observed.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.failedIDs, b.Origin().Replaces) {
+		// b is the working replacement of a load balancer that failed to start.
+		history.failedIDs = nil
+		p.limiter.recordSuccess(kindOf(b))
 	}
-	if !a.leads {
+	if !a.leadsReplacement {
 		return false
 	}
-	if b := seen.failedCreate(history); b != nil {
-		history.reject(b.ID, seen.project)
-		history.fail(errNotStarted, a.blueprint.requested, true)
-		p.limiter.failed(keyOf(seen.query.Service), kindOf(b))
+	if b := observed.findNewCreateFailure(history); b != nil {
+		history.addFailedID(b.ID, observed.projectBalancers)
+		history.failAttempt(errNotStarted, a.replacement.requested, true)
+		p.limiter.recordFailure(keyOf(observed.kube.Service), kindOf(b))
 		return true
 	}
 	if a.evidence.Replacement == repair.Ready {
-		history.passed = time.Now()
+		history.lastReady = time.Now()
 	}
 	if a.candidate == nil {
 		return false
 	}
-	if history.watch(a) {
-		p.limiter.succeeded(kindOf(a.candidate))
+	if history.recordCandidateState(a) {
+		p.limiter.recordSuccess(kindOf(a.candidate))
 	}
-	if err := a.defect(history); err != nil {
-		p.fail(r, a, err)
+	if err := a.candidateFailure(history); err != nil {
+		p.failAttempt(r, a, err)
 		return true
 	}
-	if a.lacks == "" {
-		r.repeatAfter(a.warmUpLeft(history))
+	if a.missing == "" {
+		r.requeueAfter(a.remainingWarmUp(history))
 	} else if a.candidate.Provisioning == tree.Active && len(a.candidate.Unsettled()) > 0 {
-		r.repeatAfter(max(partsPeriod, time.Since(history.changed)/2))
+		r.requeueAfter(max(childResourcePollInterval, time.Since(history.changed)/2))
 	}
 	return false
 }
 
-// failedCreate returns a load balancer of the Service that has not started and is not in the history yet, or nil.
-func (seen *observation) failedCreate(history *buildHistory) *tree.Balancer {
-	failed := lists.Filter(seen.grant.Standby, func(b *tree.Balancer) bool {
-		return b.Provisioning == tree.Failed && b.Origin().Replaces == seen.balancerID()
+// findNewCreateFailure returns a load balancer that went to ERROR during creation and is not in history yet, or nil.
+func (observed *observation) findNewCreateFailure(history *replacementHistory) *tree.Balancer {
+	failed := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
+		return b.Provisioning == tree.Failed && b.Origin().Replaces == observed.balancerID()
 	})
-	if seen.repair.evidence.State == repair.NeverStarted {
-		failed = append(failed, seen.actual.Balancer)
+	if observed.repair.evidence.State == repair.NeverStarted {
+		failed = append(failed, observed.actual.Balancer)
 	}
-	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.rejected, b.ID) })
+	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.failedIDs, b.ID) })
 }
 
-// fail ends an attempt. The next round deletes its candidate.
-func (p *replacer) fail(r *reconcile, a *assessment, err error) {
-	r.record.builds.fail(err, a.blueprint.requested, !a.hasStarted())
-	p.limiter.failed(keyOf(r.record.service), kindOf(&a.blueprint.balancer))
-	if a.hasStarted() {
-		r.record.builds.reject(a.candidate.ID, a.blueprint.sharers[0].project)
+// failAttempt records that the replacement attempt has failed. The next iteration deletes the new load balancer.
+func (p *replacer) failAttempt(r *reconcile, a *assessment, err error) {
+	r.state.replacements.failAttempt(err, a.replacement.requested, !a.candidateCreated())
+	p.limiter.recordFailure(keyOf(r.state.service), kindOf(&a.replacement.balancer))
+	if a.candidateCreated() {
+		r.state.replacements.addFailedID(a.candidate.ID, a.replacement.services[0].projectBalancers)
 	}
 }
 
-// wakeWhenSettled adds the Service to the queue when a load balancer is no longer PENDING.
-func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.Balancer) {
+// requeueWhenNotPending waits in the background until b leaves its PENDING state, and then enqueues the Service.
+func (p *replacer) requeueWhenNotPending(ctx context.Context, service string, b *tree.Balancer) {
 	if !b.Provisioning.Pending() {
 		return
 	}
@@ -134,260 +136,269 @@ func (p *replacer) wakeWhenSettled(ctx context.Context, service string, b *tree.
 		return
 	}
 	p.waits.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, waitLimit)
+		ctx, cancel := context.WithTimeout(ctx, pendingTimeout)
 		defer cancel()
 		_, err := p.inventory.Await(ctx, b.ID, inventory.Unknown)
 		if p.awaited.Delete(service + " " + b.ID); err == nil {
-			p.queue.add(service, forService, 0)
+			p.queue.add(service, priorityService, 0)
 		}
 	})
 }
 
-// next returns the job that the verdict calls for now, or nil. failure is what holds up the Service's own plan.
-func (p *replacer) next(r *reconcile, seen *observation, failure error) *repairJob {
-	a := &seen.repair
-	if job := cmp.Or(p.deleteUnused(r, seen), p.useQuotaOfTrial(r, seen, failure)); job != nil {
+// nextJob returns the next job of a failover or replacement, or nil if there is nothing to do now. failure is the error
+// that blocks the Service's regular steps, if any.
+func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *repairJob {
+	a := &observed.repair
+	if job := cmp.Or(p.spareDeletionJob(r, observed), p.reclaimQuotaJob(r, observed, failure)); job != nil {
 		return job
 	}
-	if job := p.prepare(r, seen); job != nil || !a.leads {
+	if job := p.configureReplacementJob(r, observed); job != nil || !a.leadsReplacement {
 		return job
 	}
-	locked := seen.actual.Balancer.Provisioning.Pending()
+	locked := observed.actual.Balancer.Provisioning.Pending()
 	switch {
-	case a.givesUpAddress(&r.record.builds) && !locked:
-		return p.runnable(r, seen, a.giveUpAddress())
-	case a.Action == repair.Build && p.mayBuild(r, seen):
-		return &repairJob{seen: seen.with(nil), steps: []step.Step{a.build(&r.record.builds)}, noWait: true}
-	case a.Action == repair.Move:
-		return p.runnable(r, seen, a.move()...)
+	case a.shouldKeepTemporaryVIP(&r.state.replacements) && !locked:
+		return p.jobUnlessBackingOff(r, observed, a.keepTemporaryVIPStep())
+	case a.Action == repair.PrepareReplacement && p.mayCreate(r, observed):
+		return &repairJob{observed: observed.withBalancer(nil), steps: []step.Step{a.createStep(&r.state.replacements)}, noWait: true}
+	case a.Action == repair.MoveFloatingIP:
+		return p.jobUnlessBackingOff(r, observed, a.takeoverSteps()...)
 	case a.Action == repair.FailOver && !locked:
-		return &repairJob{seen: seen, steps: a.steps()}
+		return &repairJob{observed: observed, steps: a.steps()}
 	case a.Action == repair.Recreate && !locked:
-		return p.recreate(r, seen)
+		return p.recreateJob(r, observed)
 	}
 	return nil
 }
 
-// runnable returns a job with the steps, unless one of them has failed recently.
-func (p *replacer) runnable(r *reconcile, seen *observation, steps ...step.Step) *repairJob {
+// jobUnlessBackingOff returns a job for the steps. If one of them failed recently, it warns the user and returns nil.
+func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
 	for _, s := range steps {
-		if err := r.attempts.held(seen, s); err != nil {
-			seen.warnOfReplacement(err)
+		if err := r.attempts.checkBackoff(observed, s); err != nil {
+			observed.warnOfFailedReplacement(err)
 			return nil
 		}
 	}
-	return &repairJob{seen: seen, steps: steps}
+	return &repairJob{observed: observed, steps: steps}
 }
 
-// deleteUnused returns the job that deletes a load balancer on standby which is of no use any more, or nil.
-func (p *replacer) deleteUnused(r *reconcile, seen *observation) *repairJob {
-	for _, b := range seen.unusedStandby() {
-		if moves := seen.moveFloatingIPs(b, seen.actual.Balancer); len(moves) > 0 {
-			return p.runnable(r, seen, moves...)
+// spareDeletionJob returns a job that deletes an unused load balancer left by a replacement, or nil. Any floating IPs are
+// first moved to the serving load balancer.
+func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repairJob {
+	for _, b := range observed.sparesToDelete() {
+		if moves := observed.floatingIPMoveSteps(b, observed.actual.Balancer); len(moves) > 0 {
+			return p.jobUnlessBackingOff(r, observed, moves...)
 		}
-		drop := deleteStandby(b)
-		held := r.record.memory.StepHeld(drop)
-		if tries, _ := r.record.memory.Failures(retry.Key(drop)); tries > 1 {
-			seen.warnOfReplacement(fmt.Errorf("load balancer %s is unused, and Octavia fails to delete it", b.ID))
+		deleteStep := deleteUnusedBalancerStep(b)
+		backoffErr := r.state.retries.StepHeld(deleteStep)
+		if tries, _ := r.state.retries.Failures(retry.Key(deleteStep)); tries > 1 {
+			observed.warnOfFailedReplacement(fmt.Errorf("load balancer %s is unused, and Octavia fails to delete it", b.ID))
 		}
-		if held == nil && !b.Provisioning.Pending() {
-			return &repairJob{seen: seen.with(b), steps: []step.Step{drop}, noWait: true}
+		if backoffErr == nil && !b.Provisioning.Pending() {
+			return &repairJob{observed: observed.withBalancer(b), steps: []step.Step{deleteStep}, noWait: true}
 		}
 	}
 	return nil
 }
 
-// useQuotaOfTrial returns the job that deletes the trial and creates the load balancer in its place, if somebody has taken
-// the quota that the deletion of the old one freed; else nil.
-func (p *replacer) useQuotaOfTrial(r *reconcile, seen *observation, failure error) *repairJob {
-	trial := seen.trial()
-	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](seen.steps()) {
+// reclaimQuotaJob handles a quota error while a deleted load balancer is recreated. The job frees quota by deleting the
+// temporary test load balancer, and then retries the create. It is nil in all other cases.
+func (p *replacer) reclaimQuotaJob(r *reconcile, observed *observation, failure error) *repairJob {
+	trial := observed.trialBalancer()
+	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.planSteps()) {
 		return nil
 	}
-	bare := seen.desired
-	bare.Balancer.Listeners = nil
-	drop := deleteStandby(trial)
-	if r.record.memory.StepHeld(drop) != nil {
+	withoutListeners := observed.desired
+	withoutListeners.Balancer.Listeners = nil
+	deleteStep := deleteUnusedBalancerStep(trial)
+	if r.state.retries.StepHeld(deleteStep) != nil {
 		return nil
 	}
-	return &repairJob{seen: seen.with(trial), steps: []step.Step{drop, plan.CreateReplacement(bare, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
+	return &repairJob{observed: observed.withBalancer(trial), steps: []step.Step{deleteStep, plan.CreateReplacement(withoutListeners, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
 }
 
-// prepare returns the job that adds the Service's parts to the candidate, or nil.
-func (p *replacer) prepare(r *reconcile, seen *observation) *repairJob {
-	a := &seen.repair
-	if !seen.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
+// configureReplacementJob returns a job that adds the Service's listeners and pools to the new load balancer, or nil.
+func (p *replacer) configureReplacementJob(r *reconcile, observed *observation) *repairJob {
+	a := &observed.repair
+	if !observed.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
 		return nil
 	}
-	on := a.onCandidate(seen)
-	steps, failure := r.attempts.runnable(on, plan.Prepare(on.desired, on.actual))
-	refused := failure != nil && !isOutage(failure)
+	onCandidate := a.observationOnCandidate(observed)
+	steps, failure := r.attempts.runnableSteps(onCandidate, plan.Prepare(onCandidate.desired, onCandidate.actual))
+	rejected := failure != nil && !isOutage(failure)
 	switch {
-	case len(steps) > 0 && spec.UsesPodMembers(seen.query.Service):
-		return &repairJob{seen: on, steps: steps[:1]} // a change of pods waits for one write at most
+	case len(steps) > 0 && spec.UsesPodMembers(observed.kube.Service):
+		// Apply one step at a time, so that a member update on the serving load balancer waits for at most one write.
+		return &repairJob{observed: onCandidate, steps: steps[:1]}
 	case len(steps) > 0:
-		return &repairJob{seen: on, steps: steps}
-	case refused && a.leads && plan.ReplacementLacks(on.desired, on.actual, a.blueprint.inEffect) != "":
-		p.fail(r, a, failure)
-		r.repeatAfter(debounce)
-	case refused:
-		seen.warnOfReplacement(failure)
+		return &repairJob{observed: onCandidate, steps: steps}
+	case rejected && a.leadsReplacement && plan.ReplacementLacks(onCandidate.desired, onCandidate.actual, a.replacement.inEffect) != "":
+		p.failAttempt(r, a, failure)
+		r.requeueAfter(debounce)
+	case rejected:
+		observed.warnOfFailedReplacement(failure)
 	}
 	return nil
 }
 
-// mayBuild reports whether a load balancer may be created now.
-func (p *replacer) mayBuild(r *reconcile, seen *observation) bool {
-	a, history := &seen.repair, &r.record.builds
-	restores := a.restoresAddress(history)
+// mayCreate reports whether the backoff and the limits allow the Service to create a replacement now.
+func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
+	a, history := &observed.repair, &r.state.replacements
+	restores := a.shouldRequestOriginalVIP(history)
 	if a.candidate != nil {
 		left := stalledAfter - time.Since(history.began)
-		if r.repeatAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
+		if r.requeueAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
 			return false
 		}
 	}
 	switch {
-	case a.atStandbyLimit(), restores && a.holderOfAddress() != nil:
+	case a.hasTooManySpares(), restores && a.balancerWithOriginalVIP() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
-		return true // before another port gets the address
+		// Create the load balancer immediately, before another port takes the original VIP.
+		return true
 	}
-	service, neverStarted := seen.query.Service, a.evidence.State == repair.NeverStarted
+	service, neverStarted := observed.kube.Service, a.evidence.State == repair.NeverStarted
 	var pause time.Duration
-	if !neverStarted { // else its load balancer holds the quota, and the deletion is pause enough
+	// Pause after a failure, so that other Services can use the freed quota. A load balancer that never started needs no
+	// pause: it still holds its quota, and deleting it takes long enough.
+	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
-	if wait := history.untilNext(a.buildSchedule(history), pause); wait > 0 {
-		r.repeatAfter(wait)
+	if wait := history.timeUntilNextAttempt(a.backoffSchedule(history), pause); wait > 0 {
+		r.requeueAfter(wait)
 		return false
 	}
 	if neverStarted && assign.Served(service) {
-		return true // its clients have no load balancer at all
+		// Bypass the limiter, because the Service's clients have no working load balancer at all.
+		return true
 	}
-	kind := kindOf(&a.blueprint.balancer)
-	building := lists.Filter(seen.project, func(b *tree.Balancer) bool {
+	kind := kindOf(&a.replacement.balancer)
+	pending := lists.Filter(observed.projectBalancers, func(b *tree.Balancer) bool {
 		if b.Provisioning != tree.PendingCreate || kindOf(b) != kind {
 			return false
 		}
 		replaces := b.Origin().Replaces
-		return replaces != "" && replaces != seen.balancerID() && seen.query.Cluster.Marked(b.Tags, b.Description)
+		return replaces != "" && replaces != observed.balancerID() && observed.kube.Cluster.Marked(b.Tags, b.Description)
 	})
-	return p.limiter.allow(keyOf(service), kind, lists.Map(building, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.Build && !restores)
+	return p.limiter.allow(keyOf(service), kind, lists.Map(pending, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.PrepareReplacement && !restores)
 }
 
-// buildSchedule returns the time between two builds.
-func (a *assessment) buildSchedule(history *buildHistory) retry.Schedule {
+func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule {
 	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
 	switch {
-	case !assign.Served(a.blueprint.sharers[0].query.Service):
-		return firstBuilds
+	case !assign.Served(a.replacement.services[0].kube.Service):
+		return neverServedBackoff
 	case history.notCreated && (a.evidence.MayBeDown() || awaitsQuota):
-		return urgentBuilds
+		return urgentReplaceBackoff
 	default:
-		return repairBuilds
+		return repairReplaceBackoff
 	}
 }
 
-// atStandbyLimit reports whether another load balancer is needed, and there are too many unused ones.
-func (a *assessment) atStandbyLimit() bool {
-	if a.Action != repair.Build || a.hasStarted() {
+// hasTooManySpares reports whether unused load balancers from earlier attempts prevent creating another one.
+func (a *assessment) hasTooManySpares() bool {
+	if a.Action != repair.PrepareReplacement || a.candidateCreated() {
 		return false
 	}
-	all, kind := a.blueprint.sharers[0].grant.Standby, kindOf(&a.blueprint.balancer)
+	all, kind := a.replacement.services[0].assigned.Standby, kindOf(&a.replacement.balancer)
 	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
-	return len(ofKind) >= maxStandbyOfKind || len(all) >= maxStandby
+	return len(ofKind) >= maxSparesOfKind || len(all) >= maxSpares
 }
 
-// recreate returns the job that deletes the load balancer and creates another at its addresses, or nil.
-func (p *replacer) recreate(r *reconcile, seen *observation) *repairJob {
-	if seen.repair.candidate == nil && !p.mayBuild(r, seen) {
+// recreateJob returns the job that deletes the load balancer and creates another at its addresses, or nil.
+func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
+	if observed.repair.candidate == nil && !p.mayCreate(r, observed) {
 		return nil
 	}
-	job := p.runnable(r, seen, seen.repair.recreate()...)
+	job := p.jobUnlessBackingOff(r, observed, observed.repair.recreateSteps()...)
 	if job != nil {
-		p.limiter.vacate(keyOf(seen.query.Service))
+		p.limiter.reserveFreedAddress(keyOf(observed.kube.Service))
 	}
 	return job
 }
 
-// noteResult records what became of a repairJob, and reports whether it has handled a failure.
-func (p *replacer) noteResult(r *reconcile, job *job, result apply.Result) (handled bool) {
+// recordResult records the outcome of a repairJob. It returns true if it has handled a failed step.
+func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
-		p.noteDone(r, job, s)
+		p.recordCompletedStep(r, job, s)
 	}
-	a := &job.seen.repair
+	a := &job.observed.repair
 	switch result.Failed.(type) {
 	case plan.FailoverLoadBalancer:
-		return true // the next verdict does without it
+		// Do not retry the failover: repair.Decide will choose another action next time.
+		return true
 	case plan.CreateLoadBalancer:
-		p.limiter.requested(keyOf(r.record.service))
-		if a.Action != repair.Build {
-			return false // the Service has no load balancer now, and retries like a new one
+		p.limiter.recordCreateCall(keyOf(r.state.service))
+		if a.Action != repair.PrepareReplacement {
+			// The old load balancer is already deleted, so the create is retried in the same way as for a new Service.
+			return false
 		}
-		p.noteRefusal(r, a, errors.Unwrap(result.Err))
+		p.recordCreateFailure(r, a, errors.Unwrap(result.Err))
 		return true
 	case plan.MoveFloatingIP:
-		if a.Action == repair.Move && errors.Is(result.Err, cloud.ErrInvalid) {
-			p.fail(r, a, result.Err)
+		if a.Action == repair.MoveFloatingIP && errors.Is(result.Err, cloud.ErrInvalid) {
+			p.failAttempt(r, a, result.Err)
 			return true
 		}
 	}
 	return false
 }
 
-// noteRefusal records that the call to create a candidate has failed.
-func (p *replacer) noteRefusal(r *reconcile, a *assessment, err error) {
-	history, policy := &r.record.builds, a.blueprint.balancer.VIPQoSPolicyID
-	refused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
+func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
+	history, policy := &r.state.replacements, a.replacement.balancer.VIPQoSPolicyID
+	rejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
 	switch {
-	case policy != "" && strings.Contains(err.Error(), policy): // Octavia names a policy that the project cannot read
-		history.refusedPolicy = policy
-	case refused && a.Reason == repair.RestoreAddress:
-		history.refusals++
+	// If the project cannot read the QoS policy, Octavia's error message contains the policy's ID.
+	case policy != "" && strings.Contains(err.Error(), policy):
+		history.rejectedQoSPolicy = policy
+	case rejected && a.Reason == repair.RestoreAddress:
+		history.addressRejections++
 	case errors.Is(err, cloud.ErrQuota) && a.evidence.State == repair.Broken:
-		p.limiter.lackedQuota(keyOf(r.record.service))
+		p.limiter.recordQuotaExceeded(keyOf(r.state.service))
 	}
-	history.begin(time.Now(), a.blueprint.requested)
-	p.fail(r, a, err)
+	history.beginAttempt(time.Now(), a.replacement.requested)
+	p.failAttempt(r, a, err)
 }
 
-func (p *replacer) noteDone(r *reconcile, job *job, s step.Step) {
-	seen, a, rec := job.seen, &job.seen.repair, r.record
+func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
+	observed, a, state := job.observed, &job.observed.repair, r.state
 	switch s := s.(type) {
 	case plan.FailoverLoadBalancer:
 		r.forgetFailedSteps()
 	case plan.CreateLoadBalancer:
-		p.limiter.requested(keyOf(rec.service))
-		rec.builds.begin(job.began, a.evidence.Requested)
-		if rec.builds.refusals = 0; a.Action == repair.Recreate {
+		p.limiter.recordCreateCall(keyOf(state.service))
+		state.replacements.beginAttempt(job.began, a.evidence.Requested)
+		if state.replacements.addressRejections = 0; a.Action == repair.Recreate {
 			r.forgetFailedSteps()
-			p.recordReplaced(rec, a, "a new load balancer with the same address")
+			p.reportReplaced(state, a, "a new load balancer with the same address")
 		}
 	case plan.MoveFloatingIP:
-		if a.Action == repair.Move {
+		if a.Action == repair.MoveFloatingIP {
 			r.forgetFailedSteps()
-			p.recordReplaced(rec, a, a.candidate.ID)
+			p.reportReplaced(state, a, a.candidate.ID)
 		}
 	case plan.DeleteLoadBalancer:
-		rec.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking) // a deletion that fails leaves it in ERROR
-		if a.blueprint != nil && seen.actual.Balancer.HasVIP(a.blueprint.old.Origin().Restores) {
-			p.limiter.vacate(keyOf(rec.service))
+		// Back off although Octavia accepted the call: the deletion can still fail and leave the load balancer in ERROR.
+		state.retries.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking)
+		if a.replacement != nil && observed.actual.Balancer.HasVIP(a.replacement.old.Origin().Restores) {
+			p.limiter.reserveFreedAddress(keyOf(state.service))
 		}
 	case plan.UpdateLoadBalancer:
-		b := a.blueprint.old
-		p.events.Event(rec.service, signals.AddressChanged, b.ID, fmt.Sprintf(
+		b := a.replacement.old
+		p.events.Event(state.service, signals.AddressChanged, b.ID, fmt.Sprintf(
 			"Load balancer %s keeps the private address %s, because %s cannot be restored", b.ID, b.Public().Address, b.Origin().Restores))
 	}
 }
 
-func (p *replacer) recordReplaced(rec *record, a *assessment, by string) {
-	if old := a.blueprint.old; a.evidence.State != repair.NeverStarted {
-		rec.builds.forgetFailures()
-		p.events.Event(rec.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.because()))
+func (p *replacer) reportReplaced(state *serviceState, a *assessment, by string) {
+	if old := a.replacement.old; a.evidence.State != repair.NeverStarted {
+		state.replacements.forgetFailures()
+		p.events.Event(state.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.reasonText()))
 	}
-	if old := a.blueprint.old; old.VIPQoSPolicyID != a.blueprint.balancer.VIPQoSPolicyID {
-		rec.builds.refusedPolicy = ""
-		p.events.Event(rec.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
+	if old := a.replacement.old; old.VIPQoSPolicyID != a.replacement.balancer.VIPQoSPolicyID {
+		state.replacements.rejectedQoSPolicy = ""
+		p.events.Event(state.service, signals.Incomplete, old.VIPQoSPolicyID, fmt.Sprintf(
 			"The replacement of load balancer %s does not have its QoS policy %s, which the credentials cannot read. Set it again with: %s. For later replacements, allow GET /v2.0/qos/policies/*",
 			old.ID, old.VIPQoSPolicyID, text.Commandf("openstack loadbalancer set --vip-qos-policy-id %s %s", old.VIPQoSPolicyID, old.Name)))
 	}

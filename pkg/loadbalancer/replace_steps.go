@@ -13,72 +13,73 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// maxSingleListeners is how many listeners are added to a candidate one by one. More are created with it, which is
-// quicker, but Octavia leaves the VIP port behind if a quota has no room for them.
-const maxSingleListeners = 4
+// maxListenersAddedSeparately limits how many listeners are added to a new load balancer one by one. With more, a fully
+// populated create is used. That is faster, but Octavia leaks the VIP port if the call exceeds a quota.
+const maxListenersAddedSeparately = 4
 
-// steps returns the outline of all that the verdict leads to, for a dry run.
+// steps returns an outline of all steps of the failover or replacement, as shown in a dry run.
 func (a *assessment) steps() (steps []step.Step) {
-	if !a.leads || a.Action == repair.Keep {
+	if !a.leadsReplacement || a.Action == repair.Keep {
 		return nil
 	}
-	old := a.blueprint.old
+	old := a.replacement.old
 	if a.Action == repair.FailOver {
 		return []step.Step{plan.FailoverLoadBalancer{ID: old.ID, Label: old.Label(), Why: "it is in ERROR"}}
 	}
-	if a.Action == repair.Build && a.candidate == nil {
-		steps = append(steps, a.build(&buildHistory{}))
+	if a.Action == repair.PrepareReplacement && a.candidate == nil {
+		steps = append(steps, a.createStep(&replacementHistory{}))
 	}
-	if !a.evidence.Movable || a.Action == repair.Recreate {
-		return append(steps, a.recreate()...)
+	if !a.evidence.AddressMovable || a.Action == repair.Recreate {
+		return append(steps, a.recreateSteps()...)
 	}
-	steps = slices.Concat(steps, a.move(), []step.Step{deleteStandby(old)})
-	if !a.evidence.Displaced && a.blueprint.balancer.HasVIP(old.VIP.Address) {
-		steps = append(steps, plan.CreateReplacement(a.blueprint.final(), "restores the private address; the floating IP moves once more"))
+	steps = slices.Concat(steps, a.takeoverSteps(), []step.Step{deleteUnusedBalancerStep(old)})
+	if !a.evidence.HasTemporaryVIP && a.replacement.balancer.HasVIP(old.VIP.Address) {
+		steps = append(steps, plan.CreateReplacement(a.replacement.desiredWithOldVIPs(), "restores the private address; the floating IP moves once more"))
 	}
 	return steps
 }
 
-// build returns the step that creates a candidate.
-func (a *assessment) build(history *buildHistory) step.Step {
-	desired := a.blueprint.temporary()
-	if a.restoresAddress(history) {
-		desired = a.blueprint.restored()
+// createStep returns the step that creates the replacement next to the old load balancer.
+func (a *assessment) createStep(history *replacementHistory) step.Step {
+	desired := a.replacement.desiredWithTemporaryVIP()
+	if a.shouldRequestOriginalVIP(history) {
+		desired = a.replacement.desiredWithOriginalVIP()
 	}
-	if history.err != nil || len(desired.Balancer.Listeners) <= maxSingleListeners {
+	if history.err != nil || len(desired.Balancer.Listeners) <= maxListenersAddedSeparately {
 		desired.Balancer.Listeners = nil
 	}
-	return plan.CreateReplacement(desired, a.whyCreate())
+	return plan.CreateReplacement(desired, a.createReason())
 }
 
-// restoresAddress reports whether the next candidate gets the private address of an earlier load balancer. One that is built
-// for another reason gets it too, unless that would hold it up.
-func (a *assessment) restoresAddress(history *buildHistory) bool {
-	bp := a.blueprint
-	possible := a.evidence.Displaced && a.evidence.Movable && bp.balancer.HasVIP(bp.old.VIP.Address)
-	freeSoon := a.holderOfAddress() == nil || time.Since(history.changed) < claimPeriod
+// shouldRequestOriginalVIP reports whether the next load balancer should get back the private VIP that the Service had
+// before an earlier replacement.
+func (a *assessment) shouldRequestOriginalVIP(history *replacementHistory) bool {
+	rs := a.replacement
+	possible := a.evidence.HasTemporaryVIP && a.evidence.AddressMovable && rs.balancer.HasVIP(rs.old.VIP.Address)
+	freeSoon := a.balancerWithOriginalVIP() == nil || time.Since(history.changed) < reservationTTL
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
-// holderOfAddress returns the load balancer on standby that has the private address to restore, or nil.
-func (a *assessment) holderOfAddress() *tree.Balancer {
-	return lists.Find(a.blueprint.sharers[0].grant.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.blueprint.old.Origin().Restores) })
+// balancerWithOriginalVIP returns the unused load balancer that holds the Service's original private VIP, or nil.
+func (a *assessment) balancerWithOriginalVIP() *tree.Balancer {
+	return lists.Find(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
 
-// move returns the steps that let the candidate take over.
-func (a *assessment) move() []step.Step {
-	first := a.blueprint.sharers[0]
-	return append(plan.MarkFloatingIPs(first.desired, first.actual), first.moveFloatingIPs(a.blueprint.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
+// takeoverSteps returns the steps that move the floating IPs from the old load balancer to its replacement.
+func (a *assessment) takeoverSteps() []step.Step {
+	leader := a.replacement.services[0]
+	return append(plan.MarkFloatingIPs(leader.desired, leader.actual), leader.floatingIPMoveSteps(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
 
-// moveFloatingIPs returns the steps for all floating IPs of a load balancer, the published one first; none if to is nil.
-func (seen *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.Step) {
-	for _, f := range slices.Concat(seen.grant.Input.FloatingIPs, seen.grant.Input.Unlisted) {
+// floatingIPMoveSteps returns the steps that move all floating IPs between two load balancers, starting with the published
+// address. It returns no steps if to is nil.
+func (observed *observation) floatingIPMoveSteps(from, to *tree.Balancer) (steps []step.Step) {
+	for _, f := range slices.Concat(observed.assigned.Input.FloatingIPs, observed.assigned.Input.Unlisted) {
 		if to == nil || !from.Behind(*f) {
 			continue
 		}
 		at := len(steps)
-		if f.Address == seen.grant.Known {
+		if f.Address == observed.assigned.Known {
 			at = 0
 		}
 		steps = slices.Insert(steps, at, step.Step(plan.MoveFloatingIP{ID: f.ID, Address: f.Address, FromPortID: f.PortID, To: to.Public()}))
@@ -86,42 +87,42 @@ func (seen *observation) moveFloatingIPs(from, to *tree.Balancer) (steps []step.
 	return steps
 }
 
-// recreate returns the steps that delete the load balancer, and create another at its addresses.
-func (a *assessment) recreate() []step.Step {
-	first, old := a.blueprint.sharers[0], a.blueprint.old
-	return append(plan.MarkFloatingIPs(first.desired, first.actual),
+// recreateSteps returns the steps that delete the load balancer and create another at its addresses.
+func (a *assessment) recreateSteps() []step.Step {
+	leader, old := a.replacement.services[0], a.replacement.old
+	return append(plan.MarkFloatingIPs(leader.desired, leader.actual),
 		plan.DeleteLoadBalancer{ID: old.ID, Label: old.Label(), Cascade: true, Why: "it is recreated at the same addresses, and its Services are down until then"},
-		plan.CreateReplacement(a.blueprint.final(), a.whyCreate()))
+		plan.CreateReplacement(a.replacement.desiredWithOldVIPs(), a.createReason()))
 }
 
-// unusedStandby returns the load balancers on standby that this Service has to delete.
-func (seen *observation) unusedStandby() []*tree.Balancer {
-	createsNone := seen.actual.Balancer == nil && seen.grant.Role != assign.Follower && seen.problem() != nil
-	lastToLeave := seen.query.leaving && (seen.actual.Balancer == nil || len(seen.servicesOn(seen.actual.Balancer)) == 1)
-	if !seen.repair.leads && !createsNone && !lastToLeave {
+// sparesToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
+func (observed *observation) sparesToDelete() []*tree.Balancer {
+	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
+	lastToLeave := observed.kube.cleaningUp && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
+	if !observed.repair.leadsReplacement && !createsNone && !lastToLeave {
 		return nil
 	}
-	return lists.Filter(seen.grant.Standby, func(b *tree.Balancer) bool { return b != seen.repair.candidate })
+	return lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool { return b != observed.repair.candidate })
 }
 
-func deleteStandby(b *tree.Balancer) step.Step {
+func deleteUnusedBalancerStep(b *tree.Balancer) step.Step {
 	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no Service publishes its address"}
 }
 
-// givesUpAddress reports whether the private address of the previous load balancer is not going to be restored: it is
-// taken, or a Service has published the present one.
-func (a *assessment) givesUpAddress(history *buildHistory) bool {
-	bp := a.blueprint
-	restores := a.evidence.State == repair.Healthy && a.evidence.Displaced && !a.evidence.Requested
-	published := slices.ContainsFunc(bp.old.VIPs(), func(vip tree.VIP) bool { return bp.sharers.publish(vip.Address) })
-	return restores && (published || history.refusals >= maxRefusals)
+// shouldKeepTemporaryVIP reports whether to give up on getting the replaced load balancer's private VIP back.
+func (a *assessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
+	rs := a.replacement
+	restores := a.evidence.State == repair.Healthy && a.evidence.HasTemporaryVIP && !a.evidence.Requested
+	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.services.anyHasAddressInStatus(vip.Address) })
+	return restores && (published || history.addressRejections >= maxAddressRejections)
 }
 
-// giveUpAddress returns the step that removes the record of that address.
-func (a *assessment) giveUpAddress() step.Step {
-	b := a.blueprint.old
+// keepTemporaryVIPStep makes the current VIP permanent, by removing the original VIP from the load balancer's tags or
+// description.
+func (a *assessment) keepTemporaryVIPStep() step.Step {
+	b := a.replacement.old
 	origin := b.Origin()
 	origin.Restores = ""
-	tags, description := origin.Write(a.blueprint.sharers[0].query.Cluster, b.Tags, b.Description)
+	tags, description := origin.Write(a.replacement.services[0].kube.Cluster, b.Tags, b.Description)
 	return plan.UpdateLoadBalancer{ID: b.ID, Label: b.Label(), Tags: tags, Description: &description, Why: "it keeps its private address"}
 }

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// resyncPeriod is the time between two checks of all Services for drift. What somebody changes is repaired within
-	// 90 seconds: a check may just have begun, and the repair takes time, too. A jitter of up to a tenth keeps several
-	// clusters apart.
+	// resyncPeriod is the time between drift checks of all Services. It is chosen so that drift is repaired within 90
+	// seconds, including the time for the repair. Up to 10% of jitter keeps clusters from checking at the same time.
 	resyncPeriod = 50 * time.Second
 	// maxResyncPause is the longest pause while the cloud cannot be read.
 	maxResyncPause = 5 * time.Minute
-	// idlePeriod is the time between two searches for orphans in a cluster without Services of type LoadBalancer.
-	idlePeriod = 30 * time.Minute
+	// idleOrphanCheckPeriod is how often to look for orphaned cloud resources while the cluster has no LoadBalancer
+	// Service.
+	idleOrphanCheckPeriod = 30 * time.Minute
 )
 
 // resyncPeriodically adds all Services to the queue at intervals and after a change of nodes, until ctx ends.
@@ -36,7 +36,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	timer := time.NewTimer(resyncPeriod)
 	defer timer.Stop()
 	reported := map[assign.Orphan]bool{}
-	var idleCheck time.Time
+	var lastCheck time.Time
 	var jitter backoff.Jitter
 	for failures := 0; ; {
 		select {
@@ -44,18 +44,18 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 			return
 		case <-c.nodesChanged:
 			if poll.Sleep(ctx, debounce) == nil {
-				c.addAll(request{priority: forAll, since: time.Now(), changed: true})
+				c.enqueueAll(request{priority: priorityBackground, since: time.Now(), changed: true})
 			}
 			continue
 		case <-timer.C:
 		}
-		idle := c.started.Load() == nil
+		idle := c.startedAt.Load() == nil
 		var err error
-		orphansDue := time.Since(idleCheck) > idlePeriod && len(c.listNodes()) > 0
+		orphansDue := time.Since(lastCheck) > idleOrphanCheckPeriod && len(c.listNodes()) > 0
 		if !idle || orphansDue {
 			reported, err = c.resync(ctx, reported)
 			if !errors.Is(err, cloud.ErrUnavailable) {
-				idleCheck = time.Now()
+				lastCheck = time.Now()
 			}
 		}
 		pause := resyncPeriod
@@ -73,18 +73,18 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	}
 }
 
-// addAll adds every Service that is ours, or was.
-func (c *Controller) addAll(r request) {
-	if c.started.Load() == nil {
+// enqueueAll enqueues every Service that this controller manages or still has to clean up.
+func (c *Controller) enqueueAll(r request) {
+	if c.startedAt.Load() == nil {
 		return
 	}
 	keys := map[string]bool{}
-	for _, service := range c.services.now().all {
-		if assign.Wants(service) || leftBehind(service) {
+	for _, service := range c.services.current().all {
+		if assign.Wants(service) || movedToOtherClass(service) {
 			keys[keyOf(service)] = true
 		}
 	}
-	for _, s := range c.records.summaries() {
+	for _, s := range c.states.summaries() {
 		keys[keyOf(s.service)] = true
 	}
 	for key := range keys {
@@ -92,8 +92,8 @@ func (c *Controller) addAll(r request) {
 	}
 }
 
-// resync lists the project once for all Services, adds them to the queue, and updates the metrics. A Service whose
-// objects have not changed then needs no call of its own. It logs the orphans that are not among reported, and returns all.
+// resync lists the project's resources once for all Services, enqueues the Services, and updates the metrics. It returns
+// the orphaned resources, and logs each one that is not yet in reported.
 func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool) (map[assign.Orphan]bool, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)
@@ -104,7 +104,7 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	if err != nil {
 		return reported, err
 	}
-	c.health.Retain(balancers)
+	c.health.Prune(balancers)
 	addresses, err := c.inventory.FloatingIPs.Since(ctx, began)
 	if err != nil {
 		return reported, fmt.Errorf("list floating IPs: %w", err)
@@ -115,11 +115,11 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			return reported, fmt.Errorf("list security groups: %w", err)
 		}
 	}
-	stored := c.census.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
+	stored := c.certificateCensus.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
 	services := slices.Clone(c.listServices())
 	var served []signals.Served
-	for _, s := range c.records.summaries() {
-		services = append(services, s.service) // one that has just gone is being cleaned up
+	for _, s := range c.states.summaries() {
+		services = append(services, s.service) // the resources of a deleted Service are not orphans during its cleanup
 		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
 	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: c.inventory.WithKnownParts(balancers), FloatingIPs: lists.Values(addresses), Groups: lists.Values(groups), Certificates: stored})
@@ -131,6 +131,6 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 		}
 	}
 	signals.UpdateGauges(balancers, served, orphans)
-	c.addAll(request{priority: forAll, since: began})
+	c.enqueueAll(request{priority: priorityBackground, since: began})
 	return all, nil
 }

@@ -15,24 +15,24 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// vip returns the VIP that a floating IP maps to; zero if there is none yet.
-func (r *run) vip() tree.VIP {
+// vip returns the VIP that a floating IP maps to, or the zero value if the load balancer does not exist yet.
+func (r *jobRun) vip() tree.VIP {
 	if r.balancer == nil {
 		return tree.VIP{}
 	}
 	return r.balancer.Public()
 }
 
-func (r *run) applyAddress(ctx context.Context, s step.Step) error {
+func (r *jobRun) applyFloatingIPStep(ctx context.Context, s step.Step) error {
 	switch s := s.(type) {
 	case plan.CreateFloatingIP:
-		return r.unreachable(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
+		return r.recordIfUnreachable(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
 	case plan.AttachFloatingIP:
-		id, vip := cmp.Or(s.ID, r.floatingIP), r.vip()
+		id, vip := cmp.Or(s.ID, r.createdFloatingIPID), r.vip()
 		if vip.PortID == "" || id == "" {
 			return ErrOutdated
 		}
-		return r.unreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
+		return r.recordIfUnreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
 	case plan.MoveFloatingIP:
 		return r.updateFloatingIP(ctx, s.ID, &s.To, nil)
 	case plan.DetachFloatingIP:
@@ -46,12 +46,12 @@ func (r *run) applyAddress(ctx context.Context, s step.Step) error {
 	}
 }
 
-// createFloatingIP tries the subnets in turn until one has an address.
-func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
-	intent, on := s.Intent, r.vip()
+// createFloatingIP creates a floating IP, trying the requested subnets in order until one has a free address.
+func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
+	intent, vip := s.Intent, r.vip()
 	if s.Unattached {
-		on = tree.VIP{}
-	} else if on.PortID == "" {
+		vip = tree.VIP{}
+	} else if vip.PortID == "" {
 		return ErrOutdated
 	}
 	subnets := intent.SubnetIDs
@@ -61,58 +61,61 @@ func (r *run) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) err
 	var failures []error
 	for _, subnet := range subnets {
 		created, err := r.Cloud.CreateFloatingIP(ctx, cloudapi.FloatingIPRequest{
-			NetworkID: intent.NetworkID, SubnetID: subnet, Address: intent.Address, PortID: on.PortID, FixedIP: on.Address, Description: intent.Description,
+			NetworkID: intent.NetworkID, SubnetID: subnet, Address: intent.Address, PortID: vip.PortID, FixedIP: vip.Address, Description: intent.Description,
 		})
 		if err == nil {
-			r.floatingIP = created.ID
+			r.createdFloatingIPID = created.ID
 			r.Inventory.FloatingIPs.Put(created)
 			return nil
 		}
 		failures = append(failures, err)
-		ofSubnet := errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid)
-		if !ofSubnet || errors.Is(err, cloudapi.ErrNoGateway) {
+		subnetSpecific := errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid)
+		if !subnetSpecific || errors.Is(err, cloudapi.ErrNoGateway) {
 			break
 		}
 	}
 	err := cloud.Join(failures...)
-	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) { // Neutron checks the quota first, so a router may be missing too
+	// Add a hint, because the quota may not be the real problem: the network may have no router and need no floating IP.
+	// Neutron checks the quota first.
+	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) {
 		return fmt.Errorf("%w; if clients reach the load balancer's network without a floating IP, set floating-network-id to %s", err, r.balancer.VIP.NetworkID)
 	}
 	return err
 }
 
-// unreachable tells the inventory if err says that no router connects the load balancer to the network. It returns err.
-func (r *run) unreachable(err error, networkID string) error {
+// recordIfUnreachable caches the fact that no router connects the VIP's subnet to the external network, if err says so.
+// It returns err unchanged.
+func (r *jobRun) recordIfUnreachable(err error, networkID string) error {
 	if errors.Is(err, cloudapi.ErrNoGateway) {
 		r.Inventory.Unreachable(r.vip().SubnetID, networkID)
 	}
 	return err
 }
 
-func (r *run) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
-	var now tree.FloatingIP
-	api, seen, err := r.judged(ctx, id)
+func (r *jobRun) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
+	var updated tree.FloatingIP
+	api, observed, err := r.floatingIPPrecondition(ctx, id)
 	switch {
 	case err != nil:
 		return err
-	case seen != nil:
-		now, err = api.UpdateUnchangedFloatingIP(ctx, *seen, to, description)
+	case observed != nil:
+		updated, err = api.UpdateUnchangedFloatingIP(ctx, *observed, to, description)
 	default:
-		now, err = r.Cloud.UpdateFloatingIP(ctx, id, to, description)
+		updated, err = r.Cloud.UpdateFloatingIP(ctx, id, to, description)
 	}
 	if err == nil {
-		r.Inventory.FloatingIPs.Put(now)
+		r.Inventory.FloatingIPs.Put(updated)
 	}
 	return err
 }
 
-func (r *run) deleteFloatingIP(ctx context.Context, id string) error {
-	api, seen, err := r.judged(ctx, id)
+func (r *jobRun) deleteFloatingIP(ctx context.Context, id string) error {
+	api, observed, err := r.floatingIPPrecondition(ctx, id)
 	switch {
 	case err != nil:
 		return err
-	case seen != nil:
-		err = api.DeleteUnchangedFloatingIP(ctx, *seen)
+	case observed != nil:
+		err = api.DeleteUnchangedFloatingIP(ctx, *observed)
 	default:
 		err = r.Cloud.DeleteFloatingIP(ctx, id)
 	}
@@ -123,9 +126,10 @@ func (r *run) deleteFloatingIP(ctx context.Context, id string) error {
 	return nil
 }
 
-// judged returns a floating IP as the job's guard has just seen it in the cached list. It is nil for a write without a
-// condition: the job has no guard, the cloud takes no condition, or the floating IP is of another project.
-func (r *run) judged(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
+// floatingIPPrecondition returns the cached floating IP for a compare-and-swap write, which fails if the floating IP has
+// changed since Job.Guard checked it. A nil floating IP means that the write has to be unconditional, for example because
+// the floating IP belongs to another project.
+func (r *jobRun) floatingIPPrecondition(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
 	api, conditional := r.Cloud.(cloudapi.ConditionalCloud)
 	if !conditional || r.Guard == nil {
 		return nil, nil, nil

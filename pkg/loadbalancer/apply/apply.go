@@ -1,6 +1,6 @@
-// Package apply applies the steps of a plan, one API call each, and tells the inventory what it has written. It stops
-// where the cloud has to be read again before it is safe to go on, and at the first failure. It pauses while Octavia
-// works.
+// Package apply executes the API calls (steps) that package plan computes, and updates the cache of cloud resources. It
+// pauses while Octavia processes a change. It stops at the first failure, or when the cloud has to be read again before
+// it is safe to continue.
 package apply
 
 import (
@@ -22,21 +22,22 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ErrOutdated means that the cloud is no longer as the plan has it.
+// ErrOutdated means that the cloud has changed since the plan was computed.
 var ErrOutdated = errors.New("the plan is out of date")
 
-// waitLimit bounds one wait for Octavia. The job ends then, and its caller reads the cloud again.
+// waitLimit is the longest time to wait for one Octavia operation. After that the job ends, and the caller reads the
+// cloud again.
 const waitLimit = 3 * time.Minute
 
-// Applier is safe for concurrent use.
+// Applier applies the steps of plans to the cloud. It is safe for concurrent use.
 type Applier struct {
 	Cloud     cloudapi.Cloud
 	Inventory *inventory.Inventory
-	// Serial: the provider takes members one by one.
+	// Serial is true if the provider requires a separate API call for each member.
 	Serial bool
 	ports  portWriter
-	// singleWritesDenied logs that members can be written only in batches.
-	singleWritesDenied sync.Once
+	// logBatchOnlyOnce ensures that a missing permission to write individual members is logged only once.
+	logBatchOnlyOnce sync.Once
 }
 
 // Certificates stores and deletes the certificates of one Service.
@@ -45,81 +46,89 @@ type Certificates interface {
 	Delete(ctx context.Context, ref string) error
 }
 
-// Job is a plan with what is needed to apply it. No other job may be under way on the load balancer that its first step
-// writes.
+// Job is a list of steps, with the state and options needed to apply them. No other job may be running on the load
+// balancer that the first step changes.
 type Job struct {
 	Actual       *tree.Actual
 	Steps        []step.Step
 	Certificates Certificates
-	// Bare creates a load balancer without its listeners, AnyAddress without its previous addresses.
+	// Bare and AnyAddress simplify the request that creates a load balancer. Bare omits the listeners. AnyAddress lets
+	// Neutron choose the VIPs instead of reusing the Service's previous addresses.
 	Bare, AnyAddress bool
 	// NoWait ends the job as soon as Octavia has accepted a write.
 	NoWait bool
-	// Obsolete reports whether the Service has changed since the plan was made; nil: never.
+	// Obsolete reports whether the Service has changed since the plan was computed, which ends the job. It may be nil.
 	Obsolete func() bool
-	// Preempted reports whether a node has to be removed that the plan keeps; nil: never. It is called before the job adds a
-	// single member, and true ends the job.
+	// Preempted reports whether a node has to be removed from the pools, which is more urgent than adding members. The
+	// job calls it before adding an individual member, and ends if it returns true. It may be nil.
 	Preempted func() bool
-	// Guard makes the call of a step, unless the step has become wrong; nil: no step can. It is called concurrently
-	// for the groups of several ports.
+	// Guard, if not nil, wraps the API call of each step, and invokes call only if the step is still valid. It is
+	// called concurrently when the security groups of several ports are updated.
 	Guard func(ctx context.Context, s step.Step, call func() error) error
 }
 
-// Result is what became of a job. Without an error, steps that are not done are left for the next plan.
+// Result is the outcome of a job. A job can end early without an error, which leaves the remaining steps to the next
+// plan.
 type Result struct {
 	Done []step.Step
-	// Failed is the step that Err is about; nil if it is about none.
+	// Failed is the step that caused Err, or nil if no step failed.
 	Failed step.Step
 	Err    error
-	// Status is that of the load balancer after the last write to it; "" without one.
+	// Status is the provisioning status of the load balancer when the job last waited for Octavia. It is "" if the job
+	// never waited.
 	Status tree.Provisioning
-	// Preempted is true if Job.Preempted has ended the job.
+	// Preempted is true if the job ended early so that a node can be removed from the pools first.
 	Preempted bool
-	// Waited is how long the job has waited for that write.
+	// Waited is how long the job waited for Octavia to finish the last write.
 	Waited time.Duration
 }
 
-// run is one job while it is applied.
-type run struct {
+// jobRun holds the state of a job while it is being applied.
+type jobRun struct {
 	*Applier
 	Job
 	targets plan.Targets
-	// balancer is the Service's, nil while there is none. target is the id of the one that is written.
+	// balancer is the Service's load balancer, or nil if it does not exist yet. targetID is the ID of the load balancer
+	// that the job changes, which may be a previous load balancer of the Service.
 	balancer *tree.Balancer
-	target   string
+	targetID string
 	result   Result
-	// busy: Octavia has not finished the last write, which started work.
-	busy bool
-	work inventory.Work
-	// updatesBalancer: that write is to the fields of the load balancer itself, which its provider may store late.
+	// writePending is true until Octavia has finished the last write. lastOperation is the kind of that write.
+	writePending  bool
+	lastOperation inventory.Work
+	// updatesBalancer is true if the last write changed fields of the load balancer itself, which the provider may
+	// store with a delay.
 	updatesBalancer bool
-	// members is the change of members that needs further calls, or nil.
-	members memberChange
-	ovn     ovnPools
-	// wrote and added: the job has written to Octavia, and something other than a deletion. ended: it cannot go on.
-	wrote, added, ended bool
-	// The ids of what the job has created, to which later steps refer.
-	pools      map[tree.Key]string
-	group      *tree.SecurityGroup
-	floatingIP string
-	wroteRules bool
+	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
+	memberChange memberChange
+	ovnPools     ovnPools
+	// These flags track the progress of the job:
+	//   - wroteOctavia: Octavia has accepted a write.
+	//   - addedOrChanged: Octavia has accepted a creation, an update or a change of members.
+	//   - stopped: no further steps may be applied.
+	wroteOctavia, addedOrChanged, stopped bool
+	// These fields identify the resources that the job has created, so that later steps can refer to them.
+	createdPoolIDs      map[tree.Key]string
+	group               *tree.SecurityGroup
+	createdFloatingIPID string
+	wroteRules          bool
 }
 
-// Progress is a job that has begun. It is not safe for concurrent use.
-type Progress struct{ run *run }
+// Progress is the handle for running a job with Advance and Await. It is not safe for concurrent use.
+type Progress struct{ run *jobRun }
 
-// Begin prepares a job, without a call.
+// Begin prepares a job for Advance. It makes no API call.
 func (a *Applier) Begin(job Job) Progress {
-	r := &run{
+	r := &jobRun{
 		Applier: a, Job: job,
-		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, pools: map[tree.Key]string{},
-		ovn: newOVNPools(job.Actual.Balancer),
+		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, createdPoolIDs: map[tree.Key]string{},
+		ovnPools: newOVNPools(job.Actual.Balancer),
 	}
-	r.target, _ = r.targets.Of(job.Steps[0])
+	r.targetID, _ = r.targets.Of(job.Steps[0])
 	return Progress{r}
 }
 
-// Run applies a job, and returns when Octavia has finished it. It is for callers that have nothing else to do.
+// Run applies a job and blocks until Octavia has finished it. Callers that must not block use Begin instead.
 func (a *Applier) Run(ctx context.Context, job Job) Result {
 	progress := a.Begin(job)
 	for {
@@ -131,72 +140,75 @@ func (a *Applier) Run(ctx context.Context, job Job) Result {
 	}
 }
 
-// Advance applies steps in their order until Octavia has to finish one. Unless the job is done, Await comes next.
+// Advance applies steps in order until the job is done or has to wait for Octavia. If done is false, the caller must
+// call Await and then Advance again.
 func (p Progress) Advance(ctx context.Context) (result Result, done bool) {
 	r := p.run
-	for !r.ended && len(r.result.Done) < len(r.Steps) {
+	for !r.stopped && len(r.result.Done) < len(r.Steps) {
 		s := r.Steps[len(r.result.Done)]
 		_, octavia := r.targets.Of(s)
 		switch {
-		case r.busy && r.NoWait, r.needsNewPlan(s):
-			r.ended = true
-		case r.busy && r.waitsForLastWrite(octavia):
+		case r.writePending && r.NoWait, r.needsNewPlan(s):
+			r.stopped = true
+		case r.writePending && r.mustWaitForPendingWrite(octavia):
 			return Result{}, false
-		case len(r.furtherPorts()) > 1:
-			r.applyPorts(ctx, r.furtherPorts())
+		case len(r.parallelPortSteps()) > 1:
+			r.applyPortSteps(ctx, r.parallelPortSteps())
 		default:
-			r.note(ctx, s, r.guarded(ctx, s, octavia))
+			r.recordStepResult(ctx, s, r.applyWithGuard(ctx, s, octavia))
 		}
 	}
-	if r.busy && r.NoWait {
-		r.busy = false
+	if r.writePending && r.NoWait {
+		r.writePending = false
 		r.Inventory.Invalidate()
 	}
-	r.rereadGroup(ctx)
+	r.refreshCachedSecurityGroup(ctx)
 	r.wroteRules = false
 	if r.result.Err == nil {
 		r.result.Err = context.Cause(ctx)
 	}
-	return r.result, !r.busy
+	return r.result, !r.writePending
 }
 
-// Await returns when Octavia has finished the last write, or ctx ends. The job goes on only after a success.
+// Await blocks until Octavia has finished the last write, or ctx ends. The job continues only if the write succeeded.
 func (p Progress) Await(ctx context.Context) {
 	r := p.run
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	began := time.Now()
-	status, err := r.Inventory.Await(ctx, r.target, r.work)
+	status, err := r.Inventory.Await(ctx, r.targetID, r.lastOperation)
 	r.result.Waited = time.Since(began)
 	if r.updatesBalancer {
 		r.Inventory.Invalidate()
 	}
-	r.busy = false
+	r.writePending = false
 	r.updatesBalancer = false
 	r.result.Status = cmp.Or(status, tree.PendingUpdate)
 	if r.result.Err == nil && ctx.Err() == nil {
 		r.result.Err = err
 	}
-	deleted := r.work == inventory.Delete && status == tree.Deleted
-	// A change that fails leaves the load balancer ACTIVE too, and the next would take as long.
-	mayHaveFailed := r.work == inventory.Change && r.result.Waited >= health.SlowWrite
+	deleted := r.lastOperation == inventory.Delete && status == tree.Deleted
+	// ACTIVE does not prove success, because Octavia also returns to it after a failed change. If the change was
+	// suspiciously slow, stop the job: the next change would be just as slow.
+	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.SlowWrite
 	if mayHaveFailed || status != tree.Active && !deleted {
-		r.ended = true
+		r.stopped = true
 	}
-	if status == tree.Active && r.createdOVNParts() {
+	if status == tree.Active && r.createdOVNBalancerWithListeners() {
 		r.Inventory.AwaitParts(ctx, r.balancer, time.Now())
 	}
 }
 
-// createdOVNParts reports whether the last write has created a load balancer that is ACTIVE before its parts are.
-func (r *run) createdOVNParts() bool {
-	return r.work == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
+// createdOVNBalancerWithListeners reports whether the last write created an ovn load balancer together with listeners.
+// Such a load balancer becomes ACTIVE before its child resources do.
+func (r *jobRun) createdOVNBalancerWithListeners() bool {
+	return r.lastOperation == inventory.Create && r.balancer.Provider == tree.OVN && len(r.balancer.Listeners) > 0
 }
 
 // needsNewPlan reports whether the cloud and the Service have to be read again before the next step.
-func (r *run) needsNewPlan(next step.Step) bool {
+func (r *jobRun) needsNewPlan(next step.Step) bool {
 	done := r.result.Done
-	if r.members != nil {
+	if r.memberChange != nil {
 		return r.isObsolete()
 	}
 	if len(done) == 0 {
@@ -205,26 +217,26 @@ func (r *run) needsNewPlan(next step.Step) bool {
 	first, _ := r.targets.Of(done[0])
 	id, octavia := r.targets.Of(next)
 	switch {
-	case id != first, r.needsVerification(done[len(done)-1], next):
+	case id != first, r.mustRereadCloudBetween(done[len(done)-1], next):
 		return true
-	case octavia && r.pending():
+	case octavia && r.hasEarlierChangePending():
 		return true
 	default:
 		return r.isObsolete()
 	}
 }
 
-func (r *run) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
-func (r *run) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
+func (r *jobRun) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
+func (r *jobRun) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
-// waitsForLastWrite reports whether a step, of Octavia or not, can be applied only after the write under way.
-func (r *run) waitsForLastWrite(octavia bool) bool {
-	return octavia || r.work == inventory.Delete || r.updatesBalancer
+func (r *jobRun) mustWaitForPendingWrite(nextCallsOctavia bool) bool {
+	return nextCallsOctavia || r.lastOperation == inventory.Delete || r.updatesBalancer
 }
 
-// note records the outcome of a step's call. Done stays a prefix of Steps, so it gets no step after a failed one.
-func (r *run) note(ctx context.Context, s step.Step, err error) {
-	if err == nil && r.members == nil {
+// recordStepResult records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
+// remains a prefix of Steps.
+func (r *jobRun) recordStepResult(ctx context.Context, s step.Step, err error) {
+	if err == nil && r.memberChange == nil {
 		klog.FromContext(ctx).Info("Applied", "step", s.String())
 	}
 	switch {
@@ -232,40 +244,40 @@ func (r *run) note(ctx context.Context, s step.Step, err error) {
 	case err != nil:
 		r.result.Failed = s
 		r.result.Err = fmt.Errorf("%s: %w", s, err)
-		r.ended = true
-	case r.members == nil:
+		r.stopped = true
+	case r.memberChange == nil:
 		r.result.Done = append(r.result.Done, s)
 	}
 }
 
-// pending reports whether somebody else's change of the load balancer was under way when the plan was made.
-func (r *run) pending() bool {
-	return !r.wrote && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
+// hasEarlierChangePending reports whether Octavia may still be processing a change that started before this job.
+func (r *jobRun) hasEarlierChangePending() bool {
+	return !r.wroteOctavia && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
 }
 
-func (r *run) guarded(ctx context.Context, s step.Step, octavia bool) error {
+func (r *jobRun) applyWithGuard(ctx context.Context, s step.Step, octavia bool) error {
 	if r.Guard == nil {
 		return r.apply(ctx, s, octavia)
 	}
 	return r.Guard(ctx, s, func() error { return r.apply(ctx, s, octavia) })
 }
 
-// apply makes the step's call.
-func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
+// apply makes the API call of a step, and invalidates cached state that the result shows to be outdated.
+func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 	switch s := s.(type) {
 	case plan.StoreCertificate:
 		return r.Certificates.Store(ctx, s.PendingRef)
 	case plan.DeleteCertificate:
 		return r.Certificates.Delete(ctx, s.Ref)
 	case plan.CreateFloatingIP, plan.AttachFloatingIP, plan.MoveFloatingIP, plan.DetachFloatingIP, plan.DescribeFloatingIP, plan.DeleteFloatingIP:
-		err := r.applyAddress(ctx, s)
+		err := r.applyFloatingIPStep(ctx, s)
 		if Stale(err) {
 			r.Inventory.FloatingIPs.Invalidate()
 		}
 		return err
 	}
 	if !octavia {
-		err := r.applyGroup(ctx, s)
+		err := r.applySecurityGroupOrPortStep(ctx, s)
 		if Stale(err) {
 			r.Inventory.Groups.Invalidate()
 		}
@@ -273,34 +285,35 @@ func (r *run) apply(ctx context.Context, s step.Step, octavia bool) error {
 	}
 	ref, _ := plan.PoolOf(s)
 	pool := r.poolID(&ref)
-	err := r.applyOctavia(ctx, s, pool)
-	refusedChange := errors.Is(err, cloud.ErrInvalid) && r.target != ""
-	if Stale(err) || refusedChange {
+	err := r.applyOctaviaStep(ctx, s, pool)
+	rejectedChange := errors.Is(err, cloud.ErrInvalid) && r.targetID != ""
+	if Stale(err) || rejectedChange {
 		r.Inventory.Invalidate()
 	}
-	if r.target != "" && (r.wrote || Stale(err)) {
-		r.Inventory.Wrote(r.target, pool)
+	if r.targetID != "" && (r.wroteOctavia || Stale(err)) {
+		r.Inventory.Wrote(r.targetID, pool)
 	}
 	return err
 }
 
-// Stale reports whether an error says that the cloud may not be as it was read. Another plan can help then.
+// Stale reports whether an error suggests that the cloud has changed since it was read. Reading it again and computing
+// a new plan may then succeed.
 func Stale(err error) bool {
 	return errors.Is(err, ErrOutdated) || errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, cloud.ErrNotFound)
 }
 
-// started notes the work that a write has started, unless it failed.
-func (r *run) started(work inventory.Work, err error) error {
+// recordOperation records that Octavia has started an asynchronous operation, if err is nil. It returns err unchanged.
+func (r *jobRun) recordOperation(work inventory.Work, err error) error {
 	if err == nil {
-		r.busy = true
-		r.work = work
-		r.wrote = true
+		r.writePending = true
+		r.lastOperation = work
+		r.wroteOctavia = true
 	}
 	return err
 }
 
-// changed is started for a write that adds or changes something.
-func (r *run) changed(err error) error {
-	r.added = r.added || err == nil
-	return r.started(inventory.Change, err)
+// recordChange records that Octavia has started to add or update a resource, if err is nil. It returns err unchanged.
+func (r *jobRun) recordChange(err error) error {
+	r.addedOrChanged = r.addedOrChanged || err == nil
+	return r.recordOperation(inventory.Change, err)
 }

@@ -16,22 +16,21 @@ import (
 )
 
 const (
-	// cleanUpAttempts limits how often a clean-up step is tried on an object that is in use or changing: a security
-	// group stays in use until Octavia has deleted its ports. cleanUpPause is the time between attempts.
+	// cleanUpAttempts and cleanUpPause control the retries for a resource that is busy. For example, a security group
+	// cannot be deleted until Octavia has deleted the ports that use it.
 	cleanUpAttempts = 10
 	cleanUpPause    = 2 * time.Second
 )
 
-// CleanUp applies one step on what a cluster left behind, and returns when Octavia has finished it. An
-// object that is deleted already is no error.
+// CleanUp applies one step to a resource that a deleted cluster left behind, and blocks until Octavia has finished it. It
+// is not an error if the resource is already deleted.
 //
-// balancerID is the load balancer that the step belongs to, or "". Before each attempt, current gets
-// that load balancer as it is when Octavia is not changing it, nil if there is none. It returns the step
-// to apply, nil if that is done already.
+// Each attempt waits until the load balancer balancerID, if set, is no longer PENDING. It then gets the step from the
+// callback current, which receives the load balancer (nil if there is none) and returns nil if nothing is left to do.
 func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
 	for attempt := 1; ; attempt++ {
 		err := a.tryCleanUp(ctx, balancerID, current)
-		// A port that has changed is tried again; a load balancer that went to ERROR is not.
+		// A concurrent change (ErrOutdated) is retried only if no load balancer is involved, as in a port update.
 		retry := errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, ErrOutdated) && balancerID == ""
 		if !retry || attempt == cleanUpAttempts {
 			return err
@@ -43,7 +42,7 @@ func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*
 }
 
 func (a *Applier) tryCleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
-	b, err := a.settledBalancer(ctx, balancerID)
+	b, err := a.waitForIdleBalancer(ctx, balancerID)
 	if err != nil {
 		return err
 	}
@@ -69,9 +68,9 @@ func (a *Applier) tryCleanUp(ctx context.Context, balancerID string, current fun
 	return nil
 }
 
-// settledBalancer reads a load balancer, without its parts, when it is not PENDING; nil if there is none.
-// It waits until ctx ends at most.
-func (a *Applier) settledBalancer(ctx context.Context, id string) (*tree.Balancer, error) {
+// waitForIdleBalancer waits until the load balancer is not in a PENDING state, or ctx ends. It returns the load
+// balancer without its child resources, or nil if it does not exist.
+func (a *Applier) waitForIdleBalancer(ctx context.Context, id string) (*tree.Balancer, error) {
 	if id == "" {
 		return nil, nil
 	}
@@ -85,7 +84,7 @@ func (a *Applier) settledBalancer(ctx context.Context, id string) (*tree.Balance
 		case !found[0].Provisioning.Pending():
 			return &found[0], nil
 		}
-		// The poller reads statuses only, so the load balancer is read again for its tags.
+		// Await returns only the status, so the loop reads the load balancer again to get its current tags.
 		if _, err := a.Inventory.Await(ctx, id, inventory.Unknown); err != nil {
 			return nil, fmt.Errorf("the load balancer is %s: %w", found[0].Provisioning, err)
 		}

@@ -13,12 +13,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ovnPools has the members of an ovn load balancer by pool ID, as far as a job knows them. That provider takes a second
-// or more for each member of a batch, changed or not, and removes members last (ovn_octavia_provider/driver.py,
-// member_batch_update).
+// ovnPools holds the last known members of an ovn load balancer by pool ID, so that only the changed members need to be
+// written. A batch update is slow with ovn: it takes a second or more per member, changed or not, and removes members
+// last (ovn_octavia_provider/driver.py, member_batch_update).
 type ovnPools map[string][]tree.Member
 
-// newOVNPools returns no pools for nil, or for another provider.
+// newOVNPools returns the members of b by pool ID. The result is empty if b is nil or its provider is not ovn.
 func newOVNPools(b *tree.Balancer) ovnPools {
 	pools := ovnPools{}
 	if b != nil && b.Provider == tree.OVN {
@@ -29,11 +29,11 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 	return pools
 }
 
-// isSmallChange reports whether a step changes no more members than it keeps, and needs no batch for a repair: only a
-// batch adds a member to OVN that Octavia has already.
+// isSmallChange reports whether so few members change that individual calls are faster than a batch update. It returns
+// false if a member needs a repair, because only a batch update adds an existing Octavia member to OVN again.
 func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
-	staying := lists.Filter(current, among(s.Members))
+	staying := lists.Filter(current, isAmong(s.Members))
 	if len(staying) == 0 || slices.ContainsFunc(staying, func(m tree.Member) bool { return m.Provisioning != tree.Active }) {
 		return false
 	}
@@ -41,84 +41,84 @@ func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	return added+removed+len(s.Changed) <= len(staying)-len(s.Changed)
 }
 
-// obsolete returns the IDs of the members that a step removes.
-func (p ovnPools) obsolete(s *plan.SetMembers) []string {
-	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), among(s.Members))
+func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
+	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), isAmong(s.Members))
 	return lists.Map(removed, func(m tree.Member) string { return m.ID })
 }
 
-// memberRef identifies a member.
 type memberRef struct{ pool, id string }
 
-// smallChange writes only the members that change. It begins with the removals, including those of the steps that
-// follow, because connections to a node that is gone fail for as long as it is a member.
-type smallChange struct {
-	poolChange
+// ovnMemberChange updates a pool of an ovn load balancer one member at a time. Removals come first, because connections
+// fail for as long as a deleted node is a member. For the same reason it also performs the removals that the next steps
+// plan for other pools.
+type ovnMemberChange struct {
+	memberChangeBase
 	removals []memberRef
-	// rest adds and updates members after the removals.
-	rest *oneByOne
+	// remaining adds and updates members after the removals.
+	remaining *serialMemberChange
 }
 
-func newSmallChange(change poolChange) *smallChange {
-	c, r := &smallChange{poolChange: change}, change.run
+func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
+	c, r := &ovnMemberChange{memberChangeBase: change}, change.run
 	seen := map[string]bool{}
 	for _, next := range r.Steps[len(r.result.Done):] {
 		s, ok := next.(plan.SetMembers)
-		if !ok || seen[s.Pool.ID] || !r.ovn.isSmallChange(&s) {
+		if !ok || seen[s.Pool.ID] || !r.ovnPools.isSmallChange(&s) {
 			break
 		}
 		seen[s.Pool.ID] = true
-		for _, id := range r.ovn.obsolete(&s) {
+		for _, id := range r.ovnPools.obsoleteMemberIDs(&s) {
 			c.removals = append(c.removals, memberRef{pool: s.Pool.ID, id: id})
 		}
 	}
 	return c
 }
 
-func (c *smallChange) next(ctx context.Context) (done bool, err error) {
+func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	done, err = c.write(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
-	batchMayWork := denied || refused(err) && !errors.Is(err, cloud.ErrQuota)
+	batchMayWork := denied || isContentRejected(err) && !errors.Is(err, cloud.ErrQuota)
 	if !batchMayWork {
 		return done, err
 	}
 	r, cause := c.run, err
-	r.members, err = r.beginAllMembers(ctx, c.pool, c.step)
+	r.memberChange, err = r.beginFullMemberChange(ctx, c.pool, c.step)
 	if denied && err == nil {
-		r.singleWritesDenied.Do(func() {
+		r.logBatchOnlyOnce.Do(func() {
 			klog.FromContext(ctx).Error(cause, "Not allowed to write single members, so each change of a node rewrites all members, "+
 				"which is slow with the provider ovn; use the access rules in manifests/examples/access-rules.json")
 		})
 	}
-	return r.members == nil, err
+	return r.memberChange == nil, err
 }
 
-func (c *smallChange) write(ctx context.Context) (done bool, err error) {
+func (c *ovnMemberChange) write(ctx context.Context) (done bool, err error) {
 	for len(c.removals) > 0 {
 		m := c.removals[0]
 		c.removals = c.removals[1:]
-		if err := c.remove(ctx, m); err == nil || m.pool == c.pool { // the step of another pool reports its own errors
+		// Ignore an error in another pool, because the step for that pool retries the removal and reports the error.
+		if err := c.remove(ctx, m); err == nil || m.pool == c.pool {
 			return false, err
 		}
 	}
-	if c.rest == nil {
-		c.rest = newOneByOne(c.poolChange, c.run.ovn[c.pool])
-		delete(c.run.ovn, c.pool)
+	if c.remaining == nil {
+		c.remaining = newSerialMemberChange(c.memberChangeBase, c.run.ovnPools[c.pool])
+		delete(c.run.ovnPools, c.pool)
 	}
-	if len(c.rest.write) > 0 && c.run.isPreempted() {
-		c.run.ended, c.run.result.Preempted = true, true
+	if len(c.remaining.toWrite) > 0 && c.run.isPreempted() {
+		c.run.stopped, c.run.result.Preempted = true, true
 		return false, nil
 	}
-	return c.rest.next(ctx)
+	return c.remaining.next(ctx)
 }
 
-func (c *smallChange) remove(ctx context.Context, m memberRef) error {
+func (c *ovnMemberChange) remove(ctx context.Context, m memberRef) error {
 	r := c.run
-	err := r.changed(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
-	r.Inventory.Wrote(r.target, m.pool)
+	err := r.recordChange(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
+	r.Inventory.Wrote(r.targetID, m.pool)
 	if err == nil {
-		r.Inventory.DeletingMembers(r.target, m.id)
-		r.ovn[m.pool] = lists.Filter(r.ovn[m.pool], func(other tree.Member) bool { return other.ID != m.id })
+		r.Inventory.DeletingMembers(r.targetID, m.id)
+		r.ovnPools[m.pool] = lists.Filter(r.ovnPools[m.pool], func(other tree.Member) bool { return other.ID != m.id })
 	}
 	return err
 }

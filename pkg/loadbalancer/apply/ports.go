@@ -14,29 +14,29 @@ import (
 	"underlay/pkg/loadbalancer/plan"
 )
 
-// portWrites bounds how many ports are written at the same time. A port update is Neutron's slow call: more would only
-// queue up there, ahead of the routes.
-const portWrites = 8
+// maxConcurrentPortWrites limits how many ports are updated at the same time. Port updates are slow in Neutron, so
+// additional calls would only queue up there and delay the calls of the route controller.
+const maxConcurrentPortWrites = 8
 
-// portWriter combines the waiting changes of one port into one write: every Service has a group on the port of every
-// node. The zero value is ready to use.
+// portWriter combines the pending changes of one Neutron port into one write. Such changes often coincide, because
+// every Service has a security group on the port of every node. The zero value is ready to use.
 type portWriter struct {
 	start   sync.Once
 	batches *batch.Keyed[string, portChange]
 }
 
-// portChange is what one Service wants of a port.
+// portChange is the change that one Service requests to the security groups of a port.
 type portChange struct {
 	plan.SetPortGroups
-	// added is the id of the group that Add stands for.
-	added string
-	// withdrawn is closed when the Service no longer waits.
-	withdrawn <-chan struct{}
+	// addedGroupID is the resolved ID of the security group that SetPortGroups.Add refers to.
+	addedGroupID string
+	// canceled is closed when the caller no longer waits for the result.
+	canceled <-chan struct{}
 }
 
-// furtherPorts returns the next steps that do to other ports what the last step did to one. They depend on no other, and
-// that one has shown that the cloud accepts such a write.
-func (r *run) furtherPorts() []step.Step {
+// parallelPortSteps returns the next updates of port security groups that can run in parallel. The first addition or
+// removal runs alone, to test whether Neutron accepts it. The following steps of the same kind then run together.
+func (r *jobRun) parallelPortSteps() []step.Step {
 	done := len(r.result.Done)
 	if done == 0 {
 		return nil
@@ -54,55 +54,58 @@ func (r *run) furtherPorts() []step.Step {
 	return r.Steps[done:end]
 }
 
-// applyPorts applies the steps of furtherPorts at the same time.
-func (r *run) applyPorts(ctx context.Context, steps []step.Step) {
+// applyPortSteps applies SetPortGroups steps concurrently, and records their results in order.
+func (r *jobRun) applyPortSteps(ctx context.Context, steps []step.Step) {
 	errs := make([]error, len(steps))
 	var writing sync.WaitGroup
 	for i, s := range steps {
-		writing.Go(func() { errs[i] = r.guarded(ctx, s, false) })
+		writing.Go(func() { errs[i] = r.applyWithGuard(ctx, s, false) })
 	}
 	writing.Wait()
 	for i, s := range steps {
-		r.note(ctx, s, errs[i])
+		r.recordStepResult(ctx, s, errs[i])
 	}
 }
 
-// setPortGroups removes groups from a port and adds one, in one call with what other Services want of that port.
-func (r *run) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
-	r.ports.start.Do(func() { r.ports.batches = batch.NewKeyed(r.commitPort, batch.Parallel(portWrites)) })
-	change := portChange{SetPortGroups: s, withdrawn: ctx.Done()}
+// setPortGroups updates the security groups of a port. The update is batched with the changes that other Services
+// request for the same port.
+func (r *jobRun) setPortGroups(ctx context.Context, s plan.SetPortGroups) error {
+	r.ports.start.Do(func() { r.ports.batches = batch.NewKeyed(r.commitPortBatch, batch.Parallel(maxConcurrentPortWrites)) })
+	change := portChange{SetPortGroups: s, canceled: ctx.Done()}
 	if s.Add != nil {
-		change.added = r.groupID(*s.Add)
+		change.addedGroupID = r.groupID(*s.Add)
 	}
 	return r.ports.batches.Do(ctx, s.PortID, change)
 }
 
-// commitPort writes one batch. It gives up when no Service waits any more, so that a process that stops sends nothing.
-func (a *Applier) commitPort(ctx context.Context, portID string, changes []portChange) []error {
-	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil)) // a change of pods may wait for it
+// commitPortBatch writes one batch of changes to a port. It is canceled once all callers have stopped waiting, so that
+// a process that is shutting down sends no more requests.
+func (a *Applier) commitPortBatch(ctx context.Context, portID string, changes []portChange) []error {
+	// Use a high priority, because adding new pods to a pool may have to wait for this write.
+	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil))
 	defer cancel()
 	go func() {
 		for _, change := range changes {
 			select {
-			case <-change.withdrawn:
+			case <-change.canceled:
 			case <-ctx.Done():
 			}
 		}
 		cancel()
 	}()
-	return a.writeInParts(ctx, portID, changes)
+	return a.writeOrBisect(ctx, portID, changes)
 }
 
-// writeInParts returns the error of each change. It halves what Neutron refuses, so that the group of one Service keeps
-// no other from the port.
-func (a *Applier) writeInParts(ctx context.Context, portID string, changes []portChange) []error {
+// writeOrBisect writes the changes to a port and returns an error for each change. If Neutron rejects the batch, each
+// half is retried, so that one Service's rejected security group does not block the groups of other Services.
+func (a *Applier) writeOrBisect(ctx context.Context, portID string, changes []portChange) []error {
 	err := a.writePort(ctx, portID, changes)
-	contentRefused := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota)
-	if !contentRefused || len(changes) == 1 {
+	contentRejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota)
+	if !contentRejected || len(changes) == 1 {
 		return slices.Repeat([]error{err}, len(changes))
 	}
 	half := len(changes) / 2
-	return append(a.writeInParts(ctx, portID, changes[:half]), a.writeInParts(ctx, portID, changes[half:])...)
+	return append(a.writeOrBisect(ctx, portID, changes[:half]), a.writeOrBisect(ctx, portID, changes[half:])...)
 }
 
 // writePort applies changes to the port's latest known state, with one call. A 404 means that either the port or a group
@@ -120,7 +123,7 @@ func (a *Applier) writePort(ctx context.Context, portID string, changes []portCh
 	}
 	for _, change := range changes {
 		change.GroupIDs = groups
-		groups = change.Groups(change.added)
+		groups = change.Groups(change.addedGroupID)
 	}
 	err = a.Cloud.SetPortGroups(ctx, portID, revision, groups)
 	if errors.Is(err, cloud.ErrNotFound) {

@@ -1,12 +1,19 @@
-// Package assign decides what belongs to whom: which load balancer serves a Service, which ports and addresses it may
-// have there, why it is refused, and what belongs to nobody. It is pure. A plan may touch only what it grants.
+// Package assign decides which cloud resources belong to which Service: the load balancer that a Service uses, the ports
+// and addresses that it may have there, and the reason if its request is refused. It also finds orphaned resources. The
+// package makes no API calls. A plan may change only the resources that this package has assigned to the Service.
 //
-//	ownership.go   whose a load balancer is
-//	balancers.go   which load balancer serves a Service
-//	standby.go     which of two serves during a replacement
-//	group.go       what the Services on one load balancer owe each other
-//	claims.go      which of all Services holds an address
-//	addresses.go   what that means for one Service; package fate makes each address's fate of it
+// Several Services can share a load balancer. The Service for which it was created is its owner, and the others are
+// guests. A Service is identified on a load balancer by its generated name, kube_service_CLUSTER_NAMESPACE_NAME, which is
+// used in names and tags. An address is published if a Service has it in its status.
+//
+//	ownership.go   which cluster and Service own a load balancer
+//	balancers.go   which load balancer a Service uses
+//	standby.go     which of two load balancers is in use during a replacement
+//	handover.go    load balancers that move from one cluster to another
+//	sharing.go     the rules for Services that share a load balancer
+//	claims.go      which Service gets an address that several Services claim
+//	addresses.go   the addresses of one Service, for which package address then selects actions
+//	orphans.go     resources whose Service no longer exists
 package assign
 
 import (
@@ -24,128 +31,145 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Input is the cluster and the cloud. It is not modified.
+// Input is the state of the cluster and the cloud from which resources are assigned. This package does not modify it.
 type Input struct {
 	Cluster owner.Cluster
 	Config  config.LoadBalancer
 	Classes map[string]*config.LoadBalancerClass
-	// Services and Nodes are all of the cluster.
+	// Services and Nodes are all Services and nodes of the cluster.
 	Services []*v1.Service
 	Nodes    []*v1.Node
-	// Balancers are all of the project, and any other that a Service names. Trees has those of Candidates with their
-	// parts, by id.
+	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to.
+	// Trees holds the result of Candidates by ID, with listeners, pools and members filled in.
 	Balancers []*tree.Balancer
 	Trees     map[string]*tree.Balancer
-	// FloatingIPs are all of the project. Unlisted are those of any project on DoubtfulPorts.
+	// FloatingIPs are all floating IPs of the project.
+	// Unlisted are additional floating IPs, possibly of other projects, found by querying the result of DoubtfulPorts.
 	FloatingIPs, Unlisted []*tree.FloatingIP
 	Groups                []*tree.SecurityGroup
-	// Ports and Subnets show whether members are nodes of this cluster. They are needed where NeedsProof says so.
+	// Ports and Subnets are used to check whether pool members are nodes of this cluster. They are required only if
+	// NeedsProof returns true.
 	Ports   []tree.Port
 	Subnets []tree.Subnet
-	// Index may be nil; each call then indexes all lists.
+	// Index caches lookups between calls. If it is nil, each call indexes all lists again.
 	Index *Index
 }
 
-// Grant is what one Service may use and change.
+// Grant describes the cloud resources that are assigned to one Service, which the Service may use and change.
 type Grant struct {
-	// Actual has the Service's load balancers, floating IPs and security groups as they were observed, and its claims.
+	// Actual has the Service's load balancers, floating IPs and security groups, and says which addresses it may use.
 	tree.Actual
-	// Input is what the grant was decided from.
+	// Input is the state from which this result was computed.
 	Input *Input
 	Role  Role
-	// Refused is why the Service cannot have the load balancer that it names. It stays on the one that it has, if any;
-	// without one it holds nothing.
+	// Refused explains why the Service cannot use the load balancer or VIP port that it specifies. The Service stays on
+	// its current load balancer. If it has none, it is assigned no addresses.
 	Refused error
-	// Standby are the load balancers of a replacement that serve no clients: a new one, a trial, or the old one.
+	// Standby are the unused load balancers that exist while the Service's load balancer is being replaced: the new one,
+	// later the old one, or a temporary one that tests creation. The name is unrelated to ACTIVE_STANDBY.
 	Standby []*tree.Balancer
-	// Unproven have the Service's name, but nothing proves that they are this cluster's. They are left alone.
+	// Unproven are load balancers that are named after the Service, but may belong to another cluster. They are never
+	// changed.
 	Unproven []*tree.Balancer
-	// Copied: the annotation load-balancer-id was copied from another Service; it is no request to share.
+	// Copied is true if the annotation load-balancer-id was copied from another Service, and is therefore not a request
+	// to share that load balancer.
 	Copied bool
-	// Outside: the Service stays on a load balancer that restrict=sharing would not let it join.
+	// Outside is true if the Service shares a load balancer in violation of restrict=sharing in cloud.conf. It may stay
+	// because it already uses that load balancer.
 	Outside bool
-	// Exposed: the Service is internal, and its load balancer has a floating IP that it may not remove.
+	// Exposed is true if the Service is internal, but its load balancer has a floating IP that the Service may not
+	// remove.
 	Exposed bool
-	// Reserved are ports without a listener to which another Service has a better claim, with that Service's name.
+	// Reserved has the ports on which the Service may not create a listener, because another Service on the load balancer
+	// has priority. Each value is the kube_service_* tag of that Service.
 	Reserved map[tree.Key]string
-	// Known is the address by which the Service or else its guests are known, or "".
+	// Known is the address that clients use, or "". It comes from the status of the Service, or else of the Services that
+	// share its load balancer.
 	Known string
-	// Lost are the addresses that the Service shows and no longer has.
+	// Lost are the addresses that are still in the Service's status, but no longer belong to the Service.
 	Lost []string
-	// ExemptAddresses are the floating IPs that restrict=addresses would refuse if the Service did not have them already.
+	// ExemptAddresses are floating IPs that violate restrict=addresses in cloud.conf. The Service may keep them because it
+	// already uses them.
 	ExemptAddresses []string
-	// Departing are the names of other Services on the load balancer that no longer need it.
+	// Departing are the kube_service_* tags of the Services that are still on the load balancer, but no longer need it.
 	Departing []string
-	// Neighbours are the Services that may be waiting for what the Service has or gives up.
+	// Neighbours are the Services that may be waiting for this one, because they share its load balancer or need one of
+	// its addresses.
 	Neighbours []*v1.Service
 }
 
-// Role is the part of a Service in restoring what its group has lost.
+// Role says what a Service does when a shared load balancer or its floating IP has to be restored.
 type Role int
 
 const (
-	// Member depends on no other Service.
+	// Member is the default role: the Service does not depend on any other Service.
 	Member Role = iota
-	// Deputy is a guest that attaches the group's floating IP again, because the owner has left.
+	// Deputy is a Service that reattaches the floating IP of a shared load balancer, because the Service for which the
+	// load balancer was created has left it.
 	Deputy
-	// Follower waits until another Service has restored the group's load balancer or floating IP.
+	// Follower is a Service that waits until another Service has restored the shared load balancer or its floating IP.
 	Follower
-	// Retired has handed its load balancer over to another cluster, and changes nothing.
+	// Retired is a Service whose load balancer was handed over to another cluster. Nothing is changed for it.
 	Retired
 )
 
-// assigner decides for one Service.
+// assigner computes which cloud resources are assigned to one Service.
 type assigner struct {
-	*world
-	party
-	// name is the generated name of the Service's load balancer, legacy the older one.
-	name, legacy string
-	leaving      bool
-	// used are the load balancers on which the Service has something, its own first.
-	used []*tree.Balancer
-	// nodeSubnets returns the subnets of the nodes' addresses.
+	*lookup
+	claimant
+	// generatedName is kube_service_<cluster>_<namespace>_<name>, which is both the name of the Service's load balancer
+	// and the Service's tag. legacyName is the older form, derived from the Service's UID.
+	generatedName, legacyName string
+	cleaningUp                bool
+	// usedBalancers are the load balancers that the Service owns, or on which it has a tag or child resources. The
+	// Service's own load balancer comes first.
+	usedBalancers []*tree.Balancer
+	// nodeSubnets returns the subnet IDs for each node address.
 	nodeSubnets func() map[string][]string
-	grant       Grant
+	assigned    Grant
 }
 
-func newAssigner(w *world, service *v1.Service) *assigner {
-	p := w.parse(service)
-	a := &assigner{world: w, party: *p, name: w.Cluster.BalancerName(p.who), legacy: owner.LegacyBalancerName(p.who)}
-	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(w.Nodes, w.Ports) })
-	a.followReplacement()
-	a.followHandover()
+func newAssigner(l *lookup, service *v1.Service) *assigner {
+	c := l.parse(service)
+	a := &assigner{lookup: l, claimant: *c, generatedName: l.Cluster.BalancerName(c.serviceRef), legacyName: owner.LegacyBalancerName(c.serviceRef)}
+	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(l.Nodes, l.Ports) })
+	a.resolveReplacedBalancerID()
+	a.useIncomingBalancer()
 	return a
 }
 
-// Wants reports whether a Service is to have a load balancer of this controller.
+// Wants reports whether a Service needs a load balancer from this controller.
 func Wants(service *v1.Service) bool {
 	return service.Spec.Type == v1.ServiceTypeLoadBalancer && service.Spec.LoadBalancerClass == nil && service.DeletionTimestamp == nil
 }
 
-// Served reports whether a Service, or the one that it is a copy of, has ever had an address from us.
+// Served reports whether a Service has ever had a load balancer address, judging by its status and its
+// load-balancer-address annotation. The annotation may have been copied from another Service.
 func Served(service *v1.Service) bool {
 	return len(service.Status.LoadBalancer.Ingress) > 0 || service.Annotations[spec.LoadBalancerAddress] != ""
 }
 
-// Candidates returns the load balancers whose parts Of needs for the Service. It does not depend on Input.Services.
+// Candidates returns the load balancers that may be relevant to the Service. The caller must read their child resources
+// into Input.Trees before it calls Of.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
-	a := newAssigner(newWorld(in), service)
-	found := lists.Filter(a.namesakes(), func(b *tree.Balancer) bool {
-		return b.Name == a.legacy || a.mayBeName(b.Name) || slices.ContainsFunc(b.Tags, a.mayBeName)
+	a := newAssigner(newLookup(in), service)
+	found := lists.Filter(a.matchingBalancers(), func(b *tree.Balancer) bool {
+		return b.Name == a.legacyName || a.matchesServiceName(b.Name) || slices.ContainsFunc(b.Tags, a.matchesServiceName)
 	})
-	found = slices.DeleteFunc(found, a.foreign)
-	if named := a.balancer(a.named); named != nil {
-		found = append(found, named)
-	} else if a.named != "" {
-		found = append(found, a.possibleSuccessors()...)
+	found = slices.DeleteFunc(found, a.belongsToOtherCluster)
+	if referenced := a.balancer(a.balancerID); referenced != nil {
+		found = append(found, referenced)
+	} else if a.balancerID != "" {
+		found = append(found, a.possibleReplacements()...)
 	}
 	for _, b := range slices.Clone(found) {
-		found = append(found, a.standbyOf(b)...)
+		found = append(found, a.inactiveBalancersOf(b)...)
 	}
-	return sortedByID(append(found, a.strandedStandby()...))
+	return sortedByID(append(found, a.orphanedReplacements()...))
 }
 
-// NeedsProof reports whether Of needs Input.Ports and Input.Subnets.
+// NeedsProof reports whether the caller must fill in Input.Ports and Input.Subnets. They are needed to find the owner of a
+// load balancer that lacks this cluster's tag.
 func NeedsProof(in *Input) bool {
 	for _, b := range in.Trees {
 		if !in.Cluster.Marked(b.Tags, b.Description) {
@@ -155,89 +179,94 @@ func NeedsProof(in *Input) bool {
 	return false
 }
 
-// DoubtfulPorts returns the VIP ports in Input.Trees that have no floating IP of the project, although a Service there
-// had one. An administrator may have attached the floating IP of another project.
+// DoubtfulPorts returns the VIP ports whose floating IP seems to have disappeared. The caller should query each port,
+// because the project's list omits a floating IP that an administrator attached from another project.
 func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
-	w := newWorld(in)
-	self := w.parse(service)
+	l := newLookup(in)
+	self := l.parse(service)
 	for _, b := range in.Trees {
-		if b.Public().PortID == "" || w.hasFloatingIP(b) {
+		if b.Public().PortID == "" || l.hasFloatingIP(b) {
 			continue
 		}
-		hadOne := func(p *party) bool {
-			had := cmp.Or(p.claim.Shown, p.service.Annotations[spec.LoadBalancerAddress])
-			wasThere := p.named == b.ID || p.named == ""
-			return wasThere && had != "" && !b.HasVIP(had)
+		hadFloatingIP := func(c *claimant) bool {
+			lastAddress := cmp.Or(c.claim.Shown, c.service.Annotations[spec.LoadBalancerAddress])
+			wasOnBalancer := c.balancerID == b.ID || c.balancerID == ""
+			return wasOnBalancer && lastAddress != "" && !b.HasVIP(lastAddress)
 		}
-		if hadOne(self) || slices.ContainsFunc(w.parties(key{byBalancer, b.ID}), hadOne) {
+		if hadFloatingIP(self) || slices.ContainsFunc(l.claimantsByKey(key{byBalancer, b.ID}), hadFloatingIP) {
 			ports = append(ports, b.Public().PortID)
 		}
 	}
 	return lists.Unique(ports)
 }
 
-// Of returns the grant of a Service. leaving: it no longer wants a load balancer.
-func Of(in *Input, service *v1.Service, leaving bool) Grant {
-	a := newAssigner(newWorld(in), service)
-	a.leaving = leaving
-	a.grant.Input = in
-	a.grant.Claims.To = map[string]tree.Claim{}
+// Of returns the resources that are assigned to a Service. cleaningUp is true if the Service no longer needs a load
+// balancer.
+func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
+	a := newAssigner(newLookup(in), service)
+	a.cleaningUp = cleaningUp
+	a.assigned.Input = in
+	a.assigned.Claims.To = map[string]tree.Claim{}
 
-	a.hideStandby()
-	a.recallAddress()
+	a.hideInactiveBalancers()
+	a.recoverPublishedAddress()
 	a.chooseBalancer()
-	a.grantStandby()
-	a.joinGroup()
+	a.assignInactiveBalancers()
+	a.applySharingRules()
 
-	a.claimPort()
-	a.claimVIPs()
-	ofGuests := a.guestsAddress()
-	a.claimFloatingIPs(ofGuests)
-	a.judgeShown(ofGuests)
+	a.checkRequestedPort()
+	a.checkRequestedVIPs()
+	guestIP := a.floatingIPOfGuests()
+	a.assignFloatingIPs(guestIP)
+	a.checkPublishedAddresses(guestIP)
 
-	a.grantSecurityGroups()
-	a.addSharers()
-	return a.grant
+	a.assignSecurityGroups()
+	a.addSharingServices()
+	return a.assigned
 }
 
-func (a *assigner) grantSecurityGroups() {
-	name := owner.SecurityGroupName(a.who)
-	for _, g := range a.groups.find(append(keysOfService(a.who), key{byName, name})...) {
-		if g.Name == name || a.Cluster.CreatedSecurityGroup(a.who, g.Description) {
-			a.grant.SecurityGroups = append(a.grant.SecurityGroups, *g)
+func (a *assigner) assignSecurityGroups() {
+	name := owner.SecurityGroupName(a.serviceRef)
+	for _, g := range a.groups.find(append(keysOfService(a.serviceRef), key{byName, name})...) {
+		if g.Name == name || a.Cluster.CreatedSecurityGroup(a.serviceRef, g.Description) {
+			a.assigned.SecurityGroups = append(a.assigned.SecurityGroups, *g)
 		}
 	}
-	slices.SortFunc(a.grant.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
+	slices.SortFunc(a.assigned.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
 }
 
-// namesakes returns the load balancers that the Service names, or that may have one of its names as a name or tag, by id.
-func (a *assigner) namesakes() []*tree.Balancer {
-	return sortedByID(a.balancers.find(key{byBalancer, a.named}, key{byName, a.who.String()}, keyOfName(a.name), key{byName, a.legacy}))
+// matchingBalancers returns the load balancers that match the Service by ID, name or tag, sorted by ID.
+func (a *assigner) matchingBalancers() []*tree.Balancer {
+	return sortedByID(a.balancers.find(key{byBalancer, a.balancerID}, key{byName, a.serviceRef.String()}, keyOfName(a.generatedName), key{byName, a.legacyName}))
 }
 
-// others is parties without the Service.
-func (a *assigner) others(keys ...key) []*party { return slices.DeleteFunc(a.parties(keys...), a.is) }
-
-// otherNamed returns the other Service that wants a load balancer and has this generated name, or nil.
-func (a *assigner) otherNamed(name string) *party {
-	return lists.Find(a.others(keyOfName(name)), func(p *party) bool { return p.who.MatchesBalancerName(name) })
+// otherClaimants returns the other Services that match one of the keys and need a load balancer, oldest first.
+func (a *assigner) otherClaimants(keys ...key) []*claimant {
+	return slices.DeleteFunc(a.claimantsByKey(keys...), a.sameService)
 }
 
-// addSharers adds the Services that name one of the Service's load balancers, or a predecessor, to its neighbours.
-func (a *assigner) addSharers() {
-	keys := []key{{byBalancer, a.grant.MissingID}}
+// otherServiceByName returns the other Service that a kube_service_* name or tag stands for, or nil. It ignores Services
+// that need no load balancer.
+func (a *assigner) otherServiceByName(name string) *claimant {
+	return lists.Find(a.otherClaimants(keyOfName(name)), func(c *claimant) bool { return c.serviceRef.MatchesBalancerName(name) })
+}
+
+// addSharingServices adds the Services that share a load balancer with this one to Grant.Neighbours. Some may still have
+// the ID of a replaced load balancer in their annotation.
+func (a *assigner) addSharingServices() {
+	keys := []key{{byBalancer, a.assigned.MissingID}}
 	for _, b := range a.Trees {
 		for _, id := range append(b.Origin().Predecessors(), b.ID) {
 			keys = append(keys, key{byBalancer, id})
 		}
 	}
-	a.addNeighbours(a.others(keys...))
+	a.addRelatedServices(a.otherClaimants(keys...))
 }
 
-func (a *assigner) addNeighbours(all []*party) {
-	for _, p := range all {
-		if p.who != a.who && !slices.Contains(a.grant.Neighbours, p.service) {
-			a.grant.Neighbours = append(a.grant.Neighbours, p.service)
+func (a *assigner) addRelatedServices(all []*claimant) {
+	for _, c := range all {
+		if c.serviceRef != a.serviceRef && !slices.Contains(a.assigned.Neighbours, c.service) {
+			a.assigned.Neighbours = append(a.assigned.Neighbours, c.service)
 		}
 	}
 }

@@ -14,199 +14,202 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// chooseBalancer decides which load balancer serves the Service:
+// chooseBalancer decides which load balancer the Service uses. That depends on the load balancer in the annotation
+// load-balancer-id:
 //
-//	its annotation names one that is
-//	  its own                             → that
-//	  handed over to another cluster      → it is refused
-//	  unrelated                           → that, if it may share it; a copy of a Service there gets its own
-//	  foreign                             → that, if it shares it already; else it is refused, or gets its own as a copy
-//	  missing, and it shared that         → the one that its owner has now
-//	  missing, and it never had an address → it is refused
-//	otherwise
-//	  its own by name, or a new one
+//	it belongs to the Service                 → use it
+//	it was handed over to another cluster     → refuse the Service
+//	it belongs to another Service or a user   → share it if allowed
+//	it belongs to another cluster             → stay if already sharing it; else refuse the Service
+//	it is missing, and the Service shared it  → use the load balancer that its owner has now
+//	it is missing, and the Service is new     → refuse the Service
+//	any other case, or no annotation          → use the load balancer with the Service's name, or create one
 //
-// All others on which it has something are former ones.
+// A Service that has the annotation only because its manifest was copied gets its own load balancer.
+// Any other load balancer on which the Service still has a tag or child resources is added to Grant.Former.
 func (a *assigner) chooseBalancer() {
-	g := &a.grant
-	a.findUsed()
-	a.findUnproven()
-	if wanted := a.wantedBalancer(); wanted != nil && wanted != g.Balancer {
-		if err := a.admit(wanted); err != nil {
-			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(wanted.Label()), err)
+	g := &a.assigned
+	a.findUsedBalancers()
+	a.recordUnprovenBalancers()
+	if requested := a.balancerToShare(); requested != nil && requested != g.Balancer {
+		if err := a.checkSharing(requested); err != nil {
+			g.Refused = fmt.Errorf("load balancer %s cannot be shared: %w", text.Short(requested.Label()), err)
 		} else {
-			g.Balancer = wanted
+			g.Balancer = requested
 			g.Owned = false
 		}
 	}
-	if g.Balancer == nil && g.Refused != nil { // the Service stays where it is
-		g.Balancer = lists.Find(a.used, func(b *tree.Balancer) bool { return a.hasPartsOn(b) && a.admit(b) == nil })
+	if g.Balancer == nil && g.Refused != nil {
+		// The requested load balancer cannot be used, so the Service stays on its current one.
+		g.Balancer = lists.Find(a.usedBalancers, func(b *tree.Balancer) bool { return a.hasListenerOrPoolOn(b) && a.checkSharing(b) == nil })
 	}
-	for _, b := range a.used {
+	for _, b := range a.usedBalancers {
 		if b != g.Balancer {
 			g.Former = append(g.Former, *b)
 		}
 	}
 }
 
-// findUsed sets assigner.used, and notes the Service's names on each load balancer. It grants the Service its own load
-// balancer, unless the Service has left that to its guests.
-func (a *assigner) findUsed() {
-	g := &a.grant
+// findUsedBalancers sets a.usedBalancers and Grant.Aliases. If the Service still uses the load balancer that was created
+// for it, that becomes Grant.Balancer.
+func (a *assigner) findUsedBalancers() {
+	g := &a.assigned
 	g.Aliases = map[string][]string{}
-	sharesAnother := a.wasGuest() && a.claim.Recorded && a.named != ""
-	for _, b := range a.preferredTrees() {
-		names, _ := a.namesOn(b)
+	sharesAnother := a.wasGuest() && a.claim.Recorded && a.balancerID != ""
+	for _, b := range a.balancersByPreference() {
+		names, _ := a.ownTagsOn(b)
 		g.Aliases[b.ID] = names
 		left := sharesAnother && len(names) == 0 && !a.hasAddress(b, a.claim.Shown)
 		first := g.Balancer == nil && !left
-		switch who := a.ownerOf(b); {
-		case who == own && first, who == own && b.ID == a.named:
+		switch ownedBy := a.ownerOf(b); {
+		case ownedBy == ownedByService && first, ownedBy == ownedByService && b.ID == a.balancerID:
 			g.Balancer = b
 			g.Owned = true
-			a.used = slices.Insert(a.used, 0, b)
-		case who == own, who == unrelated && len(names) > 0, who == foreign && a.alreadyShares(b):
-			a.used = append(a.used, b)
+			a.usedBalancers = slices.Insert(a.usedBalancers, 0, b)
+		case ownedBy == ownedByService, ownedBy == unrelated && len(names) > 0, ownedBy == ownedByOtherCluster && a.alreadyShares(b):
+			a.usedBalancers = append(a.usedBalancers, b)
 		}
 	}
 }
 
-// preferredTrees sorts duplicates: a load balancer that works first, then the one whose address the Service shows, then by id.
-func (a *assigner) preferredTrees() []*tree.Balancer {
+// balancersByPreference sorts the load balancers so that the best of several duplicates comes first: a working one, and
+// among those the one whose address is in the Service's status.
+func (a *assigner) balancersByPreference() []*tree.Balancer {
 	order := func(b *tree.Balancer) int {
-		unfit := 2 * slices.Index([]tree.Provisioning{tree.PendingCreate, tree.Failed, tree.PendingDelete}, b.Provisioning)
+		penalty := 2 * slices.Index([]tree.Provisioning{tree.PendingCreate, tree.Failed, tree.PendingDelete}, b.Provisioning)
 		if a.hasAddress(b, a.claim.Shown) {
-			return unfit
+			return penalty
 		}
-		return unfit + 1
+		return penalty + 1
 	}
 	return slices.SortedFunc(maps.Values(a.Trees), func(x, y *tree.Balancer) int { return cmp.Or(order(x)-order(y), strings.Compare(x.ID, y.ID)) })
 }
 
-func (a *assigner) findUnproven() {
-	for _, b := range a.namesakes() {
-		namedNamesake := b.ID == a.named && a.mayBeName(b.Name)
-		if b.Name != a.name && !namedNamesake {
+// recordUnprovenBalancers records the load balancers that are named after the Service but may belong to another cluster.
+func (a *assigner) recordUnprovenBalancers() {
+	for _, b := range a.matchingBalancers() {
+		referencedAndMatching := b.ID == a.balancerID && a.matchesServiceName(b.Name)
+		if b.Name != a.generatedName && !referencedAndMatching {
 			continue
 		}
-		ofStrangers := a.foreign(b) && !a.Cluster.HandedOver(b.Tags)
+		ofOtherCluster := a.belongsToOtherCluster(b) && !a.Cluster.HandedOver(b.Tags)
 		lacksProof := a.Trees[b.ID] != nil && a.ownerOf(a.Trees[b.ID]) == unproven
-		if ofStrangers || lacksProof {
-			a.grant.Unproven = append(a.grant.Unproven, b)
+		if ofOtherCluster || lacksProof {
+			a.assigned.Unproven = append(a.assigned.Unproven, b)
 		}
 	}
 }
 
-// wantedBalancer returns the load balancer of others that the Service asks to share; nil for none. It refuses a Service
-// that names a load balancer which it cannot have.
-func (a *assigner) wantedBalancer() *tree.Balancer {
-	g, b := &a.grant, a.Trees[a.named]
+// balancerToShare returns the load balancer that the Service requests to share, or nil. It sets Grant.Refused if the
+// request is invalid.
+func (a *assigner) balancerToShare() *tree.Balancer {
+	g, b := &a.assigned, a.Trees[a.balancerID]
 	switch {
-	case a.named == "":
+	case a.balancerID == "":
 		return nil
 	case b == nil:
-		g.MissingID = a.named
-		return a.successor()
+		g.MissingID = a.balancerID
+		return a.findRecreatedBalancer()
 	case a.Cluster.HandedOver(b.Tags):
-		a.giveUp(b)
+		a.recordHandedOver(b)
 		return nil
 	}
-	onIt := slices.Contains(a.used, b)
-	switch who := a.ownerOf(b); {
-	case who == own, who == unproven, who == foreign && a.mayBeName(b.Name):
+	usesBalancer := slices.Contains(a.usedBalancers, b)
+	switch ownedBy := a.ownerOf(b); {
+	case ownedBy == ownedByService, ownedBy == unproven, ownedBy == ownedByOtherCluster && a.matchesServiceName(b.Name):
 		return nil
-	case who == foreign && !onIt:
-		if !a.leaving {
+	case ownedBy == ownedByOtherCluster && !usesBalancer:
+		if !a.cleaningUp {
 			g.Refused = fmt.Errorf("annotation %s names load balancer %s (%s), which belongs to another cluster", spec.LoadBalancerID, b.ID, text.Short(b.Name))
 		}
 		return nil
-	case a.isCopy(b):
+	case a.hasCopiedAnnotations(b):
 		g.Copied = !a.wasGuest()
 		return nil
-	case a.leaving && !onIt:
-		g.Copied = !a.wasGuest() && !a.hasStatus() // the original may be going, too
+	case a.cleaningUp && !usesBalancer:
+		// hasCopiedAnnotations can miss a copy here, because the original Service may be being deleted too.
+		g.Copied = !a.wasGuest() && !a.hasStatus()
 		return nil
 	}
 	return b
 }
 
-// successor returns the load balancer that replaces a missing one which the Service shared, or nil. A group stays
-// together: its leader creates the next load balancer, and the other Services follow.
-func (a *assigner) successor() *tree.Balancer {
-	g := &a.grant
+// findRecreatedBalancer returns the successor of a deleted shared load balancer, or nil. One of the Services that shared
+// it recreates it, and the others wait and then join it.
+func (a *assigner) findRecreatedBalancer() *tree.Balancer {
+	g := &a.assigned
 	if g.Balancer != nil {
 		return nil
 	}
-	if b := lists.Find(a.preferredTrees(), a.succeeds); b != nil || a.leaving {
+	if b := lists.Find(a.balancersByPreference(), a.replacesShared); b != nil || a.cleaningUp {
 		return b
 	}
 	if !Served(a.service) {
-		g.Refused = fmt.Errorf("annotation %s names load balancer %s, which does not exist; specify an existing one, or remove the annotation", spec.LoadBalancerID, text.Short(a.named))
+		g.Refused = fmt.Errorf("annotation %s names load balancer %s, which does not exist; specify an existing one, or remove the annotation", spec.LoadBalancerID, text.Short(a.balancerID))
 		return nil
 	}
-	if a.claim.Shown == "" || !a.sharedMissing() {
+	if a.claim.Shown == "" || !a.wasGuestOnMissingBalancer() {
 		return nil
 	}
-	if leader := a.otherLeader(); leader != nil {
+	if recreator := a.otherRecreatingService(); recreator != nil {
 		g.Role = Follower
-		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists; Service %s has to recreate it first", a.named, leader.who)
-	} else if a.wouldBecomePublic(a.addressAt(a.claim.Shown)) {
-		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists, and a new one would make the Service public; specify another one, or remove the annotation %s", a.named, spec.LoadBalancerID)
+		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists; Service %s has to recreate it first", a.balancerID, recreator.serviceRef)
+	} else if a.wouldBecomePublic(a.targetForIP(a.claim.Shown)) {
+		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists, and a new one would make the Service public; specify another one, or remove the annotation %s", a.balancerID, spec.LoadBalancerID)
 	}
 	return nil
 }
 
-// sharedMissing reports whether the Service was a guest on the missing load balancer. If its settings were removed, that
-// shows only in another Service with the same ID and a better claim to the address, unless that is its own guest.
-func (a *assigner) sharedMissing() bool {
-	holder := a.holdingGuest()
-	otherRecreates := holder != nil && holder.claim.Valid && !a.who.MatchesBalancerName(holder.claim.SharedWith)
+// wasGuestOnMissingBalancer reports whether the Service shared the deleted load balancer without owning it. The
+// load-balancer-settings annotation records that. If it was removed, the answer is inferred from the other Services.
+func (a *assigner) wasGuestOnMissingBalancer() bool {
+	holder := a.winningCompetitorOnSameBalancer()
+	otherRecreates := holder != nil && holder.claim.Valid && !a.serviceRef.MatchesBalancerName(holder.claim.SharedWith)
 	return a.wasGuest() || otherRecreates
 }
 
-// possibleSuccessors returns the load balancers for which maySucceed holds.
-func (a *assigner) possibleSuccessors() []*tree.Balancer {
+func (a *assigner) possibleReplacements() []*tree.Balancer {
 	keys := []key{keyOfName(a.claim.SharedWith), {byAddress, a.claim.Shown}}
 	if f := a.floatingIP(a.claim.Shown); f != nil {
 		keys = append(keys, key{byAddress, f.PortID})
 	}
-	return lists.Filter(a.balancers.find(keys...), a.maySucceed)
+	return lists.Filter(a.balancers.find(keys...), a.mayReplaceShared)
 }
 
-// maySucceed reports whether a load balancer has the owner or the address of one that the Service shared.
-func (a *assigner) maySucceed(b *tree.Balancer) bool {
+// mayReplaceShared reports whether b could be the successor of the deleted load balancer that the Service shared.
+func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
 	shared := a.wasGuest() && a.hasStatus()
-	if !shared || !a.marked(b) || b.Provisioning == tree.PendingDelete {
+	if !shared || !a.hasClusterTag(b) || b.Provisioning == tree.PendingDelete {
 		return false
 	}
 	sameAddress := a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
-	return sameAddress || a.sameOwner(b)
+	return sameAddress || a.hasSameOwner(b)
 }
 
-// succeeds reports whether a load balancer replaces one that the Service shared. The address counts only while no owner
-// is left to recreate the load balancer. A VIP may have gone to a stranger, so it counts only where another guest has it.
-func (a *assigner) succeeds(b *tree.Balancer) bool {
+// replacesShared reports whether b is the successor of the deleted load balancer that the Service shared. An equal VIP
+// alone is no proof, because Neutron may have given the address to an unrelated load balancer.
+func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	switch {
-	case !a.maySucceed(b):
+	case !a.mayReplaceShared(b):
 		return false
-	case a.sameOwner(b):
+	case a.hasSameOwner(b):
 		return true
 	}
-	if formerOwner := a.otherNamed(a.claim.SharedWith); formerOwner != nil && formerOwner.is(a.otherLeader()) {
+	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && previousOwner.sameService(a.otherRecreatingService()) {
 		return false
 	}
 	if !b.HasVIP(a.claim.Shown) {
 		return true
 	}
-	creator := a.otherNamed(b.Name)
-	if creator == nil || a.public(b) {
+	creator := a.otherServiceByName(b.Name)
+	if creator == nil || a.isPublic(b) {
 		return false
 	}
-	return creator.named == a.named || creator.claim.Replaces == a.named
+	return creator.balancerID == a.balancerID || creator.claim.Replaces == a.balancerID
 }
 
-// sameOwner reports whether a load balancer was created for the same Service as the one that this Service shared.
-func (a *assigner) sameOwner(b *tree.Balancer) bool {
+// hasSameOwner reports whether b is named after the Service whose load balancer this Service last shared.
+func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 	service := owner.ServiceOfBalancerName(b.Name)
 	if service == "" {
 		return b.Name == a.claim.SharedWith
@@ -214,56 +217,57 @@ func (a *assigner) sameOwner(b *tree.Balancer) bool {
 	return service == owner.ServiceOfBalancerName(a.claim.SharedWith)
 }
 
-// otherLeader returns the Service that is to recreate the missing load balancer of the Service's group: the owner, or
-// else the guest that holds the address. It is nil if the Service itself is the leader.
-func (a *assigner) otherLeader() *party {
-	if formerOwner := a.otherNamed(a.claim.SharedWith); formerOwner != nil && a.recreates(formerOwner) {
-		return formerOwner
+// otherRecreatingService returns the Service that has to recreate a deleted shared load balancer, preferably its previous
+// owner. It returns nil if that is up to this Service.
+func (a *assigner) otherRecreatingService() *claimant {
+	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreateBalancer(previousOwner) {
+		return previousOwner
 	}
-	return a.holdingGuest()
+	return a.winningCompetitorOnSameBalancer()
 }
 
-// recreates reports whether the owner of the missing load balancer is going to create another.
-func (a *assigner) recreates(p *party) bool {
-	if p.named == "" {
-		return p.claim.Valid
+// willRecreateBalancer reports whether the owner of the missing load balancer is going to create a new one.
+func (a *assigner) willRecreateBalancer(c *claimant) bool {
+	if c.balancerID == "" {
+		return c.claim.Valid
 	}
-	lostItsOwn := !p.wasGuest() && a.balancer(p.named) == nil
-	lostOne := p.named == a.named || lostItsOwn
-	return lostOne && Served(p.service)
+	lostItsOwn := !c.wasGuest() && a.balancer(c.balancerID) == nil
+	lostOne := c.balancerID == a.balancerID || lostItsOwn
+	return lostOne && Served(c.service)
 }
 
-// holdingGuest returns the other Service of the group that holds the address which the Service shows, or nil.
-func (a *assigner) holdingGuest() *party {
-	if rival := a.rival(a.addressAt(a.claim.Shown)); rival != nil && rival.named == a.named {
-		return rival
+// winningCompetitorOnSameBalancer returns the other Service on the load balancer that has priority for the address in this
+// Service's status, or nil.
+func (a *assigner) winningCompetitorOnSameBalancer() *claimant {
+	if competitor := a.winningCompetitor(a.targetForIP(a.claim.Shown)); competitor != nil && competitor.balancerID == a.balancerID {
+		return competitor
 	}
 	return nil
 }
 
-// isCopy reports whether the Service is a copy of one on the load balancer. A copy has the annotations that the
-// controller wrote for the original, without the status, and the original's name or one of its ports.
-func (a *assigner) isCopy(b *tree.Balancer) bool {
-	names, hasParts := a.namesOn(b)
-	joining := len(names) > 0 && !a.grant.Owned
-	if hasParts || joining || !Served(a.service) {
+// hasCopiedAnnotations reports whether the Service refers to b only because its manifest was copied from a Service on b.
+// Such a copy has the original's annotations, and its name or one of its ports, but not its status.
+func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
+	names, hasChildren := a.ownTagsOn(b)
+	joining := len(names) > 0 && !a.assigned.Owned
+	if hasChildren || joining || !Served(a.service) {
 		return false
 	}
 	recorded := a.service.Annotations[spec.LoadBalancerAddress]
 	recordsOriginal := a.hasAddress(b, recorded)
-	showsAnother := a.claim.Shown != "" && !a.hasAddress(b, a.claim.Shown)
-	appliedOverStatus := recordsOriginal && showsAnother
+	publishesOtherAddress := a.claim.Shown != "" && !a.hasAddress(b, a.claim.Shown)
+	appliedOverStatus := recordsOriginal && publishesOtherAddress
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
-	// A copy gets the address that its original gives up by asking for it, or by chance.
+	// The original Service may have released its address, and the copy may have received it, on request or by chance.
 	tookFromOriginal := !a.hasStatus() && (a.claim.FloatingIP == recorded || samePort)
 	switch {
-	case a.grant.Owned && recordsOriginal:
-		return true // the Service was taken for a copy before
-	case a.grant.Owned && a.hasAddress(a.grant.Balancer, recorded) && !tookFromOriginal:
-		return false // only the user can have written the id
+	case a.assigned.Owned && recordsOriginal:
+		return true // An earlier reconcile treated the Service as a copy and gave it its own load balancer.
+	case a.assigned.Owned && a.hasAddress(a.assigned.Balancer, recorded) && !tookFromOriginal:
+		return false // The address annotation was not copied, so the user must have set the ID.
 	case a.hasStatus() && !appliedOverStatus:
 		return false
 	}
-	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.who.Name)
-	return sameName || samePort || len(a.reserved(b)) > 0
+	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.serviceRef.Name)
+	return sameName || samePort || len(a.reservedPorts(b)) > 0
 }

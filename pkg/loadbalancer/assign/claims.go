@@ -14,209 +14,220 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// address is what Services can claim: a floating IP, a VIP of either family, or a user's port.
-type address struct {
-	// name is the IP address, or the id of the port.
+// claimTarget is a resource that several Services can compete for: a floating IP, a VIP, or a user-created port.
+type claimTarget struct {
+	// name is the IP address, or the ID of the port.
 	name string
-	// floating is nil for a VIP or a port.
-	floating *tree.FloatingIP
-	port     bool
+	// floatingIP is nil for a VIP or a port.
+	floatingIP *tree.FloatingIP
+	isPort     bool
 }
 
-// addressAt returns the floating IP with this address, or else the VIP.
-func (w *world) addressAt(ip string) address { return address{name: ip, floating: w.floatingIP(ip)} }
+// targetForIP returns the claimTarget for an IP address. The address counts as a VIP unless a floating IP has it.
+func (l *lookup) targetForIP(ip string) claimTarget {
+	return claimTarget{name: ip, floatingIP: l.floatingIP(ip)}
+}
 
-// rank is the strength of a claim to an address that leads nowhere, the best first.
-type rank int
+// claimPriority ranks the Services that compete for an unattached address. A lower value wins. In the names of the values,
+// "published" means that the address is in the Service's status.
+type claimPriority int
 
 const (
-	// showsItsOwn: the Service shows a floating IP that was created for it, and asks for no other.
-	showsItsOwn rank = iota
-	showsAndAsks
-	showsAsOwner
-	showsAsGuest
-	// showsAndCannotRestore: the Service is a guest that could not create a load balancer with the address.
-	showsAndCannotRestore
-	asks
-	createdFor
+	// publishedAndCreated means that the floating IP is in the Service's status and was created for the Service, which
+	// requests no other address.
+	publishedAndCreated claimPriority = iota
+	publishedAndRequested
+	publishedByOwner
+	publishedByGuest
+	// publishedButCannotRestore means that the Service had the address on a shared load balancer, but could not create its
+	// own load balancer with it.
+	publishedButCannotRestore
+	requestedByService
+	createdForService
 	noClaim
 )
 
-// holder returns the Service that gets an address which leads nowhere, or nil: the claimant with the best rank, and of
-// equals the oldest. The answer is the same whichever Service is being reconciled.
-func (w *world) holder(at address, claimants []*party) *party {
-	claimants = lists.Filter(claimants, func(p *party) bool { return w.rank(p, at) != noClaim })
+// bestClaimant returns the Service that gets an unattached address, or nil. The best priority wins, and the oldest
+// Service wins a tie. The result does not depend on which Service is being reconciled.
+func (l *lookup) bestClaimant(target claimTarget, claimants []*claimant) *claimant {
+	claimants = lists.Filter(claimants, func(c *claimant) bool { return l.priorityOf(c, target) != noClaim })
 	if len(claimants) == 0 {
 		return nil
 	}
-	return slices.MinFunc(claimants, func(a, b *party) int { return cmp.Or(cmp.Compare(w.rank(a, at), w.rank(b, at)), byAge(a, b)) })
+	return slices.MinFunc(claimants, func(a, b *claimant) int {
+		return cmp.Or(cmp.Compare(l.priorityOf(a, target), l.priorityOf(b, target)), oldestFirst(a, b))
+	})
 }
 
-// claimants returns the Services that may have a claim to an address.
-func (w *world) claimants(at address) []*party {
-	keys := []key{{byAddress, at.name}}
-	if at.floating != nil && strings.HasPrefix(at.floating.Description, owner.FloatingIPPrefix) {
-		keys = append(keys, keyOfDescription(at.floating.Description))
+// claimants returns the Services that may compete for an address.
+func (l *lookup) claimants(target claimTarget) []*claimant {
+	keys := []key{{byAddress, target.name}}
+	if target.floatingIP != nil && strings.HasPrefix(target.floatingIP.Description, owner.FloatingIPPrefix) {
+		keys = append(keys, keyOfDescription(target.floatingIP.Description))
 	}
-	if at.port {
-		for _, f := range w.findFloatingIPs(key{byAddress, at.name}) {
+	if target.isPort {
+		for _, f := range l.findFloatingIPs(key{byAddress, target.name}) {
 			keys = append(keys, key{byAddress, f.Address})
 		}
 	}
-	return w.parties(keys...)
+	return l.claimantsByKey(keys...)
 }
 
-func (w *world) rank(p *party, at address) rank {
-	shows, asked := w.shows(p, at), p.asked(at)
-	asksForNoOther := asked == "" || asked == at.name
-	otherwise := noClaim
-	if w.described(p.who, at.floating) {
-		otherwise = createdFor
+func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
+	published, requested := l.hasInStatus(c, target), c.requestedAddress(target)
+	requestsNoOther := requested == "" || requested == target.name
+	fallback := noClaim
+	if l.isFloatingIPOf(c.serviceRef, target.floatingIP) {
+		fallback = createdForService
 	}
 	switch {
-	case at.floating != nil && p.claim.Internal:
-		return otherwise
-	case shows && p.wasGuest():
-		if p.claim.Valid && asksForNoOther && !p.wouldBecomePublic(at) {
-			return showsAsGuest
+	case target.floatingIP != nil && c.claim.Internal:
+		return fallback
+	case published && c.wasGuest():
+		if c.claim.Valid && requestsNoOther && !c.wouldBecomePublic(target) {
+			return publishedByGuest
 		}
-		return showsAndCannotRestore
-	case w.joins(p):
-		return otherwise
-	case !shows && asked == at.name && w.canAsk(p, at):
-		return asks
-	case !shows:
-		return otherwise
-	case otherwise == createdFor && asksForNoOther:
-		return showsItsOwn
-	case asked == at.name:
-		return showsAndAsks
-	case at.floating != nil && w.Cluster.IsForeignFloatingIP(p.who, at.floating.Description):
-		return showsAsGuest
+		return publishedButCannotRestore
+	case l.isJoiningAsGuest(c):
+		return fallback
+	case !published && requested == target.name && l.canSatisfyRequest(c, target):
+		return requestedByService
+	case !published:
+		return fallback
+	case fallback == createdForService && requestsNoOther:
+		return publishedAndCreated
+	case requested == target.name:
+		return publishedAndRequested
+	case target.floatingIP != nil && l.Cluster.IsForeignFloatingIP(c.serviceRef, target.floatingIP.Description):
+		return publishedByGuest
 	default:
-		return showsAsOwner
+		return publishedByOwner
 	}
 }
 
-// shows reports whether a Service is known by an address. A port counts while it has the address of a lost load balancer.
-func (w *world) shows(p *party, at address) bool {
-	if !at.port {
-		return slices.Contains(spec.ShownAddresses(p.service), at.name) && w.mayTake(p, at.floating)
+// hasInStatus reports whether the target address is in a Service's status. For a port, it reports whether the port still
+// has the address of the Service's deleted load balancer.
+func (l *lookup) hasInStatus(c *claimant, target claimTarget) bool {
+	if !target.isPort {
+		return slices.Contains(spec.ShownAddresses(c.service), target.name) && l.mayUseFloatingIP(c, target.floatingIP)
 	}
-	if !p.hasStatus() || w.balancer(p.named) != nil {
+	if !c.hasStatus() || l.balancer(c.balancerID) != nil {
 		return false
 	}
-	if f := w.floatingIP(p.claim.Shown); f != nil && f.PortID == at.name {
+	if f := l.floatingIP(c.claim.Shown); f != nil && f.PortID == target.name {
 		return true
 	}
-	return p.claim.HadPortID == at.name && p.claim.PortID == at.name
+	return c.claim.HadPortID == target.name && c.claim.PortID == target.name
 }
 
-// asked returns the address of the same kind that the Service asks for, or "".
-func (p *party) asked(at address) string {
+// requestedAddress returns the port ID, VIP or floating IP that the Service requests, depending on the kind of the
+// target. It returns "" if the Service requests none of that kind.
+func (c *claimant) requestedAddress(target claimTarget) string {
 	switch {
-	case at.port:
-		return p.claim.PortID
-	case isIPv6(at.name):
-		return p.claim.VIP6
-	case at.floating == nil:
-		return p.claim.VIP
-	case p.claim.Ignored:
+	case target.isPort:
+		return c.claim.PortID
+	case isIPv6(target.name):
+		return c.claim.VIP6
+	case target.floatingIP == nil:
+		return c.claim.VIP
+	case c.claim.Ignored:
 		return ""
 	default:
-		return p.claim.FloatingIP
+		return c.claim.FloatingIP
 	}
 }
 
 func isIPv6(ip string) bool { return strings.Contains(ip, ":") }
 
-// wouldBecomePublic reports whether a load balancer of the Service's own would have a floating IP in place of the address.
-func (p *party) wouldBecomePublic(at address) bool {
-	privateVIP := at.floating == nil && !at.port && !isIPv6(at.name)
-	return privateVIP && !p.claim.Internal
+// wouldBecomePublic reports whether a Service that used a private VIP would get a floating IP if it created its own load
+// balancer.
+func (c *claimant) wouldBecomePublic(target claimTarget) bool {
+	privateVIP := target.floatingIP == nil && !target.isPort && !isIPv6(target.name)
+	return privateVIP && !c.claim.Internal
 }
 
-// joins reports whether a Service names the load balancer of others, and has none of its own.
-func (w *world) joins(p *party) bool {
-	named := w.balancer(p.named)
-	return named != nil && !w.createdFor(p, named) && !w.hasOwnBalancer(p)
+// isJoiningAsGuest reports whether a Service refers to a load balancer that it does not own, and has none of its own.
+func (l *lookup) isJoiningAsGuest(c *claimant) bool {
+	referenced := l.balancer(c.balancerID)
+	return referenced != nil && !l.isBalancerOf(c, referenced) && !l.hasOwnBalancer(c)
 }
 
-// createdFor reports whether a load balancer has a generated name of a Service, or had one before somebody renamed it.
-func (w *world) createdFor(p *party, b *tree.Balancer) bool {
+// isBalancerOf reports whether b was created for the Service, judging by its name or, if it was renamed, its description.
+func (l *lookup) isBalancerOf(c *claimant, b *tree.Balancer) bool {
 	if strings.HasPrefix(b.Name, owner.ServicePrefix) {
-		return p.who.MatchesBalancerName(b.Name) || b.Name == w.Cluster.BalancerName(p.who)
+		return c.serviceRef.MatchesBalancerName(b.Name) || b.Name == l.Cluster.BalancerName(c.serviceRef)
 	}
-	renamed := w.marked(b) && owner.ServiceOfDescription(b.Description) == p.who.String()
-	return renamed || b.Name == owner.LegacyBalancerName(p.who)
+	renamed := l.hasClusterTag(b) && owner.ServiceOfDescription(b.Description) == c.serviceRef.String()
+	return renamed || b.Name == owner.LegacyBalancerName(c.serviceRef)
 }
 
-// hasOwnBalancer reports whether this cluster created a load balancer for a Service, which has not left it to guests.
-func (w *world) hasOwnBalancer(p *party) bool {
-	return slices.ContainsFunc(w.balancers.find(key{byName, p.who.String()}), func(b *tree.Balancer) bool {
-		onIt := b.Tags == nil || slices.ContainsFunc(b.Tags, p.who.MatchesBalancerName)
-		return w.marked(b) && w.createdFor(p, b) && onIt
+// hasOwnBalancer reports whether this cluster created a load balancer for the Service, and the Service still uses it.
+func (l *lookup) hasOwnBalancer(c *claimant) bool {
+	return slices.ContainsFunc(l.balancers.find(key{byName, c.serviceRef.String()}), func(b *tree.Balancer) bool {
+		usesBalancer := b.Tags == nil || slices.ContainsFunc(b.Tags, c.serviceRef.MatchesBalancerName)
+		return l.hasClusterTag(b) && l.isBalancerOf(c, b) && usesBalancer
 	})
 }
 
-// canAsk reports whether a Service could be given the address that it asks for. Otherwise it holds up no other Service.
-func (w *world) canAsk(p *party, at address) bool {
+// canSatisfyRequest reports whether a Service could be given the address that it requests. A request that cannot be
+// satisfied must not block other Services.
+func (l *lookup) canSatisfyRequest(c *claimant, target claimTarget) bool {
 	switch {
-	case !p.claim.Valid, !w.mayTake(p, at.floating):
+	case !c.claim.Valid, !l.mayUseFloatingIP(c, target.floatingIP):
 		return false
-	case w.staysWithoutIPv4(p):
+	case l.isOnIPv6OnlyBalancer(c):
 		return false
-	case w.balancer(p.named) != nil, w.hasOwnBalancer(p):
-		return at.floating != nil // VIPs and ports are chosen at creation
-	case p.named != "" && !Served(p.service):
+	case l.balancer(c.balancerID) != nil, l.hasOwnBalancer(c):
+		return target.floatingIP != nil // The VIP and port of an existing load balancer cannot be changed.
+	case c.balancerID != "" && !Served(c.service):
 		return false
 	default:
-		return !p.reportedInvalid() && w.balancerOnPort(p.claim.PortID) == nil
+		return !c.reportedInvalid() && l.balancerOnPort(c.claim.PortID) == nil
 	}
 }
 
-// staysWithoutIPv4 reports whether a Service is on a load balancer to which no floating IP can lead.
-func (w *world) staysWithoutIPv4(p *party) bool {
-	b := w.balancer(p.named)
-	return b != nil && p.hasStatus() && strings.Contains(b.Public().Address, ":")
+func (l *lookup) isOnIPv6OnlyBalancer(c *claimant) bool {
+	b := l.balancer(c.balancerID)
+	return b != nil && c.hasStatus() && strings.Contains(b.Public().Address, ":")
 }
 
-// reportedInvalid reports whether the Service's condition says that it is invalid. Unlike Claim.Valid, the condition
-// covers settings that this cloud cannot serve.
-func (p *party) reportedInvalid() bool {
-	ready := meta.FindStatusCondition(p.service.Status.Conditions, "LoadBalancerReady")
+// reportedInvalid reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike Claim.Valid,
+// this also covers settings that the cloud does not support.
+func (c *claimant) reportedInvalid() bool {
+	ready := meta.FindStatusCondition(c.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
 }
 
-// mayTake reports whether restrict=addresses lets a Service have a floating IP, whether it asks for it or shows it; true
-// for nil.
-func (w *world) mayTake(p *party, f *tree.FloatingIP) bool {
-	return w.openTo(p, f) || spec.HadAddress(p.service, f.Address)
+// mayUseFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP. A Service may
+// always use a floating IP that it has had before. The result is true if f is nil.
+func (l *lookup) mayUseFloatingIP(c *claimant, f *tree.FloatingIP) bool {
+	return l.mayAcquireFloatingIP(c, f) || spec.HadAddress(c.service, f.Address)
 }
 
-// openTo is mayTake for a Service that has never had the floating IP.
-func (w *world) openTo(p *party, f *tree.FloatingIP) bool {
-	if f == nil || !w.Config.Restricts(config.RestrictAddresses) || !describesService(f) {
+// mayAcquireFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP that it has
+// never had.
+func (l *lookup) mayAcquireFloatingIP(c *claimant, f *tree.FloatingIP) bool {
+	if f == nil || !l.Config.Restricts(config.RestrictAddresses) || !hasServiceDescription(f) {
 		return true
 	}
-	ours := w.Cluster.Marked(nil, f.Description)
+	ours := l.Cluster.Marked(nil, f.Description)
 	if !owner.HasClusterMark(f.Description) {
 		cluster, _ := owner.ParseDescription(f.Description)
-		ours = cluster == w.Cluster.Name
+		ours = cluster == l.Cluster.Name
 	}
-	ofNamespace := ours && strings.HasPrefix(owner.ServiceOfDescription(f.Description), p.who.Namespace+"/")
-	return ofNamespace || w.described(p.who, f)
+	ofNamespace := ours && strings.HasPrefix(owner.ServiceOfDescription(f.Description), c.serviceRef.Namespace+"/")
+	return ofNamespace || l.isFloatingIPOf(c.serviceRef, f)
 }
 
-// describesService reports whether a floating IP was created or kept for any Service of any cluster.
-func describesService(f *tree.FloatingIP) bool {
+// hasServiceDescription reports whether the description of f was written for a Service, by any cluster.
+func hasServiceDescription(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) || strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
-// contests reports whether a Service asks for a floating IP, or shows it as a guest while it is off their load balancer.
-// That keeps the floating IP from being released, even if the Service cannot attach it now.
-func (w *world) contests(p *party, f *tree.FloatingIP) bool {
-	offBalancer := f.PortID == "" || w.balancer(p.named) == nil
-	waits := p.wasGuest() && p.claim.Shown == f.Address && offBalancer
-	return (waits || p.claim.FloatingIP == f.Address) && w.mayTake(p, f)
+// competesFor reports whether a Service requests f or waits to get it back. f must then not be deleted, even if the
+// Service cannot attach it now.
+func (l *lookup) competesFor(c *claimant, f *tree.FloatingIP) bool {
+	offBalancer := f.PortID == "" || l.balancer(c.balancerID) == nil
+	waits := c.wasGuest() && c.claim.Shown == f.Address && offBalancer
+	return (waits || c.claim.FloatingIP == f.Address) && l.mayUseFloatingIP(c, f)
 }

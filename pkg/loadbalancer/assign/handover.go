@@ -12,33 +12,33 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// followHandover lets a load balancer that is being handed over to the Service take the place of the one that it
-// names. Otherwise it would pass for a duplicate of that, and be deleted.
-func (a *assigner) followHandover() {
-	for _, b := range a.namesakes() {
-		forService := a.mayBeName(b.Name) || slices.Contains(b.Tags, a.name)
+// useIncomingBalancer points a.balancerID at a load balancer that another cluster is handing over to this Service.
+// Otherwise that load balancer would be deleted as a duplicate.
+func (a *assigner) useIncomingBalancer() {
+	for _, b := range a.matchingBalancers() {
+		forService := a.matchesServiceName(b.Name) || slices.Contains(b.Tags, a.generatedName)
 		if forService && a.Cluster.Awaits(b.Tags) {
-			a.named = b.ID
+			a.balancerID = b.ID
 		}
 	}
 }
 
-// giveUp decides about a Service that names a load balancer which this cluster has handed over. Until the Service is
-// deleted nothing is changed for it: its security group and its certificates serve until the other cluster has
-// replaced them.
-func (a *assigner) giveUp(b *tree.Balancer) {
-	g := &a.grant
+// recordHandedOver stops all changes for a Service whose load balancer was handed over to another cluster, until the
+// Service is deleted. The load balancer may still use the Service's security group and certificates.
+func (a *assigner) recordHandedOver(b *tree.Balancer) {
+	g := &a.assigned
 	for i := range b.Listeners {
 		g.ServedElsewhere = append(g.ServedElsewhere, b.Listeners[i].Settings.Refs()...)
 	}
-	if !a.leaving && g.Balancer == nil {
+	if !a.cleaningUp && g.Balancer == nil {
 		g.Role = Retired
 		g.Refused = fmt.Errorf("load balancer %s was handed over to another cluster; delete this Service, or remove the annotation %s to get a new one", b.ID, spec.LoadBalancerID)
 	}
 }
 
-// mayHaveLeft reports whether a load balancer was handed over, and not to this cluster, whose UID is not known.
-func (a *assigner) mayHaveLeft(b *tree.Balancer) bool {
+// mayBeHandedAway reports whether b may have been handed over to another cluster. This cluster's UID is unknown here, so
+// b's tags are compared with the cluster's alternative ID, the UID of the Service default/kubernetes.
+func (a *assigner) mayBeHandedAway(b *tree.Balancer) bool {
 	return owner.HandedOver(b.Tags) && !slices.ContainsFunc(a.services.find(key{byName, metav1.NamespaceDefault + "/kubernetes"}), func(s *v1.Service) bool {
 		return slices.Contains(b.Tags, owner.Cluster{Alias: string(s.UID)}.Tag())
 	})

@@ -10,7 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// key finds objects in a list. It may find too many, so callers check what they get. An empty text finds nothing.
+// key is an index key for Services and cloud resources. A key can also match unrelated objects, so callers check the
+// results. A key with an empty text matches nothing.
 type key struct {
 	kind keyKind
 	text string
@@ -19,18 +20,19 @@ type key struct {
 type keyKind int
 
 const (
-	// byBalancer is the id of a load balancer, or of the one that a Service names.
+	// byBalancer finds a load balancer by its ID, or the Services that refer to that ID.
 	byBalancer keyKind = iota
-	// byAddress is an IP address or the id of a port.
+	// byAddress finds objects by an IP address or a port ID.
 	byAddress
-	// byName is namespace/name of the Service that an object is or names, or else the object's own name.
+	// byName finds a Service and its cloud resources by the Service's namespace/name, and other resources by their own
+	// name.
 	byName
-	// byOwner is byName of the load balancer that a Service has shared.
+	// byOwner finds the Services that share another Service's load balancer, usually by that owner's namespace/name.
 	byOwner
-	// byReplaced is the id of the load balancer that another was built to replace.
+	// byReplaced finds a load balancer by the ID of the load balancer that it was created to replace.
 	byReplaced
-	// byFormer is the id of any earlier load balancer in a series of replacements.
-	byFormer
+	// byPredecessor is like byReplaced, but transitive: if C replaced B and B replaced A, the ID of A finds C.
+	byPredecessor
 )
 
 func serviceKeys(s *v1.Service) []key {
@@ -49,7 +51,7 @@ func balancerKeys(b *tree.Balancer) []key {
 	origin := b.Origin()
 	keys := []key{{byBalancer, b.ID}, keyOfName(b.Name), {byReplaced, origin.Replaces}}
 	for _, id := range origin.FormerIDs.Items() {
-		keys = append(keys, key{byFormer, id})
+		keys = append(keys, key{byPredecessor, id})
 	}
 	for _, vip := range b.VIPs() {
 		keys = append(keys, key{byAddress, vip.Address}, key{byAddress, vip.PortID})
@@ -66,31 +68,31 @@ func floatingIPKeys(f *tree.FloatingIP) []key {
 	return []key{{byAddress, f.Address}, {byAddress, f.PortID}, keyOfDescription(f.Description)}
 }
 
-func groupKeys(g *tree.SecurityGroup) []key {
+func securityGroupKeys(g *tree.SecurityGroup) []key {
 	return []key{{byName, g.Name}, keyOfDescription(g.Description)}
 }
 
-// headLength is how much of namespace/name every description has, even if package owner has truncated the rest.
-const headLength = 36
+// namePrefixLength is how many bytes of a Service's namespace/name always survive when a description is truncated.
+const namePrefixLength = 36
 
-// keysOfService returns the keys of the names and descriptions that can mean a Service.
-func keysOfService(who owner.Service) []key {
-	name := who.String()
-	if len(name) <= headLength {
+// keysOfService returns the keys that find a Service's resources, including resources with a truncated description.
+func keysOfService(ref owner.Service) []key {
+	name := ref.String()
+	if len(name) <= namePrefixLength {
 		return []key{{byName, name}}
 	}
-	return []key{{byName, name}, {byName, name[:headLength] + "~"}}
+	return []key{{byName, name}, {byName, name[:namePrefixLength] + "~"}}
 }
 
 func keyOfDescription(description string) key {
 	service := owner.ServiceOfDescription(description)
-	if strings.IndexByte(service, '~') >= headLength {
-		service = service[:headLength] + "~"
+	if strings.IndexByte(service, '~') >= namePrefixLength {
+		service = service[:namePrefixLength] + "~"
 	}
 	return key{byName, service}
 }
 
-// keyOfName returns the key of a load balancer's name or of a Service's tag, which is the same under every cluster name.
+// keyOfName returns the key for a load balancer's name or a Service's tag. The key does not depend on the cluster name.
 func keyOfName(name string) key {
 	if !strings.HasPrefix(name, owner.ServicePrefix) {
 		return key{byName, name}

@@ -15,8 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Objects are the objects of a project; any list may be nil. Balancers need not have their parts; with
-// them, Services whose tag was lost are seen too.
+// Objects are the cloud resources in which Orphans searches. Any list may be nil. Balancers may include their listeners
+// and pools, which helps to identify a Service whose tag is missing from the load balancer.
 type Objects struct {
 	Balancers    []tree.Balancer
 	FloatingIPs  []tree.FloatingIP
@@ -24,10 +24,10 @@ type Objects struct {
 	Certificates []tree.Certificate
 }
 
-// The kinds of Orphan, as metrics and JSON have them.
+// These are the values of Orphan.Kind. They appear in metrics and JSON output.
 const (
 	OrphanBalancer = "load_balancer"
-	// OrphanListeners are the tag, listeners and pools of one Service on a load balancer that stays.
+	// OrphanListeners stands for the tag, listeners and pools that a deleted Service left on a shared load balancer.
 	OrphanListeners   = "listeners"
 	OrphanFloatingIP  = "floating_ip"
 	OrphanGroup       = "security_group"
@@ -37,13 +37,15 @@ const (
 // OrphanKinds are all kinds of Orphan.
 var OrphanKinds = []string{OrphanBalancer, OrphanListeners, OrphanFloatingIP, OrphanGroup, OrphanCertificate}
 
-// Orphan is an object of the cluster whose Service is gone.
+// Orphan is a cloud resource of this cluster whose Service is deleted or no longer needs a load balancer.
 type Orphan struct {
 	Kind string
-	// ID is a certificate's reference, and for listeners the ID of their load balancer. Name is a floating IP's
-	// address, a certificate's Secret, and for listeners the Service's tag.
+	// ID and Name identify the resource. Some kinds use them differently:
+	//   - certificate: its reference, and the name of its Secret
+	//   - listeners: the load balancer's ID, and the Service's tag
+	//   - floating IP: its ID, and its address
 	ID, Name string
-	// Service is namespace/name as far as the object records it, or "".
+	// Service is the namespace/name that is recorded on the resource. It may be truncated or empty.
 	Service string
 }
 
@@ -55,9 +57,11 @@ func (o Orphan) String() string {
 	return what + " of Service " + cmp.Or(o.Service, "unknown")
 }
 
-// Orphans returns the objects with the cluster's mark that no Service wants or is still cleaning up, sorted by kind,
-// Service and ID. In doubt an object is no orphan. services are all of the cluster, and must be read after the objects:
-// otherwise those of a new Service look like orphans.
+// Orphans returns the resources of this cluster that certainly belong to no Service any more, sorted by kind, Service and
+// ID.
+//
+// services must be all Services of the cluster, read after the resources. Otherwise the resources of a new Service would
+// look like orphans.
 func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan {
 	o := newOrphanSearch(cluster, services)
 	for _, g := range in.Groups {
@@ -68,26 +72,26 @@ func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan
 	}
 	for _, c := range in.Certificates {
 		service := owner.ServiceOfCertificate(c.Name)
-		used := o.services.Has(service) || o.named[lastSegment(c.Ref)]
+		used := o.services.Has(service) || o.requested[lastSegment(c.Ref)]
 		if service != "" && cluster.IsTag(c.Owner) && !used {
 			o.add(OrphanCertificate, c.Ref, c.Secret, service)
 		}
 	}
-	shownPorts := map[string]bool{}
+	publishedPorts := map[string]bool{}
 	for _, f := range in.FloatingIPs {
-		if f.PortID != "" && o.shown[f.Address] {
-			shownPorts[f.PortID] = true
+		if f.PortID != "" && o.published[f.Address] {
+			publishedPorts[f.PortID] = true
 		}
 	}
 	usedPorts := map[string]bool{}
 	for i := range in.Balancers {
-		if b := &in.Balancers[i]; o.balancerStays(b, shownPorts[b.Public().PortID]) {
+		if b := &in.Balancers[i]; o.checkBalancer(b, publishedPorts[b.Public().PortID]) {
 			usedPorts[b.Public().PortID] = b.Public().PortID != ""
 		}
 	}
 	for _, f := range in.FloatingIPs {
 		service := owner.ServiceOfDescription(f.Description)
-		claimed := o.services.Has(service) || o.named[f.Address] || o.shown[f.Address]
+		claimed := o.services.Has(service) || o.requested[f.Address] || o.published[f.Address]
 		used := claimed || usedPorts[f.PortID]
 		if strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && cluster.Marked(nil, f.Description) && !used {
 			o.add(OrphanFloatingIP, f.ID, f.Address, service)
@@ -99,50 +103,51 @@ func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan
 	return o.found
 }
 
-// orphanSearch has what the Services hold on to, and the orphans so far.
+// orphanSearch holds the state of one search: the resources that Services still use, and the orphans found so far.
 type orphanSearch struct {
 	cluster  owner.Cluster
 	services owner.Services
-	// named are the IDs of load balancers and certificates, and the addresses, that Services ask for; shown are the
-	// addresses that they have.
-	named, shown map[string]bool
-	found        []Orphan
-	// vanished are the Services of found: proof that the cluster had them.
-	vanished map[string]bool
+	// requested has the load balancer IDs, certificate IDs and addresses that Services specify. published has the
+	// addresses in their statuses.
+	requested, published map[string]bool
+	found                []Orphan
+	// deletedServices has the namespace/name of each deleted Service that is known to have existed in this cluster.
+	deletedServices map[string]bool
 }
 
-// Alive returns the Services that want a load balancer of this controller, or are still being cleaned up.
+// Alive returns the Services that need a load balancer from this controller, or are still being cleaned up.
 func Alive(cluster owner.Cluster, services []*v1.Service) owner.Services {
 	return newOrphanSearch(cluster, services).services
 }
 
 func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearch {
-	o := &orphanSearch{cluster: cluster, named: map[string]bool{}, shown: map[string]bool{}, vanished: map[string]bool{}}
+	o := &orphanSearch{cluster: cluster, requested: map[string]bool{}, published: map[string]bool{}, deletedServices: map[string]bool{}}
 	var alive []owner.Service
 	for _, s := range services {
-		balanced := s.Spec.Type == v1.ServiceTypeLoadBalancer || helpers.HasLBFinalizer(s)
-		if s.Spec.LoadBalancerClass != nil || !balanced {
+		usesBalancer := s.Spec.Type == v1.ServiceTypeLoadBalancer || helpers.HasLBFinalizer(s)
+		if s.Spec.LoadBalancerClass != nil || !usesBalancer {
 			continue
 		}
 		alive = append(alive, spec.ServiceOf(s))
-		o.named[spec.BalancerID(s)] = true
-		noteValues(o.named, s.Spec.LoadBalancerIP)
+		o.requested[spec.BalancerID(s)] = true
+		addNormalized(o.requested, s.Spec.LoadBalancerIP)
 		for key, value := range s.Annotations {
-			namesObjects := strings.HasSuffix(key, "load-balancer-ip") || strings.Contains(key, "-container-ref")
-			if strings.HasPrefix(key, spec.Prefix) && namesObjects {
-				noteValues(o.named, value)
+			refersToResources := strings.HasSuffix(key, "load-balancer-ip") || strings.Contains(key, "-container-ref")
+			if strings.HasPrefix(key, spec.Prefix) && refersToResources {
+				addNormalized(o.requested, value)
 			}
 		}
 		for _, ingress := range s.Status.LoadBalancer.Ingress {
-			noteValues(o.shown, cmp.Or(ingress.IP, s.Annotations[spec.LoadBalancerAddress]))
+			addNormalized(o.published, cmp.Or(ingress.IP, s.Annotations[spec.LoadBalancerAddress]))
 		}
 	}
 	o.services = cluster.NewServices(alive)
 	return o
 }
 
-// noteValues adds a list of addresses or references to a set, in the form in which they are looked up.
-func noteValues(set map[string]bool, list string) {
+// addNormalized adds comma-separated IP addresses or certificate references to a set. It converts an address to its
+// canonical form, and a reference to its ID.
+func addNormalized(set map[string]bool, list string) {
 	for value := range strings.SplitSeq(list, ",") {
 		if address, err := netip.ParseAddr(strings.TrimSpace(value)); err == nil {
 			value = address.Unmap().String()
@@ -159,53 +164,52 @@ func lastSegment(ref string) string {
 
 func (o *orphanSearch) add(kind, id, name, service string) {
 	o.found = append(o.found, Orphan{Kind: kind, ID: id, Name: name, Service: service})
-	o.vanished[service] = true
+	o.deletedServices[service] = true
 }
 
-// balancerStays adds the orphans of a load balancer, and reports whether anybody still uses it. shown: a Service shows
-// its floating IP.
-func (o *orphanSearch) balancerStays(b *tree.Balancer, shown bool) bool {
+// checkBalancer records a load balancer, or the listeners of deleted Services on it, as orphans. It reports whether the
+// load balancer is still in use. published is true if a Service has the load balancer's floating IP in its status.
+func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
 	if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 		return false
 	}
-	marked := o.cluster.Marked(b.Tags, b.Description)
+	hasClusterTag := o.cluster.Marked(b.Tags, b.Description)
 	service := cmp.Or(owner.ServiceOfBalancerName(b.Name), owner.ServiceOfDescription(b.Description))
-	ofAnotherCluster := !marked && owner.MarkedCluster(b.Tags, b.Description) != ""
+	ofAnotherCluster := !hasClusterTag && owner.MarkedCluster(b.Tags, b.Description) != ""
 	if ofAnotherCluster || o.cluster.Awaits(b.Tags) {
 		return true
 	}
-	gone, used := o.vanishedTags(b, marked)
+	staleTags, used := o.tagsOfDeletedServices(b, hasClusterTag)
 	generated := service != "" || strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name)
-	// The name of a load balancer that a Service only shares stays that of its first Service.
-	ownerLives := o.services.HasBalancerName(b.Name) || o.services.Has(service)
-	claimed := shown || o.shown[b.VIP.Address] || o.named[b.ID]
-	wanted := used || ownerLives || claimed
-	if marked && generated && !wanted {
+	// A shared load balancer keeps the name of the Service for which it was created.
+	ownerExists := o.services.HasBalancerName(b.Name) || o.services.Has(service)
+	claimed := published || o.published[b.VIP.Address] || o.requested[b.ID]
+	wanted := used || ownerExists || claimed
+	if hasClusterTag && generated && !wanted {
 		o.found = append(o.found, Orphan{Kind: OrphanBalancer, ID: b.ID, Name: b.Name, Service: service})
 		return false
 	}
-	for _, tag := range gone {
+	for _, tag := range staleTags {
 		o.found = append(o.found, Orphan{Kind: OrphanListeners, ID: b.ID, Name: tag, Service: owner.ServiceOfBalancerName(tag)})
 	}
 	return true
 }
 
-// vanishedTags returns the tags of this cluster's Services that are gone, and whether any other tag shows a user. Without
-// the cluster's mark a tag may be that of another cluster with the same name, so it counts only if a marked object
-// names the same Service.
-func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []string, used bool) {
-	parts := b.ServicesOfParts()
+// tagsOfDeletedServices returns the tags that deleted Services of this cluster left on b, and whether b is still in use.
+// Cluster names are not unique, so if b lacks this cluster's tag, only the Services in o.deletedServices count.
+func (o *orphanSearch) tagsOfDeletedServices(b *tree.Balancer, hasClusterTag bool) (staleTags []string, used bool) {
+	servicesOfChildren := b.ServicesOfParts()
 	names := []string{o.cluster.Name}
-	tags := lists.Unique(append(slices.Concat(parts...), b.Tags...))
+	tags := lists.Unique(append(slices.Concat(servicesOfChildren...), b.Tags...))
 	var repeated []string
-	if marked {
+	if hasClusterTag {
 		described, _ := owner.ParseDescription(b.Description)
 		names = append(names, owner.ClusterOfBalancerName(b.Name), described)
-		repeated = owner.RepeatedTags(b.Name, tags, parts, names)
+		repeated = owner.RepeatedTags(b.Name, tags, servicesOfChildren, names)
 	}
 	for _, tag := range tags {
 		name := owner.ClusterOfBalancerName(tag)
-		proven := marked || o.vanished[owner.ServiceOfBalancerName(tag)]
+		proven := hasClusterTag || o.deletedServices[owner.ServiceOfBalancerName(tag)]
 		ours := name != "" && slices.Contains(names, name) && proven
 		switch {
 		case !strings.HasPrefix(tag, owner.ServicePrefix):
@@ -214,10 +218,10 @@ func (o *orphanSearch) vanishedTags(b *tree.Balancer, marked bool) (gone []strin
 		case o.services.HasBalancerName(tag):
 			used = true
 		case ours || slices.Contains(repeated, tag):
-			gone = append(gone, tag)
-		default: // another cluster's, or truncated
+			staleTags = append(staleTags, tag)
+		default: // The tag belongs to another cluster, or is truncated.
 			used = used || tag != b.Name
 		}
 	}
-	return gone, used
+	return staleTags, used
 }

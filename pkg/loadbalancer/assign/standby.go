@@ -10,92 +10,98 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// During a replacement two load balancers have the parts of the same Services. One of them is on standby, and is granted
-// to no Service: the new one until it has the floating IP, and the old one from then on. A trial is always on standby.
+// While a load balancer is being replaced, the old and the new one exist side by side. The one that no Service uses is
+// called inactive here: the new one until it gets the floating IP, and the old one from then on. A temporary load balancer
+// that only tests whether creation works is always inactive.
 
-// replacementsOf returns the load balancers that this cluster has built to replace the one with this id.
-func (w *world) replacementsOf(id string) []*tree.Balancer {
-	return sortedByID(lists.Filter(w.balancers.find(key{byReplaced, id}), w.marked))
+func (l *lookup) replacementsOf(id string) []*tree.Balancer {
+	return sortedByID(lists.Filter(l.balancers.find(key{byReplaced, id}), l.hasClusterTag))
 }
 
-// hasTakenOver reports whether a replacement serves in place of the load balancer that it was built for.
-func (w *world) hasTakenOver(b *tree.Balancer) bool {
-	switch old := w.balancer(b.Origin().Replaces); {
+// hasTakenOver reports whether b now serves traffic in place of the load balancer that it was created to replace.
+func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
+	switch old := l.balancer(b.Origin().Replaces); {
 	case owner.IsTrialName(b.Name):
 		return false
-	case w.hasFloatingIP(b):
+	case l.hasFloatingIP(b):
 		return true
-	case old == nil: // unless Octavia took so long that another attempt has replaced the old one
-		return w.isNamed(b.ID) || !slices.ContainsFunc(w.sameName(b), func(other *tree.Balancer) bool {
-			overtook := other.Origin().Replaces == b.Origin().Replaces || !w.isNamed(b.Origin().Replaces)
-			return overtook && other.Origin().Replaces != "" && w.hasFloatingIP(other)
+	case old == nil:
+		// The old load balancer is deleted, so normally b has taken over. But if Octavia was slow to create b, a second
+		// new load balancer may have taken over first.
+		return l.isReferenced(b.ID) || !slices.ContainsFunc(l.balancersWithSameName(b), func(other *tree.Balancer) bool {
+			overtook := other.Origin().Replaces == b.Origin().Replaces || !l.isReferenced(b.Origin().Replaces)
+			return overtook && other.Origin().Replaces != "" && l.hasFloatingIP(other)
 		})
-	default: // the floating IP may have been detached since it moved
-		return !w.hasFloatingIP(old) && w.isNamed(b.ID)
+	default:
+		// b may have taken over although it has no floating IP, if somebody has detached the floating IP since.
+		return !l.hasFloatingIP(old) && l.isReferenced(b.ID)
 	}
 }
 
-// isNamed reports whether a Service has the id in its annotation.
-func (w *world) isNamed(id string) bool { return len(w.parties(key{byBalancer, id})) > 0 }
+// isReferenced reports whether any Service has this ID in its annotation load-balancer-id.
+func (l *lookup) isReferenced(id string) bool { return len(l.claimantsByKey(key{byBalancer, id})) > 0 }
 
-// sameName returns the load balancers of this cluster that have the name of b.
-func (w *world) sameName(b *tree.Balancer) []*tree.Balancer {
-	return lists.Filter(w.balancers.find(keyOfName(b.Name)), func(other *tree.Balancer) bool { return other.Name == b.Name && w.marked(other) })
+func (l *lookup) balancersWithSameName(b *tree.Balancer) []*tree.Balancer {
+	return lists.Filter(l.balancers.find(keyOfName(b.Name)), func(other *tree.Balancer) bool { return other.Name == b.Name && l.hasClusterTag(other) })
 }
 
-func (w *world) onStandby(b *tree.Balancer) bool {
-	unused := b.Origin().Replaces != "" && w.marked(b) && !w.hasTakenOver(b)
-	return unused || slices.ContainsFunc(w.replacementsOf(b.ID), w.hasTakenOver)
+// isInactive reports whether b is still waiting to replace another load balancer, or has itself been replaced.
+func (l *lookup) isInactive(b *tree.Balancer) bool {
+	unused := b.Origin().Replaces != "" && l.hasClusterTag(b) && !l.hasTakenOver(b)
+	return unused || slices.ContainsFunc(l.replacementsOf(b.ID), l.hasTakenOver)
 }
 
-// followReplacement lets a replacement that has taken over stand for the load balancer that the Service names, also after
-// several replacements.
-func (a *assigner) followReplacement() {
+// resolveReplacedBalancerID changes a.balancerID from a replaced load balancer to the one that now serves its traffic.
+func (a *assigner) resolveReplacedBalancerID() {
 	serves := func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) }
-	next := lists.Find(a.replacementsOf(a.named), serves)
-	if named := a.balancer(a.named); named == nil || named.Provisioning == tree.PendingDelete {
-		later := lists.Filter(sortedByID(a.balancers.find(key{byFormer, a.named})), a.marked)
-		next = cmp.Or(lists.Find(later, func(b *tree.Balancer) bool { return serves(b) && !a.onStandby(b) }), next)
+	next := lists.Find(a.replacementsOf(a.balancerID), serves)
+	if referenced := a.balancer(a.balancerID); referenced == nil || referenced.Provisioning == tree.PendingDelete {
+		later := lists.Filter(sortedByID(a.balancers.find(key{byPredecessor, a.balancerID})), a.hasClusterTag)
+		next = cmp.Or(lists.Find(later, func(b *tree.Balancer) bool { return serves(b) && !a.isInactive(b) }), next)
 	}
 	if next != nil {
-		a.named = next.ID
+		a.balancerID = next.ID
 	}
 }
 
-// standbyOf returns the load balancers that are on standby for one.
-func (w *world) standbyOf(b *tree.Balancer) []*tree.Balancer {
-	found := w.replacementsOf(b.ID)
-	if replaced := b.Origin().Replaces; replaced != "" && w.marked(b) {
-		late := lists.Filter(w.sameName(b), func(other *tree.Balancer) bool { return w.balancer(other.Origin().Replaces) == nil })
-		found = slices.Concat(found, w.balancers.find(key{byBalancer, replaced}), w.replacementsOf(replaced), late)
+// inactiveBalancersOf returns the load balancer that b has replaced, and unused ones that were created to replace either.
+func (l *lookup) inactiveBalancersOf(b *tree.Balancer) []*tree.Balancer {
+	found := l.replacementsOf(b.ID)
+	if replaced := b.Origin().Replaces; replaced != "" && l.hasClusterTag(b) {
+		late := lists.Filter(l.balancersWithSameName(b), func(other *tree.Balancer) bool { return l.balancer(other.Origin().Replaces) == nil })
+		found = slices.Concat(found, l.balancers.find(key{byBalancer, replaced}), l.replacementsOf(replaced), late)
 	}
-	return lists.Filter(found, func(other *tree.Balancer) bool { return other.ID != b.ID && w.onStandby(other) && !w.foreign(other) })
-}
-
-// strandedStandby returns what is on standby for a load balancer of the Service that is deleted or handed over.
-func (a *assigner) strandedStandby() []*tree.Balancer {
-	found := a.balancers.find(key{byName, owner.TrialName(a.name)}, key{byReplaced, a.named})
-	return lists.Filter(found, func(b *tree.Balancer) bool {
-		old := a.balancer(b.Origin().Replaces)
-		stranded := old == nil || a.foreign(old)
-		return stranded && a.marked(b) && a.onStandby(b)
+	return lists.Filter(found, func(other *tree.Balancer) bool {
+		return other.ID != b.ID && l.isInactive(other) && !l.belongsToOtherCluster(other)
 	})
 }
 
-// hideStandby takes the load balancers on standby out of those that the Service may be granted.
-func (a *assigner) hideStandby() {
+// orphanedReplacements returns the Service's unused new load balancers that have nothing left to replace, because the old
+// one was deleted or handed over to another cluster.
+func (a *assigner) orphanedReplacements() []*tree.Balancer {
+	found := a.balancers.find(key{byName, owner.TrialName(a.generatedName)}, key{byReplaced, a.balancerID})
+	return lists.Filter(found, func(b *tree.Balancer) bool {
+		old := a.balancer(b.Origin().Replaces)
+		orphaned := old == nil || a.belongsToOtherCluster(old)
+		return orphaned && a.hasClusterTag(b) && a.isInactive(b)
+	})
+}
+
+// hideInactiveBalancers ensures that the Service is not given a load balancer that has been replaced or has not taken over
+// yet. It changes only a copy of Input.Trees.
+func (a *assigner) hideInactiveBalancers() {
 	in := *a.Input
 	in.Trees = maps.Clone(in.Trees)
-	maps.DeleteFunc(in.Trees, func(_ string, b *tree.Balancer) bool { return a.onStandby(b) })
+	maps.DeleteFunc(in.Trees, func(_ string, b *tree.Balancer) bool { return a.isInactive(b) })
 	a.Input = &in
 }
 
-// grantStandby sets Grant.Standby, and keeps the certificates that those load balancers refer to.
-func (a *assigner) grantStandby() {
-	g := &a.grant
-	found := a.strandedStandby()
+// assignInactiveBalancers sets Grant.Standby, and protects the certificates of those load balancers from deletion.
+func (a *assigner) assignInactiveBalancers() {
+	g := &a.assigned
+	found := a.orphanedReplacements()
 	if g.Balancer != nil {
-		found = append(found, a.standbyOf(g.Balancer)...)
+		found = append(found, a.inactiveBalancersOf(g.Balancer)...)
 	}
 	for _, listed := range sortedByID(found) {
 		if b := g.Input.Trees[listed.ID]; b != nil {

@@ -19,98 +19,99 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Secrets gives one Secret, nil if there is none.
+// Secrets is a function that returns the named Secret, or nil if it does not exist.
 type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 
-// Set has the certificates of one Service in Barbican. It lists them once, so that a Service at rest makes no calls.
-// It is not safe for concurrent use.
+// Set manages the certificates of one Service in Barbican. It caches their list, so that reconciling an unchanged Service
+// makes no API calls. It is not safe for concurrent use.
 type Set struct {
 	// Barbican and Secrets may be nil.
 	Barbican cloudapi.Certificates
 	Secrets  Secrets
 	Census   *Census
 	Service  owner.Service
-	// Memory has what Barbican, Octavia or HAProxy has refused.
+	// Memory holds the backoff for failed Barbican calls, and for certificates that Barbican, Octavia or HAProxy
+	// rejected.
 	Memory *retry.Memory
-	// DefaultRef is the certificate in cloud.conf, which every Service may use. ExternalStore is container-store=external,
-	// with which no reference is checked. In both cases, Barbican may be reachable only for Octavia.
+	// DefaultRef is the default certificate in cloud.conf. ExternalStore is true for container-store=external.
+	// CheckForeign skips default and external certificates, because the controller may have no access to their store.
 	DefaultRef    string
 	ExternalStore bool
 
 	stored []tree.Certificate
 	listed bool
-	// pending are the certificates that are yet to be stored, by PendingRef.
-	pending map[string]pending
-	// foreign has, for references that the Service names itself, the Service of another namespace whose certificate it
-	// is, or "".
-	foreign map[string]string
+	// pending holds the certificates that await upload to Barbican, keyed by their placeholder reference.
+	pending map[string]pendingCertificate
+	// otherNamespaceOwners maps a certificate reference to the Service in another namespace that owns it, or to "".
+	otherNamespaceOwners map[string]string
 }
 
-type pending struct {
+type pendingCertificate struct {
 	tree.Certificate
 	content *Certificate
 }
 
-const listKey = "list certificates"
+const listBackoffKey = "list certificates"
 
-// Stored returns the certificates that the cluster stored for the Service. One that is not expected to have any needs
-// no call.
+// Stored returns the Service's certificates in Barbican. expected is true if the Service's annotations indicate that it
+// has some. Otherwise Barbican is called only for a Service that is known to have had certificates.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
-	case s.listed || !expected && len(s.stored) == 0 && !s.Census.found(s.Service):
+	case s.listed || !expected && len(s.stored) == 0 && !s.Census.mayHaveCertificates(s.Service):
 		return slices.Clone(s.stored), nil
 	case s.Barbican == nil:
 		return nil, fmt.Errorf("find certificates: %w", cloud.ErrUnsupported)
 	}
-	if err := s.Memory.Held(listKey); err != nil {
+	if err := s.Memory.Held(listBackoffKey); err != nil {
 		return nil, err
 	}
 	all, err := s.Barbican.StoredCertificates(ctx, owner.CertificateName(s.Service))
 	if err != nil {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		s.Memory.Hold(listKey, err, scheduleOf(err))
+		s.Memory.Hold(listBackoffKey, err, barbicanBackoff(err))
 		return nil, err
 	}
 	s.stored, s.listed = slices.DeleteFunc(all, func(c tree.Certificate) bool { return !cluster.IsTag(c.Owner) }), true
-	s.updateCensus()
+	s.recordWhetherCertificatesExist()
 	return slices.Clone(s.stored), nil
 }
 
-// updateCensus tells the census whether the Service may have certificates, so that it keeps no name without one.
-func (s *Set) updateCensus() {
-	s.Census.note(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
+func (s *Set) recordWhetherCertificatesExist() {
+	s.Census.setMayExist(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
 }
 
-// scheduleOf returns when a failed call to Barbican is repeated: after an outage within a minute.
-func scheduleOf(err error) retry.Schedule {
+// barbicanBackoff returns the retry schedule for a failed Barbican call.
+func barbicanBackoff(err error) retry.Schedule {
 	if errors.Is(err, cloud.ErrUnavailable) {
 		return retry.Schedule{First: 15 * time.Second, Limit: 30 * time.Second}
 	}
 	return retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 }
 
-// Forget makes the next caller ask Barbican: somebody may have deleted a certificate.
+// Forget invalidates the cached list of certificates, for example because one may have been deleted externally.
 func (s *Set) Forget() { s.listed = false }
 
-// Choose returns the certificate to serve for each of the named Secrets, after Stored: the one that the Secret has now
-// or, where anybody refuses that, the last good one. b is the Service's load balancer, or nil.
+// Choose returns the certificate to serve for each of the named Secrets. That is the Secret's current certificate or, if
+// it is invalid or was rejected, the last good one. Call Stored first, and pass its error as listErr. b is the Service's
+// load balancer, or nil.
 func (s *Set) Choose(ctx context.Context, cluster owner.Cluster, names []string, b *tree.Balancer, listErr error) map[string]spec.Certificate {
-	s.pending = map[string]pending{}
+	s.pending = map[string]pendingCertificate{}
 	chosen := make(map[string]spec.Certificate, len(names))
 	for _, name := range names {
 		ref, problem := "", listErr
 		if problem == nil {
-			ref, problem = s.current(ctx, cluster, name)
+			ref, problem = s.currentRef(ctx, cluster, name)
 		}
 		if chosen[name] = (spec.Certificate{Ref: ref}); problem != nil {
-			chosen[name] = spec.Certificate{Ref: s.lastGood(name, Served(s.stored, b)), Problem: cloud.Text(problem)}
+			chosen[name] = spec.Certificate{Ref: s.lastGoodRef(name, Served(s.stored, b)), Problem: cloud.Text(problem)}
 		}
 	}
 	return chosen
 }
 
-// current returns the reference of the certificate that a Secret has now, a pending one where it is yet to be stored.
-func (s *Set) current(ctx context.Context, cluster owner.Cluster, name string) (string, error) {
+// currentRef returns the Barbican reference of the Secret's current certificate, or a placeholder (PendingRef) if the
+// certificate is not stored yet.
+func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string) (string, error) {
 	if s.Secrets == nil {
 		return "", errors.New("this program does not read Secrets")
 	}
@@ -137,13 +138,15 @@ func (s *Set) current(ctx context.Context, cluster owner.Cluster, name string) (
 	next := tree.Certificate{
 		Name: owner.CertificateName(s.Service), Owner: cluster.Tag(), Secret: tree.SecretLabel(name), Digest: content.Digest, Issued: content.Issued, Expires: content.Expires,
 	}
-	s.pending[next.PendingRef()] = pending{next, content}
+	s.pending[next.PendingRef()] = pendingCertificate{next, content}
 	return next.PendingRef(), nil
 }
 
-// lastGood returns the reference of a stored certificate of the Secret, or "": best one that is served and not refused,
-// then the latest that is not refused, then one that is served.
-func (s *Set) lastGood(secret string, served []tree.Certificate) string {
+// lastGoodRef returns the certificate to fall back to when the Secret is unusable, or "". In order of preference:
+//   - a certificate that is in use and was not rejected
+//   - the last to expire of those that were not rejected
+//   - a rejected certificate that is still in use
+func (s *Set) lastGoodRef(secret string, served []tree.Certificate) string {
 	var best tree.Certificate
 	bestRank := 0
 	for _, c := range s.stored {
@@ -161,15 +164,15 @@ func (s *Set) lastGood(secret string, served []tree.Certificate) string {
 	return best.Ref
 }
 
-// Served returns those of the stored certificates that a listener of the load balancer (nil: none) has.
+// Served returns the stored certificates that a listener of b uses. b may be nil.
 func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 	return slices.DeleteFunc(slices.Clone(stored), func(c tree.Certificate) bool {
 		return b == nil || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(l.Settings.Refs(), c.Ref) })
 	})
 }
 
-// AllStored reports whether the load balancer has no other certificates than these. A new one then gets the last good
-// ones, even if it was a certificate that this one refused.
+// AllStored reports whether every certificate that b uses is in stored. If so, a new load balancer can fall back to older
+// certificates, in case a bad one caused b to fail.
 func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	return !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.ContainsFunc(l.Settings.Refs(), func(ref string) bool {
@@ -178,8 +181,8 @@ func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	})
 }
 
-// Blame takes the failure of a request with these references for a refusal of the certificates among them that the
-// error names, or that replace another of their Secret. It reports whether there are any; Choose then passes them over.
+// Blame marks the certificates in refs that may have caused err, and reports whether there are any. It suspects renewed
+// certificates and those that err mentions. Choose skips them until their backoff expires.
 func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed bool) {
 	for _, c := range s.stored {
 		replaces := slices.ContainsFunc(s.stored, func(other tree.Certificate) bool {
@@ -193,10 +196,10 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 	return blamed
 }
 
-// Store stores a pending certificate. If Barbican refuses it, Choose passes it over for a while.
+// Store uploads a pending certificate to Barbican. If that fails, Choose skips the certificate until its backoff expires.
 func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	next := s.pending[pendingRef]
-	defer s.updateCensus()
+	defer s.recordWhetherCertificatesExist()
 	file, err := next.content.PKCS12()
 	if err == nil {
 		next.Ref, err = s.Barbican.StoreCertificate(ctx, next.Certificate, file)
@@ -205,9 +208,10 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	case err == nil:
 		s.stored = append(s.stored, next.Certificate)
 	case errors.Is(err, cloud.ErrAmbiguous):
-		s.Forget() // the next list shows whether it exists
+		// The upload may have succeeded, so list the certificates again.
+		s.Forget()
 	default:
-		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), scheduleOf(err))
+		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), barbicanBackoff(err))
 	}
 	return err
 }
@@ -215,7 +219,8 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 // ErrNotDeletable means that Barbican will never let us delete a certificate.
 var ErrNotDeletable = errors.New("it is left in Barbican")
 
-// Delete deletes a certificate. One that may not be deleted is no longer the Service's.
+// Delete deletes a certificate from Barbican. If Barbican does not permit that, Delete still removes the certificate from
+// the Set, and returns an error that wraps ErrNotDeletable.
 func (s *Set) Delete(ctx context.Context, ref string) error {
 	err := cloud.IgnoreNotFound(s.Barbican.DeleteCertificate(ctx, ref))
 	switch {
@@ -225,13 +230,13 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 		return err
 	}
 	s.stored = slices.DeleteFunc(s.stored, func(c tree.Certificate) bool { return c.Ref == ref })
-	s.updateCensus()
+	s.recordWhetherCertificatesExist()
 	return err
 }
 
-// CheckForeign returns an error if a new reference among the listeners is that of a certificate which a controller
-// stored for a Service of another namespace. It has that namespace's private key, and is deleted at its renewal. b is
-// the Service's load balancer, or nil. If Barbican cannot tell, the error wraps that of the cloud.
+// CheckForeign returns an error if a listener would start to use the certificate of a Service in another namespace. That
+// certificate contains the other namespace's private key, and is deleted on renewal. A failed Barbican lookup is an error
+// too. b is the Service's load balancer, or nil.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
 	if s.Barbican == nil || s.ExternalStore {
 		return nil
@@ -242,12 +247,12 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 			if own || ref == s.DefaultRef || len(Served([]tree.Certificate{{Ref: ref}}, b)) > 0 {
 				continue
 			}
-			if _, known := s.foreign[ref]; !known {
-				if err := s.lookUp(ctx, ref); err != nil {
+			if _, known := s.otherNamespaceOwners[ref]; !known {
+				if err := s.lookUpOwner(ctx, ref); err != nil {
 					return fmt.Errorf("port %s is not served until Underlay can check which namespace certificate %s belongs to: %w", listeners[i].Key(), ref, err)
 				}
 			}
-			if s.foreign[ref] != "" {
+			if s.otherNamespaceOwners[ref] != "" {
 				return fmt.Errorf("certificate %s belongs to a Service of another namespace; specify a Secret in this namespace with tls-secrets", ref)
 			}
 		}
@@ -255,28 +260,30 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 	return nil
 }
 
-const lookUpKey = "look up certificates"
+const lookUpBackoffKey = "look up certificates"
 
-// lookUp finds out whose a certificate is. Credentials that may not list certificates have stored none.
-func (s *Set) lookUp(ctx context.Context, ref string) error {
+// lookUpOwner finds and caches whether a Service in another namespace owns the certificate. A Forbidden error counts as
+// no owner, because credentials that cannot list certificates have not stored any.
+func (s *Set) lookUpOwner(ctx context.Context, ref string) error {
 	memory := cmp.Or(s.Memory, &retry.Memory{})
-	if err := memory.Held(lookUpKey); err != nil {
+	if err := memory.Held(lookUpBackoffKey); err != nil {
 		return err
 	}
 	all, err := s.Barbican.StoredCertificates(ctx, "")
 	if err != nil && !cloud.Forbidden(err) && !errors.Is(err, cloud.ErrUnsupported) {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
-		memory.Hold(lookUpKey, err, scheduleOf(err))
+		memory.Hold(lookUpBackoffKey, err, barbicanBackoff(err))
 		return err
 	}
-	if s.foreign == nil {
-		s.foreign = map[string]string{}
+	if s.otherNamespaceOwners == nil {
+		s.otherNamespaceOwners = map[string]string{}
 	}
-	s.foreign[ref] = ""
+	s.otherNamespaceOwners[ref] = ""
 	for _, c := range all {
-		id := c.Ref[strings.LastIndex(c.Ref, "/")+1:] // Octavia reads no more of a reference
+		// Octavia uses only the last path segment of a reference, so compare only that.
+		id := c.Ref[strings.LastIndex(c.Ref, "/")+1:]
 		if service := owner.ServiceOfCertificate(c.Name); strings.Contains(strings.ToLower(ref), id) && !strings.HasPrefix(service, s.Service.Namespace+"/") {
-			s.foreign[ref] = service
+			s.otherNamespaceOwners[ref] = service
 		}
 	}
 	return nil

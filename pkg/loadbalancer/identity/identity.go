@@ -1,11 +1,11 @@
-// Package identity finds the identity with which a cluster marks its load balancers:
+// Package identity determines the UID with which a cluster tags its load balancers. It uses the first that is available:
 //
-//	the UID of kube-system can be read              → that
-//	it is forbidden, and load balancers that are
-//	provably those of our Services carry a UID      → that: it could be read when they were made
-//	it is forbidden                                 → the UID of the Service default/kubernetes
+//  1. The UID of the kube-system namespace.
+//  2. If reading that namespace is forbidden, the UID on load balancers that provably belong to this cluster's Services.
+//     They were tagged while the namespace was still readable.
+//  3. The UID of the Service default/kubernetes.
 //
-// Objects with another mark of ours get the right one when the UID can be read again.
+// Objects that were tagged with the fallback UID are retagged once kube-system can be read again.
 package identity
 
 import (
@@ -26,49 +26,51 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// retryPeriod is the time to the next attempt after a Forbidden error.
+// retryPeriod is how long to wait before reading the UID of kube-system again after a Forbidden error.
 const retryPeriod = 5 * time.Minute
 
-// Source is safe for concurrent use.
+// Source determines and caches the identity of the cluster. It is safe for concurrent use.
 type Source struct {
-	// Name is --cluster-name. ReadUID reads that of kube-system, Services lists all.
+	// Name is the value of --cluster-name. ReadUID reads the UID of the kube-system namespace. Services lists all
+	// Services of the cluster.
 	Name      string
 	ReadUID   func(context.Context) (string, error)
 	Services  func() []*v1.Service
 	Inventory *inventory.Inventory
 
-	mu    keylock.Mutex
-	known *owner.Cluster
-	// retryAt is when to read the UID again; zero: never.
+	mu     keylock.Mutex
+	cached *owner.Cluster
+	// retryAt is when to read the UID again. It is zero once the UID has been read successfully.
 	retryAt time.Time
 }
 
-// Cluster returns the identity.
+// Cluster returns the identity of the cluster, which it determines on first use.
 func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
 	unlock, err := s.mu.Lock(ctx)
 	if err != nil {
 		return owner.Cluster{}, err
 	}
 	defer unlock()
-	if s.known == nil || !s.retryAt.IsZero() && time.Now().After(s.retryAt) {
-		if err := s.read(ctx); err != nil {
+	if s.cached == nil || !s.retryAt.IsZero() && time.Now().After(s.retryAt) {
+		if err := s.refreshIdentity(ctx); err != nil {
 			return owner.Cluster{}, fmt.Errorf("read the identity of this cluster: %w", err)
 		}
 	}
-	return *s.known, nil
+	return *s.cached, nil
 }
 
-func (s *Source) read(ctx context.Context) error {
+func (s *Source) refreshIdentity(ctx context.Context) error {
 	uid, err := s.ReadUID(ctx)
 	if s.retryAt = (time.Time{}); err != nil {
 		s.retryAt = time.Now().Add(retryPeriod)
 	}
-	if s.known != nil {
+	if s.cached != nil {
 		if err == nil {
 			klog.FromContext(ctx).Info("The cluster identity is now readable; load balancers will be marked with it", "uid", uid)
-			s.known.UID = uid
+			s.cached.UID = uid
 		}
-		return nil // on an error, the other mark stays in use
+		// If the UID still cannot be read, the fallback identity stays in use.
+		return nil
 	}
 	cluster := owner.Cluster{Name: s.Name, UID: uid}
 	for _, service := range s.Services() {
@@ -77,16 +79,16 @@ func (s *Source) read(ctx context.Context) error {
 		}
 	}
 	if apierrors.IsForbidden(err) && cluster.Alias != "" {
-		cluster.UID, err = s.fromBalancers(ctx)
+		cluster.UID, err = s.uidFromBalancers(ctx)
 	}
 	if err == nil {
-		s.known = &cluster
+		s.cached = &cluster
 	}
 	return err
 }
 
-// fromBalancers returns the cluster UID in the marks of this cluster's load balancers, "" where none has one.
-func (s *Source) fromBalancers(ctx context.Context) (uid string, err error) {
+// uidFromBalancers returns the cluster UID with which this cluster's load balancers are tagged, or "" if there is none.
+func (s *Source) uidFromBalancers(ctx context.Context) (uid string, err error) {
 	in, now := &assign.Input{Cluster: owner.Cluster{Name: s.Name}, Services: s.Services()}, time.Now()
 	if !slices.ContainsFunc(in.Services, func(s *v1.Service) bool { return spec.BalancerID(s) != "" }) {
 		return "", nil

@@ -16,47 +16,46 @@ import (
 const (
 	// gatewayCacheTTL is how long the routers on a subnet are cached: they are changed manually, and rarely.
 	gatewayCacheTTL = 10 * time.Minute
-	// refusalTTL is how long a network counts as unreachable from a subnet after Neutron said so.
-	refusalTTL = time.Hour
+	// unreachableTTL is how long a network counts as unreachable from a subnet after Neutron reported that.
+	unreachableTTL = time.Hour
 )
 
-// gateways caches the external networks to which the routers of a subnet are connected. Routers are read only where
-// there is a choice, or after Neutron refused a floating IP. Only that refusal is authoritative: the routers of another
-// project cannot be read, but can still carry floating IPs.
-type gateways struct {
-	routers *sharedread.Value[tree.Gateways]
-	refused map[string]time.Time // by network
+// gatewayCache caches which external networks are reachable from one subnet. Routers of other projects are invisible, so a
+// network counts as unreachable only after Neutron has rejected a floating IP from it.
+type gatewayCache struct {
+	routers    *sharedread.Value[tree.Gateways]
+	rejectedAt map[string]time.Time // keyed by external network ID
 }
 
-// gatewaysOn returns those of a subnet. The caller holds the lock.
-func (i *Inventory) gatewaysOn(subnetID string) *gateways {
+// gatewayCacheFor returns the cache of a subnet, without expired entries. The caller must hold i.mu.
+func (i *Inventory) gatewayCacheFor(subnetID string) *gatewayCache {
 	g := i.gateways[subnetID]
 	if g == nil {
 		read := func(ctx context.Context) (tree.Gateways, error) { return i.cloud.Gateways(ctx, subnetID) }
-		g = &gateways{routers: sharedread.New(read), refused: map[string]time.Time{}}
+		g = &gatewayCache{routers: sharedread.New(read), rejectedAt: map[string]time.Time{}}
 		i.gateways[subnetID] = g
 	}
-	maps.DeleteFunc(g.refused, func(_ string, at time.Time) bool { return time.Since(at) > refusalTTL })
+	maps.DeleteFunc(g.rejectedAt, func(_ string, at time.Time) bool { return time.Since(at) > unreachableTTL })
 	return g
 }
 
-// Unreachable notes that Neutron finds no route from the subnet to the network.
+// Unreachable records that Neutron found no route from the subnet to the external network.
 func (i *Inventory) Unreachable(subnetID, networkID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if g := i.gatewaysOn(subnetID); g.refused[networkID].IsZero() {
-		g.refused[networkID] = time.Now()
+	if g := i.gatewayCacheFor(subnetID); g.rejectedAt[networkID].IsZero() {
+		g.rejectedAt[networkID] = time.Now()
 		g.routers.Invalidate()
 	}
 }
 
-// gatewaysOf returns the external networks that are reachable from the subnet of the Service's VIP, if the choice of
-// network matters.
+// gatewaysOf returns the external networks that are reachable from the Service's VIP subnet. It reads the routers only if
+// there are several external networks, or Neutron has rejected a floating IP.
 func (i *Inventory) gatewaysOf(ctx context.Context, intent *spec.Intent, facts *spec.Facts) (found spec.Gateways, err error) {
 	i.mu.Lock()
-	choice, anyKnown := len(facts.ExternalNetworks) > 1, len(i.gateways) > 0
+	severalNetworks, anyKnown := len(facts.ExternalNetworks) > 1, len(i.gateways) > 0
 	i.mu.Unlock()
-	if !choice && !anyKnown {
+	if !severalNetworks && !anyKnown {
 		return found, nil
 	}
 	subnet := intent.FloatingSubnet(*facts)
@@ -64,11 +63,11 @@ func (i *Inventory) gatewaysOf(ctx context.Context, intent *spec.Intent, facts *
 		return found, nil
 	}
 	i.mu.Lock()
-	g := i.gatewaysOn(subnet)
-	found.Refused = slices.Sorted(maps.Keys(g.refused))
+	g := i.gatewayCacheFor(subnet)
+	found.Refused = slices.Sorted(maps.Keys(g.rejectedAt))
 	i.mu.Unlock()
-	if len(facts.ExternalNetworks) == 0 || !choice && len(found.Refused) == 0 {
-		found.Gateways, _ = g.routers.Peek(math.MaxInt64) // of any age
+	if len(facts.ExternalNetworks) == 0 || !severalNetworks && len(found.Refused) == 0 {
+		found.Gateways, _ = g.routers.Peek(math.MaxInt64) // Use the cached value, however old it is.
 	} else if found.Gateways, err = g.routers.Get(ctx, gatewayCacheTTL); err != nil {
 		return found, fmt.Errorf("find the routers on subnet %s: %w", subnet, err)
 	}

@@ -12,54 +12,53 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The provider ovn reports a load balancer as ACTIVE after the first member of a call, and goes on with the others one at
-// a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses).
+// When one call changes several members, the ovn provider reports the load balancer as ACTIVE after the first member, and
+// then processes the others one at a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses).
 
 const (
-	// stallLimit ends a wait in which no member finishes.
-	stallLimit = 30 * time.Second
-	// maxMemberPause limits the delay that a wrong estimate can cause.
-	maxMemberPause = 20 * time.Second
-	// deletionLimit is how long an accepted deletion of a member is assumed to be in progress.
-	deletionLimit = 10 * time.Minute
+	// stallTimeout is how long AwaitParts keeps waiting while no member leaves its PENDING state.
+	stallTimeout = 30 * time.Second
+	// maxMemberPollInterval limits the delay that a wrong estimate of the remaining time can cause.
+	maxMemberPollInterval = 20 * time.Second
+	// deletionTimeout is how long an accepted deletion of a member is assumed to be in progress.
+	deletionTimeout = 10 * time.Minute
 )
 
-// DeletingMembers records that the provider ovn has accepted the deletion of members. They count as PENDING_DELETE until
-// they are gone, although the provider sets them to ACTIVE whenever it adds another member.
+// DeletingMembers records that the ovn provider has accepted the deletion of members. The cache reports them as
+// PENDING_DELETE until they are gone, because ovn resets them to ACTIVE whenever it adds another member.
 func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	e := i.entry(balancerID)
-	maps.DeleteFunc(e.deleting, func(_ string, since time.Time) bool { return time.Since(since) >= deletionLimit })
-	if e.deleting == nil {
-		e.deleting = map[string]time.Time{}
+	maps.DeleteFunc(e.deletingMembers, func(_ string, since time.Time) bool { return time.Since(since) >= deletionTimeout })
+	if e.deletingMembers == nil {
+		e.deletingMembers = map[string]time.Time{}
 	}
 	for _, id := range ids {
-		e.deleting[id] = time.Now()
+		e.deletingMembers[id] = time.Now()
 	}
 }
 
-// markDeleting applies DeletingMembers to members that have just been read.
+// markDeleting changes freshly read members from ACTIVE to PENDING_DELETE if DeletingMembers has recorded their deletion.
 func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	deleting := i.entry(balancerID).deleting
+	deleting := i.entry(balancerID).deletingMembers
 	for _, m := range lists.Pointers(members) {
-		if m.Provisioning == tree.Active && time.Since(deleting[m.ID]) < deletionLimit {
+		if m.Provisioning == tree.Active && time.Since(deleting[m.ID]) < deletionTimeout {
 			m.Provisioning = tree.PendingDelete
 		}
 	}
 }
 
-// AwaitParts waits for the unfinished parts of an ACTIVE load balancer; began is when the caller first waited for them.
-// It returns when the parts are worth reading again: after one pause or, if members are pending, when those have finished
-// or have stopped making progress. Each poll is one call.
+// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. It polls members until they finish or
+// stall. For other resources it waits one poll interval. began is when the caller started waiting.
 func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
 	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
 	for _, pool := range b.AllPools() {
 		progress.pending += countPending(pool.Members)
 	}
-	for poll.Sleep(ctx, progress.pause(time.Now())) == nil && progress.pending > 0 {
+	for poll.Sleep(ctx, progress.nextPollDelay(time.Now())) == nil && progress.pending > 0 {
 		pools, err := i.cloud.StatusMembers(ctx, b.ID)
 		if err != nil {
 			klog.FromContext(ctx).V(2).Info("Cannot read the status of the load balancer; reading its parts instead", "err", err)
@@ -71,8 +70,9 @@ func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time
 			pending += countPending(members)
 		}
 		progress.update(pending, time.Now())
-		if pending == 0 || time.Since(progress.lastFinished) >= stallLimit {
-			i.Invalidate() // with its current stamp, the parts have to be read only once
+		if pending == 0 || time.Since(progress.lastFinished) >= stallTimeout {
+			// Refresh the load balancer's updated_at first, so that its child resources have to be read only once.
+			i.Invalidate()
 			return
 		}
 	}
@@ -86,7 +86,8 @@ func countPending(members []tree.Member) int {
 type memberProgress struct {
 	pending, finished int
 	began             time.Time
-	// measuredFrom is the last time at which none had finished, lastFinished that of the last poll that saw progress.
+	// measuredFrom is the last time at which all members were still pending. lastFinished is when a poll last found fewer
+	// pending members.
 	measuredFrom, lastFinished time.Time
 }
 
@@ -100,14 +101,15 @@ func (p *memberProgress) update(pending int, now time.Time) {
 	}
 }
 
-// pause returns the time until the next poll. It grows with the age of the wait, but ends shortly before the estimate.
-func (p *memberProgress) pause(now time.Time) time.Duration {
+// nextPollDelay returns the time until the next poll. The delay grows as the wait gets longer, but ends shortly before
+// the last member is expected to finish.
+func (p *memberProgress) nextPollDelay(now time.Time) time.Duration {
 	age := now.Sub(p.began)
 	if p.finished == 0 {
-		return min(stampStep+age/2, poll.MaxInterval)
+		return min(timestampResolution+age/2, poll.MaxInterval)
 	}
 	perMember := now.Sub(p.measuredFrom) / time.Duration(p.finished+1)
 	remaining := perMember * time.Duration(p.pending) * 9 / 10
 	stalled := now.Sub(p.lastFinished)
-	return max(min(remaining, 3*age, maxMemberPause), min(stalled/2, poll.MaxInterval), stampStep)
+	return max(min(remaining, 3*age, maxMemberPollInterval), min(stalled/2, poll.MaxInterval), timestampResolution)
 }

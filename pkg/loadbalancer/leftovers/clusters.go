@@ -9,42 +9,41 @@ import (
 	"underlay/internal/lists"
 )
 
-// Cluster is one cluster that has something in a project.
+// Cluster summarizes the resources that one cluster has in a project.
 type Cluster struct {
-	// UID is "" for a cluster whose objects have only its name.
+	// UID is empty if the cluster's resources have only its name.
 	UID string
-	// Names are the --cluster-name values in its objects; usually one.
+	// Names are the --cluster-name values found on the cluster's resources. There is usually one.
 	Names                          []string
 	Balancers, FloatingIPs, Groups int
 }
 
-// Selector selects the cluster: by its ID, else by its name.
+// Selector returns a selector for the cluster's UID or, if it has none, for its name.
 func (c Cluster) Selector() Selector {
 	return Selector{UID: c.UID, Name: cmp.Or(c.Names...)}.Key()
 }
 
-// Clusters lists the clusters that have something in the project: those with an
-// identity first, each by name.
+// Clusters returns the clusters that have resources in the project, sorted by name. Clusters with a UID come first.
 func Clusters(p Project) []Cluster {
-	found, adopters := map[Selector]Cluster{}, findAdopters(p.Balancers)
-	note := func(m mark, count func(*Cluster)) {
-		for _, key := range m.clusters() {
+	found, uidsByService := map[Selector]Cluster{}, indexClusterUIDs(p.Balancers)
+	record := func(info ownerInfo, count func(*Cluster)) {
+		for _, key := range info.clusters() {
 			c := found[key]
-			if c.UID = key.UID; m.name != "" && len(m.uids) <= 1 {
-				c.Names = lists.Unique(append(c.Names, m.name))
+			if c.UID = key.UID; info.clusterName != "" && len(info.uids) <= 1 {
+				c.Names = lists.Unique(append(c.Names, info.clusterName))
 			}
 			count(&c)
 			found[key] = c
 		}
 	}
 	for i := range p.Balancers {
-		note(markOfBalancer(&p.Balancers[i]), func(c *Cluster) { c.Balancers++ })
+		record(ownerOfBalancer(&p.Balancers[i]), func(c *Cluster) { c.Balancers++ })
 	}
 	for i := range p.FloatingIPs {
-		note(adopters.withAdopter(markOfFloatingIP(&p.FloatingIPs[i])), func(c *Cluster) { c.FloatingIPs++ })
+		record(uidsByService.withClusterUID(ownerOfFloatingIP(&p.FloatingIPs[i])), func(c *Cluster) { c.FloatingIPs++ })
 	}
 	for i := range p.Groups {
-		note(adopters.withAdopter(markOfGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
+		record(uidsByService.withClusterUID(ownerOfSecurityGroup(&p.Groups[i])), func(c *Cluster) { c.Groups++ })
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b Cluster) int {
 		if (a.UID == "") != (b.UID == "") {
@@ -54,10 +53,10 @@ func Clusters(p Project) []Cluster {
 	})
 }
 
-// clusters are those that the mark names: by their identities where it has any.
-func (m mark) clusters() []Selector {
-	if len(m.uids) == 0 && m.name != "" {
-		return []Selector{{Name: m.name}}
+// clusters returns a selector for each cluster UID on the resource or, if there is none, for its cluster name.
+func (info ownerInfo) clusters() []Selector {
+	if len(info.uids) == 0 && info.clusterName != "" {
+		return []Selector{{Name: info.clusterName}}
 	}
-	return lists.Map(m.uids, func(uid string) Selector { return Selector{UID: uid} })
+	return lists.Map(info.uids, func(uid string) Selector { return Selector{UID: uid} })
 }

@@ -14,8 +14,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Project has the objects of a project. Listeners and Pools are those of all
-// load balancers; Balancers come without their parts.
+// Project holds the resources of an OpenStack project. Balancers have no child resources; the listeners and pools of all
+// load balancers are in Listeners and Pools.
 type Project struct {
 	Balancers   []tree.Balancer
 	Listeners   []tree.Listener
@@ -24,25 +24,27 @@ type Project struct {
 	Groups      []tree.SecurityGroup
 	Ports       []tree.Port
 
-	// ReadProject leaves the following empty, and the members of Pools nil.
+	// ReadProject does not fill in the following fields, or the members of Pools.
 
-	// Servers has the name of each living server by its ID. A server lives until it is deleted.
+	// Servers maps the ID of each existing server, whether or not it is running, to its name.
 	Servers map[string]string
 	// Stopped has the IDs of the servers that are shut off or shelved.
 	Stopped []string
-	// Created has the creation times of objects, members and servers; CIDRs has the prefixes of subnets. Both are by ID.
+	// Created has the creation times of resources, including members and servers. CIDRs has the prefixes of subnets. Both
+	// are keyed by ID.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
-	// Unread is why Created lacks a server, or CIDRs a subnet. A member may then seem to lead to a stranger's server.
+	// Unread is the error that left Created or CIDRs incomplete. If it is set, a pool member may be wrongly matched to a
+	// server of another cluster.
 	Unread error
-	// Spared has the reason for each object that stays even if it is selected, by ID. See Spare.
+	// Spared has the resources that must not be deleted, as a map from ID to reason. See Spare.
 	Spared map[string]string
-	// Keep has the reason for each floating IP that is marked as kept if it is selected, by ID. See Keep.
+	// Keep has the floating IPs to mark as kept instead of deleting them, as a map from ID to reason.
 	Keep map[string]string
 }
 
-// balancersWithParts returns the load balancers by name, each with its listeners and all its pools.
-func (p Project) balancersWithParts() []tree.Balancer {
+// balancersWithChildren returns the load balancers with their listeners and all their pools, sorted by name.
+func (p Project) balancersWithChildren() []tree.Balancer {
 	listeners, pools := map[string][]tree.Listener{}, map[string][]tree.Pool{}
 	for _, l := range p.Listeners {
 		listeners[l.BalancerID] = append(listeners[l.BalancerID], l)
@@ -60,110 +62,117 @@ func (p Project) balancersWithParts() []tree.Balancer {
 	return all
 }
 
-// Job is a chain of steps. If one fails, the rest of the job is skipped and other jobs continue.
+// Job is a sequence of API calls. If one fails, the rest of the job is skipped and other jobs continue.
 type Job struct {
-	// BalancerID is the load balancer that the steps change or delete, "" for none;
-	// Tags are those that it had, VIPPortID is its port.
+	// BalancerID is the load balancer that the steps change or delete, or "". VIPPortID is its VIP port, and Tags are the
+	// tags that it had when the project was read.
 	BalancerID, VIPPortID string
 	Tags                  []string
 	Steps                 []step.Step
 }
 
-// Kept is something that may belong to the cluster and is not removed; Left is true if it is nevertheless a leftover.
+// Kept describes a resource that may belong to the cluster but is not removed. Left is true if that makes the cleanup
+// incomplete.
 type Kept struct {
 	What, Why string
 	Left      bool
-	// FloatingIP is true if it is a floating IP.
+	// FloatingIP is true if the resource is a floating IP.
 	FloatingIP bool
 }
 
-// Found is what is to be done, and what is left alone. The jobs of one kind are
-// independent; each kind is to wait for those before it.
+// Found has the cleanup jobs, and the resources that are not removed. The jobs in one field are independent of each
+// other, but must not start until the jobs in the preceding fields have finished.
 type Found struct {
-	// Shared change what stays. They remove orphans from load balancers, of whose owner a group may be the only
-	// evidence, and mark floating IPs as kept.
+	// Shared are the jobs that remove orphaned listeners from shared load balancers, or mark floating IPs as kept. They
+	// run before Groups, because a Service's security group may be the only evidence of who owns its listeners.
 	Shared []Job
-	// Ports remove groups from ports, with one write per port; Groups delete the groups. The load balancers may be the
-	// only evidence of who owns them.
+	// Ports are the jobs that remove security groups from ports, with one write per port. Groups are the jobs that delete
+	// the security groups. Both run before Balancers, because a load balancer may be the only evidence of who owns a
+	// group.
 	Ports, Groups        []Job
 	Balancers, Addresses []Job
 	Kept                 []Kept
 }
 
-// Phases returns the jobs by kind, in order.
+// Phases returns the jobs grouped into phases, in the order in which the phases must run.
 func (f Found) Phases() [][]Job {
 	return [][]Job{f.Shared, f.Ports, f.Groups, f.Balancers, f.Addresses}
 }
 
-// finder collects what is found.
+// finder collects the cleanup jobs for the selected cluster.
 type finder struct {
 	Project
-	selector     Selector
-	found        Found
-	deletedPorts map[string]bool // ports that are deleted with their load balancer
-	adopters     adopters
-	// clusterNames are the --cluster-names of the cluster that is known by its identity.
+	selector      Selector
+	found         Found
+	deletedPorts  map[string]bool // IDs of the VIP ports that are deleted with their load balancers
+	uidsByService clusterUIDsByService
+	// clusterNames are the --cluster-name values on the load balancers that have the selected cluster's UID.
 	clusterNames []string
 }
 
 func newFinder(project Project, selector Selector) *finder {
-	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, adopters: findAdopters(project.Balancers)}
+	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, uidsByService: indexClusterUIDs(project.Balancers)}
 	for i := range project.Balancers {
-		if m := markOfBalancer(&project.Balancers[i]); len(m.uids) > 0 && m.belongsTo(selector) {
-			f.clusterNames = append(f.clusterNames, m.name)
+		if info := ownerOfBalancer(&project.Balancers[i]); len(info.uids) > 0 && info.belongsTo(selector) {
+			f.clusterNames = append(f.clusterNames, info.clusterName)
 		}
 	}
 	return f
 }
 
-// Find lists what that cluster left. It is pure and sorted: the same project
-// gives the same list.
+// Find returns the jobs that remove the leftovers of the selected cluster. It makes no API calls, and the same input
+// always gives the same result in the same order.
 func Find(project Project, selector Selector) Found {
-	f, balancers := newFinder(project, selector), project.balancersWithParts()
+	f, balancers := newFinder(project, selector), project.balancersWithChildren()
 	for i := range balancers {
-		f.balancer(&balancers[i])
+		f.planBalancerCleanup(&balancers[i])
 	}
-	f.noteKept()
-	f.floatingIPs(func(a *tree.FloatingIP) bool { return f.adopters.withAdopter(markOfFloatingIP(a)).belongsTo(selector) })
-	f.groups(func(g *tree.SecurityGroup) bool { return f.adopters.withAdopter(markOfGroup(g)).belongsTo(selector) })
+	f.reportRetainedFloatingIPs()
+	f.planFloatingIPCleanup(func(a *tree.FloatingIP) bool {
+		return f.uidsByService.withClusterUID(ownerOfFloatingIP(a)).belongsTo(selector)
+	})
+	f.planSecurityGroupDeletion(func(g *tree.SecurityGroup) bool {
+		return f.uidsByService.withClusterUID(ownerOfSecurityGroup(g)).belongsTo(selector)
+	})
 	return f.found
 }
 
-// balancer decides about one load balancer.
-func (f *finder) balancer(b *tree.Balancer) {
-	m, parts := markOfBalancer(b), f.partsOf(b)
+// planBalancerCleanup decides whether to delete b, remove only the cluster's listeners from it, or leave it alone.
+func (f *finder) planBalancerCleanup(b *tree.Balancer) {
+	info, children := ownerOfBalancer(b), f.childrenOfCluster(b)
 	switch {
 	case b.Provisioning == tree.Deleted:
-	case !m.belongsTo(f.selector):
-		if len(parts.services) > 0 {
-			f.removeFromShared(b, parts)
-		} else if name := f.sharedClusterName(m, parts); name != "" && !generated(b) {
+	case !info.belongsTo(f.selector):
+		if len(children.services) > 0 {
+			f.planRemovalFromShared(b, children)
+		} else if name := f.unprovenClusterName(info, children); name != "" && !createdByCluster(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
-				Why: "it serves " + strings.Join(parts.others, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
+				Why: "it serves " + strings.Join(children.otherServices, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
 		}
-	case len(parts.others) > 0 || len(m.uids) > 1 || !generated(b):
-		f.removeFromShared(b, parts)
-	case f.whySpared(b) != "":
-		f.removeFromShared(b, parts)
+	case len(children.otherServices) > 0 || len(info.uids) > 1 || !createdByCluster(b):
+		f.planRemovalFromShared(b, children)
+	case f.protectionReason(b) != "":
+		f.planRemovalFromShared(b, children)
 	default:
-		// One without identity on a load balancer that has it was created by openstack-cloud-controller-manager, for
-		// the same Service.
-		f.delete(b, func(a *tree.FloatingIP) bool {
-			of := f.adopters.withAdopter(markOfFloatingIP(a))
-			return of.belongsTo(f.selector) || len(of.uids) == 0 && of.name != "" && of.name == m.name
+		// Also delete a floating IP that cloud-provider-openstack created. Its description has the cluster name but no
+		// UID.
+		f.planBalancerDeletion(b, func(a *tree.FloatingIP) bool {
+			ipOwner := f.uidsByService.withClusterUID(ownerOfFloatingIP(a))
+			return ipOwner.belongsTo(f.selector) || len(ipOwner.uids) == 0 && ipOwner.clusterName != "" && ipOwner.clusterName == info.clusterName
 		})
 	}
 }
 
-// generated reports whether a cluster created the load balancer, as opposed to a user who shared it with a Service.
-func generated(b *tree.Balancer) bool {
+// createdByCluster reports whether any cluster created the load balancer, as opposed to a user who shared it with a
+// Service.
+func createdByCluster(b *tree.Balancer) bool {
 	named := strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || owner.IsTrialName(b.Name)
-	return named || describedMark(b.Description).name != ""
+	return named || ownerFromDescription(b.Description).clusterName != ""
 }
 
-// delete removes a whole load balancer, then those of its floating IPs that are selected, so that a refused deletion
-// loses no address.
-func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
+// planBalancerDeletion adds a job that deletes a load balancer and then its selected floating IPs. In this order, no
+// address is lost if Octavia rejects the deletion.
+func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
 	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
 		plan.DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true},
 	}}
@@ -172,49 +181,48 @@ func (f *finder) delete(b *tree.Balancer, selected func(*tree.FloatingIP) bool) 
 		if address.PortID == "" || address.PortID != job.VIPPortID || !selected(&address) {
 			continue
 		}
-		if f.markKept(&address) {
+		if f.planRetention(&address) {
 			continue
 		}
-		// Without a mark it cannot be identified after an interruption.
-		if m := markOfFloatingIP(&address); len(m.uids) == 0 && len(markOfBalancer(b).uids) > 0 {
-			description := owner.Cluster{Name: m.name, UID: f.selector.UID}.FloatingIPDescription(serviceOf(m.service))
+		// Write the cluster UID into the description first, so that the floating IP is still found if the job is
+		// interrupted.
+		if info := ownerOfFloatingIP(&address); len(info.uids) == 0 && len(ownerOfBalancer(b).uids) > 0 {
+			description := owner.Cluster{Name: info.clusterName, UID: f.selector.UID}.FloatingIPDescription(parseServiceName(info.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
 		}
-		if !f.keepAddress(address.Address, f.Spared[address.ID]) {
+		if !f.skipFloatingIPIfBlocked(address.Address, f.Spared[address.ID]) {
 			job.Steps = append(job.Steps, plan.DeleteFloatingIP{ID: address.ID, Address: address.Address})
 		}
 	}
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
-// floatingIPs deletes the selected floating IPs that are attached to nothing.
-func (f *finder) floatingIPs(selected func(*tree.FloatingIP) bool) {
+func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
 		switch {
 		case !selected(&address):
-		case address.PortID != "" && f.deletedPorts[address.PortID]: // delete has decided
-		case f.markKept(&address):
+		case address.PortID != "" && f.deletedPorts[address.PortID]: // planBalancerDeletion has handled this floating IP.
+		case f.planRetention(&address):
 		case address.PortID == "":
-			if f.keepAddress(address.Address, cmp.Or(f.Spared[address.ID], f.whyAwaited(&address))) {
+			if f.skipFloatingIPIfBlocked(address.Address, cmp.Or(f.Spared[address.ID], f.handoverReason(&address))) {
 				continue
 			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
 		default:
-			f.keepAddress(address.Address, "it is attached to "+f.describePort(address.PortID))
+			f.skipFloatingIPIfBlocked(address.Address, "it is attached to "+f.describePort(address.PortID))
 		}
 	}
 }
 
-// groups removes the selected security groups from the ports that carry them, and deletes them.
-func (f *finder) groups(selected func(*tree.SecurityGroup) bool) {
+func (f *finder) planSecurityGroupDeletion(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
 	ids, needed := map[string]bool{}, f.neededGroups(groups)
 	for _, group := range groups {
-		if f.keep("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
+		if f.skipIfBlocked("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
 			continue
 		}
 		ids[group.ID] = true

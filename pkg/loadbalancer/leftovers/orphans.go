@@ -13,17 +13,18 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Running is a cluster that still runs, with all its Services. They must be read after the project.
+// Running describes a running cluster with all its Services. The Services must be read after the project's resources.
 type Running struct {
-	// Cluster may lack its name.
+	// Cluster identifies the cluster. Its Name may be empty.
 	owner.Cluster
 	Services []*v1.Service
-	// ByName: no other cluster of the project has that name.
+	// ByName is true if no other cluster in the project has the same name, so resources may be selected by name alone.
 	ByName bool
 }
 
-// FindOrphans returns the orphans of a running cluster, and the jobs that remove those other than certificates. Beyond
-// assign.Orphans it sees what the cluster adopted without marking it. It is pure.
+// FindOrphans returns the resources that deleted Services of a running cluster left behind, and jobs that remove all but
+// the certificates. Unlike assign.Orphans, it also finds resources that cloud-provider-openstack created, which have no
+// cluster UID. It makes no API calls.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
 	f := newFinder(project, Selector{UID: r.UID})
 	if names := lists.Unique(f.clusterNames); len(names) == 1 {
@@ -32,29 +33,30 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	if r.ByName {
 		f.selector.Name = r.Name
 	}
-	orphans := assign.Orphans(r.Cluster, r.Services, f.marked(r, certificates))
-	is := map[[2]string]bool{} // by kind and ID; listeners by ID and tag
+	orphans := assign.Orphans(r.Cluster, r.Services, f.objectsWithClusterTag(r, certificates))
+	// The keys are {kind, ID} or, for listeners, {load balancer ID, Service tag}.
+	isOrphan := map[[2]string]bool{}
 	for _, o := range orphans {
-		is[[2]string{o.Kind, o.ID}], is[[2]string{o.ID, o.Name}] = true, true
+		isOrphan[[2]string{o.Kind, o.ID}], isOrphan[[2]string{o.ID, o.Name}] = true, true
 	}
-	address := func(a *tree.FloatingIP) bool { return is[[2]string{assign.OrphanFloatingIP, a.ID}] }
+	isOrphanedIP := func(a *tree.FloatingIP) bool { return isOrphan[[2]string{assign.OrphanFloatingIP, a.ID}] }
 	alive := assign.Alive(r.Cluster, r.Services)
-	for _, b := range project.balancersWithParts() {
-		p := groupParts(&b, func(service string) bool { return is[[2]string{b.ID, service}] })
-		if !is[[2]string{assign.OrphanBalancer, b.ID}] {
-			f.removeOrphanedParts(&b, p)
-		} else if !f.keep("load balancer "+b.Label(), f.whySpared(&b)) {
-			f.delete(&b, address)
+	for _, b := range project.balancersWithChildren() {
+		p := selectChildren(&b, func(service string) bool { return isOrphan[[2]string{b.ID, service}] })
+		if !isOrphan[[2]string{assign.OrphanBalancer, b.ID}] {
+			f.planOrphanedListenerRemoval(&b, p)
+		} else if !f.skipIfBlocked("load balancer "+b.Label(), f.protectionReason(&b)) {
+			f.planBalancerDeletion(&b, isOrphanedIP)
 		}
-		for _, tag := range p.others {
-			if !generated(&b) && len(markOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
+		for _, tag := range p.otherServices {
+			if !createdByCluster(&b) && len(ownerOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
 				f.found.Kept = append(f.found.Kept, Kept{What: "listeners " + tag + " on load balancer " + b.Label(), Left: true,
 					Why: "they have a cluster name but no cluster ID. If no other cluster has that name, add --cluster-name " + text.Quote(r.Name) + " --by-name"})
 			}
 		}
 	}
-	f.floatingIPs(address)
-	f.groups(func(g *tree.SecurityGroup) bool { return is[[2]string{assign.OrphanGroup, g.ID}] })
+	f.planFloatingIPCleanup(isOrphanedIP)
+	f.planSecurityGroupDeletion(func(g *tree.SecurityGroup) bool { return isOrphan[[2]string{assign.OrphanGroup, g.ID}] })
 	kept := f.found.KeptListeners(project)
 	inUse := func(o assign.Orphan) bool {
 		return o.Kind == assign.OrphanCertificate && ListenerWith(kept, o.ID) != nil
@@ -62,31 +64,31 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	return slices.DeleteFunc(orphans, inUse), f.found
 }
 
-// removeOrphanedParts removes the parts of vanished Services from a load balancer that stays.
-func (f *finder) removeOrphanedParts(b *tree.Balancer, p parts) {
-	p, spared := f.withoutSpared(b, p)
-	f.keep("a listener on load balancer "+b.Label(), spared)
+func (f *finder) planOrphanedListenerRemoval(b *tree.Balancer, p selectedChildren) {
+	p, spared := f.withoutProtected(b, p)
+	f.skipIfBlocked("a listener on load balancer "+b.Label(), spared)
 	if len(p.services) > 0 {
-		f.found.Shared = append(f.found.Shared, p.removal(b))
+		f.found.Shared = append(f.found.Shared, p.removalJob(b))
 	}
 }
 
-// marked returns the objects of the project, with the cluster's mark on those that are its own by adoption or by name.
-func (f *finder) marked(r Running, certificates []tree.Certificate) assign.Objects {
-	in := assign.Objects{Balancers: f.balancersWithParts(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
+// objectsWithClusterTag copies the project's resources, and adds the cluster UID to this cluster's copies where it is
+// missing. assign.Orphans recognizes resources by that UID.
+func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificate) assign.Objects {
+	in := assign.Objects{Balancers: f.balancersWithChildren(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {
-		if m := markOfBalancer(b); r.ByName && len(m.uids) == 0 && (m.name == r.Name || !generated(b)) {
+		if info := ownerOfBalancer(b); r.ByName && len(info.uids) == 0 && (info.clusterName == r.Name || !createdByCluster(b)) {
 			b.Tags = append(slices.Clone(b.Tags), r.Tag())
 		}
 	}
 	for i := range in.FloatingIPs {
-		if m := markOfFloatingIP(&in.FloatingIPs[i]); len(m.uids) == 0 && f.adopters.withAdopter(m).belongsTo(f.selector) {
-			in.FloatingIPs[i].Description = r.FloatingIPDescription(serviceOf(m.service))
+		if info := ownerOfFloatingIP(&in.FloatingIPs[i]); len(info.uids) == 0 && f.uidsByService.withClusterUID(info).belongsTo(f.selector) {
+			in.FloatingIPs[i].Description = r.FloatingIPDescription(parseServiceName(info.service))
 		}
 	}
 	for i := range in.Groups {
-		if m := markOfGroup(&in.Groups[i]); len(m.uids) == 0 && f.adopters.withAdopter(m).belongsTo(f.selector) {
-			in.Groups[i].Description = r.SecurityGroupDescription(serviceOf(m.service))
+		if info := ownerOfSecurityGroup(&in.Groups[i]); len(info.uids) == 0 && f.uidsByService.withClusterUID(info).belongsTo(f.selector) {
+			in.Groups[i].Description = r.SecurityGroupDescription(parseServiceName(info.service))
 		}
 	}
 	return in

@@ -12,13 +12,13 @@ import (
 
 // Selector selects a cluster. Either field may be empty, not both.
 type Selector struct {
-	// UID is the identity: the UID of the kube-system namespace.
+	// UID identifies the cluster. It is the UID of the kube-system namespace.
 	UID string
-	// Name also selects objects without an identity that are named after this --cluster-name.
+	// Name additionally selects the resources that have no cluster UID but have this --cluster-name.
 	Name string
 }
 
-// Key returns the selector by which Lives knows the cluster: the ID alone, if there is one.
+// Key returns the selector in the form that is used as a map key by Lives: only the UID, or else only the name.
 func (s Selector) Key() Selector {
 	if s.UID != "" {
 		s.Name = ""
@@ -26,23 +26,23 @@ func (s Selector) Key() Selector {
 	return s
 }
 
-// mark is the owner of an object by its tags, name and description: cluster UIDs, the
-// cluster's name, and the Service as namespace/name.
-type mark struct {
-	uids          []string
-	name, service string
+// ownerInfo is the owner of a resource according to its tags, name and description: the cluster UIDs, the cluster name,
+// and the Service as namespace/name.
+type ownerInfo struct {
+	uids                 []string
+	clusterName, service string
 }
 
-// belongsTo reports whether the object is that cluster's.
-func (m mark) belongsTo(cluster Selector) bool {
-	if len(m.uids) > 0 {
-		return cluster.UID != "" && slices.Contains(m.uids, cluster.UID)
+// belongsTo reports whether the resource belongs to the cluster. The name is compared only if the resource has no UID.
+func (info ownerInfo) belongsTo(cluster Selector) bool {
+	if len(info.uids) > 0 {
+		return cluster.UID != "" && slices.Contains(info.uids, cluster.UID)
 	}
-	return cluster.Name != "" && m.name == cluster.Name
+	return cluster.Name != "" && info.clusterName == cluster.Name
 }
 
-// identities are the clusters in tags, else in the description.
-func identities(tags []string, description string) []string {
+// clusterUIDs returns the cluster UIDs in the tags or, if there are none, the UID in the description.
+func clusterUIDs(tags []string, description string) []string {
 	uids := lists.Map(tags, func(tag string) string { return owner.TaggedCluster([]string{tag}) })
 	uids = lists.Filter(uids, func(uid string) bool { return uid != "" })
 	if uid := owner.DescribedCluster(description); uid != "" && len(uids) == 0 {
@@ -51,67 +51,66 @@ func identities(tags []string, description string) []string {
 	return lists.Unique(uids)
 }
 
-func markOfBalancer(b *tree.Balancer) mark {
-	return mark{uids: identities(b.Tags, b.Description), name: cmp.Or(owner.ClusterOfBalancerName(b.Name), describedMark(b.Description).name)}
+func ownerOfBalancer(b *tree.Balancer) ownerInfo {
+	return ownerInfo{uids: clusterUIDs(b.Tags, b.Description), clusterName: cmp.Or(owner.ClusterOfBalancerName(b.Name), ownerFromDescription(b.Description).clusterName)}
 }
 
-// describedMark returns the mark in a description.
-func describedMark(description string) mark {
+func ownerFromDescription(description string) ownerInfo {
 	name, service := owner.ParseDescription(description)
-	return mark{uids: identities(nil, description), name: name, service: service}
+	return ownerInfo{uids: clusterUIDs(nil, description), clusterName: name, service: service}
 }
 
-func markOfFloatingIP(f *tree.FloatingIP) mark {
+func ownerOfFloatingIP(f *tree.FloatingIP) ownerInfo {
 	if !strings.HasPrefix(f.Description, owner.FloatingIPPrefix) {
-		return mark{}
+		return ownerInfo{}
 	}
-	return describedMark(f.Description)
+	return ownerFromDescription(f.Description)
 }
 
-func markOfGroup(g *tree.SecurityGroup) mark {
+func ownerOfSecurityGroup(g *tree.SecurityGroup) ownerInfo {
 	if !strings.HasPrefix(g.Name, owner.SecurityGroupPrefix) {
-		return mark{}
+		return ownerInfo{}
 	}
-	return describedMark(g.Description)
+	return ownerFromDescription(g.Description)
 }
 
-// servicesOf is owner.ServicesOfPart without legacy names, which name no cluster.
+// servicesOf returns the kube_service_<cluster>_<namespace>_<name> values in the tags or name of a resource.
 func servicesOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
 }
 
-// adopters are the clusters that adopted load balancers, by Service name; a name that two load balancers or two
-// clusters have maps to none. The related objects that kubernetes/cloud-provider-openstack created carry no identity,
-// and belong to the adopter.
-type adopters map[string][]string
+// clusterUIDsByService maps a Service's kube_service_* tag to the cluster UID on its load balancer, or to nil if that is
+// ambiguous. It identifies the owner of floating IPs and security groups that cloud-provider-openstack created without a
+// UID.
+type clusterUIDsByService map[string][]string
 
-func findAdopters(balancers []tree.Balancer) adopters {
-	h := adopters{}
+func indexClusterUIDs(balancers []tree.Balancer) clusterUIDsByService {
+	result := clusterUIDsByService{}
 	for _, b := range lists.Pointers(balancers) {
 		if b.Provisioning == tree.Deleted {
 			continue
 		}
-		uids := markOfBalancer(b).uids
+		uids := ownerOfBalancer(b).uids
 		for _, name := range lists.Unique(append(servicesOf(b.Tags, ""), b.Name)) {
-			if _, twice := h[name]; twice || len(uids) > 1 {
-				h[name] = nil
+			if _, twice := result[name]; twice || len(uids) > 1 {
+				result[name] = nil
 			} else {
-				h[name] = uids
+				result[name] = uids
 			}
 		}
 	}
-	return h
+	return result
 }
 
-// withAdopter adds to a mark without identity the identity of the cluster that owns the Service's load balancer.
-func (a adopters) withAdopter(m mark) mark {
-	if len(m.uids) == 0 && m.name != "" && m.service != "" {
-		m.uids = a[owner.Cluster{Name: m.name}.BalancerName(serviceOf(m.service))]
+// withClusterUID fills in a missing cluster UID from the load balancer of the same Service.
+func (a clusterUIDsByService) withClusterUID(info ownerInfo) ownerInfo {
+	if len(info.uids) == 0 && info.clusterName != "" && info.service != "" {
+		info.uids = a[owner.Cluster{Name: info.clusterName}.BalancerName(parseServiceName(info.service))]
 	}
-	return m
+	return info
 }
 
-func serviceOf(text string) owner.Service {
+func parseServiceName(text string) owner.Service {
 	namespace, name, _ := strings.Cut(text, "/")
 	return owner.Service{Namespace: namespace, Name: name}
 }

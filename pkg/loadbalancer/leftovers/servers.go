@@ -14,27 +14,29 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Life is what objects show of a cluster's age and of its living servers. The sets hold server IDs.
+// Life is the evidence of whether a cluster still exists: the age of its resources, and the existing servers that they
+// refer to. The sets hold server IDs.
 type Life struct {
-	// Created is when the oldest object was created; zero if the cloud does not tell.
+	// Created is when the oldest resource was created, or zero if the cloud does not report it.
 	Created time.Time
-	// Members are the servers to which members lead. Carriers have a security group of the cluster on a port.
+	// Members are the servers behind the cluster's pool members. Carriers are the servers that have one of the cluster's
+	// security groups on a port.
 	Members, Carriers sets.Set[string]
-	// Heirs are younger than the member that leads to them: they got the address of a deleted server.
+	// Heirs are servers that were created after a pool member and have merely reused its IP address.
 	Heirs sets.Set[string]
-	// HadServers: there is a member or a security group, so no living server is a sign of death.
+	// HadServers is true if the cluster has a pool member or a security group, so it must once have had servers.
 	HadServers bool
-	// Unread: the members of a pool could not be read.
+	// Unread is true if the members of a pool could not be read.
 	Unread bool
 }
 
-// Servers returns the cluster's living servers.
+// Servers returns the IDs of the cluster's existing servers.
 func (l Life) Servers() sets.Set[string] { return l.Members.Union(l.Carriers) }
 
-// served returns the servers that get traffic.
-func (l Life) served() sets.Set[string] { return l.Members.Union(l.Heirs) }
+// backendServers returns the servers that receive traffic from the load balancers.
+func (l Life) backendServers() sets.Set[string] { return l.Members.Union(l.Heirs) }
 
-func (l Life) plus(other Life) Life {
+func (l Life) merge(other Life) Life {
 	older := !other.Created.IsZero() && other.Created.Before(l.Created)
 	if older || l.Created.IsZero() {
 		l.Created = other.Created
@@ -47,54 +49,55 @@ func (l Life) plus(other Life) Life {
 	return l
 }
 
-// Lives returns the Life of each cluster, by Cluster.Selector.
+// Lives returns, for each cluster in the project, the evidence of whether it still exists. The keys are the values of
+// Cluster.Selector.
 func Lives(p Project) map[Selector]Life {
-	lives, adopters, index := map[Selector]Life{}, findAdopters(p.Balancers), indexServers(p)
-	add := func(m mark, life Life) {
-		for _, cluster := range m.clusters() {
-			lives[cluster] = lives[cluster].plus(life)
+	lives, uidsByService, index := map[Selector]Life{}, indexClusterUIDs(p.Balancers), indexServers(p)
+	add := func(info ownerInfo, life Life) {
+		for _, cluster := range info.clusters() {
+			lives[cluster] = lives[cluster].merge(life)
 		}
 	}
-	for _, b := range lists.Pointers(p.balancersWithParts()) {
-		add(markOfBalancer(b), Life{Created: p.Created[b.ID]})
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		add(ownerOfBalancer(b), Life{Created: p.Created[b.ID]})
 		for _, pool := range lists.Pointers(b.Pools) {
-			add(markOfPool(b, pool), index.ofPool(b, pool))
+			add(ownerOfPool(b, pool), index.serversOfPool(b, pool))
 		}
 	}
 	for _, address := range lists.Pointers(p.FloatingIPs) {
-		add(adopters.withAdopter(markOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
+		add(uidsByService.withClusterUID(ownerOfFloatingIP(address)), Life{Created: p.Created[address.ID]})
 	}
 	for _, group := range lists.Pointers(p.Groups) {
-		life := Life{Created: p.Created[group.ID], Carriers: index.carriers[group.ID], HadServers: true}
-		add(adopters.withAdopter(markOfGroup(group)), life)
+		life := Life{Created: p.Created[group.ID], Carriers: index.serversByGroup[group.ID], HadServers: true}
+		add(uidsByService.withClusterUID(ownerOfSecurityGroup(group)), life)
 	}
 	return lives
 }
 
-// markOfPool is the mark of the load balancer, unless the pool is of a Service that only shares the load balancer. Such
-// a pool has no more than a cluster's name.
-func markOfPool(b *tree.Balancer, pool *tree.Pool) mark {
+// ownerOfPool returns the cluster that a pool belongs to. The load balancer's cluster UID does not apply to the pool of a
+// Service that only shares it, so such a pool has just a cluster name.
+func ownerOfPool(b *tree.Balancer, pool *tree.Pool) ownerInfo {
 	services := servicesOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
-		return markOfBalancer(b)
+		return ownerOfBalancer(b)
 	}
-	return mark{name: owner.ClusterOfBalancerName(services[0])}
+	return ownerInfo{clusterName: owner.ClusterOfBalancerName(services[0])}
 }
 
-// serverIndex finds the living servers behind members and security groups.
+// serverIndex finds the existing servers that are pool members or have a security group.
 type serverIndex struct {
-	created   map[string]time.Time
-	cidrs     map[string]netip.Prefix
-	byAddress map[string][]*tree.Port
-	byPair    map[netip.Prefix][]*tree.Port
-	networkOf map[string]string           // by subnet
-	carriers  map[string]sets.Set[string] // by security group
+	created        map[string]time.Time
+	cidrs          map[string]netip.Prefix
+	byAddress      map[string][]*tree.Port
+	byAddressPair  map[netip.Prefix][]*tree.Port
+	networkOf      map[string]string           // subnet ID to network ID
+	serversByGroup map[string]sets.Set[string] // security group ID to server IDs
 }
 
 func indexServers(p Project) *serverIndex {
 	x := &serverIndex{
-		created: p.Created, cidrs: p.CIDRs, byAddress: map[string][]*tree.Port{}, byPair: map[netip.Prefix][]*tree.Port{},
-		networkOf: map[string]string{}, carriers: map[string]sets.Set[string]{},
+		created: p.Created, cidrs: p.CIDRs, byAddress: map[string][]*tree.Port{}, byAddressPair: map[netip.Prefix][]*tree.Port{},
+		networkOf: map[string]string{}, serversByGroup: map[string]sets.Set[string]{},
 	}
 	for _, port := range lists.Pointers(p.Ports) {
 		for _, ip := range port.FixedIPs {
@@ -108,20 +111,20 @@ func indexServers(p Project) *serverIndex {
 		}
 		for _, pair := range port.AddressPairs {
 			if prefix, err := netip.ParsePrefix(pair.IPAddress); err == nil && prefix.Bits() > 0 {
-				x.byPair[prefix] = append(x.byPair[prefix], port)
+				x.byAddressPair[prefix] = append(x.byAddressPair[prefix], port)
 			}
 		}
 		for _, group := range port.SecurityGroupIDs {
-			if x.carriers[group] == nil {
-				x.carriers[group] = sets.New[string]()
+			if x.serversByGroup[group] == nil {
+				x.serversByGroup[group] = sets.New[string]()
 			}
-			x.carriers[group].Insert(port.DeviceID)
+			x.serversByGroup[group].Insert(port.DeviceID)
 		}
 	}
 	return x
 }
 
-func (x *serverIndex) ofPool(b *tree.Balancer, pool *tree.Pool) Life {
+func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	life := Life{
 		Members: sets.New[string](), Heirs: sets.New[string](),
 		HadServers: len(pool.Members) > 0, Unread: pool.Members == nil && len(pool.MemberIDs) > 0,
@@ -139,21 +142,21 @@ func (x *serverIndex) ofPool(b *tree.Balancer, pool *tree.Pool) Life {
 	return life
 }
 
-// portsOf returns the ports that have a member's address, or else a pod CIDR with it. Networks may overlap, so the
-// member's subnet decides, unless the address lies outside and is reached through a router.
+// portsOf returns the server ports with a member's address, as a fixed IP or else in an allowed address pair (a pod CIDR).
+// Networks may overlap, so other networks are searched only for an address outside the member's subnet.
 func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
-	address, _ := netip.ParseAddr(member) // no prefix contains an invalid one
+	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]
 	if len(ports) == 0 {
-		for prefix, allowing := range x.byPair {
+		for prefix, allowing := range x.byAddressPair {
 			if prefix.Contains(address) {
 				ports = append(ports, allowing...)
 			}
 		}
 	}
-	near := lists.Filter(ports, func(port *tree.Port) bool { return port.NetworkID == x.networkOf[subnet] })
-	if len(near) > 0 || x.cidrs[subnet].Contains(address) {
-		return near
+	inNetwork := lists.Filter(ports, func(port *tree.Port) bool { return port.NetworkID == x.networkOf[subnet] })
+	if len(inNetwork) > 0 || x.cidrs[subnet].Contains(address) {
+		return inNetwork
 	}
 	return x.byAddress[member]
 }

@@ -6,168 +6,183 @@ import (
 
 	"underlay/internal/lists"
 	"underlay/internal/step"
-	"underlay/pkg/loadbalancer/internal/fate"
+	"underlay/pkg/loadbalancer/internal/address"
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// fates tells package fate which load balancers end, and returns its decision.
-func (v *view) fates() fate.Decision {
-	if v.decision != nil {
-		return *v.decision
+// floatingIPActions decides what to do with each floating IP, such as attach or release it. The result is cached.
+func (pl *planner) floatingIPActions() address.Decision {
+	if pl.decision != nil {
+		return *pl.decision
 	}
-	g := fate.Group{Desired: &v.desired, Actual: &v.actual, Others: v.others, Ends: v.ends()}
-	for i := range v.actual.Former {
-		if former := v.formerView(i); former.ends() {
-			g.Abandoned = append(g.Abandoned, fate.Abandoned{Balancer: &v.actual.Former[i], Owned: former.actual.Owned, Listens: len(former.ownListeners()) > 0})
+	g := address.Input{Desired: &pl.desired, Actual: &pl.actual, OtherServices: pl.otherServices, DeletesBalancer: pl.balancerWillBeDeleted()}
+	for i := range pl.actual.Former {
+		if previous := pl.plannerForPreviousBalancer(i); previous.balancerWillBeDeleted() {
+			g.Abandoned = append(g.Abandoned, address.Abandoned{Balancer: &pl.actual.Former[i], Owned: previous.actual.Owned, HasListener: len(previous.ownListeners()) > 0})
 		}
 	}
-	v.decision = new(fate.Decide(g))
-	return *v.decision
+	pl.decision = new(address.Decide(g))
+	return *pl.decision
 }
 
-// ends reports whether the load balancer is being deleted, or is to be.
-func (v *view) ends() bool {
-	goesWithService := v.desired.Gone && v.deletesBalancer()
-	return v.deleting != nil || v.recreate() || goesWithService
+func (pl *planner) balancerWillBeDeleted() bool {
+	deletedWithService := pl.desired.Gone && pl.deletesBalancerWithService()
+	return pl.deleting != nil || pl.shouldRecreate() || deletedWithService
 }
 
-// addresses returns the floating IPs that match.
-func (v *view) addresses(matches func(*fate.Address) bool) []*fate.Address {
-	return lists.Filter(v.fates().Addresses, matches)
+func (pl *planner) filterFloatingIPs(matches func(*address.FloatingIPState) bool) []*address.FloatingIPState {
+	return lists.Filter(pl.floatingIPActions().Addresses, matches)
 }
 
-// outgoing reports whether a floating IP has to leave the VIP.
-func outgoing(a *fate.Address) bool { return a.Place == fate.Attached && a.Fate.GivesUp() }
+func mustBeRemovedFromVIP(a *address.FloatingIPState) bool {
+	return a.Attachment == address.Attached && a.Action.RemovesAddress()
+}
 
-// planFloatingIP returns the steps for all floating IPs but those that go with a former load balancer.
-func (v *view) planFloatingIP() []step.Step {
+// planFloatingIP returns the steps that create, attach, detach and release the Service's floating IPs. See
+// cleanUpPreviousFloatingIPs for the floating IPs of load balancers that the Service no longer uses.
+func (pl *planner) planFloatingIP() []step.Step {
 	why := "the Service does not use it"
-	if v.desired.Gone {
+	if pl.desired.Gone {
 		why = "the Service no longer exists"
 	}
-	spare := v.addresses(func(a *fate.Address) bool {
-		// A Service that is gone cannot wait for a former load balancer to set the floating IP free.
-		cannotWait := v.desired.Gone && a.From != nil && a.From.Provisioning == tree.PendingDelete
-		free := a.From == nil || cannotWait
-		return a.Place != fate.Attached && free
+	unattached := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
+		// Deleting a Service does not wait for an old load balancer in PENDING_DELETE, so treat the floating IP of that
+		// load balancer as already detached.
+		cannotWait := pl.desired.Gone && a.PreviousBalancer != nil && a.PreviousBalancer.Provisioning == tree.PendingDelete
+		free := a.PreviousBalancer == nil || cannotWait
+		return a.Attachment != address.Attached && free
 	})
-	return slices.Concat(v.changeVIP(), markKept(spare), release(spare, why))
+	return slices.Concat(pl.switchFloatingIP(), markFloatingIPsToKeep(unattached), releaseSteps(unattached, why))
 }
 
-// changeVIP attaches the chosen floating IP in place of the outgoing ones. Those are detached only when their
-// replacement exists, and released only when it is attached. A replacement from another external network is attached
-// first, since Neutron refuses it if the VIP's router is not connected there.
-func (v *view) changeVIP() []step.Step {
-	want, chosen, old := v.desired.FloatingIP, v.fates().Chosen(), v.addresses(outgoing)
+// switchFloatingIP returns the steps that replace the floating IP of the VIP, in this order: create the new one, detach
+// the old one, attach the new one, release the old one.
+//
+// If the external network changes, attaching comes before detaching. Neutron rejects the new floating IP if the VIP's
+// router is not connected to that network.
+func (pl *planner) switchFloatingIP() []step.Step {
+	want, chosen, old := pl.desired.FloatingIP, pl.floatingIPActions().Chosen(), pl.filterFloatingIPs(mustBeRemovedFromVIP)
 	if want == nil {
-		return takeOff(old, "the Service is internal")
+		return removeFromVIP(old, "the Service is internal")
 	}
 	why := "the Service requests " + want.Address
 	var create []step.Step
 	var attach AttachFloatingIP
 	switch {
-	case v.fates().Create && len(old) == 0:
+	case pl.floatingIPActions().Create && len(old) == 0:
 		return []step.Step{CreateFloatingIP{Intent: *want}}
-	case v.fates().Create:
+	case pl.floatingIPActions().Create:
 		create = []step.Step{CreateFloatingIP{Intent: *want, Unattached: true}}
 		attach = AttachFloatingIP{Address: want.Address, NetworkID: want.NetworkID}
-	case chosen != nil && chosen.Fate == fate.Attach && chosen.Place != fate.Attached:
-		attach = AttachFloatingIP{ID: chosen.ID, Address: chosen.Address, NetworkID: chosen.NetworkID, Moves: chosen.From != nil && chosen.From.Listens}
+	case chosen != nil && chosen.Action == address.Attach && chosen.Attachment != address.Attached:
+		attach = AttachFloatingIP{ID: chosen.ID, Address: chosen.Address, NetworkID: chosen.NetworkID, Moves: chosen.PreviousBalancer != nil && chosen.PreviousBalancer.HasListener}
 	default:
-		return takeOff(old, why)
+		return removeFromVIP(old, why)
 	}
-	inTheWay := func(a *fate.Address) bool { return cmp.Or(attach.NetworkID, a.NetworkID) == a.NetworkID }
-	before := lists.Filter(old, inTheWay)
-	after := slices.DeleteFunc(slices.Clone(old), inTheWay)
-	return slices.Concat(create, markKept(old), detach(before, why), []step.Step{attach}, detach(after, why), release(old, why))
+	sameNetwork := func(a *address.FloatingIPState) bool { return cmp.Or(attach.NetworkID, a.NetworkID) == a.NetworkID }
+	before := lists.Filter(old, sameNetwork)
+	after := slices.DeleteFunc(slices.Clone(old), sameNetwork)
+	return slices.Concat(create, markFloatingIPsToKeep(old), detachSteps(before, why), []step.Step{attach}, detachSteps(after, why), releaseSteps(old, why))
 }
 
-// takeOff removes floating IPs from the VIP, where no other has to be attached first.
-func takeOff(all []*fate.Address, why string) []step.Step {
-	staying := lists.Filter(all, func(a *fate.Address) bool { return a.Fate != fate.Release })
-	return slices.Concat(markKept(staying), detach(staying, why), release(all, why))
+// removeFromVIP returns the steps that detach or release the floating IPs.
+func removeFromVIP(all []*address.FloatingIPState, why string) []step.Step {
+	notReleased := lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action != address.Release })
+	return slices.Concat(markFloatingIPsToKeep(notReleased), detachSteps(notReleased, why), releaseSteps(all, why))
 }
 
-func detach(all []*fate.Address, why string) []step.Step {
-	return lists.Map(all, func(a *fate.Address) step.Step { return DetachFloatingIP{ID: a.ID, Address: a.Address, Why: why} })
+func detachSteps(all []*address.FloatingIPState, why string) []step.Step {
+	return lists.Map(all, func(a *address.FloatingIPState) step.Step {
+		return DetachFloatingIP{ID: a.ID, Address: a.Address, Why: why}
+	})
 }
 
-// release deletes the floating IPs whose fate that is. No other function plans a release.
-func release(all []*fate.Address, why string) (steps []step.Step) {
+// releaseSteps is the only function that plans the deletion of a floating IP.
+func releaseSteps(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	for _, a := range all {
-		if a.Fate == fate.Release {
+		if a.Action == address.Release {
 			steps = append(steps, DeleteFloatingIP{ID: a.ID, Address: a.Address, Why: why})
 		}
 	}
 	return steps
 }
 
-// mark writes the descriptions that are to change.
-func mark(all []*fate.Address) (steps []step.Step) {
+func descriptionUpdateSteps(all []*address.FloatingIPState) (steps []step.Step) {
 	for _, a := range all {
-		if a.Mark != "" {
-			steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.Mark})
+		if a.NewDescription != "" {
+			steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.NewDescription})
 		}
 	}
 	return steps
 }
 
-// markKept is mark for the floating IPs that are kept.
-func markKept(all []*fate.Address) []step.Step {
-	return mark(lists.Filter(all, func(a *fate.Address) bool { return a.Fate == fate.Keep }))
+// markFloatingIPsToKeep returns the steps that protect the floating IPs that the user wants to keep. A marker in their
+// description stops any Service from releasing them later.
+func markFloatingIPsToKeep(all []*address.FloatingIPState) []step.Step {
+	return descriptionUpdateSteps(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
 }
 
-// inherit marks the floating IPs of deleted Services as those of their heir, which will release them.
-func (v *view) inherit() []step.Step {
-	return mark(v.addresses(func(a *fate.Address) bool { return a.Place != fate.Vacated && a.Fate != fate.Keep }))
+// takeOverOrphanedFloatingIPs returns the steps that rewrite the descriptions of floating IPs that were created for a
+// deleted Service. The new description refers to this Service, which becomes responsible for releasing them.
+func (pl *planner) takeOverOrphanedFloatingIPs() []step.Step {
+	return descriptionUpdateSteps(pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
+		return a.Attachment != address.Vacated && a.Action != address.Keep
+	}))
 }
 
-// vacate prepares the floating IPs of the load balancer for its deletion. A user's port outlives the load balancer, so a
-// floating IP that is to be released is detached from it.
-func (v *view) vacate() []step.Step {
-	all := v.addresses(func(a *fate.Address) bool { return a.Place == fate.Vacated && a.From == nil && a.Fate != fate.Keep })
-	stuck := lists.Filter(all, func(a *fate.Address) bool { return v.desired.Gone && a.Fate == fate.Release && v.usersPort(a.PortID) })
-	return slices.Concat(mark(all), detach(stuck, "its port is not deleted"))
+// prepareFloatingIPsForDeletion returns the steps that must run before the load balancer is deleted:
+//   - Write the owning Service into the description of each floating IP.
+//   - Detach obsolete floating IPs from a user-created VIP port, which outlives the load balancer.
+func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
+	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
+		return a.Attachment == address.Vacated && a.PreviousBalancer == nil && a.Action != address.Keep
+	})
+	onUserPort := lists.Filter(all, func(a *address.FloatingIPState) bool {
+		return pl.desired.Gone && a.Action == address.Release && pl.isUserCreatedPort(a.PortID)
+	})
+	return slices.Concat(descriptionUpdateSteps(all), detachSteps(onUserPort, "its port is not deleted"))
 }
 
-// vacateFormer comes before the deletion of a former load balancer, since a user's port would keep its floating IPs.
-func (v *view) vacateFormer(b *tree.Balancer) []step.Step {
-	all := v.addresses(func(a *fate.Address) bool { return a.Place == fate.Vacated && a.From != nil && a.From.ID == b.ID })
-	return slices.Concat(mark(all), release(all, "its load balancer is deleted"))
+// cleanUpPreviousFloatingIPs returns the steps that release the floating IPs of the previous load balancer b, or update
+// their descriptions. They run before b is deleted, because a user-created VIP port would keep its floating IPs.
+func (pl *planner) cleanUpPreviousFloatingIPs(b *tree.Balancer) []step.Step {
+	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
+		return a.Attachment == address.Vacated && a.PreviousBalancer != nil && a.PreviousBalancer.ID == b.ID
+	})
+	return slices.Concat(descriptionUpdateSteps(all), releaseSteps(all, "its load balancer is deleted"))
 }
 
-// stillServes reports whether a former load balancer has to stay, because the next one boots or is not ready for its
-// floating IP.
-func (v *view) stillServes(former *tree.Balancer) bool {
-	if v.balancer != nil && v.balancer.Provisioning == tree.PendingCreate {
+// mustKeepPreviousBalancer reports whether the Service's old load balancer has to stay because its new one is not ready
+// yet.
+func (pl *planner) mustKeepPreviousBalancer(previous *tree.Balancer) bool {
+	if pl.balancer != nil && pl.balancer.Provisioning == tree.PendingCreate {
 		return true
 	}
-	chosen := v.fates().Chosen()
-	if chosen == nil || chosen.From == nil || v.desired.FloatingIP.Unusable {
+	chosen := pl.floatingIPActions().Chosen()
+	if chosen == nil || chosen.PreviousBalancer == nil || pl.desired.FloatingIP.Unusable {
 		return false
 	}
-	return chosen.Fate == fate.Hold && chosen.From.ID == former.ID
+	return chosen.Action == address.Hold && chosen.PreviousBalancer.ID == previous.ID
 }
 
-// usersPort reports whether the VIP port was created by a user.
-func (v *view) usersPort(id string) bool {
-	return id == v.desired.Balancer.VIP.PortID || slices.ContainsFunc(v.actual.Ports, func(p tree.Port) bool {
+func (pl *planner) isUserCreatedPort(id string) bool {
+	return id == pl.desired.Balancer.VIP.PortID || slices.ContainsFunc(pl.actual.Ports, func(p tree.Port) bool {
 		return p.ID == id && tree.OutlivesBalancer(p)
 	})
 }
 
-// describePort writes the wanted description on the VIP port. A guest writes it only when no other Service uses the
-// load balancer, since two Services would overwrite each other.
-func (v *view) describePort() []step.Step {
-	text := v.desired.PortDescription
-	mayWrite := v.actual.Owned || len(v.others) == 0
+// updatePortDescription returns the step that sets the description of the VIP port. If several Services share the load
+// balancer, only the owner sets it, so that they do not overwrite each other.
+func (pl *planner) updatePortDescription() []step.Step {
+	text := pl.desired.PortDescription
+	mayWrite := pl.actual.Owned || len(pl.otherServices) == 0
 	if text == nil || !mayWrite {
 		return nil
 	}
-	id := v.vipPort()
+	id := pl.vipPort()
 	differs := func(p tree.Port) bool { return p.ID == id && p.Description != *text }
 	describesNewPort := id == "" && *text != ""
-	if describesNewPort || slices.ContainsFunc(v.actual.Ports, differs) {
+	if describesNewPort || slices.ContainsFunc(pl.actual.Ports, differs) {
 		return []step.Step{DescribePort{PortID: id, Description: *text}}
 	}
 	return nil

@@ -10,11 +10,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ConflictError means that another Service's listener has a port that this Service wants.
+// ConflictError means that a port of the Service is already taken by someone else's listener.
 type ConflictError struct {
 	Key      tree.Key
 	Balancer string
-	// Holders are the Services that have it, by the names of their load balancers; empty if the listener has no owner.
+	// Holders are the Services that own the listener, if any, as kube_service_<cluster>_<namespace>_<name>.
 	Holders []string
 }
 
@@ -26,40 +26,39 @@ func (e *ConflictError) Error() string {
 	return fmt.Sprintf("port %s of load balancer %s belongs to %s: use a different port in this Service", e.Key, e.Balancer, holder)
 }
 
-// ErrBroken means that a load balancer which is not ours is in ERROR.
+// ErrBroken means that a load balancer is in ERROR and cannot be repaired, because this cluster does not manage it.
 var ErrBroken = errors.New("is in ERROR; only its owner can repair it")
 
-// Check reports everything that Plan leaves undone, because it must not be done or cannot be, joined;
-// nil if the plan reaches the desired state. With any of them the plan stays safe to apply; with
-// ErrBroken it is empty.
+// Check explains why Plan cannot reach the desired state, for example because a port is taken. It returns nil if Plan
+// skips no change. The plan is safe to apply despite an error; with ErrBroken it is empty.
 func Check(desired tree.Desired, actual tree.Actual) error {
-	switch v := newView(desired, actual); {
+	switch pl := newPlanner(desired, actual); {
 	case desired.Gone:
 		return nil
-	case v.needsCreate():
-		return cloud.Join(v.checkVIPs(), v.fates().Problem)
-	case v.broken():
-		return fmt.Errorf("load balancer %s %w", v.balancer.Label(), ErrBroken)
+	case pl.needsCreate():
+		return cloud.Join(pl.checkVIPs(), pl.floatingIPActions().Problem)
+	case pl.needsExternalRepair():
+		return fmt.Errorf("load balancer %s %w", pl.balancer.Label(), ErrBroken)
 	default:
-		return cloud.Join(append(v.checkKeys(), v.fates().Problem)...)
+		return cloud.Join(append(pl.portConflicts(), pl.floatingIPActions().Problem)...)
 	}
 }
 
-func (v *view) checkKeys() []error {
+func (pl *planner) portConflicts() []error {
 	var problems []error
-	for i := range v.desired.Balancer.Listeners {
-		key := v.desired.Balancer.Listeners[i].Key()
-		if at := v.balancer.Listener(key); at != nil && !v.usable(at) {
-			problems = append(problems, &ConflictError{Key: key, Balancer: v.balancer.Label(), Holders: v.servicesOf(at.Tags, at.Name)})
+	for i := range pl.desired.Balancer.Listeners {
+		key := pl.desired.Balancer.Listeners[i].Key()
+		if existing := pl.balancer.Listener(key); existing != nil && !pl.mayUseListener(existing) {
+			problems = append(problems, &ConflictError{Key: key, Balancer: pl.balancer.Label(), Holders: pl.owningServices(existing.Tags, existing.Name)})
 		}
 	}
 	return problems
 }
 
-// checkVIPs returns an error if the load balancer would be created with an address that is denied to the Service.
-func (v *view) checkVIPs() error {
-	for _, vip := range v.desired.Balancer.VIPs() {
-		if why := v.actual.Claims.To[vip.Address].Denied; why != "" {
+// checkVIPs returns an error if the load balancer would be created with an address that the Service may not use.
+func (pl *planner) checkVIPs() error {
+	for _, vip := range pl.desired.Balancer.VIPs() {
+		if why := pl.actual.Claims.To[vip.Address].Denied; why != "" {
 			return fmt.Errorf("address %s: %s", vip.Address, why)
 		}
 	}
@@ -70,26 +69,26 @@ func (v *view) checkVIPs() error {
 //
 // Deprecated: The controller does not use it. Inspect the steps of the plan instead.
 func Recreates(desired tree.Desired, actual tree.Actual) bool {
-	return newView(desired, actual).recreate()
+	return newPlanner(desired, actual).shouldRecreate()
 }
 
-// CheckDeletion returns ErrBroken if a deleted Service still has parts on a load balancer in ERROR that is not
-// ours: only its owner can repair it, and it refuses every change.
+// CheckDeletion returns ErrBroken if the cleanup of a deleted Service is blocked by a load balancer in ERROR that this
+// cluster does not manage. Octavia rejects every change to that load balancer until its owner repairs it.
 func CheckDeletion(desired tree.Desired, actual tree.Actual) error {
-	v := newView(desired, actual)
-	views := []*view{v}
+	pl := newPlanner(desired, actual)
+	planners := []*planner{pl}
 	for i := range actual.Former {
-		views = append(views, v.formerView(i))
+		planners = append(planners, pl.plannerForPreviousBalancer(i))
 	}
-	for _, on := range views {
-		if on.balancer != nil && !on.deletesBalancer() && on.broken() && on.usesBalancer() {
-			return fmt.Errorf("load balancer %s %w", on.balancer.Label(), ErrBroken)
+	for _, each := range planners {
+		if each.balancer != nil && !each.deletesBalancerWithService() && each.needsExternalRepair() && each.usesBalancer() {
+			return fmt.Errorf("load balancer %s %w", each.balancer.Label(), ErrBroken)
 		}
 	}
 	return nil
 }
 
-// usesBalancer reports whether the Service has something on the load balancer.
-func (v *view) usesBalancer() bool {
-	return slices.ContainsFunc(v.balancer.Tags, v.isName) || len(v.ownListeners()) > 0 || slices.ContainsFunc(v.pools, v.ownsPool)
+// usesBalancer reports whether the Service has a tag, a listener or a pool on the load balancer.
+func (pl *planner) usesBalancer() bool {
+	return slices.ContainsFunc(pl.balancer.Tags, pl.isOwnName) || len(pl.ownListeners()) > 0 || slices.ContainsFunc(pl.pools, pl.ownsPool)
 }

@@ -7,95 +7,95 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// deleteService removes everything of the Service, the load balancer first: if
-// Octavia refuses the deletion, the Service keeps its address.
-func (v *view) deleteService() []step.Step {
-	early := func(b *tree.Balancer) bool { // need not wait for a repair; a dead amphora shows only in the parts
-		if v.balancer == nil || v.deletesBalancer() || b.Provisioning == tree.Failed {
+// cleanupSteps returns the steps that delete all cloud resources of the Service. The load balancer is deleted before
+// the floating IP, so that the Service keeps its address if Octavia rejects the deletion.
+func (pl *planner) cleanupSteps() []step.Step {
+	// The Service may also have resources on older load balancers. Start with those that are healthier than the current
+	// one, so that they do not wait for its repair. A dead amphora shows only in child resource statuses.
+	cleanUpFirst := func(b *tree.Balancer) bool {
+		if pl.balancer == nil || pl.deletesBalancerWithService() || b.Provisioning == tree.Failed {
 			return false
 		}
-		healthier := len(v.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
-		return v.needsRepair() || healthier
+		healthier := len(pl.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
+		return pl.needsRepair() || healthier
 	}
-	return slices.Concat(v.removeFromFormer(early), v.removeFromBalancer("it is no longer used by any Service"), v.planFloatingIP(), v.pruneSecurityGroups(),
-		v.removeFromFormer(func(b *tree.Balancer) bool { return !early(b) }))
+	return slices.Concat(pl.removeFromPreviousBalancers(cleanUpFirst), pl.removeFromBalancer("it is no longer used by any Service"), pl.planFloatingIP(), pl.pruneSecurityGroups(),
+		pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !cleanUpFirst(b) }))
 }
 
-// removeFromBalancer deletes the load balancer or, where other Services use it, only
-// the parts of this Service. Its tag goes last: it marks that there is more to remove.
-func (v *view) removeFromBalancer(why string) []step.Step {
+// removeFromBalancer returns the steps that delete the load balancer or, if it has to stay, only this Service's
+// listeners and pools. The Service's tag is removed last, because it shows that the cleanup is unfinished.
+func (pl *planner) removeFromBalancer(why string) []step.Step {
 	switch {
-	case v.balancer == nil:
+	case pl.balancer == nil:
 		return nil
-	case v.deletesBalancer():
-		return slices.Concat(v.vacate(), v.deleteBalancer(why))
-	case v.broken():
+	case pl.deletesBalancerWithService():
+		return slices.Concat(pl.prepareFloatingIPsForDeletion(), pl.deleteBalancer(why))
+	case pl.needsExternalRepair():
 		return nil
 	}
-	steps := slices.Concat(v.markAbandonedPools(), v.dropParts())
-	tags := slices.DeleteFunc(slices.Clone(v.balancer.Tags), v.isName)
-	if len(tags) < len(v.balancer.Tags) {
+	steps := slices.Concat(pl.tagObsoletePools(), pl.deleteObsoleteChildren())
+	tags := slices.DeleteFunc(slices.Clone(pl.balancer.Tags), pl.isOwnName)
+	if len(tags) < len(pl.balancer.Tags) {
 		slices.Sort(tags)
-		steps = append(steps, UpdateLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Tags: tags, Why: "the Service no longer uses it"})
+		steps = append(steps, UpdateLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Tags: tags, Why: "the Service no longer uses it"})
 	}
 	if len(steps) == 0 {
 		return nil
 	}
-	return append(v.failover(), steps...)
+	return append(pl.failoverIfNeeded(), steps...)
 }
 
-// deleteBalancer deletes it in one call or part by part. One in ERROR refuses
-// every change of a part.
-func (v *view) deleteBalancer(why string) []step.Step {
-	b := v.balancer
-	whole := DeleteLoadBalancer{ID: b.ID, Label: v.balancer.Label(), Cascade: true, Why: why}
-	if v.desired.CascadeDelete || v.needsRepair() {
-		return []step.Step{whole}
+// deleteBalancer returns the steps that delete the load balancer, either by cascade or one child resource at a time. A
+// load balancer in ERROR always needs a cascade, because Octavia rejects every change to its child resources.
+func (pl *planner) deleteBalancer(why string) []step.Step {
+	b := pl.balancer
+	deletion := DeleteLoadBalancer{ID: b.ID, Label: pl.balancer.Label(), Cascade: true, Why: why}
+	if pl.desired.CascadeDelete || pl.needsRepair() {
+		return []step.Step{deletion}
 	}
 	var steps []step.Step
 	for i := range b.Listeners {
 		steps = append(steps, DeleteListener{ID: b.Listeners[i].ID, Key: b.Listeners[i].Key(), Why: "its load balancer is being deleted"})
 	}
-	for _, p := range v.pools {
+	for _, p := range pl.pools {
 		steps = append(steps, DeletePool{ID: p.ID, Name: p.Name, Why: "its load balancer is being deleted"})
 	}
-	whole.Cascade = false
-	return append(steps, whole)
+	deletion.Cascade = false
+	return append(steps, deletion)
 }
 
-// failover repairs a load balancer in ERROR, which refuses every other change.
-func (v *view) failover() []step.Step {
-	if !v.needsRepair() {
+func (pl *planner) failoverIfNeeded() []step.Step {
+	if !pl.needsRepair() {
 		return nil
 	}
-	return []step.Step{FailoverLoadBalancer{ID: v.balancer.ID, Label: v.balancer.Label(), Why: "it is in ERROR"}}
+	return []step.Step{FailoverLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Why: "it is in ERROR"}}
 }
 
-// removeFromFormer removes the Service from some of the load balancers that it no longer uses. From one in ERROR with
-// other Services on it, it is removed after the repair.
-func (v *view) removeFromFormer(which func(*tree.Balancer) bool) []step.Step {
+// removeFromPreviousBalancers returns the steps that remove the Service's resources from its old load balancers, filtered
+// by matches. Only the final cleanup of a Service touches a shared load balancer that is in ERROR.
+func (pl *planner) removeFromPreviousBalancers(matches func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
-	for i := range v.actual.Former {
-		former := v.formerView(i)
-		awaitsRepair := !v.desired.Gone && former.needsRepair() && !former.deletesBalancer()
-		if former.balancer == nil || awaitsRepair || !which(former.balancer) {
+	for i := range pl.actual.Former {
+		previous := pl.plannerForPreviousBalancer(i)
+		awaitsRepair := !pl.desired.Gone && previous.needsRepair() && !previous.deletesBalancerWithService()
+		if previous.balancer == nil || awaitsRepair || !matches(previous.balancer) {
 			continue
 		}
-		steps = append(steps, v.vacateFormer(former.balancer)...)
-		steps = append(steps, former.removeFromBalancer("the Service uses another load balancer")...)
+		steps = append(steps, pl.cleanUpPreviousFloatingIPs(previous.balancer)...)
+		steps = append(steps, previous.removeFromBalancer("the Service uses another load balancer")...)
 	}
 	return steps
 }
 
-// formerView returns the view in which the Service leaves a former load balancer. The Service owns it only if this
-// cluster created it under the Service's name.
-func (v *view) formerView(i int) *view {
-	former := &v.actual.Former[i]
-	gone := tree.Desired{
-		Cluster: v.desired.Cluster, Service: v.desired.Service, BalancerName: v.desired.BalancerName,
-		Capabilities: v.desired.Capabilities, Gone: true,
-		KeepFloatingIP: v.desired.KeepFloatingIP, CascadeDelete: v.desired.CascadeDelete,
+// plannerForPreviousBalancer returns a planner that removes the Service from its old load balancer actual.Former[i].
+func (pl *planner) plannerForPreviousBalancer(i int) *planner {
+	previous := &pl.actual.Former[i]
+	cleanup := tree.Desired{
+		Cluster: pl.desired.Cluster, Service: pl.desired.Service, BalancerName: pl.desired.BalancerName,
+		Capabilities: pl.desired.Capabilities, Gone: true,
+		KeepFloatingIP: pl.desired.KeepFloatingIP, CascadeDelete: pl.desired.CascadeDelete,
 	}
-	own := v.madeByCluster(former) && (v.isName(former.Name) || v.desired.Service.MatchesBalancerName(former.Name))
-	return newView(gone, tree.Actual{Balancer: former, Owned: own, Aliases: v.actual.Aliases})
+	own := pl.createdByCluster(previous) && (pl.isOwnName(previous.Name) || pl.desired.Service.MatchesBalancerName(previous.Name))
+	return newPlanner(cleanup, tree.Actual{Balancer: previous, Owned: own, Aliases: pl.actual.Aliases})
 }

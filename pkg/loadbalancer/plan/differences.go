@@ -9,22 +9,22 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// differences collects the names of the fields that differ, for texts.
+// differences collects the names of the fields that differ between the desired and the actual state. The names appear
+// in the description of an update step.
 type differences struct{ names []string }
 
 func (d *differences) add(name string) { d.names = append(d.names, name) }
 
-func (d *differences) none() bool { return len(d.names) == 0 }
+func (d *differences) empty() bool { return len(d.names) == 0 }
 
-func (d *differences) why() string { return strings.Join(d.names, ", ") }
+func (d *differences) summary() string { return strings.Join(d.names, ", ") }
 
-// differ reports whether both values are known and differ.
 func differ[T comparable](desired, actual *T) bool {
 	return desired != nil && actual != nil && *desired != *actual
 }
 
-// changed is the desired value if both are known and differ, else nil.
-func changed[T comparable](d *differences, name string, desired, actual *T) *T {
+// changedValue returns desired and records name in d if both values are non-nil and differ. Otherwise it returns nil.
+func changedValue[T comparable](d *differences, name string, desired, actual *T) *T {
 	if !differ(desired, actual) {
 		return nil
 	}
@@ -32,7 +32,7 @@ func changed[T comparable](d *differences, name string, desired, actual *T) *T {
 	return desired
 }
 
-// changedList is the desired list if both are known and differ, else nil.
+// changedList returns desired and records name in d if both lists are non-nil and differ. Otherwise it returns nil.
 func changedList(d *differences, name string, desired, actual []string) []string {
 	if desired == nil || actual == nil || slices.Equal(desired, actual) {
 		return nil
@@ -41,25 +41,26 @@ func changedList(d *differences, name string, desired, actual []string) []string
 	return desired
 }
 
-// changedSet is changedList for lists whose order means nothing.
+// changedSet is like changedList, but ignores order and duplicates.
 func changedSet(d *differences, name string, desired, actual []string) []string {
 	return changedList(d, name, lists.Unique(desired), lists.Unique(actual))
 }
 
-// listenerChange is what to write so that actual becomes desired, except the allowed CIDRs: they are a step of their own.
+// listenerChange returns the desired settings that differ from the actual settings. It omits the allowed CIDRs, which
+// are updated in a separate step.
 func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
 	c := tree.ListenerSettings{
-		ConnectionLimit:        changed(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
-		TimeoutClientData:      changed(d, "client timeout", desired.TimeoutClientData, actual.TimeoutClientData),
-		TimeoutMemberConnect:   changed(d, "member connect timeout", desired.TimeoutMemberConnect, actual.TimeoutMemberConnect),
-		TimeoutMemberData:      changed(d, "member timeout", desired.TimeoutMemberData, actual.TimeoutMemberData),
-		TimeoutTCPInspect:      changed(d, "inspect timeout", desired.TimeoutTCPInspect, actual.TimeoutTCPInspect),
-		DefaultTLSContainerRef: changed(d, "certificate", desired.DefaultTLSContainerRef, actual.DefaultTLSContainerRef),
+		ConnectionLimit:        changedValue(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
+		TimeoutClientData:      changedValue(d, "client timeout", desired.TimeoutClientData, actual.TimeoutClientData),
+		TimeoutMemberConnect:   changedValue(d, "member connect timeout", desired.TimeoutMemberConnect, actual.TimeoutMemberConnect),
+		TimeoutMemberData:      changedValue(d, "member timeout", desired.TimeoutMemberData, actual.TimeoutMemberData),
+		TimeoutTCPInspect:      changedValue(d, "inspect timeout", desired.TimeoutTCPInspect, actual.TimeoutTCPInspect),
+		DefaultTLSContainerRef: changedValue(d, "certificate", desired.DefaultTLSContainerRef, actual.DefaultTLSContainerRef),
 		SNIContainerRefs:       changedSet(d, "SNI certificates", desired.SNIContainerRefs, actual.SNIContainerRefs),
 		TLSVersions:            changedSet(d, "TLS versions", desired.TLSVersions, actual.TLSVersions),
-		TLSCiphers:             changed(d, "TLS ciphers", desired.TLSCiphers, actual.TLSCiphers),
+		TLSCiphers:             changedValue(d, "TLS ciphers", desired.TLSCiphers, actual.TLSCiphers),
 		ALPNProtocols:          changedList(d, "ALPN protocols", desired.ALPNProtocols, actual.ALPNProtocols),
-		HSTS:                   changed(d, "HSTS", desired.HSTS, actual.HSTS),
+		HSTS:                   changedValue(d, "HSTS", desired.HSTS, actual.HSTS),
 	}
 	if desired.InsertHeaders != nil && actual.InsertHeaders != nil && !maps.Equal(desired.InsertHeaders, actual.InsertHeaders) {
 		c.InsertHeaders = desired.InsertHeaders
@@ -68,25 +69,25 @@ func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree
 	return c
 }
 
-// poolChange is what to write so that actual becomes desired.
+// poolChange returns the desired settings that differ from the actual settings.
 func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSettings {
 	return tree.PoolSettings{
-		Method:      changed(d, "method", desired.Method, actual.Method),
-		Persistence: changed(d, "session persistence", desired.Persistence, actual.Persistence),
-		TLSEnabled:  changed(d, "TLS to members", desired.TLSEnabled, actual.TLSEnabled),
+		Method:      changedValue(d, "method", desired.Method, actual.Method),
+		Persistence: changedValue(d, "session persistence", desired.Persistence, actual.Persistence),
+		TLSEnabled:  changedValue(d, "TLS to members", desired.TLSEnabled, actual.TLSEnabled),
 	}
 }
 
-// monitorChange is what to write so that actual becomes desired. The type is
-// not among it: it never changes in place.
+// monitorChange returns the desired settings that differ from the actual settings. It omits the type, which is
+// immutable.
 func monitorChange(d *differences, desired, actual *tree.Monitor) tree.Monitor {
 	return tree.Monitor{
-		Delay:          changed(d, "delay", desired.Delay, actual.Delay),
-		Timeout:        changed(d, "timeout", desired.Timeout, actual.Timeout),
-		MaxRetries:     changed(d, "retries", desired.MaxRetries, actual.MaxRetries),
-		MaxRetriesDown: changed(d, "retries down", desired.MaxRetriesDown, actual.MaxRetriesDown),
-		HTTPMethod:     changed(d, "HTTP method", desired.HTTPMethod, actual.HTTPMethod),
-		URLPath:        changed(d, "URL path", desired.URLPath, actual.URLPath),
-		ExpectedCodes:  changed(d, "expected codes", desired.ExpectedCodes, actual.ExpectedCodes),
+		Delay:          changedValue(d, "delay", desired.Delay, actual.Delay),
+		Timeout:        changedValue(d, "timeout", desired.Timeout, actual.Timeout),
+		MaxRetries:     changedValue(d, "retries", desired.MaxRetries, actual.MaxRetries),
+		MaxRetriesDown: changedValue(d, "retries down", desired.MaxRetriesDown, actual.MaxRetriesDown),
+		HTTPMethod:     changedValue(d, "HTTP method", desired.HTTPMethod, actual.HTTPMethod),
+		URLPath:        changedValue(d, "URL path", desired.URLPath, actual.URLPath),
+		ExpectedCodes:  changedValue(d, "expected codes", desired.ExpectedCodes, actual.ExpectedCodes),
 	}
 }

@@ -8,101 +8,107 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Certain says what is known of the intent of a Service that has invalid settings.
+// Certain says which of the desired values are still reliable when a Service has invalid settings. Members is true if
+// the desired members are reliable, and Ranges is true if the allowed source ranges are.
 type Certain struct{ Members, Ranges bool }
 
-// Essentials lists the steps that must not wait for a setting that is invalid, or that the cloud refuses: the members
-// follow the nodes and pods, and what the Service no longer wants open is closed, also on a load balancer that it
-// has yet to leave. Everything else stays as it is. closing comes first, but members do not wait if it fails.
+// Essentials returns a reduced plan for a Service that has an invalid or rejected setting:
+//   - closing has the steps that restrict access.
+//   - members has the steps that keep the pools in sync with the nodes and pods.
+//
+// Both also cover the Service's old load balancers. Apply closing first, and then members even if closing fails.
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (closing, members []step.Step) {
-	v := newView(desired, actual)
-	servedNowhere := v.balancer == nil && len(actual.Former) == 0
-	if servedNowhere || desired.Gone {
-		return v.inherit(), nil
+	pl := newPlanner(desired, actual)
+	hasNoBalancer := pl.balancer == nil && len(actual.Former) == 0
+	if hasNoBalancer || desired.Gone {
+		return pl.takeOverOrphanedFloatingIPs(), nil
 	}
 	var address []step.Step
 	if desired.FloatingIP == nil {
-		address = v.changeVIP()
+		address = pl.switchFloatingIP()
 	}
-	members, ranges := v.follow(certain)
-	for i, former := range lists.Pointers(v.actual.Former) {
-		if v.balancer != nil || i > 0 {
-			desired.SecurityGroup = nil // it is the same for all, and follows with the first
+	members, ranges := pl.memberAndSourceRangeSteps(certain)
+	for i, previous := range lists.Pointers(pl.actual.Former) {
+		if pl.balancer != nil || i > 0 {
+			// The Service has one security group for all its load balancers, so plan its update only once.
+			desired.SecurityGroup = nil
 		}
-		if v.exposes(former) {
+		if pl.exposesInternalService(previous) {
 			continue
 		}
-		there := tree.Actual{Balancer: former, Aliases: actual.Aliases}
+		previousState := tree.Actual{Balancer: previous, Aliases: actual.Aliases}
 		if desired.SecurityGroup != nil {
-			there.SecurityGroups = actual.SecurityGroups
-			there.Ports = actual.Ports
+			previousState.SecurityGroups = actual.SecurityGroups
+			previousState.Ports = actual.Ports
 		}
-		itsMembers, itsRanges := newView(desired, there).follow(certain)
+		itsMembers, itsRanges := newPlanner(desired, previousState).memberAndSourceRangeSteps(certain)
 		members = append(members, itsMembers...)
 		ranges = append(ranges, itsRanges...)
 	}
-	return slices.Concat(v.inherit(), address, v.removeFromFormer(v.exposes), ranges), members
+	return slices.Concat(pl.takeOverOrphanedFloatingIPs(), address, pl.removeFromPreviousBalancers(pl.exposesInternalService), ranges), members
 }
 
-// follow returns the essentials of one load balancer.
-func (v *view) follow(certain Certain) (members, ranges []step.Step) {
-	usable := v.balancer != nil && v.balancer.Provisioning != tree.Failed
+func (pl *planner) memberAndSourceRangeSteps(certain Certain) (members, ranges []step.Step) {
+	usable := pl.balancer != nil && pl.balancer.Provisioning != tree.Failed
 	if certain.Members && usable {
-		members = v.followNodes()
+		members = pl.updateMembersOnly()
 	}
 	if certain.Ranges && usable {
-		ranges = slices.Concat(v.closeListeners(), v.updateRules())
+		ranges = slices.Concat(pl.restrictListeners(), pl.updateRules())
 	}
 	return members, ranges
 }
 
-// followNodes adds, removes and drains members, and gives the nodes' ports the security group.
-func (v *view) followNodes() []step.Step {
+// updateMembersOnly returns the steps that sync the members of existing pools. It also updates which Neutron ports have
+// the Service's security group.
+func (pl *planner) updateMembersOnly() []step.Step {
 	var members []step.Step
-	for _, l := range v.ownListeners() {
-		want := v.desired.Balancer.Listener(l.Key())
+	for _, l := range pl.ownListeners() {
+		want := pl.desired.Balancer.Listener(l.Key())
 		if want == nil || want.Pool == nil || len(want.Pool.Members) == 0 || l.Pool == nil {
 			continue
 		}
 		ref := PoolRef{ID: l.Pool.ID, Key: l.Key()}
-		members = append(members, setMembers(ref, keepSettings(want.Pool.Members, l.Pool.Members), l.Pool, v.balancer.VIP.SubnetID)...)
+		members = append(members, setMembers(ref, withCurrentMemberSettings(want.Pool.Members, l.Pool.Members), l.Pool, pl.balancer.VIP.SubnetID)...)
 	}
-	if group := v.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
+	if group := pl.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
 		return members
 	}
-	return slices.Concat(portGroups(v.ensureSecurityGroup()), members, portGroups(v.pruneSecurityGroups()))
+	return slices.Concat(onlyPortGroupUpdates(pl.ensureSecurityGroup()), members, onlyPortGroupUpdates(pl.pruneSecurityGroups()))
 }
 
-// keepSettings returns the wanted members with the monitor port, name and subnet of
-// the existing ones: only the weight of a member may change.
-func keepSettings(want, have []tree.Member) []tree.Member {
+// withCurrentMemberSettings returns the desired members with the monitor port, name and subnet of the existing members,
+// so that only the weight of an existing member changes.
+func withCurrentMemberSettings(want, have []tree.Member) []tree.Member {
 	want = slices.Clone(want)
 	for i := range want {
 		if len(have) > 0 && want[i].MonitorPort != nil {
 			want[i].MonitorPort = have[0].MonitorPort
 		}
-		if at := memberAt(have, want[i].Target); at != nil {
-			want[i].Name, want[i].SubnetID = at.Name, at.SubnetID
+		if existing := findMember(have, want[i].Target); existing != nil {
+			want[i].Name, want[i].SubnetID = existing.Name, existing.SubnetID
 		}
 	}
 	return want
 }
 
-// portGroups returns the steps that add an existing group to ports or remove it.
-func portGroups(steps []step.Step) []step.Step {
+// onlyPortGroupUpdates keeps only the steps that add an existing security group to a port or remove one from it.
+func onlyPortGroupUpdates(steps []step.Step) []step.Step {
 	return slices.DeleteFunc(steps, func(s step.Step) bool {
 		set, ok := s.(SetPortGroups)
 		return !ok || set.Add != nil && set.Add.ID == ""
 	})
 }
 
-// closeListeners writes the allowed CIDRs. A listener of a port that the Service no longer has stays until its
-// replacement works, but only while it leads to the Service.
-func (v *view) closeListeners() []step.Step {
+// restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners.
+//
+// It also deletes an obsolete listener whose members no longer forward to the Service. Other obsolete listeners stay
+// until the listener for the new port works.
+func (pl *planner) restrictListeners() []step.Step {
 	targets := map[int]bool{}
-	var ranges []string // all ports have the same
-	for i := range v.desired.Balancer.Listeners {
-		if l := &v.desired.Balancer.Listeners[i]; l.Pool != nil {
+	var ranges []string // All listeners of a Service have the same source ranges.
+	for i := range pl.desired.Balancer.Listeners {
+		if l := &pl.desired.Balancer.Listeners[i]; l.Pool != nil {
 			ranges = l.Settings.AllowedCIDRs
 			for _, m := range l.Pool.Members {
 				targets[m.Port] = true
@@ -110,8 +116,8 @@ func (v *view) closeListeners() []step.Step {
 		}
 	}
 	var steps []step.Step
-	for _, l := range v.ownListeners() {
-		want, allowed := v.desired.Balancer.Listener(l.Key()), ranges
+	for _, l := range pl.ownListeners() {
+		want, allowed := pl.desired.Balancer.Listener(l.Key()), ranges
 		if want != nil {
 			allowed = want.Settings.AllowedCIDRs
 		}
@@ -119,7 +125,7 @@ func (v *view) closeListeners() []step.Step {
 		case want == nil && l.Pool == nil:
 		case want == nil && len(targets) > 0 && !slices.ContainsFunc(l.Pool.Members, func(m tree.Member) bool { return targets[m.Port] }):
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
-		case len(allowed) > 0: // an empty list allows all clients
+		case len(allowed) > 0: // An empty list would allow all clients.
 			steps = append(steps, setAllowedCIDRs(l, allowed)...)
 		}
 	}

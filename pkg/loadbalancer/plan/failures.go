@@ -10,35 +10,35 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Failures of a step that hold up no other step.
+// A step that fails with one of these errors does not block the steps that depend on it.
 var (
-	// ErrPartial: the step was applied as far as the cloud allows.
+	// ErrPartial means that Octavia accepted only some of the members in a step.
 	ErrPartial = errors.New("only some of the members are accepted by Octavia")
-	// ErrPostponed: the step can wait, and nothing is wrong meanwhile.
+	// ErrPostponed means that a step is not urgent and will run later.
 	ErrPostponed = errors.New("postponed")
 )
 
-// Runnable returns the steps of a plan that may be applied although others have failed, and the errors of those others.
-// failure returns the error of a step that is not to be tried now.
+// Runnable returns the steps of a plan that can run although other steps have failed, and the errors of the failed
+// steps. The failure function returns an error for a step that must not be tried now, and nil for any other step.
 //
-//	this fails                                       and holds up
-//	a write of the load balancer itself              every later step
-//	the removal of a floating IP                     every later step
-//	a pool, its members or its monitor               the listener in front of it
-//	anything of a port                               the removal of what it may replace, unless a quota needs that
-//	a rule of the security group                     a new monitor of a pool that serves
-//	a step that shuts clients out                    a floating IP
-//	anything                                         the removal of a group, and of what is on a former load balancer
+//	A failure to                            blocks
+//	write the load balancer itself          every later step
+//	remove a floating IP                    every later step
+//	write a pool, its members or monitor    the pool's listener
+//	set up a Service port                   deleting resources that it may replace, except to free quota
+//	create a security group rule            adding a monitor to a pool that serves traffic
+//	restrict access                         changes to floating IPs
+//	apply any step                          deleting a security group, and cleaning up a previous load balancer
 func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) error) (run []step.Step, failures []error) {
-	b := blockers{ports: map[tree.Key]bool{}, targets: NewTargets(actual), replaced: map[tree.Key]bool{}}
+	b := failureTracker{failedListeners: map[tree.Key]bool{}, targets: NewTargets(actual), newListeners: map[tree.Key]bool{}}
 	for _, s := range steps {
 		if create, ok := s.(CreateListener); ok {
-			b.replaced[create.Desired.Key()] = true
+			b.newListeners[create.Desired.Key()] = true
 		}
 	}
 	for _, s := range steps {
-		if b.blocks(s) && !dropsInterim(s, actual, b.targets) {
-			b.note(s, nil)
+		if b.blocks(s) && !deletesSupersededCertificate(s, actual, b.targets) {
+			b.recordFailure(s, nil)
 			continue
 		}
 		switch err := failure(s); {
@@ -50,108 +50,110 @@ func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) er
 			failures = append(failures, err)
 		default:
 			failures = append(failures, err)
-			b.note(s, err)
+			b.recordFailure(s, err)
 		}
 	}
 	return run, failures
 }
 
-// blockers record which kinds of steps have failed, or wait for one that has.
-type blockers struct {
+// failureTracker records which kinds of steps have failed or are blocked, to decide which later steps must not run.
+type failureTracker struct {
 	targets Targets
-	// replaced are the ports that get a new listener.
-	replaced map[tree.Key]bool
+	// newListeners contains the ports for which the plan creates a listener.
+	newListeners map[tree.Key]bool
 
-	all, some, postponed bool
-	ports                map[tree.Key]bool
-	address, group       bool
-	rules                bool
-	// open: clients can still reach what they should not.
-	open bool
-	// portQuota and ruleQuota: a removal may make room.
-	portQuota, ruleQuota bool
+	blockAll, anyFailed, postponed        bool
+	failedListeners                       map[tree.Key]bool
+	floatingIPFailed, securityGroupFailed bool
+	rulesFailed                           bool
+	// restrictionFailed is true if a step that restricts access has failed or is blocked.
+	restrictionFailed bool
+	// listenerQuotaHit is true if an Octavia quota was exceeded, and ruleQuotaHit if the quota of security group rules
+	// was. Deletions are then allowed, because they may free quota.
+	listenerQuotaHit, ruleQuotaHit bool
 }
 
-func (b *blockers) note(s step.Step, err error) {
+func (b *failureTracker) recordFailure(s step.Step, err error) {
 	quota := errors.Is(err, cloud.ErrQuota)
-	b.some = true
-	if key, ok := keyOf(s); ok {
-		b.ports[key], b.portQuota = true, b.portQuota || quota
+	b.anyFailed = true
+	if key, ok := listenerKeyOf(s); ok {
+		b.failedListeners[key], b.listenerQuotaHit = true, b.listenerQuotaHit || quota
 	}
 	switch s := s.(type) {
 	case CreateLoadBalancer, UpdateLoadBalancer, DeleteLoadBalancer, FailoverLoadBalancer, DetachFloatingIP, DeleteFloatingIP:
-		b.all = true
+		b.blockAll = true
 	case CreateFloatingIP, AttachFloatingIP, DescribeFloatingIP:
-		b.address = true
+		b.floatingIPFailed = true
 	case CreateSecurityGroup:
-		b.group = true
+		b.securityGroupFailed = true
 	case CreateRules:
-		b.rules, b.ruleQuota = true, quota
+		b.rulesFailed, b.ruleQuotaHit = true, quota
 	case UpdateListener:
-		at := b.targets.listeners[s.ID]
-		b.open = b.open || at != nil && changedSet(&differences{}, "", s.Settings.AllowedCIDRs, at.Settings.AllowedCIDRs) != nil
+		existing := b.targets.listeners[s.ID]
+		b.restrictionFailed = b.restrictionFailed || existing != nil && changedSet(&differences{}, "", s.Settings.AllowedCIDRs, existing.Settings.AllowedCIDRs) != nil
 	case DeleteListener:
-		b.open = true
+		b.restrictionFailed = true
 	case DeleteRule:
-		b.open = b.open || s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin]
+		b.restrictionFailed = b.restrictionFailed || s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin]
 	}
 	if b.targets.Former(s) {
-		b.all = true
+		b.blockAll = true
 	}
 }
 
-func (b *blockers) blocks(s step.Step) bool {
-	if b.all || b.holdsFormer(s) {
+func (b *failureTracker) blocks(s step.Step) bool {
+	if b.blockAll || b.blocksPreviousBalancerStep(s) {
 		return true
 	}
-	key, _ := keyOf(s)
+	key, _ := listenerKeyOf(s)
 	switch s := s.(type) {
 	case UpdateListener:
-		return s.Pool != nil && b.ports[key]
+		return s.Pool != nil && b.failedListeners[key]
 	case DeleteListener:
-		return b.ports[key] || !b.replaced[key] && len(b.ports) > 0 && !b.portQuota
+		return b.failedListeners[key] || !b.newListeners[key] && len(b.failedListeners) > 0 && !b.listenerQuotaHit
 	case UpdateLoadBalancer:
-		return b.some // the tag of a Service that leaves
+		// The update may remove the Service's tag, which must stay until the earlier steps have succeeded.
+		return b.anyFailed
 	case DeletePool:
-		return b.some && b.targets.defaultPools[s.ID]
+		return b.anyFailed && b.targets.defaultPools[s.ID]
 	case CreateFloatingIP, AttachFloatingIP, DetachFloatingIP, DeleteFloatingIP:
-		return b.address || b.open
+		return b.floatingIPFailed || b.restrictionFailed
 	case CreateRules, SetPortGroups, DeleteRule, DeleteSecurityGroup:
-		return b.blocksGroup(s)
+		return b.blocksSecurityGroupStep(s)
 	case CreateMonitor:
-		mayFailAll := b.rules && b.targets.defaultPools[s.Pool.ID]
-		return mayFailAll || b.ports[key]
+		mayMarkAllDown := b.rulesFailed && b.targets.defaultPools[s.Pool.ID]
+		return mayMarkAllDown || b.failedListeners[key]
 	case DeleteCertificate:
-		return len(b.ports) > 0
+		return len(b.failedListeners) > 0
 	default:
-		return b.ports[key]
+		return b.failedListeners[key]
 	}
 }
 
-// holdsFormer reports whether a step takes a part or a floating IP from a former load balancer, while the next one lacks
-// something.
-func (b *blockers) holdsFormer(s step.Step) bool {
+// blocksPreviousBalancerStep reports whether s must wait because it takes something from the Service's old load balancer.
+// After any failure the new load balancer may be incomplete, so the old one has to keep working.
+func (b *failureTracker) blocksPreviousBalancerStep(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
-	takes := attach.Moves || b.targets.Former(s)
-	return b.some && takes
+	takesFromPrevious := attach.Moves || b.targets.Former(s)
+	return b.anyFailed && takesFromPrevious
 }
 
-// blocksGroup is blocks for the steps on security groups.
-func (b *blockers) blocksGroup(s step.Step) bool {
+func (b *failureTracker) blocksSecurityGroupStep(s step.Step) bool {
 	switch s := s.(type) {
 	case SetPortGroups:
-		return b.group || len(s.Remove) > 0 && (b.rules || s.Add == nil && len(b.ports) > 0)
+		return b.securityGroupFailed || len(s.Remove) > 0 && (b.rulesFailed || s.Add == nil && len(b.failedListeners) > 0)
 	case DeleteRule:
-		return !b.ruleQuota && (b.rules || len(b.ports) > 0)
+		return !b.ruleQuotaHit && (b.rulesFailed || len(b.failedListeners) > 0)
 	case DeleteSecurityGroup:
-		return b.some || b.postponed
+		return b.anyFailed || b.postponed
 	default:
-		return b.group
+		return b.securityGroupFailed
 	}
 }
 
-// keyOf returns the port whose listener, pool, members or monitor a step writes.
-func keyOf(s step.Step) (key tree.Key, ok bool) {
+// listenerKeyOf returns the protocol and port of the listener that a step changes, directly or through its pool,
+// members or monitor.
+func listenerKeyOf(s step.Step) (key tree.Key, ok bool) {
 	switch s := s.(type) {
 	case CreateListener:
 		return s.Desired.Key(), true
@@ -166,43 +168,46 @@ func keyOf(s step.Step) (key tree.Key, ok bool) {
 	return pool.Key, ok && pool.Key != tree.Key{}
 }
 
-// Undo reports whether s, which wrote TLS settings, has left its listener in ERROR, and returns the step that takes them
-// back; nil if they were there before. HAProxy has one configuration for all ports: while it refuses a part of it, no
-// other change arrives. before and after are the load balancer around s.
+// Undo returns the step that reverts a failed change of a listener's TLS settings. HAProxy has one configuration for all
+// ports, so one rejected setting blocks every other change.
+//
+// before and after are the load balancer before and after the change s. failed is true if s left the listener in ERROR.
+// undo is nil if there is nothing to revert.
 func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
-	key, _ := keyOf(s)
+	key, _ := listenerKeyOf(s)
 	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
 		return nil, false
 	}
 	const why = "the load balancer refuses its TLS settings"
-	is := after.Listener(key)
-	if before == nil || before.Listener(key) == nil || before.Listener(key).ID != is.ID {
-		return DeleteListener{ID: is.ID, Key: key, Why: why}, true
+	listener := after.Listener(key)
+	if before == nil || before.Listener(key) == nil || before.Listener(key).ID != listener.ID {
+		return DeleteListener{ID: listener.ID, Key: key, Why: why}, true
 	}
-	d, old, now := differences{}, before.Listener(key).Settings.TLS(), is.Settings.TLS()
-	if back := listenerChange(&d, &old, &now); !d.none() {
-		return UpdateListener{ID: is.ID, Key: key, Settings: back, Why: why}, true
+	d, old, now := differences{}, before.Listener(key).Settings.TLS(), listener.Settings.TLS()
+	if back := listenerChange(&d, &old, &now); !d.empty() {
+		return UpdateListener{ID: listener.ID, Key: key, Settings: back, Why: why}, true
 	}
 	return nil, true
 }
 
-// WhyProbe is the reason of a Probe.
+// WhyProbe is the reason shown in messages for the no-op update that Probe returns.
 const WhyProbe = "to see whether the load balancer takes any change"
 
-// Probe returns a write to one of the Service's listeners that changes nothing; nil if it has none.
+// Probe returns a no-op update of one of the Service's listeners, which tests whether the load balancer still applies
+// changes. It returns nil if the Service has no listener.
 func Probe(desired tree.Desired, actual tree.Actual) step.Step {
-	if l := cmp.Or(newView(desired, actual).ownListeners()...); l != nil {
+	if l := cmp.Or(newPlanner(desired, actual).ownListeners()...); l != nil {
 		return UpdateListener{ID: l.ID, Key: l.Key(), Name: &l.Name, Why: WhyProbe}
 	}
 	return nil
 }
 
-// Serves reports whether the Service has a listener.
+// Serves reports whether the load balancer has a listener that belongs to the Service.
 func Serves(desired tree.Desired, actual tree.Actual) bool {
-	return len(newView(desired, actual).ownListeners()) > 0
+	return len(newPlanner(desired, actual).ownListeners()) > 0
 }
 
-// Closes reports whether a step belongs to the removal of a floating IP from a Service that has become internal.
+// Closes reports whether a step is part of removing the floating IP from a Service that has become internal.
 func Closes(desired *tree.Desired, s step.Step) bool {
 	switch s.(type) {
 	case DescribeFloatingIP, DetachFloatingIP, DeleteFloatingIP:
@@ -212,7 +217,8 @@ func Closes(desired *tree.Desired, s step.Step) bool {
 	}
 }
 
-// WritesTLS reports whether a step writes settings of a listener that Octavia accepts and HAProxy may refuse.
+// WritesTLS reports whether a step writes TLS settings of a listener. HAProxy may reject such settings after the
+// Octavia API has accepted them.
 func WritesTLS(s step.Step) bool {
 	switch s := s.(type) {
 	case CreateListener:
@@ -225,8 +231,10 @@ func WritesTLS(s step.Step) bool {
 	}
 }
 
-// Routine reports whether the steps only follow nodes and pods, or build a new load balancer with any address. Lists
-// that are some seconds old are good enough for those.
+// Routine reports whether the steps are safe even if they were planned from a cache that is a few seconds old. That is
+// true for:
+//   - updates after a change of nodes or pods;
+//   - the creation of a Service's first load balancer, if any floating IP is acceptable.
 func Routine(steps []step.Step) bool {
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		switch s := s.(type) {

@@ -10,28 +10,29 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ensureListeners creates or updates each wanted listener, its pool first.
-func (v *view) ensureListeners() []step.Step {
-	steps := v.markAbandonedPools()
-	for i := range v.desired.Balancer.Listeners {
-		want := &v.desired.Balancer.Listeners[i]
-		at := v.balancer.Listener(want.Key())
-		if at != nil && !v.usable(at) {
-			continue // owned by another Service: Check reports it
+// ensureListeners returns the steps that create or update each desired listener, preceded by the steps for its pool.
+func (pl *planner) ensureListeners() []step.Step {
+	steps := pl.tagObsoletePools()
+	for i := range pl.desired.Balancer.Listeners {
+		want := &pl.desired.Balancer.Listeners[i]
+		existing := pl.balancer.Listener(want.Key())
+		if existing != nil && !pl.mayUseListener(existing) {
+			continue // The listener does not belong to this Service. Check reports the conflict.
 		}
-		pool, ref := v.ensurePool(want)
-		before, after := v.aroundListener(pool)
-		steps = append(steps, slices.Concat(before, v.ensureListener(want, at, ref), after)...)
+		pool, ref := pl.ensurePool(want)
+		before, after := pl.splitPoolSteps(pool)
+		steps = append(steps, slices.Concat(before, pl.ensureListener(want, existing, ref), after)...)
 	}
 	return steps
 }
 
-// aroundListener splits the steps of a pool into those before its listener uses it, and those after. Only an amphora gets
-// the monitor first. The provider ovn binds a check to the listener's port when either is created, and not when the
-// listener gets another pool (ovn_octavia_provider/helper.py, _add_lbhc). A10's driver fails without a listener.
-func (v *view) aroundListener(pool []step.Step) (before, after []step.Step) {
-	can := v.desired.Capabilities
-	needsListener := can.Provider == tree.OVN || can.ThirdParty()
+// splitPoolSteps splits the steps of a pool into those before and after the pool is attached to its listener. Providers
+// other than amphora need the health monitor to be created after:
+//   - ovn does not bind an existing monitor when a listener switches pools (ovn_octavia_provider/helper.py, _add_lbhc).
+//   - A10's driver fails to create a monitor without a listener.
+func (pl *planner) splitPoolSteps(pool []step.Step) (before, after []step.Step) {
+	capabilities := pl.desired.Capabilities
+	needsListener := capabilities.Provider == tree.OVN || capabilities.ThirdParty()
 	i := slices.IndexFunc(pool, step.Is[CreateMonitor])
 	if i < 0 || !needsListener {
 		return pool, nil
@@ -39,80 +40,81 @@ func (v *view) aroundListener(pool []step.Step) (before, after []step.Step) {
 	return pool[:i], pool[i:]
 }
 
-// updateAllowedCIDRs writes the source ranges of the ports that stay.
-func (v *view) updateAllowedCIDRs() (steps []step.Step) {
-	for _, want := range lists.Pointers(v.desired.Balancer.Listeners) {
-		if at := v.balancer.Listener(want.Key()); at != nil && v.usable(at) && !v.neverCreated.Has(at.ID) {
-			steps = append(steps, setAllowedCIDRs(at, want.Settings.AllowedCIDRs)...)
+func (pl *planner) updateAllowedCIDRs() (steps []step.Step) {
+	for _, want := range lists.Pointers(pl.desired.Balancer.Listeners) {
+		if existing := pl.balancer.Listener(want.Key()); existing != nil && pl.mayUseListener(existing) && !pl.neverCreated.Has(existing.ID) {
+			steps = append(steps, setAllowedCIDRs(existing, want.Settings.AllowedCIDRs)...)
 		}
 	}
 	return steps
 }
 
-// setAllowedCIDRs writes those of one listener. One in ERROR may show a restriction that is not in effect.
+// setAllowedCIDRs returns the step that updates the allowed CIDRs of a listener, if they differ. They are also
+// rewritten on a listener in ERROR, for which Octavia may report a restriction that is not in effect.
 func setAllowedCIDRs(l *tree.Listener, allowed []string) []step.Step {
-	d, unproven := differences{}, len(allowed) > 0 && l.Provisioning == tree.Failed
-	if changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) == nil && !unproven {
+	d, mayNotBeInEffect := differences{}, len(allowed) > 0 && l.Provisioning == tree.Failed
+	if changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) == nil && !mayNotBeInEffect {
 		return nil
 	}
-	return []step.Step{UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: cmp.Or(d.why(), "it is in ERROR")}}
+	return []step.Step{UpdateListener{ID: l.ID, Key: l.Key(), Settings: tree.ListenerSettings{AllowedCIDRs: allowed}, Why: cmp.Or(d.summary(), "it is in ERROR")}}
 }
 
-// ensureListener creates or updates the listener of an existing pool.
-func (v *view) ensureListener(want, at *tree.Listener, ref *PoolRef) []step.Step {
-	create := CreateListener{Label: v.balancer.Label(), Desired: *want, Pool: ref}
+func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) []step.Step {
+	create := CreateListener{Label: pl.balancer.Label(), Desired: *want, Pool: ref}
 	create.Desired.Pool = nil
 	switch {
-	case at == nil:
+	case existing == nil:
 		return []step.Step{create}
-	case at.Protocol != want.Protocol:
-		drop := DeleteListener{ID: at.ID, Key: at.Key(), Why: fmt.Sprintf(
-			"its protocol changes from %s to %s, which cannot be updated in place", at.Protocol, want.Protocol)}
-		if want.Protocol == tree.TerminatedHTTPS { // only Octavia can say whether it reads the certificates
+	case existing.Protocol != want.Protocol:
+		drop := DeleteListener{ID: existing.ID, Key: existing.Key(), Why: fmt.Sprintf(
+			"its protocol changes from %s to %s, which cannot be updated in place", existing.Protocol, want.Protocol)}
+		// Only Octavia can tell whether the certificates are readable, so test the new listener before the deletion.
+		if want.Protocol == tree.TerminatedHTTPS {
 			drop.For = &create
 		}
 		return []step.Step{drop, create}
-	case v.neverCreated.Has(at.ID):
-		return []step.Step{DeleteListener{ID: at.ID, Key: at.Key(), Why: "Octavia never finished creating it"}, create}
+	case pl.neverCreated.Has(existing.ID):
+		return []step.Step{DeleteListener{ID: existing.ID, Key: existing.Key(), Why: "Octavia never finished creating it"}, create}
 	default:
-		return v.updateListener(want, at, ref)
+		return pl.updateListener(want, existing, ref)
 	}
 }
 
-func (v *view) updateListener(want, at *tree.Listener, ref *PoolRef) []step.Step {
+func (pl *planner) updateListener(want, existing *tree.Listener, ref *PoolRef) []step.Step {
 	d := differences{}
-	update := UpdateListener{ID: at.ID, Key: at.Key(), Settings: listenerChange(&d, &want.Settings, &at.Settings)}
-	if ref != nil && (at.Pool == nil || at.Pool.ID != ref.ID) {
+	update := UpdateListener{ID: existing.ID, Key: existing.Key(), Settings: listenerChange(&d, &want.Settings, &existing.Settings)}
+	if ref != nil && (existing.Pool == nil || existing.Pool.ID != ref.ID) {
 		update.Pool = ref
 		d.add("switches to another pool")
 	}
-	update.Tags, update.Name = v.mark(&d, want.Name, retagged(at.Tags, want.Tags, v.desired.ObsoleteListenerTags), at.Name, at.Tags)
-	if at.Provisioning == tree.Failed {
+	update.Tags, update.Name = pl.tagsOrNameUpdate(&d, want.Name, mergeTags(existing.Tags, want.Tags, pl.desired.ObsoleteListenerTags), existing.Name, existing.Tags)
+	if existing.Provisioning == tree.Failed {
 		update.Settings = want.Settings
 		d.add("it is in ERROR")
 	}
-	if d.none() {
+	if d.empty() {
 		return nil
 	}
-	update.Why = d.why()
+	update.Why = d.summary()
 	return []step.Step{update}
 }
 
-// retagged returns the tags that a part is to have: those of others stay.
-func retagged(actual, wanted, obsolete []string) []string {
+// mergeTags returns the actual tags without the obsolete tags, plus the wanted tags. Unrelated tags are preserved.
+func mergeTags(actual, wanted, obsolete []string) []string {
 	kept := lists.Filter(actual, func(tag string) bool { return !slices.Contains(obsolete, tag) })
-	return append([]string{}, union(kept, wanted...)...) // nil would leave the last tag
+	// The result must not be nil: nil means "unchanged", so the last tag could never be removed.
+	return append([]string{}, union(kept, wanted...)...)
 }
 
-// mark returns the wanted tags of a part if it has others, or the name where the
-// API has no tags. Numbers in names may differ: a port that moved up in its
-// Service keeps its listener.
-func (v *view) mark(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
+// tagsOrNameUpdate returns the new tags that mark a listener or pool as this Service's or, if the API has no tags, the
+// new name. Both are nil if nothing has to change. Reordering the ports of a Service causes no rename, although names
+// contain the port's index.
+func (pl *planner) tagsOrNameUpdate(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
 	switch {
 	case actual != nil && (!containsAll(actual, wanted) || !containsAll(wanted, actual)):
 		d.add("tags")
 		return wanted, nil
-	case actual == nil && !v.markedOurs(nil, actualName) && name != "":
+	case actual == nil && !pl.identifiesService(nil, actualName) && name != "":
 		d.add("name")
 		return nil, &name
 	default:
@@ -120,49 +122,49 @@ func (v *view) mark(d *differences, name string, wanted []string, actualName str
 	}
 }
 
-// NeverCreated lists the parts of the Service that Octavia has accepted and not created, as texts.
+// NeverCreated describes the Service's listeners, pools and health monitors that Octavia accepted but never finished
+// creating.
 func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
-	v := newView(desired, actual)
+	pl := newPlanner(desired, actual)
 	var names []string
-	for _, l := range v.ownListeners() {
-		if v.neverCreated.Has(l.ID) {
+	for _, l := range pl.ownListeners() {
+		if pl.neverCreated.Has(l.ID) {
 			names = append(names, "listener "+l.Key().String())
 		}
 	}
-	for _, p := range v.pools {
+	for _, p := range pl.pools {
 		switch {
-		case !v.ownsPool(p):
-		case v.neverCreated.Has(p.ID):
+		case !pl.ownsPool(p):
+		case pl.neverCreated.Has(p.ID):
 			names = append(names, "pool "+cmp.Or(p.Name, p.ID))
-		case v.neverCreated.Has(p.MonitorID):
+		case pl.neverCreated.Has(p.MonitorID):
 			names = append(names, "the health monitor of pool "+cmp.Or(p.Name, p.ID))
 		}
 	}
 	return names
 }
 
-// dropParts removes the listeners of this Service that it does not want any
-// more, then its pools that serve nothing.
-func (v *view) dropParts() []step.Step {
-	if v.desired.Balancer.Listeners == nil && !v.desired.Gone {
+// deleteObsoleteChildren returns the steps that delete the Service's listeners that are no longer desired, and then its
+// unused pools.
+func (pl *planner) deleteObsoleteChildren() []step.Step {
+	if pl.desired.Balancer.Listeners == nil && !pl.desired.Gone {
 		return nil
 	}
 	var steps []step.Step
-	for _, l := range v.ownListeners() {
-		if !v.wanted(l) {
+	for _, l := range pl.ownListeners() {
+		if !pl.isPortDesired(l) {
 			steps = append(steps, DeleteListener{ID: l.ID, Key: l.Key(), Why: "the Service has no such port"})
 		}
 	}
-	for _, p := range v.pools {
-		used := v.assignedIDs[p.ID] || v.usedByOthers(p) || v.usedByPolicy(p)
-		if v.ownsPool(p) && !used {
+	for _, p := range pl.pools {
+		used := pl.assignedPoolIDs[p.ID] || pl.usedByOtherListeners(p) || pl.usedByL7Policy(p)
+		if pl.ownsPool(p) && !used {
 			steps = append(steps, DeletePool{ID: p.ID, Name: p.Name, Why: "no listener uses it"})
 		}
 	}
 	return steps
 }
 
-// usedByPolicy reports whether an L7 policy of a listener that stays sends requests to the pool.
-func (v *view) usedByPolicy(p *tree.Pool) bool {
-	return slices.ContainsFunc(v.users[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefault(l, p) && v.wanted(l) })
+func (pl *planner) usedByL7Policy(p *tree.Pool) bool {
+	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefaultPool(l, p) && pl.isPortDesired(l) })
 }

@@ -9,74 +9,76 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// servicesOf are the Services that a listener or pool belongs to.
-func (v *view) servicesOf(tags []string, name string) []string {
-	return owner.ServicesOfPart(tags, name, v.names...)
+// owningServices returns the Services that a listener or pool belongs to, according to its tags or name.
+func (pl *planner) owningServices(tags []string, name string) []string {
+	return owner.ServicesOfPart(tags, name, pl.ownNames...)
 }
 
-// markedOurs reports whether tags or name show the part to be this Service's.
-func (v *view) markedOurs(tags []string, name string) bool {
-	return slices.ContainsFunc(v.servicesOf(tags, name), v.isName)
+// identifiesService reports whether the tags or the name of a listener or pool identify it as this Service's.
+func (pl *planner) identifiesService(tags []string, name string) bool {
+	return slices.ContainsFunc(pl.owningServices(tags, name), pl.isOwnName)
 }
 
-func (v *view) isName(name string) bool { return slices.Contains(v.names, name) }
+// isOwnName reports whether a name or tag, such as kube_service_<cluster>_<namespace>_<name>, refers to this Service.
+func (pl *planner) isOwnName(name string) bool { return slices.Contains(pl.ownNames, name) }
 
-// ownsListener reports whether the listener belongs to this Service: it is marked or,
-// where somebody removed the marks, it is the only listener of a marked pool on the
-// Service's own load balancer.
-func (v *view) ownsListener(l *tree.Listener) bool {
-	if v.markedOurs(l.Tags, l.Name) {
+// ownsListener reports whether the listener belongs to this Service. The listener's tags or name decide. If they refer to
+// no Service, its default pool is used as a fallback.
+func (pl *planner) ownsListener(l *tree.Listener) bool {
+	if pl.identifiesService(l.Tags, l.Name) {
 		return true
 	}
-	return v.actual.Owned && len(v.servicesOf(l.Tags, l.Name)) == 0 &&
-		l.Pool != nil && v.markedOurs(l.Pool.Tags, l.Pool.Name) && len(v.users[l.Pool.ID]) == 1
+	return pl.actual.Owned && len(pl.owningServices(l.Tags, l.Name)) == 0 &&
+		l.Pool != nil && pl.identifiesService(l.Pool.Tags, l.Pool.Name) && len(pl.listenersByPool[l.Pool.ID]) == 1
 }
 
-func (v *view) ownListeners() []*tree.Listener {
-	if v.balancer == nil {
+func (pl *planner) ownListeners() []*tree.Listener {
+	if pl.balancer == nil {
 		return nil
 	}
-	return lists.Filter(lists.Pointers(v.balancer.Listeners), v.ownsListener)
+	return lists.Filter(lists.Pointers(pl.balancer.Listeners), pl.ownsListener)
 }
 
-// usable reports whether the listener may serve this Service at its key: the Service owns it, or it has no owner and
-// the Service owns the load balancer.
-func (v *view) usable(l *tree.Listener) bool {
-	return v.ownsListener(l) || v.actual.Owned && len(v.servicesOf(l.Tags, l.Name)) == 0
+// mayUseListener reports whether this Service may change an existing listener. The Service that owns the load balancer
+// may also take over listeners that belong to no Service.
+func (pl *planner) mayUseListener(l *tree.Listener) bool {
+	return pl.ownsListener(l) || pl.actual.Owned && len(pl.owningServices(l.Tags, l.Name)) == 0
 }
 
-// ownsPool reports whether the pool is this Service's: marked, or unmarked with
-// a legacy name behind a listener of the Service.
-func (v *view) ownsPool(p *tree.Pool) bool {
-	if held := v.servicesOf(p.Tags, p.Name); len(held) > 0 {
-		return slices.ContainsFunc(held, v.isName)
+// ownsPool reports whether the pool belongs to this Service. The pool's tags or name decide. A pool with a legacy name,
+// which refers to no Service, has the same owner as its listener.
+func (pl *planner) ownsPool(p *tree.Pool) bool {
+	if owners := pl.owningServices(p.Tags, p.Name); len(owners) > 0 {
+		return slices.ContainsFunc(owners, pl.isOwnName)
 	}
-	return owner.IsLegacyPoolName(p.Name) && slices.ContainsFunc(v.users[p.ID], func(l *tree.Listener) bool { return isDefault(l, p) && v.ownsListener(l) })
+	return owner.IsLegacyPoolName(p.Name) && slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return isDefaultPool(l, p) && pl.ownsListener(l) })
 }
 
-// usedByOthers reports whether a listener which stays as it is, not being this
-// Service's, uses the pool.
-func (v *view) usedByOthers(p *tree.Pool) bool {
-	return slices.ContainsFunc(v.users[p.ID], func(l *tree.Listener) bool { return !v.ownsListener(l) && (!v.wanted(l) || !v.usable(l)) })
-}
-
-// wanted reports whether the Service wants a listener where this one is.
-func (v *view) wanted(l *tree.Listener) bool { return v.desired.Balancer.Listener(l.Key()) != nil }
-
-// findOthers lists the other Services that use the load balancer, by its own tags and by those of its parts: one whose
-// tag was lost is still there.
-func (v *view) findOthers() {
-	names := slices.Concat(append(v.balancer.ServicesOfParts(v.names...), v.balancer.Tags)...)
-	v.others = lists.Filter(lists.Unique(names), func(name string) bool {
-		return strings.HasPrefix(name, owner.ServicePrefix) && !v.isName(name) && !slices.Contains(v.desired.DepartingServices, name)
+// usedByOtherListeners reports whether the pool is used by a listener that this Service will not manage.
+func (pl *planner) usedByOtherListeners(p *tree.Pool) bool {
+	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool {
+		return !pl.ownsListener(l) && (!pl.isPortDesired(l) || !pl.mayUseListener(l))
 	})
 }
 
-// madeByCluster reports whether this cluster created the load balancer, by its tag or, where the API has no tags, by
-// its description.
-func (v *view) madeByCluster(b *tree.Balancer) bool {
+func (pl *planner) isPortDesired(l *tree.Listener) bool {
+	return pl.desired.Balancer.Listener(l.Key()) != nil
+}
+
+// findOtherServices records the other Services that use the load balancer. It checks the listeners and pools as well as
+// the load balancer's tags, so it also finds a Service whose tag was removed.
+func (pl *planner) findOtherServices() {
+	names := slices.Concat(append(pl.balancer.ServicesOfParts(pl.ownNames...), pl.balancer.Tags)...)
+	pl.otherServices = lists.Filter(lists.Unique(names), func(name string) bool {
+		return strings.HasPrefix(name, owner.ServicePrefix) && !pl.isOwnName(name) && !slices.Contains(pl.desired.DepartingServices, name)
+	})
+}
+
+// createdByCluster reports whether this cluster created the load balancer, according to its tags or, if the API has no
+// tags, its description.
+func (pl *planner) createdByCluster(b *tree.Balancer) bool {
 	if b.Tags == nil {
-		return v.desired.Cluster.Marked(nil, b.Description)
+		return pl.desired.Cluster.Marked(nil, b.Description)
 	}
-	return v.desired.Cluster.Marked(b.Tags, "")
+	return pl.desired.Cluster.Marked(b.Tags, "")
 }

@@ -7,60 +7,62 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Plan lists the steps from actual to desired. Their order opens nothing too early and keeps traffic flowing: a floating
-// IP is removed first and attached last, source ranges come before whatever restores traffic, rules that allow traffic
-// before whatever sends it, members before their listeners, and nothing is deleted before its replacement. A new load
-// balancer is requested first, because it takes longest.
+// Plan returns the steps that turn the actual state into the desired state. Their order keeps traffic flowing and never
+// allows access too early:
+//   - A floating IP is removed first and attached last.
+//   - A new load balancer is requested early, because it takes longest.
+//   - Source ranges and security group rules are set before traffic can flow.
+//   - Members are created before their listeners.
+//   - Nothing is deleted before its replacement exists.
 //
-// What Check objects to is left alone; the rest of the plan stands. A nil
-// desired value is left as it is; a nil actual value is taken as equal.
+// Changes for which Check returns an error are skipped, and the rest of the plan remains valid. A field that is nil in
+// the desired or the actual state causes no change.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
-	v := newView(desired, actual)
-	return v.withCertificates(append(v.inherit(), v.steps()...))
+	pl := newPlanner(desired, actual)
+	return pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.steps()...))
 }
 
-func (v *view) steps() []step.Step {
+func (pl *planner) steps() []step.Step {
 	switch {
-	case v.desired.Gone:
-		return v.deleteService()
-	case v.unusable():
+	case pl.desired.Gone:
+		return pl.cleanupSteps()
+	case pl.cannotUseBalancer():
 		return nil
 	}
-	first := v.removeFromFormer(v.exposes)
-	last := v.removeFromFormer(func(b *tree.Balancer) bool { return !v.exposes(b) && !v.stillServes(b) })
-	var closing, opening []step.Step
-	if v.desired.FloatingIP == nil && !v.recreate() {
-		closing = v.planFloatingIP()
+	first := pl.removeFromPreviousBalancers(pl.exposesInternalService)
+	last := pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPreviousBalancer(b) })
+	var removeFloatingIP, attachFloatingIP []step.Step
+	if pl.desired.FloatingIP == nil && !pl.shouldRecreate() {
+		removeFloatingIP = pl.planFloatingIP()
 	} else {
-		opening = v.planFloatingIP()
+		attachFloatingIP = pl.planFloatingIP()
 	}
-	if v.needsCreate() {
-		if v.desired.ReplacementListeners != nil {
-			v.desired.Balancer.Listeners = v.desired.ReplacementListeners
+	if pl.needsCreate() {
+		if pl.desired.ReplacementListeners != nil {
+			pl.desired.Balancer.Listeners = pl.desired.ReplacementListeners
 		}
-		return slices.Concat(first, closing, v.makeBalancer(), v.updateRules(), opening, v.describePort(), v.ensureSecurityGroup(), v.makeParts(), v.pruneSecurityGroups(), last)
+		return slices.Concat(first, removeFloatingIP, pl.createBalancer(), pl.updateRules(), attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
 	}
-	return slices.Concat(first, closing, v.failover(), v.changeBalancer(), v.updateAllowedCIDRs(), v.updateRules(),
-		v.ensureSecurityGroup(), v.ensureListeners(), v.dropParts(), v.pruneSecurityGroups(), opening, v.describePort(), last)
+	return slices.Concat(first, removeFloatingIP, pl.failoverIfNeeded(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateRules(),
+		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)
 }
 
-// exposes reports whether a Service that has become internal is still known by a floating IP of the load balancer.
-func (v *view) exposes(b *tree.Balancer) bool {
-	return v.desired.FloatingIP == nil && slices.ContainsFunc(v.actual.FloatingIPs, func(f tree.FloatingIP) bool {
-		return f.PortID == b.Public().PortID && f.Address == v.desired.KnownAddress
+// exposesInternalService reports whether b still has the floating IP of a Service that has become internal.
+func (pl *planner) exposesInternalService(b *tree.Balancer) bool {
+	return pl.desired.FloatingIP == nil && slices.ContainsFunc(pl.actual.FloatingIPs, func(f tree.FloatingIP) bool {
+		return f.PortID == b.Public().PortID && f.Address == pl.desired.KnownAddress
 	})
 }
 
-// unusable reports whether the Service cannot use the load balancer: the named one does not exist, a new one would take
-// the address of another Service, or it is in ERROR and only its owner can repair it.
-func (v *view) unusable() bool {
-	if v.balancer == nil {
-		return v.desired.Shared != "" || v.checkVIPs() != nil
+// cannotUseBalancer reports whether the Service can neither use an existing load balancer nor create one.
+func (pl *planner) cannotUseBalancer() bool {
+	if pl.balancer == nil {
+		return pl.desired.Shared != "" || pl.checkVIPs() != nil
 	}
-	return v.broken()
+	return pl.needsExternalRepair()
 }
 
-// broken reports whether the load balancer is in ERROR and not ours.
-func (v *view) broken() bool {
-	return v.needsRepair() && !v.actual.Owned && !v.madeByCluster(v.balancer)
+// needsExternalRepair reports whether the load balancer is in ERROR or unresponsive, and not managed by this cluster.
+func (pl *planner) needsExternalRepair() bool {
+	return pl.needsRepair() && !pl.actual.Owned && !pl.createdByCluster(pl.balancer)
 }

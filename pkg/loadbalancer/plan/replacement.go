@@ -18,51 +18,51 @@ func (s MoveFloatingIP) String() string {
 	return "move floating IP " + s.Address + " to the new load balancer, which closes open connections"
 }
 
-// Alone reports whether the load balancer is the Service's own, and serves no other Service.
+// Alone reports whether the Service owns the load balancer and shares it with no other Service.
 func Alone(desired tree.Desired, actual tree.Actual) bool {
-	return actual.Owned && len(newView(desired, actual).others) == 0
+	return actual.Owned && len(newPlanner(desired, actual).otherServices) == 0
 }
 
-// AtAddressesOf returns a desired load balancer with the VIPs of an old one, unless it asks for others.
+// AtAddressesOf returns the desired load balancer with the VIP addresses of old, unless it specifies different VIPs.
 func AtAddressesOf(desired tree.Balancer, old *tree.Balancer) tree.Balancer {
-	desired.VIP, desired.AdditionalVIPs = sameAddresses(&desired, old)
+	desired.VIP, desired.AdditionalVIPs = replacementVIPs(&desired, old)
 	return desired
 }
 
-// AvailableListeners returns the desired listeners without those whose port another Service has.
+// AvailableListeners returns the desired listeners whose ports are not taken by another Service.
 func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listener {
-	v := newView(desired, actual)
+	pl := newPlanner(desired, actual)
 	return slices.DeleteFunc(slices.Clone(desired.Balancer.Listeners), func(l tree.Listener) bool {
-		return v.balancer != nil && v.balancer.Listener(l.Key()) != nil && !v.usable(v.balancer.Listener(l.Key()))
+		return pl.balancer != nil && pl.balancer.Listener(l.Key()) != nil && !pl.mayUseListener(pl.balancer.Listener(l.Key()))
 	})
 }
 
-// CreateReplacement returns the step that creates a desired load balancer, without the listeners that terminate TLS or
-// that the provider needs one by one.
+// CreateReplacement returns the step that creates a new load balancer to replace the Service's current one. Prepare later
+// adds the TLS listeners, and any others that the provider cannot create in the same call.
 func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
 	b := desired.Balancer
-	b.Listeners = lists.Filter(newView(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
+	b.Listeners = lists.Filter(newPlanner(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
 	return CreateLoadBalancer{Desired: b, Why: why}
 }
 
-// Prepare returns the steps that let actual.Balancer, a replacement, serve the Service. They remove nothing that the old
-// load balancer needs.
+// Prepare returns the steps that make actual.Balancer, a replacement load balancer, ready to serve the Service's
+// traffic. The steps remove nothing that the old load balancer needs.
 func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
-	v := newView(desired, actual)
-	steps := slices.Concat(v.updateAllowedCIDRs(), v.allowBalancer(), v.ensureListeners(), v.dropParts())
-	return slices.DeleteFunc(v.withCertificates(steps), step.Is[DeleteCertificate])
+	pl := newPlanner(desired, actual)
+	steps := slices.Concat(pl.updateAllowedCIDRs(), pl.allowTrafficToNodes(), pl.ensureListeners(), pl.deleteObsoleteChildren())
+	return slices.DeleteFunc(pl.withCertificateSteps(steps), step.Is[DeleteCertificate])
 }
 
-// allowBalancer adds the managed security group and its rules where they are missing.
-func (v *view) allowBalancer() (steps []step.Step) {
-	if group := v.managedGroups().keep; group != nil {
-		steps = v.createRules(group)
+// allowTrafficToNodes returns the steps that add the managed security group and its rules where they are missing.
+func (pl *planner) allowTrafficToNodes() (steps []step.Step) {
+	if group := pl.managedGroups().keep; group != nil {
+		steps = pl.createRules(group)
 	}
-	return append(steps, v.ensureSecurityGroup()...)
+	return append(steps, pl.ensureSecurityGroup()...)
 }
 
-// ReplacementLacks is Lacks for actual.Balancer, the replacement of old. A port that old does not serve either may be
-// missing, so that one refused port does not hold up the others.
+// ReplacementLacks describes what the new load balancer (actual.Balancer) still needs before it can replace old, or
+// returns "". A listener that is missing from both is ignored, so that one rejected port does not block the switch.
 func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balancer) string {
 	wanted := desired.Balancer.Listeners
 	desired.Balancer.Listeners = lists.Filter(wanted, func(l tree.Listener) bool {
@@ -72,23 +72,22 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 		desired.Balancer.Listeners = wanted
 	}
 	sameSources := actual.Balancer.Provider == old.Provider && actual.Balancer.VIP.SubnetID == old.VIP.SubnetID
-	if !sameSources && len(newView(desired, actual).allowBalancer()) > 0 {
+	if !sameSources && len(newPlanner(desired, actual).allowTrafficToNodes()) > 0 {
 		return "the rules of the security group"
 	}
 	return Lacks(desired, actual)
 }
 
-// MarkFloatingIPs returns the steps that come before the Service's own load balancer is replaced. They mark the floating
-// IPs of another controller, which only that load balancer ties to the Service.
+// MarkFloatingIPs returns the steps that write the owning Service into the descriptions of its floating IPs. Apply them
+// before replacing the load balancer, which is the only link to a floating IP that another controller created.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
 	desired.Recreate, actual.Unresponsive = true, true
-	return newView(desired, actual).vacate()
+	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
 }
 
-// DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that one of its Services
-// will plan afterwards.
+// DeleteShared returns the step that deletes a shared load balancer in ERROR. next is the step that will recreate it.
 //
-// Deprecated: Build the replacement first, with CreateReplacement and Prepare.
+// Deprecated: Create the new load balancer first, with CreateReplacement and Prepare.
 func DeleteShared(b *tree.Balancer, next CreateLoadBalancer) step.Step {
 	next.Desired = AtAddressesOf(next.Desired, b)
 	return DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true, For: &next, Why: "it is in ERROR, and is recreated for all its Services"}

@@ -41,27 +41,29 @@ const (
 	serviceGracePeriod = 10 * time.Second
 	// monitorPollInterval is the time between two polls of a health monitor's result.
 	monitorPollInterval = 3 * time.Second
-	// recheckInterval is the time between two periodic checks. Synced triggers one earlier.
+	// recheckInterval is how often pods that wait for the gate are compared with the load balancer's members.
 	recheckInterval = 30 * time.Second
-	// waitingEventDelay is how long pods wait before an event says so.
+	// waitingEventDelay is how long pods must have waited before a Warning event is recorded on their Service.
 	waitingEventDelay = time.Minute
-	// maxReloadWait is for how long changes of other members make a new one wait again, so that no gate waits forever.
+	// maxReloadWait keeps constant member changes from blocking a pod forever. Each change reloads HAProxy and restarts
+	// the pod's wait for health checks, but only during this period.
 	maxReloadWait = 3 * time.Minute
-	// maxChecks bounds how many load balancers are read at the same time.
-	maxChecks = 8
-	// waiting is the index of the pods that wait, by namespace.
-	waiting = "waiting"
+	// checkWorkers bounds how many load balancers are read at the same time.
+	checkWorkers = 8
+	// waitingIndex is the name of the informer index that lists, by namespace, the pods that wait for the gate.
+	waitingIndex = "waiting"
 )
 
 // Options configure Gates.
 type Options struct {
 	// Kubernetes reads pods and writes their condition.
 	Kubernetes kubernetes.Interface
-	// Endpoints gives the EndpointSlices of a Service.
+	// Endpoints returns the EndpointSlices of a Service.
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
-	// Services are those whose members are pods.
+	// Services returns the Services whose load balancers have pods as members.
 	Services func() []*v1.Service
-	// Members are those of a Service's load balancer by pool, with their statuses; nil without a load balancer.
+	// Members returns the members of a Service's load balancer with their statuses, by pool ID. It returns nil if the
+	// Service has no load balancer.
 	Members func(context.Context, *v1.Service) (map[string][]tree.Member, error)
 	// Config has the timing of health monitors.
 	Config config.LoadBalancer
@@ -70,52 +72,53 @@ type Options struct {
 	Events  *telemetry.DedupRecorder
 }
 
-// Gates opens the gates of pods. A nil *Gates has nothing to do.
+// Gates is the controller that opens the readiness gate of pods, by setting their condition. Run and Synced do nothing on
+// a nil *Gates.
 type Gates struct {
-	options  Options
-	informer cache.SharedIndexInformer
-	start    func()
-	started  chan struct{}
-	// watchFailed: an attempt to list or watch pods has failed.
+	options     Options
+	informer    cache.SharedIndexInformer
+	start       func()
+	started     chan struct{}
 	watchFailed atomic.Bool
-	// checks has the Services to check, by "namespace/name"; "namespace/" stands for no Service. It is nil until pods
-	// are watched.
+	// checks is the queue of Services to check, keyed by "namespace/name". The key "namespace/" is for pods that no
+	// Service selects. The queue is nil until pods are watched.
 	checks workqueue.TypedDelayingInterface[string]
 
 	mu sync.Mutex
-	// failures are why the members of a Service are not as they should be.
+	// failures holds, by Service key, the error that prevents the Service's members from being updated.
 	failures map[string]string
-	// members has the Services that have a pod, by the UIDs of both, while it waits.
+	// members holds the state of each waiting pod in each load balancer, by pod UID and then by Service UID.
 	members map[types.UID]map[types.UID]membership
 }
 
-// membership is a pod in the load balancer of one Service.
+// membership is the state of a waiting pod in the load balancer of one Service.
 type membership struct {
-	// first is when this process first saw it there. A new process waits again, and so never opens a gate too early.
-	// since is when it first saw it beside others, the ids of all members.
-	first, since time.Time
-	others       string
-	joined       bool
+	// firstObserved is when this process first observed the pod as a member. After a restart the wait begins again, so a
+	// gate never opens too early.
+	// stableSince is when memberIDs, the IDs of all members of the load balancer, last changed.
+	firstObserved, stableSince time.Time
+	memberIDs                  string
+	joined                     bool
 }
 
-// New returns Gates, without a call.
+// New returns a Gates controller. It makes no API calls.
 func New(o Options) *Gates {
 	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{}}
 	g.start = sync.OnceFunc(func() { close(g.started) })
-	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waiting: func(object any) ([]string, error) {
-		if p, ok := object.(*pod); ok && p.waits() {
+	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waitingIndex: func(object any) ([]string, error) {
+		if p, ok := object.(*pod); ok && p.waitsForGate() {
 			return []string{p.Namespace}, nil
 		}
 		return nil, nil
 	}})
 	_, errHandler := g.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(is any) { g.podChanged(nil, is) },
+		AddFunc:    func(cur any) { g.podChanged(nil, cur) },
 		UpdateFunc: g.podChanged,
-		DeleteFunc: func(was any) {
-			if gone, ok := was.(cache.DeletedFinalStateUnknown); ok {
-				was = gone.Obj
+		DeleteFunc: func(old any) {
+			if gone, ok := old.(cache.DeletedFinalStateUnknown); ok {
+				old = gone.Obj
 			}
-			g.podChanged(was, nil)
+			g.podChanged(old, nil)
 		},
 	})
 	errTransform := g.informer.SetTransform(func(object any) (any, error) {
@@ -126,29 +129,30 @@ func New(o Options) *Gates {
 	})
 	errWatch := g.informer.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) { g.watchFailed.Store(true) })
 	if err := errors.Join(errHandler, errTransform, errWatch); err != nil {
-		klog.Background().Error(err, "Pods with a readiness gate cannot be watched") // fails only if the informer is already running
+		// These calls fail only if the informer is already running.
+		klog.Background().Error(err, "Pods with a readiness gate cannot be watched")
 	}
 	return g
 }
 
-// Endpoints returns the EndpointSlices of a Service whose members are pods. Pods that only wait for
-// their load balancers are ready in them. The first call begins to watch pods.
+// Endpoints returns the EndpointSlices of a Service whose members are pods, with pods marked as ready if they wait only
+// for the readiness gate. The first call starts the pod informer.
 func (g *Gates) Endpoints(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 	g.start()
 	all, err := g.options.Endpoints(ctx, service)
-	if err != nil || !anyUnready(all) || !g.synced(ctx) {
+	if err != nil || !anyUnready(all) || !g.waitForCacheSync(ctx) {
 		return all, err
 	}
-	return amend(all, func(name string) *pod {
+	return markGatedPodsReady(all, func(name string) *pod {
 		object, _, _ := g.informer.GetIndexer().GetByKey(service.Namespace + "/" + name)
 		p, _ := object.(*pod)
 		return p
 	}), nil
 }
 
-// synced waits for the initial list of pods. It returns false if the API server does not provide it: pods with the gate
-// then stay unready, as in their EndpointSlices.
-func (g *Gates) synced(ctx context.Context) bool {
+// waitForCacheSync waits for the initial list of pods. It returns false if the list fails or times out. Pods with the
+// gate then stay unready, as in their EndpointSlices.
+func (g *Gates) waitForCacheSync(ctx context.Context) bool {
 	_ = wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, syncTimeout, true, func(context.Context) (bool, error) {
 		return g.informer.HasSynced() || g.watchFailed.Load(), nil
 	})
@@ -157,38 +161,41 @@ func (g *Gates) synced(ctx context.Context) bool {
 
 // podChanged triggers an update of the members of a pod's Services.
 func (g *Gates) podChanged(before, after any) {
-	was, _ := before.(*pod)
-	is, _ := after.(*pod)
+	old, _ := before.(*pod)
+	cur, _ := after.(*pod)
 	switch {
-	case was == nil:
-		was = &pod{}
-	case is == nil:
-		is = &pod{ObjectMeta: was.ObjectMeta}
-	case was.UID != is.UID: // a new pod with the same name, as in a StatefulSet
-		g.podChanged(was, nil)
-		was = &pod{}
+	case old == nil:
+		old = &pod{}
+	case cur == nil:
+		cur = &pod{ObjectMeta: old.ObjectMeta}
+	// The pod was recreated with the same name, as in a StatefulSet.
+	case old.UID != cur.UID:
+		g.podChanged(old, nil)
+		old = &pod{}
 	}
-	if was.waits() && !is.waits() {
+	if old.waitsForGate() && !cur.waitsForGate() {
 		g.mu.Lock()
-		delete(g.members, was.UID)
+		delete(g.members, old.UID)
 		g.mu.Unlock()
-		g.checks.Add(is.Namespace + "/") // for the metric
+		// Trigger a check, so that the metric of waiting pods is updated.
+		g.checks.Add(cur.Namespace + "/")
 	}
-	if was.complete == is.complete || is.ready {
-		return // its EndpointSlices say that it is ready
+	if old.readyIgnoringGate == cur.readyIgnoringGate || cur.ready {
+		// Either nothing relevant changed, or the pod is ready and the EndpointSlice change triggers the update.
+		return
 	}
-	services := lists.Filter(g.options.Services(), is.selectedBy)
+	services := lists.Filter(g.options.Services(), cur.selectedBy)
 	for _, service := range services {
 		g.options.Changed(service.Namespace, service.Name)
 		g.checks.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
 	}
-	if len(services) == 0 && is.waits() {
-		g.checks.AddAfter(is.Namespace+"/", serviceGracePeriod)
+	if len(services) == 0 && cur.waitsForGate() {
+		g.checks.AddAfter(cur.Namespace+"/", serviceGracePeriod)
 	}
 }
 
-// Synced is called when the members of a Service are as they should be, or with the reason why not. After a Service has
-// ended, a call without a reason drops the last one.
+// Synced records the result of updating a Service's members, and rechecks the waiting pods. When a Service no longer
+// needs a load balancer, call it with a nil error to drop the stored failure.
 func (g *Gates) Synced(namespace, name string, err error) {
 	if g == nil {
 		return
@@ -199,14 +206,14 @@ func (g *Gates) Synced(namespace, name string, err error) {
 	if delete(g.failures, key); err != nil {
 		g.failures[key] = err.Error()
 	}
-	if len(g.waiting(namespace)) > 0 {
+	if len(g.podsWaitingForGate(namespace)) > 0 {
 		g.checks.Add(key)
 	}
 }
 
-// waiting are the pods of a namespace that wait.
-func (g *Gates) waiting(namespace string) []*pod {
-	objects, _ := g.informer.GetIndexer().ByIndex(waiting, namespace) // the index exists
+func (g *Gates) podsWaitingForGate(namespace string) []*pod {
+	// ByIndex fails only for an unknown index.
+	objects, _ := g.informer.GetIndexer().ByIndex(waitingIndex, namespace)
 	pods := make([]*pod, 0, len(objects))
 	for _, object := range objects {
 		if p, ok := object.(*pod); ok {
@@ -216,7 +223,7 @@ func (g *Gates) waiting(namespace string) []*pod {
 	return pods
 }
 
-// Run opens gates from the first call of Endpoints until ctx ends.
+// Run runs the controller until ctx is canceled. It stays idle until Endpoints is first called.
 func (g *Gates) Run(ctx context.Context) {
 	if g == nil {
 		return
@@ -229,11 +236,11 @@ func (g *Gates) Run(ctx context.Context) {
 	g.checks = workqueue.NewTypedDelayingQueue[string]()
 	context.AfterFunc(ctx, g.checks.ShutDown)
 	var workers sync.WaitGroup
-	for range maxChecks {
+	for range checkWorkers {
 		workers.Go(func() {
 			for key, stop := g.checks.Get(); !stop && ctx.Err() == nil; key, stop = g.checks.Get() {
-				g.check(ctx, key)
-				g.count()
+				g.syncGates(ctx, key)
+				g.updateWaitingMetric()
 				g.checks.Done(key)
 			}
 		})
@@ -242,40 +249,39 @@ func (g *Gates) Run(ctx context.Context) {
 	workers.Wait()
 }
 
-// check looks at the pods that wait for one Service, and opens the gates of those that wait for no
-// other.
-func (g *Gates) check(ctx context.Context, key string) {
+// syncGates checks the load balancer of the Service with this key for pods that wait for the readiness gate. A pod's
+// condition becomes True once it is a member for all its Services.
+func (g *Gates) syncGates(ctx context.Context, key string) {
 	namespace, name, _ := strings.Cut(key, "/")
-	pods := g.waiting(namespace)
+	pods := g.podsWaitingForGate(namespace)
 	if len(pods) == 0 {
 		return
 	}
 	services := lists.Filter(g.options.Services(), func(s *v1.Service) bool { return s.Namespace == namespace })
-	var late []*pod
+	var stillWaiting []*pod
 	if at := slices.IndexFunc(services, func(s *v1.Service) bool { return s.Name == name }); at >= 0 {
-		late = g.checkMembers(ctx, services[at], lists.Filter(pods, func(p *pod) bool { return p.selectedBy(services[at]) }))
+		stillWaiting = g.checkMembers(ctx, services[at], lists.Filter(pods, func(p *pod) bool { return p.selectedBy(services[at]) }))
 	}
 	for _, p := range pods {
 		switch wanted := lists.Filter(services, p.selectedBy); {
-		case slices.Contains(late, p):
+		case slices.Contains(stillWaiting, p):
 		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
 			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
 		case len(wanted) == 0:
-			g.open(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
-		case g.hasAll(p, wanted):
-			g.open(ctx, p, wanted[0], "Member", "The pod is a member of the load balancers of its Services")
+			g.openGate(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
+		case g.isMemberForAllServices(p, wanted):
+			g.openGate(ctx, p, wanted[0], "Member", "The pod is a member of the load balancers of its Services")
 		}
 	}
 }
 
-func (g *Gates) hasAll(p *pod, services []*v1.Service) bool {
+func (g *Gates) isMemberForAllServices(p *pod, services []*v1.Service) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.members[p.UID][s.UID].joined })
 }
 
-// checkMembers compares pods with the members of a Service's load balancer, and returns those that have to
-// wait for it.
+// checkMembers compares pods with the members of a Service's load balancer, and returns the pods that must keep waiting.
 func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*pod) []*pod {
 	if len(pods) == 0 {
 		return nil
@@ -290,36 +296,37 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 	}
 	ports := spec.PodPorts(spec.Input{Service: service, Config: g.options.Config, Endpoints: endpoints})
 	ids := lists.Map(slices.Concat(slices.Collect(maps.Values(pools))...), func(m tree.Member) string { return m.ID })
-	others := strings.Join(lists.Unique(ids), " ")
-	var late []*pod
+	memberIDs := strings.Join(lists.Unique(ids), " ")
+	var stillWaiting []*pod
 	worst, pause, overdue := joined, recheckInterval, false
 	for _, p := range pods {
-		found, age := missing, time.Duration(0)
+		state, age := missing, time.Duration(0)
 		if err == nil {
-			found, age = g.observe(p, service, ports, pools, others)
+			state, age = g.updateMembership(p, service, ports, pools, memberIDs)
 		}
 		switch {
-		case found == joined:
+		case state == joined:
 			continue
-		case found == unproven:
-			pause = min(pause, proofTime(ports)-age)
-		case found < missing && age < 2*monitorTimeout:
+		case state == onlineUnconfirmed:
+			pause = min(pause, confirmationDelay(ports)-age)
+		case state < missing && age < 2*monitorTimeout:
 			pause = min(pause, monitorPollInterval)
 		}
-		late, worst = append(late, p), max(worst, found)
-		overdue = overdue || found >= failing && time.Since(p.since) >= waitingEventDelay
+		stillWaiting, worst = append(stillWaiting, p), max(worst, state)
+		overdue = overdue || state >= failing && time.Since(p.since) >= waitingEventDelay
 	}
-	if len(late) > 0 {
+	if len(stillWaiting) > 0 {
 		g.checks.AddAfter(service.Namespace+"/"+service.Name, pause)
 	}
 	if overdue {
-		g.recordWaiting(service, late, worst, err)
+		g.warnOfWaitingPods(service, stillWaiting, worst, err)
 	}
-	return late
+	return stillWaiting
 }
 
-// observe notes the state of a pod in a Service's load balancer, and returns it with the age of the pod's members.
-func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, others string) (verdict, time.Duration) {
+// updateMembership stores and returns the state of a pod in a Service's load balancer. The duration is how long the pod's
+// health checks have been running.
+func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.members[p.UID] == nil {
@@ -327,25 +334,25 @@ func (g *Gates) observe(p *pod, service *v1.Service, ports []spec.PodPort, pools
 	}
 	m, known := g.members[p.UID][service.UID]
 	if !known {
-		m.first, m.since = time.Now(), time.Now()
+		m.firstObserved, m.stableSince = time.Now(), time.Now()
 	}
-	// Each change reloads HAProxy, which counts a server as up again whose first check has not ended.
-	if m.others != others && !m.joined && time.Since(m.first) < maxReloadWait {
-		m.since, m.others = time.Now(), others
+	// Restart the wait for health checks when any member changes. The change reloads HAProxy, which then reports a server
+	// as up if its first check had not finished.
+	if m.memberIDs != memberIDs && !m.joined && time.Since(m.firstObserved) < maxReloadWait {
+		m.stableSince, m.memberIDs = time.Now(), memberIDs
 	}
-	age := time.Since(m.since)
-	found := evaluateMembers(p.Name, ports, pools, age)
-	if found == missing {
+	age := time.Since(m.stableSince)
+	state := evaluateMembers(p.Name, ports, pools, age)
+	if state == missing {
 		delete(g.members[p.UID], service.UID)
 	} else {
-		m.joined = found == joined
+		m.joined = state == joined
 		g.members[p.UID][service.UID] = m
 	}
-	return found, age
+	return state, age
 }
 
-// recordWaiting records an event on a Service whose pods have waited a long time.
-func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, err error) {
+func (g *Gates) warnOfWaitingPods(service *v1.Service, pods []*pod, worst memberState, err error) {
 	g.mu.Lock()
 	reason := g.failures[service.Namespace+"/"+service.Name]
 	g.mu.Unlock()
@@ -358,10 +365,13 @@ func (g *Gates) recordWaiting(service *v1.Service, pods []*pod, worst verdict, e
 	g.options.Events.Event(service, signals.PodsWait, reason, fmt.Sprintf("%d pods are waiting for the load balancer, including %s: %s", len(pods), first.Name, reason))
 }
 
-// open sets the condition of a pod. service is one that it waited for, nil: there is none.
-func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, message string) {
-	patch, _ := json.Marshal(map[string]any{ // plain values
-		"metadata": map[string]any{"uid": p.UID}, // do not patch a new pod with the same name
+// openGate sets the pod's readiness gate condition to True. A failure is reported as an event on service, which is nil if
+// no Service selects the pod.
+func (g *Gates) openGate(ctx context.Context, p *pod, service *v1.Service, reason, message string) {
+	// Marshaling these plain values cannot fail.
+	patch, _ := json.Marshal(map[string]any{
+		// The UID makes the patch fail on a new pod with the same name.
+		"metadata": map[string]any{"uid": p.UID},
 		"status": map[string]any{"conditions": []v1.PodCondition{{
 			Type: Gate, Status: v1.ConditionTrue, Reason: reason, Message: text.Message(message), LastTransitionTime: metav1.Now(),
 		}}},
@@ -372,7 +382,8 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 	switch {
 	case err == nil:
 		log.Info("The pod counts as ready", "reason", message)
-	case apierrors.IsNotFound(err), invalid.Field == "metadata.uid", ctx.Err() != nil: // it is gone, or another has its name
+	// There is nothing to retry if the pod was deleted or recreated, or if the controller is stopping.
+	case apierrors.IsNotFound(err), invalid.Field == "metadata.uid", ctx.Err() != nil:
 	default:
 		key := p.Namespace + "/"
 		if service != nil {
@@ -385,13 +396,13 @@ func (g *Gates) open(ctx context.Context, p *pod, service *v1.Service, reason, m
 	}
 }
 
-// count updates the metric of the pods that wait.
-func (g *Gates) count() {
-	g.mu.Lock() // an older count must not be set last
+func (g *Gates) updateWaitingMetric() {
+	// The lock prevents another worker from overwriting the gauge with an older count.
+	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := 0
-	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waiting) {
-		all += len(g.waiting(namespace))
+	for _, namespace := range g.informer.GetIndexer().ListIndexFuncValues(waitingIndex) {
+		all += len(g.podsWaitingForGate(namespace))
 	}
 	signals.SetWaitingPods(all)
 }

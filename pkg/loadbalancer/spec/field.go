@@ -11,81 +11,83 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// field is one value of a listener, of its pool or of its health monitor, as an annotation would write it.
+// field reads and writes one setting of a listener, its pool or its health monitor as a string in annotation format.
 type field struct {
 	// get reports false if the listener lacks the value, or the value is not managed.
 	get func(*tree.Listener) (text string, ok bool)
-	// set never writes through a pointer of a setting, which other listeners may share.
+	// set writes the value. It replaces pointers instead of writing through them, because listeners may share them.
 	set func(*tree.Listener, string)
-	// clear leaves the value unmanaged. Only plain settings need it.
+	// clear sets the value to nil, so that the controller does not manage it. Only listenerFieldSettings need clear.
 	clear func(*tree.Listener)
 }
 
-// pointerField is a field that is nil while it is not managed. at returns nil if the listener lacks the part.
-func pointerField[T any](at func(*tree.Listener) **T, format func(T) string, parse func(string) (T, error)) field {
+// pointerField returns the accessors for a pointer setting, which is nil if the controller does not manage it. locate
+// returns the address of the pointer, or nil if the listener lacks the pool or monitor that has the setting.
+func pointerField[T any](locate func(*tree.Listener) **T, format func(T) string, parse func(string) (T, error)) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
-			if value := at(l); value != nil && *value != nil {
+			if value := locate(l); value != nil && *value != nil {
 				return format(**value), true
 			}
 			return "", false
 		},
 		set: func(l *tree.Listener, text string) {
 			if value, err := parse(text); err == nil {
-				*at(l) = &value
+				*locate(l) = &value
 			}
 		},
-		clear: func(l *tree.Listener) { *at(l) = nil },
+		clear: func(l *tree.Listener) { *locate(l) = nil },
 	}
 }
 
-func numberField(at func(*tree.Listener) **int) field {
-	return pointerField(at, strconv.Itoa, strconv.Atoi)
+func numberField(locate func(*tree.Listener) **int) field {
+	return pointerField(locate, strconv.Itoa, strconv.Atoi)
 }
 
-func switchField(at func(*tree.Listener) **bool) field {
-	return pointerField(at, strconv.FormatBool, strconv.ParseBool)
+func boolField(locate func(*tree.Listener) **bool) field {
+	return pointerField(locate, strconv.FormatBool, strconv.ParseBool)
 }
 
-func textField(at func(*tree.Listener) **string) field {
-	return pointerField(at, func(text string) string { return text }, func(text string) (string, error) { return text, nil })
+func textField(locate func(*tree.Listener) **string) field {
+	return pointerField(locate, func(text string) string { return text }, func(text string) (string, error) { return text, nil })
 }
 
-// listField is a list whose order counts.
-func listField(at func(*tree.Listener) *[]string) field {
+// listField returns the accessors for a list whose order matters.
+func listField(locate func(*tree.Listener) *[]string) field {
 	return field{
-		get:   func(l *tree.Listener) (string, bool) { return strings.Join(*at(l), ","), *at(l) != nil },
-		set:   func(l *tree.Listener, text string) { *at(l) = split(text) },
-		clear: func(l *tree.Listener) { *at(l) = nil },
+		get:   func(l *tree.Listener) (string, bool) { return strings.Join(*locate(l), ","), *locate(l) != nil },
+		set:   func(l *tree.Listener, text string) { *locate(l) = splitCommas(text) },
+		clear: func(l *tree.Listener) { *locate(l) = nil },
 	}
 }
 
-// setField is a list that is kept sorted.
-func setField(at func(*tree.Listener) *[]string) field {
-	f := listField(at)
-	f.set = func(l *tree.Listener, text string) { *at(l) = lists.Unique(split(text)) }
+func sortedListField(locate func(*tree.Listener) *[]string) field {
+	f := listField(locate)
+	f.set = func(l *tree.Listener, text string) { *locate(l) = lists.Unique(splitCommas(text)) }
 	return f
 }
 
-// partField is a member of a struct that the cloud takes as a whole. at is as for pointerField.
-func partField[S any](at func(*tree.Listener) **S, get func(*S) string, set func(*S, string)) field {
+// structField returns the accessors for one field of a struct that Octavia updates as a whole, such as session
+// persistence. locate returns the address of the pointer to the struct, or nil if the listener cannot have it.
+func structField[S any](locate func(*tree.Listener) **S, get func(*S) string, set func(*S, string)) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
-			if whole := at(l); whole != nil && *whole != nil {
+			if whole := locate(l); whole != nil && *whole != nil {
 				return get(*whole), true
 			}
 			return "", false
 		},
 		set: func(l *tree.Listener, text string) {
 			var zero S
-			whole := ptr.Deref(*at(l), zero)
+			whole := ptr.Deref(*locate(l), zero)
 			set(&whole, text)
-			*at(l) = &whole
+			*locate(l) = &whole
 		},
 	}
 }
 
-// headerField is an inserted header; "" while it is not inserted.
+// headerField returns the accessors for one entry of insert_headers. The value "" means that the header is not
+// inserted.
 func headerField(header string) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
@@ -101,28 +103,28 @@ func headerField(header string) field {
 	}
 }
 
-// ofPool locates a setting of the listener's pool.
-func ofPool[T any](at func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
+// poolLocator returns a function that finds a setting in a listener's pool, or returns nil if there is no pool.
+func poolLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil {
 			return nil
 		}
-		return at(&l.Pool.Settings)
+		return locate(&l.Pool.Settings)
 	}
 }
 
-// ofMonitor locates a setting of the health monitor of the listener's pool.
-func ofMonitor[T any](at func(*tree.Monitor) **T) func(*tree.Listener) **T {
+// monitorLocator returns a function that finds a setting in the health monitor of a listener's pool, or returns nil if
+// there is no monitor.
+func monitorLocator[T any](locate func(*tree.Monitor) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil || l.Pool.Monitor == nil {
 			return nil
 		}
-		return at(l.Pool.Monitor)
+		return locate(l.Pool.Monitor)
 	}
 }
 
-// numberIn returns 0 for a text that is no number.
-func numberIn(text string) int {
+func atoiOrZero(text string) int {
 	number, _ := strconv.Atoi(text)
 	return number
 }

@@ -12,16 +12,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A global IPv6 address needs no floating IP to be reached. So an internal Service without source ranges admits only
-// clients inside there. A Service that was open before this was enforced may have clients anywhere: it stays open, with a
-// notice.
+// A global IPv6 address is reachable without a floating IP. If an internal Service has such an address and no source
+// ranges, the controller therefore restricts it to internal clients. A Service that was unrestricted before this rule
+// existed may have clients anywhere, so it stays unrestricted and gets a warning.
 
 // GlobalIPv6 reports whether the prefix has IPv6 addresses that may be routed on the internet.
 func GlobalIPv6(p netip.Prefix) bool {
 	return p.Addr().Is6() && !neutron.Private(p) && !p.Addr().IsLinkLocalUnicast()
 }
 
-// IPv6Internet reports whether a range, such as ::/0 or 2000::/3, is too wide to be any organization's.
+// IPv6Internet reports whether a range, such as ::/0 or 2000::/3, stands for the IPv6 internet because it is too wide
+// to belong to one organization.
 func IPv6Internet(p netip.Prefix) bool { return GlobalIPv6(p) && p.Bits() < 16 }
 
 // hasGlobalVIP reports whether the load balancer has or may get a global IPv6 address.
@@ -38,76 +39,77 @@ func (r *resolver) hasGlobalVIP() bool {
 			known = append(known, lists.Map(port.Addresses(), tree.ParseRange)...)
 		}
 	}
-	known = ofFamily(known, v1.IPv6Protocol)
+	known = prefixesOfFamily(known, v1.IPv6Protocol)
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
-// internalAtGlobalVIP reports whether the Service is internal at a global address, and names no clients. The ranges
-// of a Service with a legacyConfinement do not count.
-func (r *resolver) internalAtGlobalVIP() bool {
-	if r.hasRanges {
-		return findLegacyConfinement(r).coversService()
+// needsIPv6Restriction reports whether an internal Service's global IPv6 VIP should be limited to internal clients. The
+// Service's own source ranges normally take precedence; see legacyIPv6Restriction for the exception.
+func (r *resolver) needsIPv6Restriction() bool {
+	if r.hasSourceRanges {
+		return findLegacyIPv6Restriction(r).coversAllPorts()
 	}
 	return r.internal && r.hasGlobalVIP()
 }
 
-// listenersLimit reports whether allowed CIDRs can limit the clients of each of the load balancer's families.
-func (r *resolver) listenersLimit() bool {
+// listenersCanRestrictClients reports whether allowed CIDRs can restrict clients in all IP families of the load
+// balancer.
+func (r *resolver) listenersCanRestrictClients() bool {
 	inAllFamilies := len(r.vipFamilies) == 1 || r.caps.Has(tree.DualStackCIDRs)
-	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPGroups() && inAllFamilies
+	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPSecurityGroups() && inAllFamilies
 }
 
-// staysOpen reports whether the Service has admitted the IPv6 internet since before Underlay confined any. Until that is
-// recorded, the cloud shows it. It needs the backends.
-func (r *resolver) staysOpen() bool {
+// keepsPublicIPv6Access reports whether an internal Service stays reachable from the IPv6 internet, because it was
+// reachable before the controller began to block such access. findBackends must have run.
+func (r *resolver) keepsPublicIPv6Access() bool {
 	listeners := r.ownListeners()
 	last := &r.lastApplied
-	neverShown := !r.served && (!last.Exists() || last.CopiedTo(r.namespacedName()))
+	neverPublished := !r.hasIngress && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
-		return r.served || len(listeners) > 0 && r.isOpenInCloud() // a copy of the Service has the entry too
-	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasRanges:
+		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet() // the annotation alone may come from another Service's manifest
+	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
-	case len(listeners) == 0: // the load balancer is lost
-		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.knownAddresses[v1.IPv6Protocol]))
-	case neverShown && !r.Adopted(r.facts.Balancer, r.facts.Shared):
-		return false // it became internal while its load balancer was created
+	case len(listeners) == 0: // the load balancer no longer exists
+		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
+	case neverPublished && !r.Adopted(r.facts.Balancer, r.facts.Shared):
+		return false // the Service became internal while its load balancer was being created
 	}
-	return r.isOpenInCloud()
+	return r.currentlyAllowsIPv6Internet()
 }
 
-// isOpenInCloud reports whether the Service's listeners admit the IPv6 internet now.
-func (r *resolver) isOpenInCloud() bool {
+// currentlyAllowsIPv6Internet reports whether the existing listeners or, with ovn, the nodes' security groups allow
+// clients from the IPv6 internet.
+func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	switch {
-	case r.groupLimits():
-		return slices.ContainsFunc(r.facts.Groups, r.groupAdmitsIPv6Internet)
+	case r.managedGroupEnforcesRanges():
+		return slices.ContainsFunc(r.facts.Groups, r.groupAllowsIPv6Internet)
 	case r.caps.Provider == tree.OVN:
-		return r.nodesLeak(v1.IPv6Protocol, notInternet).certain
+		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, isNarrowerThanIPv6Internet).certain
 	default:
-		return slices.ContainsFunc(r.ownListeners(), admitsIPv6Internet)
+		return slices.ContainsFunc(r.ownListeners(), listenerAllowsIPv6Internet)
 	}
 }
 
-func notInternet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
+func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !IPv6Internet(remote) }
 
-func (r *resolver) groupAdmitsIPv6Internet(g tree.SecurityGroup) bool {
+func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
 	return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
 		return IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
 	})
 }
 
-// admitsIPv6Internet reports whether the listener is for a port of the Service, and open at an IPv6 address.
-func admitsIPv6Internet(l *tree.Listener) bool {
+func listenerAllowsIPv6Internet(l *tree.Listener) bool {
 	return parseRanges(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 
-// confinesIPv6 reports whether the controller limits the clients of the global address.
-func (r *resolver) confinesIPv6() bool {
-	can := r.listenersLimit() || r.groupLimits()
-	return can && r.internalAtGlobalVIP() && !r.staysOpen()
+// restrictsIPv6 reports whether the controller restricts the Service's global IPv6 address to internal clients.
+func (r *resolver) restrictsIPv6() bool {
+	canRestrict := r.listenersCanRestrictClients() || r.managedGroupEnforcesRanges()
+	return canRestrict && r.needsIPv6Restriction() && !r.keepsPublicIPv6Access()
 }
 
-// recordGlobalIPv6 records the state of the load balancer's global IPv6 address, if it has one.
+// recordGlobalIPv6 records in applied whether access to the load balancer's global IPv6 address, if any, is restricted.
 func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
@@ -118,84 +120,86 @@ func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 		return
 	}
 	r.findBackends()
-	findLegacyConfinement(r).record(applied, r.internetRanges)
+	findLegacyIPv6Restriction(r).record(applied, r.internetRanges)
 	switch {
-	case r.staysOpen():
+	case r.keepsPublicIPv6Access():
 		applied.IPv6Clients.Set(stored.Open)
-	case r.confinesIPv6():
+	case r.restrictsIPv6():
 		applied.GlobalIPv6.Set(stored.Confined)
 	default:
 		applied.IPv6Clients.Set(stored.AsAsked)
 	}
 }
 
-// confinedRanges returns the source ranges with the clients inside in place of the IPv6 internet.
-func (r *resolver) confinedRanges(ranges rangesIntent) rangesIntent {
-	inner := r.innerRanges(v1.IPv6Protocol)
-	own := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
-	inner = append(inner, cidrsOf(lists.Filter(r.facts.Subnets, own))...) // also on an external network
-	wasConfined := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.confined) > 0
-	if r.facts.UsableNetworks == nil && wasConfined {
-		inner = append(inner, r.admittedToday()...) // a list that cannot be read shuts nobody out
+// restrictIPv6Ranges returns the source ranges with every internet-wide IPv6 range narrowed to the internal clients.
+func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
+	internal := r.internalClientRanges(v1.IPv6Protocol)
+	hasVIPOrNode := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
+	internal = append(internal, cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...) // the VIP's and nodes' subnets count even on an external network
+	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
+	if r.facts.UsableNetworks == nil && wasRestricted {
+		internal = append(internal, r.currentlyAllowedSubnets()...) // a failure to list the networks must not lock out clients
 	}
-	inner = lists.Filter(inner, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
-	inner = append(inner, ofFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
+	internal = lists.Filter(internal, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
+	internal = append(internal, prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
-	allowed := ranges.of(v1.IPv4Protocol)
-	for _, asked := range ranges.of(v1.IPv6Protocol) {
-		if IPv6Internet(asked) {
-			allowed = append(allowed, intersect(asked, inner)...)
+	allowed := ranges.forFamilies(v1.IPv4Protocol)
+	for _, requested := range ranges.forFamilies(v1.IPv6Protocol) {
+		if IPv6Internet(requested) {
+			allowed = append(allowed, intersect(requested, internal)...)
 		} else {
-			allowed = append(allowed, asked)
+			allowed = append(allowed, requested)
 		}
 	}
-	if len(ofFamily(allowed, v1.IPv6Protocol)) == 0 {
+	if len(prefixesOfFamily(allowed, v1.IPv6Protocol)) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("::1/128")) // no range at all would allow every client
 	}
 	ranges.value = sortPrefixes(allowed)
 	return ranges
 }
 
-// admittedToday are the visible subnets that the Service's listeners or its group name as clients.
-func (r *resolver) admittedToday() []netip.Prefix {
-	var named []string
+// currentlyAllowedSubnets returns the subnet CIDRs that the Service's listeners or security groups already allow.
+func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
+	var cidrs []string
 	for _, l := range r.ownListeners() {
-		named = append(named, l.Settings.AllowedCIDRs...)
+		cidrs = append(cidrs, l.Settings.AllowedCIDRs...)
 	}
 	for _, g := range r.facts.Groups {
-		named = append(named, lists.Map(g.Rules, func(rule tree.Rule) string { return rule.RemotePrefix })...)
+		cidrs = append(cidrs, lists.Map(g.Rules, func(rule tree.Rule) string { return rule.RemotePrefix })...)
 	}
-	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(named, s.CIDR) }))
+	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
 }
 
-// globalLeak returns how the internet reaches the global address of an internal Service, after confinement.
-func (r *resolver) globalLeak() leak {
+// findGlobalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after
+// the controller has applied its restrictions.
+func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	ovn := r.caps.Provider == tree.OVN
-	byUsersGroups := !r.groupLimits() && (ovn || r.hasVIPGroups())
+	byUsersGroups := !r.managedGroupEnforcesRanges() && (ovn || r.hasVIPSecurityGroups())
 	switch {
-	case !r.internalAtGlobalVIP(), ovn && !slices.Contains(r.families, v1.IPv6Protocol):
-		return leak{}
+	case !r.needsIPv6Restriction(), ovn && !slices.Contains(r.families, v1.IPv6Protocol):
+		return accessLeak{}
 	case byUsersGroups && r.facts.Filters == nil && !r.facts.NoSecurityGroups:
-		return leak{cause: "the security groups cannot be read"}
-	case r.groupLimits() && r.staysOpen():
-		return leak{cause: "its security group allows all clients", certain: true}
+		return accessLeak{cause: "the security groups cannot be read"}
+	case r.managedGroupEnforcesRanges() && r.keepsPublicIPv6Access():
+		return accessLeak{cause: "its security group allows all clients", certain: true}
 	case ovn:
-		return r.nodesLeak(v1.IPv6Protocol, notInternet)
-	case r.hasVIPGroups():
-		return r.vipGroupsLeak(notInternet)
-	case !r.listenersLimit():
-		return leak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
-	case r.staysOpen():
-		return leak{cause: "its listeners allow all clients", certain: true}
+		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, isNarrowerThanIPv6Internet)
+	case r.hasVIPSecurityGroups():
+		return r.findLeakInVIPSecurityGroups(isNarrowerThanIPv6Internet)
+	case !r.listenersCanRestrictClients():
+		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
+	case r.keepsPublicIPv6Access():
+		return accessLeak{cause: "its listeners allow all clients", certain: true}
 	default:
-		return r.amphoraLeak()
+		return r.findAmphoraAccessLeak()
 	}
 }
 
-// vipGroupsLeak looks at the groups that the user has chosen for the VIP.
-func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
+// findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port let in unwanted IPv6 clients.
+// isAllowed says which sources are wanted.
+func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
-		return leak{cause: noGroups}
+		return accessLeak{cause: causeNoSecurityGroups}
 	}
 	ids := r.desired.Balancer.VIPSecurityGroupIDs
 	if len(ids) == 0 && r.facts.Balancer != nil {
@@ -204,52 +208,53 @@ func (r *resolver) vipGroupsLeak(wanted func(netip.Prefix) bool) (found leak) {
 	filter := r.facts.Filters.OfGroups(ids...)
 	for _, p := range lists.Pointers(r.ports) {
 		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, anyAddressPrefix[v1.IPv6Protocol])
-		found = worse(found, r.filterLeak(filter, flow, wanted))
+		found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 	}
 	return found
 }
 
-// mayStayOpenInIPv6 reports whether an internal Service is served at a global address that the public reaches.
-func (r *resolver) mayStayOpenInIPv6() bool {
-	hadAddress := r.facts.Balancer != nil || r.knownAddresses[v1.IPv6Protocol] != ""
-	return r.staysOpen() || r.servedAlike() && hadAddress || r.config.AllowUnenforcedRanges
+// toleratesPublicIPv6 reports whether an internal Service is accepted even though its global IPv6 address is publicly
+// reachable.
+func (r *resolver) toleratesPublicIPv6() bool {
+	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
+	return r.keepsPublicIPv6Access() || r.allowsNoNewClients() && hadAddress || r.config.AllowUnenforcedRanges
 }
 
-// withoutOpenIPv6 returns the intent without IPv6, if the Service has both families and its new load balancer would
-// newly be open at a global address.
-func (intent Intent) withoutOpenIPv6(f Facts) Intent {
+// withoutExposedIPv6 drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
+// internet.
+func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
 	}
-	r := intent.resolver(f)
-	r.balancer()
-	r.vipSecurityGroups()
+	r := intent.newResolver(f)
+	r.resolveBalancer()
+	r.resolveVIPSecurityGroups()
 	r.findBackends()
-	if found := r.globalLeak(); found.certain && !r.mayStayOpenInIPv6() {
+	if found := r.findGlobalIPv6Leak(); found.certain && !r.toleratesPublicIPv6() {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
-		intent.noticeSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
+		intent.warnSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
 	}
 	return intent
 }
 
-// confineIPv6 keeps the internet from the global address of an internal Service. Where that fails, the Service has a
-// notice. It is refused if it would newly be open.
-func (r *resolver) confineIPv6() {
-	switch found := r.globalLeak(); {
+// restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
+// possible, it warns, or rejects the Service if the Service would be newly exposed.
+func (r *resolver) restrictIPv6Access() {
+	switch found := r.findGlobalIPv6Leak(); {
 	case found.cause == "":
 	case !found.certain:
-		r.advise(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
-	case r.mayStayOpenInIPv6():
-		r.noticeOrAdvise(!r.staysOpen(), OpenAtGlobalAddress,
+		r.addAdvice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
+	case r.toleratesPublicIPv6():
+		r.addWarning(!r.keepsPublicIPv6Access(), OpenAtGlobalAddress,
 			"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
 		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
-			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllow)
+			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllowUnenforced)
 	}
-	r.confined = findLegacyConfinement(r)
-	r.confined.advise(&r.Intent)
-	if r.confinesIPv6() {
-		r.ranges = r.confinedRanges(r.ranges)
+	r.legacyRestriction = findLegacyIPv6Restriction(r)
+	r.legacyRestriction.explainHowToLift(&r.Intent)
+	if r.restrictsIPv6() {
+		r.ranges = r.restrictIPv6Ranges(r.ranges)
 	}
 }

@@ -23,25 +23,26 @@ import (
 // Input is everything that Read depends on. It is not modified.
 type Input struct {
 	Service *v1.Service
-	// Nodes are the cluster's, in any order, those that are Excluded too.
+	// Nodes lists all nodes of the cluster in any order, including nodes that are excluded from load balancers.
 	Nodes        []*v1.Node
 	Config       config.LoadBalancer
 	Classes      map[string]*config.LoadBalancerClass
 	Cluster      owner.Cluster
 	ClusterCIDRs []netip.Prefix
-	// Endpoints are the Service's, needed where UsesPodMembers. With externalTrafficPolicy=Local they are optional, and
-	// show which of the nodes that are Draining have no pod left.
+	// Endpoints are the Service's EndpointSlices. They are required if UsesPodMembers is true. With
+	// externalTrafficPolicy=Local they are optional, and show which draining nodes have no pod left.
 	Endpoints []*discovery.EndpointSlice
-	// Settings is what Intent.Settings gave last, for a Service that has lost the annotation, or got an older one.
+	// Settings is the value that the controller last wrote to the load-balancer-settings annotation. It is needed if a
+	// user has since removed or reverted the annotation.
 	Settings string
-	// PodRoutes: pods are reached from outside the cluster by their own addresses.
+	// PodRoutes is true if pod addresses are routable from outside the cluster.
 	PodRoutes bool
 
-	// actual is what Using was given.
+	// actual holds the Service's existing cloud resources. It is set by Input.Using.
 	actual tree.Actual
 }
 
-// Intent is a parsed Service: everything that can be known without the cloud.
+// Intent holds the parsed settings of a Service, as far as they can be determined without reading the cloud.
 type Intent struct {
 	cluster      owner.Cluster
 	service      owner.Service
@@ -50,182 +51,188 @@ type Intent struct {
 	podRoutes    bool
 
 	internal, keepFloatingIP bool
-	// pinnedAddress is the result of PinnedAddress.
+	// pinnedAddress is the requested IPv4 address, which must not be released. See PinnedAddress.
 	pinnedAddress string
-	// families are the Service's, the preferred one first; never empty.
+	// families lists the Service's IP families, the preferred family first. It is never empty.
 	families []v1.IPFamily
-	// prefersFamilies: the second family is welcome, and not required.
-	prefersFamilies bool
-	// hasRanges: the Service names source ranges. exposed: ranges are those of Confined.
-	hasRanges, exposed bool
-	// internetRanges are the Service's source ranges for which IPv6Internet is true, separated by commas.
+	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
+	prefersDualStack bool
+	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if an internal
+	// Service was restricted to internal clients because its load balancer has a floating IP.
+	hasSourceRanges, internalBehindFloatingIP bool
+	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
 	internetRanges string
 	hostname       string
-	// served: the Service shows an address already. knownAddresses are those in its status, by family.
-	served         bool
-	knownAddresses map[v1.IPFamily]string
-	// ipMode is the configured mode, or "".
-	ipMode string
-	// shownIngress is the first entry of the Service's status, if it has one.
-	shownIngress v1.LoadBalancerIngress
-	// annotations are those of the whole Service, as they were read. class is never nil.
-	annotations scope
+	// hasIngress is true if the Service has a load balancer ingress in its status. publishedAddresses holds the
+	// published address of each IP family.
+	hasIngress         bool
+	publishedAddresses map[v1.IPFamily]string
+	ipMode             string
+	// publishedIngress is the first load balancer ingress in the Service's status, if there is one.
+	publishedIngress v1.LoadBalancerIngress
+	// annotations looks up the Service-wide annotations. class is the Service's load balancer class, and is never nil.
+	annotations annotationScope
 	class       *config.LoadBalancerClass
 
 	creation   creationIntent
-	addedTags  addedTags
+	addedTags  tagsByAnnotation
 	vip        vipIntent
 	floating   floatingIntent
 	ranges     rangesIntent
 	ports      []portIntent
 	prometheus prometheusIntent
-	// poolKeys are the ports by the generated names of their pools.
+	// poolKeys maps the name that the controller would give each pool to the pool's Service port.
 	poolKeys map[string]tree.Key
-	// nodes are the future members; allNodes are used to locate the cluster's subnets.
+	// nodes are the nodes that become members. allNodes also has the nodes that the node selector does not match, and
+	// is used to find the cluster's subnets.
 	nodes, allNodes []node
-	// If nodes is empty, whyNoNodes is the cause, and anyNodeInitialized counts the excluded nodes too.
-	whyNoNodes         string
+	// These fields are set only if nodes is empty. noNodesReason explains why it is empty. anyNodeInitialized is true
+	// if any node of the cluster is initialized, even an excluded node.
+	noNodesReason      string
 	anyNodeInitialized bool
-	// unroutedPods include those that restrict leaves out.
+	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
 	unroutedPods []unroutedPod
-	// affinitySeconds is 0 without session affinity.
+	// affinitySeconds is the session affinity timeout, or 0 without session affinity.
 	affinitySeconds int
-	// lastApplied is what the last reconcile has stored, and applied what this one is going to store.
+	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile. manualSettings
+	// are values that were set directly in Octavia and must be preserved.
 	lastApplied, applied stored.Settings
-	notes                stored.Notes
-	// adopting: the notes were just taken, and lastApplied lacks them.
+	manualSettings       stored.ManualSettings
+	// adopting is true while the load balancer is being taken over from another controller: manualSettings has been
+	// read from Octavia, but not yet saved on the Service.
 	adopting bool
-	// notesCurrent: the notes have been compared with the load balancer.
-	notesCurrent bool
-	// padded are the keys with ignoredPadding.
-	padded []string
-	// exemptions and oversized are those of the reader.
+	// manualSettingsCurrent is true once manualSettings has been updated from Octavia.
+	manualSettingsCurrent bool
+	// whitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
+	whitespaceIgnoredKeys []string
+	// exemptions are forbidden values that the Service may keep because it already uses them. oversized is true if the
+	// Service exceeds a size limit.
 	exemptions exemptions
 	oversized  bool
 
 	notices []Notice
 }
 
-// reservedPrefix begins the tags that the controller itself writes. A Service that is served keeps such a tag of its
-// own if its load balancer has it, and gets no new one.
-const reservedPrefix = "underlay_"
+// reservedTagPrefix is the prefix of the tags that the controller itself writes. A user's tag with this prefix is kept
+// if the load balancer already has it, but is never added.
+const reservedTagPrefix = "underlay_"
 
 // creationIntent has the settings that are fixed when a load balancer is created, and its tags.
 type creationIntent struct {
 	provider, flavor, zone setting[string]
 	tags                   []string // sorted
 	vipGroups              setting[[]string]
-	// reservedTags are those of the annotation that begin with reservedPrefix.
+	// reservedTags are the tags in the tags annotation that begin with reservedTagPrefix.
 	reservedTags []string
 }
 
-// Read parses a Service. Most invalid values are held back, with a notice. The error joins a Problem for each of the
-// others, which the Intent treats as unset. After an error only the steps of plan.Essentials may be applied.
+// Read parses a Service. Most invalid values only cause a warning, and leave their setting unchanged. More serious ones
+// count as unset, and are returned in the error with one Problem each. After an error, the caller may only restrict
+// access and update members (see plan.Essentials).
 func Read(in Input) (Intent, error) {
-	held, exempt := heldBack{}, in.exemptions()
-	padded := lists.Filter(paddingMatters, func(key string) bool { return ignoredPadding(in, key) })
-	for { // each round removes a value, on which others may depend
-		r := &reader{texts: in.Service.Annotations, lastApplied: in.lastApplied(), held: held, served: len(in.Service.Status.LoadBalancer.Ingress) > 0}
+	invalid, exempt := invalidAnnotations{}, in.exemptions()
+	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
+	for { // parse again after removing invalid values, because other settings may depend on them
+		r := &reader{rawValues: in.Service.Annotations, lastApplied: in.lastApplied(), invalid: invalid, hasIngress: len(in.Service.Status.LoadBalancer.Ingress) > 0}
 		r.exemptions = exempt
-		intent := r.intent(in)
-		more := lists.Filter(r.problems, func(p Problem) bool { return !held.has(p.Key) && r.mayHold(in, p.Key) })
-		if len(more) == 0 {
-			intent.padded = padded
-			intent.readNotes()
-			intent.holdBack(held)
-			if !r.served && len(r.problems) > 0 { // a new Service that is refused gets no notices
-				r.problems = slices.AppendSeq(r.problems, maps.Values(held))
+		intent := r.parseIntent(in)
+		deferrable := lists.Filter(r.problems, func(p Problem) bool { return !invalid.has(p.Key) && r.canSkipInvalidValue(in, p.Key) })
+		if len(deferrable) == 0 {
+			intent.whitespaceIgnoredKeys = whitespaceIgnoredKeys
+			intent.loadManualSettings()
+			intent.keepValuesOfInvalidAnnotations(invalid)
+			if !r.hasIngress && len(r.problems) > 0 { // a rejected new Service gets no warnings, so report everything in the error
+				r.problems = slices.AppendSeq(r.problems, maps.Values(invalid))
 			}
 			return intent, r.join()
 		}
-		for _, p := range more {
-			held[p.Key] = cmp.Or(held[p.Key], p)
+		for _, p := range deferrable {
+			invalid[p.Key] = cmp.Or(invalid[p.Key], p)
 		}
-		in.Service = held.removeFrom(in.Service)
+		in.Service = invalid.removeFrom(in.Service)
 	}
 }
 
-// intent reads the Service once.
-func (r *reader) intent(in Input) Intent {
-	r.screen(in)
+// parseIntent makes one parsing pass over the Service, and collects the problems in r.
+func (r *reader) parseIntent(in Input) Intent {
+	r.sanitizeAnnotations(in)
 	r.checkSize(&in)
-	s := r.service()
-	w := Intent{
+	s := r.serviceScope()
+	intent := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
 		keepFloatingIP: s.boolean(keepFloatingIP, false).value,
 		pinnedAddress:  PinnedAddress(in.Service),
-		served:         r.served, annotations: s,
-		families: families(in.Service), knownAddresses: knownAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
+		hasIngress:     r.hasIngress, annotations: s,
+		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
 	}
-	if w.served {
-		w.shownIngress = in.Service.Status.LoadBalancer.Ingress[0]
+	if intent.hasIngress {
+		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
 	}
-	w.internal = in.internal()
-	if internal := s.boolean(internalLB, in.Config.InternalLB); w.internal && !internal.value {
-		w.advise(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
+	intent.internal = in.isInternal()
+	if internal := s.boolean(internalLB, in.Config.InternalLB); intent.internal && !internal.value {
+		intent.addAdvice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
 	s.uuid(balancerID, "")
-	class := r.class(in)
-	w.class = class
-	w.creation = s.creation(in.Config, class, w.served)
-	w.addedTags = s.addedTags()
-	w.vip = s.vip(in.Config, class, !w.internal)
-	w.floating = s.floating(in.Config, class)
-	r.addresses(in.Service, &w)
-	w.ranges = s.ranges(in.Service)
-	w.hasRanges = len(w.ranges.value) > 0
-	w.internetRanges = strings.Join(lists.Map(lists.Filter(w.ranges.value, IPv6Internet), netip.Prefix.String), ",")
-	w.prefersFamilies = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
-	w.unroutedPods = findUnroutedPods(in)
-	in.Endpoints = w.endpoints(in)
-	w.readPorts(r, in, class)
-	w.prometheus = s.prometheus(in.Service)
-	w.readNodes(s, in)
-	r.checkNodeCount(&w)
-	w.exemptions, w.oversized = r.exemptions, r.oversized
-	w.affinitySeconds = affinitySeconds(in.Service)
-	r.unknown(in.Service, &w)
-	w.applied = w.asked(r.texts)
-	w.noticeUnmanagedGroup()
-	return w
+	class := r.readClass(in)
+	intent.class = class
+	intent.creation = s.readCreationIntent(in.Config, class, intent.hasIngress)
+	intent.addedTags = s.readAddedTags()
+	intent.vip = s.readVIPIntent(in.Config, class, !intent.internal)
+	intent.floating = s.readFloatingIntent(in.Config, class)
+	r.readRequestedAddresses(in.Service, &intent)
+	intent.ranges = s.readSourceRanges(in.Service)
+	intent.hasSourceRanges = len(intent.ranges.value) > 0
+	intent.internetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.value, IPv6Internet), netip.Prefix.String), ",")
+	intent.prefersDualStack = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
+	intent.unroutedPods = findUnroutedPods(in)
+	in.Endpoints = intent.allowedEndpoints(in)
+	intent.readPorts(r, in, class)
+	intent.prometheus = s.readPrometheusIntent(in.Service)
+	intent.readNodes(s, in)
+	r.checkNodeCount(&intent)
+	intent.exemptions, intent.oversized = r.exemptions, r.oversized
+	intent.affinitySeconds = affinitySeconds(in.Service)
+	r.checkUnknownAnnotations(in.Service, &intent)
+	intent.applied = intent.settingsToRecord(r.rawValues)
+	intent.warnAboutLeftoverSecurityGroup()
+	return intent
 }
 
-// internal reports whether the annotation or internal-lb makes the Service internal.
-func (in Input) internal() bool {
-	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !ignoredPadding(in, internalLB)
+func (in Input) isInternal() bool {
+	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !isIgnoredForWhitespace(in, internalLB)
 	return annotated || in.Config.InternalLB
 }
 
-// ServiceOf returns the fields of a Service that names and marks are built from.
+// ServiceOf returns the fields of a Service from which the names, tags and descriptions of its resources are built.
 func ServiceOf(service *v1.Service) owner.Service {
 	return owner.Service{Namespace: service.Namespace, Name: service.Name, UID: string(service.UID)}
 }
 
-// families are the Service's IP families; the API server fills them in.
-func families(service *v1.Service) []v1.IPFamily {
+// serviceFamilies returns the Service's IP families. The API server normally fills them in; the fallback is IPv4.
+func serviceFamilies(service *v1.Service) []v1.IPFamily {
 	if len(service.Spec.IPFamilies) == 0 {
 		return []v1.IPFamily{v1.IPv4Protocol}
 	}
 	return service.Spec.IPFamilies
 }
 
-// knownAddresses are the addresses by which the Service is known, the first of each family. Where the status shows a
-// host name, the annotation has the address; the annotation alone proves nothing, since a copy of the Service has it
-// too.
-func knownAddresses(service *v1.Service) map[v1.IPFamily]string {
+// publishedAddresses returns the first address of each IP family in the Service's status. If the status has a hostname
+// instead, the address comes from the LoadBalancerAddress annotation. The annotation is ignored if the status is empty,
+// because it may have been copied from another Service.
+func publishedAddresses(service *v1.Service) map[v1.IPFamily]string {
 	all := map[v1.IPFamily]string{}
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
 		address := cmp.Or(canonicalIP(ingress.IP), canonicalIP(service.Annotations[LoadBalancerAddress]))
-		if family := familyOfText(address); family != "" && all[family] == "" {
+		if family := familyOfAddress(address); family != "" && all[family] == "" {
 			all[family] = address
 		}
 	}
 	return all
 }
 
-// class finds the class that the Service names; never nil.
-func (r *reader) class(in Input) *config.LoadBalancerClass {
-	name := r.service().text(class, "")
+// readClass returns the load balancer class that the Service specifies, or an empty class. It never returns nil.
+func (r *reader) readClass(in Input) *config.LoadBalancerClass {
+	name := r.serviceScope().text(class, "")
 	if name.value == "" {
 		return &config.LoadBalancerClass{}
 	}
@@ -240,45 +247,46 @@ func (r *reader) class(in Input) *config.LoadBalancerClass {
 	return &config.LoadBalancerClass{}
 }
 
-func (s scope) creation(conf config.LoadBalancer, class *config.LoadBalancerClass, served bool) creationIntent {
-	k := creationIntent{
+func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, hasIngress bool) creationIntent {
+	result := creationIntent{
 		provider:  s.text(provider, ""),
 		flavor:    s.uuid(flavorID, cmp.Or(class.FlavorID, conf.FlavorID)),
 		zone:      s.text(zone, cmp.Or(class.AvailabilityZone, conf.AvailabilityZone)),
-		tags:      split(cmp.Or(class.Tags, conf.Tags)),
+		tags:      splitCommas(cmp.Or(class.Tags, conf.Tags)),
 		vipGroups: s.uuids(vipGroups),
 	}
-	k.provider.value = cmp.Or(k.provider.value, class.LBProvider, conf.LBProvider)
+	result.provider.value = cmp.Or(result.provider.value, class.LBProvider, conf.LBProvider)
 	if f := s.text(flavorID, ""); f.key != "" && f.value == "" {
-		k.flavor.value = "" // none, whatever cloud.conf says
+		result.flavor.value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
-	if k.vipGroups.key == "" && s.wasApplied(vipGroups) {
-		k.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
+	if result.vipGroups.key == "" && s.wasApplied(vipGroups) {
+		result.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
 	}
-	if own := s.list(tags); own.key != "" {
-		k.tags = own.value
-		k.reservedTags = lists.Filter(own.value, func(tag string) bool { return strings.HasPrefix(tag, reservedPrefix) })
+	if annotated := s.list(tags); annotated.key != "" {
+		result.tags = annotated.value
+		result.reservedTags = lists.Filter(annotated.value, func(tag string) bool { return strings.HasPrefix(tag, reservedTagPrefix) })
 	}
-	for _, tag := range k.tags {
-		if isOwnershipTag(tag) || !served && slices.Contains(k.reservedTags, tag) {
-			s.rejectMismatch(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
+	for _, tag := range result.tags {
+		if isOwnershipTag(tag) || !hasIngress && slices.Contains(result.reservedTags, tag) {
+			s.rejectConflictingValue(Prefix+tags, tag, "has a prefix that is reserved for ownership tags", "choose another prefix")
 		}
 		if len(tag) > owner.MaxName {
 			s.reject(Prefix+tags, tag, "is too long", fmt.Sprintf("a tag has at most %d characters", owner.MaxName))
 		}
 	}
-	k.tags = lists.Unique(k.tags)
-	return k
+	result.tags = lists.Unique(result.tags)
+	return result
 }
 
-// isOwnershipTag reports whether a tag names a Service or a cluster.
+// isOwnershipTag reports whether a tag identifies a Service or a cluster.
 func isOwnershipTag(tag string) bool {
 	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
 }
 
-// unknown reports unknown keys with our prefix, and our names without it: they would otherwise go unnoticed. For a whole
-// Service that is a notice, since other programs may use the prefix; for a port it is a problem.
-func (r *reader) unknown(service *v1.Service, w *Intent) {
+// checkUnknownAnnotations reports unknown annotations that have Prefix, and known annotation names with a wrong prefix.
+// An unknown Service-wide key causes only a warning, because other programs may use the prefix. An unknown per-port key
+// makes the Service invalid.
+func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
 	var names, perPort []string
 	for _, a := range Annotations {
 		if !a.FullKey && !a.OnlyPort {
@@ -289,42 +297,42 @@ func (r *reader) unknown(service *v1.Service, w *Intent) {
 		}
 	}
 	for key, value := range service.Annotations {
-		if token, name, ok := splitPort(key); ok {
-			r.checkToken(w, key, token)
-			if !declared[name].PerPort {
-				r.refuse(key, value, "is not a per-port annotation", suggest(name, perPort))
+		if portRef, name, ok := splitPortKey(key); ok {
+			r.checkPortRef(intent, key, portRef)
+			if !annotationsByName[name].PerPort {
+				r.rejectWholeService(key, value, "is not a per-port annotation", suggestAnnotation(name, perPort))
 			}
 		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
-			w.notice(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggest(name, names))
-		} else if meant := meantKey(key); meant != "" && service.Annotations[meant] == "" {
-			w.notice(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, meant)
+			intent.warn(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggestAnnotation(name, names))
+		} else if intended := intendedKey(key); intended != "" && service.Annotations[intended] == "" {
+			intent.warn(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, intended)
 		}
 	}
 }
 
-func suggest(name string, names []string) string {
+func suggestAnnotation(name string, names []string) string {
 	if near := config.Nearest(name, names); near != "" {
 		return "did you mean " + near + "?"
 	}
 	return "remove it, or see the annotation reference"
 }
 
-// notice adds a notice about something that clients feel, or that the Service demands and lacks.
-func (intent *Intent) notice(reason, format string, args ...any) {
-	intent.noticeOrAdvise(true, reason, format, args...)
+// warn queues a Warning event for a problem that affects clients or a feature that the Service requires.
+func (intent *Intent) warn(reason, format string, args ...any) {
+	intent.addWarning(true, reason, format, args...)
 }
 
-// advise adds a notice that is only advice.
-func (intent *Intent) advise(reason, format string, args ...any) {
-	intent.noticeOrAdvise(false, reason, format, args...)
+// addAdvice queues a Warning event that is only informational: the Service still works as requested.
+func (intent *Intent) addAdvice(reason, format string, args ...any) {
+	intent.addWarning(false, reason, format, args...)
 }
 
-func (intent *Intent) noticeOrAdvise(lacks bool, reason, format string, args ...any) {
-	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !lacks})
+func (intent *Intent) addWarning(affectsService bool, reason, format string, args ...any) {
+	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
-// noticeSingleStack adds the notice that the load balancer has no address of the Service's second family.
-func (intent *Intent) noticeSingleStack(missing v1.IPFamily, format string, args ...any) {
-	asksForAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
-	intent.noticeOrAdvise(!intent.prefersFamilies || asksForAddress, SingleStack, format, args...)
+// warnSingleStack warns that the load balancer has no address of the Service's second IP family.
+func (intent *Intent) warnSingleStack(missing v1.IPFamily, format string, args ...any) {
+	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
+	intent.addWarning(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)
 }

@@ -11,14 +11,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// listeners gives each port its listener, pool, members and monitor.
-func (r *resolver) listeners() {
-	k := r.keeper()
-	k.markAdopted()
-	k.holdBackNodes()
-	all := k.keptMetrics()
+// resolveListeners sets the desired listener, pool, members and monitor of each port.
+func (r *resolver) resolveListeners() {
+	builder := r.newListenerBuilder()
+	builder.setAdoptedDescription()
+	builder.skipNewNodesIfSelectorInvalid()
+	all := builder.preservedMetricsListeners()
 	for i := range r.ports {
-		if l := k.listener(r.ports[i]); l != nil {
+		if l := builder.buildListener(r.ports[i]); l != nil {
 			all = append(all, *l)
 		}
 	}
@@ -35,31 +35,32 @@ func (r *resolver) listeners() {
 	}
 }
 
-// listener returns what a port is to have; nil while it waits for a certificate.
-func (k *keeper) listener(port portIntent) *tree.Listener {
+// buildListener returns the desired listener of a port, with its pool. It returns nil if the listener cannot be created
+// yet, because its certificate is missing or the Service is too large.
+func (builder *listenerBuilder) buildListener(port portIntent) *tree.Listener {
 	p := &port
-	if k.oversized {
-		return k.unchangedListener(p)
+	if builder.oversized {
+		return builder.existingListenerWithNewMembers(p)
 	}
-	k.keepProtocols(p)
-	if !k.supported(p) { // the Service is refused, and the port's members still follow the nodes
-		p.listener, p.pool, p.secrets = p.key.Transport, p.key.Transport, nil
+	builder.preserveProtocols(p)
+	if !builder.checkProtocolSupport(p) { // the Service is rejected, but the port's members must still be updated
+		p.listenerProtocol, p.poolProtocol, p.secrets = p.key.Transport, p.key.Transport, nil
 	}
-	if len(p.secrets) > 0 && !k.setCertificates(p) {
+	if len(p.secrets) > 0 && !builder.setCertificates(p) {
 		return nil
 	}
-	l := &tree.Listener{Name: p.listenerName, Protocol: p.listener, Port: p.key.Port, Settings: k.settings(p)}
-	l.Pool = k.pool(p)
-	k.keepSettings(p, l)
-	k.keepAllowedCIDRs(p, l)
-	if k.caps.Has(tree.Tags) {
-		l.Tags, l.Pool.Tags = []string{k.name}, []string{k.name}
+	l := &tree.Listener{Name: p.listenerName, Protocol: p.listenerProtocol, Port: p.key.Port, Settings: builder.listenerSettings(p)}
+	l.Pool = builder.buildPool(p)
+	builder.preserveSettings(p, l)
+	builder.preserveAllowedCIDRs(p, l)
+	if builder.caps.Has(tree.Tags) {
+		l.Tags, l.Pool.Tags = []string{builder.balancerName}, []string{builder.balancerName}
 	}
-	k.keepNames(l)
+	builder.preserveNames(l)
 	return l
 }
 
-// actualListener is the existing listener at a key, or nil.
+// actualListener returns the existing listener with the given transport protocol and port, or nil.
 func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	if r.facts.Balancer == nil {
 		return nil
@@ -67,12 +68,12 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	return r.facts.Balancer.Listener(key)
 }
 
-// keepNames keeps the existing names of the Service's parts, and leaves an untagged pool untagged: the names carry the
-// same information, and each change would be a call that blocks other changes in Octavia. A pool that neither its name
-// nor a tag identifies is not adopted, so its replacement needs both.
-func (r *resolver) keepNames(l *tree.Listener) {
+// preserveNames avoids renaming or tagging an existing listener and pool, because each update blocks other changes in
+// Octavia. The exception is a pool whose name and tags do not identify the Service. The desired pool then has the
+// standard name and tag, which it needs if it is recreated.
+func (r *resolver) preserveNames(l *tree.Listener) {
 	actual := r.actualListener(l.Key())
-	if actual == nil || !slices.Contains(actual.Tags, r.name) && !strings.HasSuffix(actual.Name, "_"+r.name) {
+	if actual == nil || !slices.Contains(actual.Tags, r.balancerName) && !strings.HasSuffix(actual.Name, "_"+r.balancerName) {
 		return
 	}
 	l.Name = cmp.Or(actual.Name, l.Name)
@@ -80,11 +81,11 @@ func (r *resolver) keepNames(l *tree.Listener) {
 	if l.Pool == nil || pool == nil {
 		return
 	}
-	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.name)) == 0
-	if untagged && !r.namesService(pool.Name) {
+	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.balancerName)) == 0
+	if untagged && !r.isOwnPoolName(pool.Name) {
 		return
 	}
-	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // no two pools of a tree have one name
+	if key, taken := r.poolKeys[pool.Name]; pool.Name != "" && (!taken || key == l.Key()) { // pool names must be unique within the load balancer
 		l.Pool.Name = pool.Name
 	}
 	if untagged && pool.Protocol == l.Pool.Protocol {
@@ -92,43 +93,44 @@ func (r *resolver) keepNames(l *tree.Listener) {
 	}
 }
 
-// namesService reports whether the name of a pool shows it to be the Service's.
-func (r *resolver) namesService(name string) bool {
-	whose := owner.BalancerOfPartName(name)
-	return whose == r.name || whose == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
+func (r *resolver) isOwnPoolName(name string) bool {
+	balancerName := owner.BalancerOfPartName(name)
+	return balancerName == r.balancerName || balancerName == owner.LegacyBalancerName(r.service) || owner.IsLegacyPoolName(name)
 }
 
-// supported rejects a port whose protocols are not supported.
-func (r *resolver) supported(p *portIntent) bool {
+// checkProtocolSupport reports whether Octavia and the provider support the port's protocols, and records a problem if
+// not.
+func (r *resolver) checkProtocolSupport(p *portIntent) bool {
 	before := len(r.problems)
 	where := "port " + cmp.Or(p.port.Name, p.key.String())
 	if p.key.Transport == tree.SCTP && !r.caps.Has(tree.SCTPListeners) {
 		r.reject(where, "SCTP", "needs Octavia 2.23, but this is "+r.describeOctavia(), "remove the port")
 	}
-	if p.pool == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
+	if p.poolProtocol == tree.ProxyV2 && r.caps.Has(tree.Layer7) && !r.caps.Has(tree.ProxyV2Pools) {
 		r.rejectUnsupported(proxyProtocol, p.requestedBy[proxyProtocol])
 	}
-	if !r.caps.Has(tree.Layer7) && (p.listener != p.key.Transport || p.pool != p.key.Transport) {
-		asked := lists.Filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
-		for _, name := range asked {
+	if !r.caps.Has(tree.Layer7) && (p.listenerProtocol != p.key.Transport || p.poolProtocol != p.key.Transport) {
+		requested := lists.Filter([]string{tlsContainer, forwardedFor, proxyProtocol}, func(name string) bool { return p.requestedBy[name] != "" })
+		for _, name := range requested {
 			r.rejectUnsupported(name, p.requestedBy[name])
 		}
-		if len(asked) == 0 {
-			r.reject(where, string(p.listener), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
+		if len(requested) == 0 {
+			r.reject(where, string(p.listenerProtocol), "is not supported by the provider "+text.Short(r.caps.Provider)+", which only forwards TCP, UDP and SCTP", "choose protocol tcp, or another provider")
 		}
 	}
 	return len(r.problems) == before
 }
 
-// settings returns those of a port that this API version and provider support.
-func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
+// listenerSettings returns the port's listener settings that the API version and provider support. Each unsupported
+// setting causes a warning or an error.
+func (r *resolver) listenerSettings(p *portIntent) tree.ListenerSettings {
 	l := &tree.Listener{Settings: p.settings}
-	for _, row := range plainSettings {
-		if r.caps.Has(row.needs) {
+	for _, row := range listenerFieldSettings {
+		if r.caps.Has(row.requiredFeature) {
 			continue
 		}
 		row.clear(l)
-		if key := p.requestedBy[row.name]; key != "" && row.protects {
+		if key := p.requestedBy[row.name]; key != "" && row.securityCritical {
 			r.rejectUnsupported(row.name, key)
 		} else {
 			r.ignoreUnsupported(row.name, key)
@@ -142,7 +144,7 @@ func (r *resolver) settings(p *portIntent) tree.ListenerSettings {
 	}
 	r.checkCiphers(p)
 	if r.allowedCIDRs == nil {
-		r.allowedCIDRs = r.allowed()
+		r.allowedCIDRs = r.desiredAllowedCIDRs()
 	}
 	l.Settings.AllowedCIDRs = r.allowedCIDRs
 	return l.Settings

@@ -13,43 +13,43 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// manualRanges updates the noted allowed CIDRs of an adopted Service that sets no source ranges. The operator maintains
-// these lists in the cloud, so a restriction found on a listener replaces the note. A listener that allows all clients
-// does not: it gets the noted list back.
+// manualRanges tracks allowed CIDRs that an operator maintains directly in Octavia, on a load balancer that another
+// controller created. It applies only to a Service without source ranges. The operator's edits replace the saved list,
+// but a listener that allows all clients gets the saved list back.
 type manualRanges struct {
-	keeper *keeper
-	// allowed has the restricted ports, including those that were just removed from the Service.
+	builder *listenerBuilder
+	// allowed maps each restricted port to its comma-separated CIDRs. It includes ports just removed from the Service.
 	allowed map[string]string
-	// previous and current have the NodePort of each port before and after the latest edit; 0 if there is none.
+	// previous and current map each port to its NodePort (or 0), before and after the latest edit of the Service.
 	previous, current map[string]int
 }
 
-// updateManualRanges replaces the keeper's notes with a copy that has the current allowed CIDRs.
-func updateManualRanges(k *keeper) {
-	m := manualRanges{keeper: k, allowed: map[string]string{}, previous: k.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(k.ports)}
-	if !k.adopting {
-		m.allowed = k.lastApplied.Notes(k.namespacedName()).Ranges()
+// updateManualRanges updates builder.manualSettings with the allowed CIDRs that were set directly in Octavia. It clones
+// the map first.
+func updateManualRanges(builder *listenerBuilder) {
+	m := manualRanges{builder: builder, allowed: map[string]string{}, previous: builder.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(builder.ports)}
+	if !builder.adopting {
+		m.allowed = builder.lastApplied.Notes(builder.namespacedName()).Ranges()
 	}
-	maps.Copy(m.allowed, k.notes.Ranges())
-	if !k.adopted && len(m.allowed) == 0 {
+	maps.Copy(m.allowed, builder.manualSettings.Ranges())
+	if !builder.adopted && len(m.allowed) == 0 {
 		return
 	}
-	m.readListeners()
-	k.notes = maps.Clone(k.notes)
-	for _, p := range lists.Pointers(k.ports) {
+	m.readNodePortsAndCIDRs()
+	builder.manualSettings = maps.Clone(builder.manualSettings)
+	for _, p := range lists.Pointers(builder.ports) {
 		allowed := m.allowed[p.key.String()]
-		if k.byKey[p.key] == nil {
-			allowed = cmp.Or(m.inherited(p), allowed)
+		if builder.existingByKey[p.key] == nil {
+			allowed = cmp.Or(m.inheritedCIDRs(p), allowed)
 		}
-		if allowed != "" && !k.names(p, rangesEntry) {
-			k.notes[stored.NoteKey{Name: rangesEntry, Port: p.key.String()}] = allowed
+		if allowed != "" && !builder.isExplicitlySet(p, sourceRangesSetting) {
+			builder.manualSettings[stored.ManualSettingKey{Name: sourceRangesSetting, Port: p.key.String()}] = allowed
 		}
 	}
 }
 
-// readListeners adds the existing ports and their manual restrictions.
-func (m manualRanges) readListeners() {
-	for _, l := range m.keeper.existing {
+func (m manualRanges) readNodePortsAndCIDRs() {
+	for _, l := range m.builder.existing {
 		if l.Protocol == tree.Prometheus {
 			continue
 		}
@@ -59,8 +59,8 @@ func (m manualRanges) readListeners() {
 			nodePort = l.Pool.Members[0].Port
 		}
 		m.previous[port] = cmp.Or(m.previous[port], nodePort)
-		restricted := parseRanges(l.Settings.AllowedCIDRs).restricted(m.keeper.vipFamilies...)
-		if restricted && !m.controllerSetRanges() && !m.controllerConfined(l) {
+		restricted := parseRanges(l.Settings.AllowedCIDRs).blocksSomeClients(m.builder.vipFamilies...)
+		if restricted && !m.controllerSetRanges() && !m.controllerRestrictedIPv6(l) {
 			m.allowed[port] = strings.Join(l.Settings.AllowedCIDRs, ",")
 		}
 	}
@@ -68,22 +68,23 @@ func (m manualRanges) readListeners() {
 
 // controllerSetRanges reports whether the listeners may have source ranges that the controller wrote.
 func (m manualRanges) controllerSetRanges() bool {
-	k := m.keeper
-	return k.facts.Exposed || k.lastApplied.ControllerSetRanges(k.listenersLimit())
+	builder := m.builder
+	return builder.facts.Exposed || builder.lastApplied.ControllerSetRanges(builder.listenersCanRestrictClients())
 }
 
-// controllerConfined reports whether a listener's allowed CIDRs are the result of confinedRanges.
-func (m manualRanges) controllerConfined(l *tree.Listener) bool {
-	noted, actual := parseRanges(split(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
-	needsConfinement := m.keeper.lastApplied.GlobalIPv6.Is(stored.Confined) && noted.allowsIPv6Internet()
-	restrictsIPv4 := slices.Contains(m.keeper.vipFamilies, v1.IPv4Protocol) && actual.restricted(v1.IPv4Protocol)
-	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.of(v1.IPv4Protocol), noted.of(v1.IPv4Protocol))
-	return needsConfinement && looksConfined(l) && !editedIPv4
+// controllerRestrictedIPv6 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
+// block the IPv6 internet.
+func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
+	saved, actual := parseRanges(splitCommas(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
+	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && saved.allowsIPv6Internet()
+	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.blocksSomeClients(v1.IPv4Protocol)
+	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.forFamilies(v1.IPv4Protocol), saved.forFamilies(v1.IPv4Protocol))
+	return needsRestriction && allowsOnlyInternalIPv6Clients(l) && !editedIPv4
 }
 
-// inherited returns the allowed CIDRs that a port without a listener takes from another port, or "". These are, in
-// order: those of the port that had its NodePort, those of a port that it replaces, and those that all ports have.
-func (m manualRanges) inherited(p *portIntent) string {
+// inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". It first
+// looks for a port that had the same NodePort, then for a removed port, and finally for a list that all ports share.
+func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	port := p.key.String()
 	if renumbered := findByNodePort(m.previous, port, m.current[port]); renumbered != "" {
 		return m.allowed[renumbered]
@@ -97,7 +98,7 @@ func (m manualRanges) inherited(p *portIntent) string {
 		}
 	}
 	distinct := lists.Unique(lists.Map(slices.Collect(maps.Keys(m.previous)), func(old string) string { return m.allowed[old] }))
-	if knownToBeNew := m.keeper.lastApplied.NotedPorts.HasValue(); knownToBeNew && len(distinct) == 1 {
+	if knownToBeNew := m.builder.lastApplied.NotedPorts.HasValue(); knownToBeNew && len(distinct) == 1 {
 		return distinct[0]
 	}
 	return ""
@@ -122,9 +123,10 @@ func nodePortsOf(ports []portIntent) map[string]int {
 	return all
 }
 
-// recordPorts stores the ports with their NodePorts while allowed CIDRs are noted.
-func (intent *Intent) recordPorts(applied *stored.Settings) {
-	if len(intent.notes.Ranges()) == 0 {
+// recordNodePorts saves each port's NodePort, by which a later reconcile recognizes a renumbered port. That port can
+// then keep the allowed CIDRs that were set directly in Octavia.
+func (intent *Intent) recordNodePorts(applied *stored.Settings) {
+	if len(intent.manualSettings.Ranges()) == 0 {
 		applied.NotedPorts.Remove()
 		return
 	}
@@ -133,16 +135,19 @@ func (intent *Intent) recordPorts(applied *stored.Settings) {
 	})))
 }
 
-// lastAppliedWithRanges returns lastApplied with the intent's noted allowed CIDRs, and with whether the controller is
-// about to write ranges of its own. It removes nothing, because the Service may be invalid.
+// lastAppliedWithRanges returns a copy of lastApplied with two additions:
+//   - the allowed CIDRs that were set directly in Octavia
+//   - whether the controller is about to write allowed CIDRs itself
+//
+// It removes nothing, because the Service may be invalid.
 func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 	next := intent.lastApplied
 	notes := next.Notes(intent.namespacedName())
 	if notes == nil {
 		return next
 	}
-	for port, allowed := range intent.notes.Ranges() {
-		notes[stored.NoteKey{Name: rangesEntry, Port: port}] = allowed
+	for port, allowed := range intent.manualSettings.Ranges() {
+		notes[stored.ManualSettingKey{Name: sourceRangesSetting, Port: port}] = allowed
 	}
 	next.SetNotes(intent.namespacedName(), notes)
 	if intent.applied.SourceRanges.HasValue() {

@@ -12,16 +12,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// backend is a node's address as a member.
+// backend is a node address that becomes a pool member.
 type backend struct {
 	*node
 	address string
 	family  v1.IPFamily
-	// subnet is "" where none is known.
+	// subnet is the member's subnet ID, or "" if it is unknown.
 	subnet string
-	// port is the node's port that has the address, nil where it is not visible.
+	// port is the node's Neutron port that has the address, or nil if it is not visible.
 	port *tree.Port
-	// weight is 0 while it is drained.
+	// weight is 0 while the member is draining, and 1 otherwise.
 	weight int
 }
 
@@ -31,23 +31,23 @@ func (r *resolver) findBackends() {
 		r.backends = append(r.backends, withWeights(r.backendsOf(family))...)
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
-	early := r.facts.Balancer == nil && r.awaitsNodes()
-	if len(r.backends) == 0 && !early && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.servedByPods }) {
-		r.notice(NoMembers, "no node can serve the Service: %s", cmp.Or(r.whyNoNodes, "no node has an address of its IP families"))
+	awaitsFirstNode := r.facts.Balancer == nil && r.awaitsNodes()
+	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
+		r.warn(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
-	// Existing members move only if the Service itself names their subnet, or another one was chosen before.
-	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSetting.key == "" && !r.memberSubnetChanged() {
-		r.keptSubnets = map[tree.Target]*string{}
+	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation or that setting changed.
+	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSubnetSetting.key == "" && !r.memberSubnetChanged() {
+		r.preservedMemberSubnets = map[tree.Target]*string{}
 		for _, l := range b.Listeners {
 			for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
-				r.keptSubnets[m.Target] = m.SubnetID
+				r.preservedMemberSubnets[m.Target] = m.SubnetID
 			}
 		}
 	}
 }
 
-// withWeights lets the backends with the best state get new connections. Nodes that are being removed keep getting them
-// while no other node is ready.
+// withWeights gives weight 1 to the backends that should get new connections. Nodes that are being removed get them
+// only while no other node is ready.
 func withWeights(backends []backend) []backend {
 	best := nodeDown
 	for _, m := range backends {
@@ -65,13 +65,14 @@ func withWeights(backends []backend) []backend {
 	return backends
 }
 
-// backendsOf finds the addresses of one family; of nodes with the same address the first that is not leaving is used.
+// backendsOf returns a backend for each node that has an address of the IP family. If several nodes have the same
+// address, it prefers the first node that is not being removed or down.
 func (r *resolver) backendsOf(family v1.IPFamily) []backend {
-	chosen := r.facts.subnet(r.chosenSubnet())
+	chosen := r.facts.subnet(r.configuredMemberSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
-	configured, home := r.memberSubnet(family, chosen), r.vipSubnet(family)
-	corrects := r.correctsSubnet(configured)
-	adopted := r.adoptedAddresses(family)
+	configured, vipSubnetID := r.memberSubnet(family, chosen), r.vipSubnet(family)
+	mayOverride := r.mayOverrideMemberSubnet(configured)
+	adopted := r.adoptedMemberAddresses(family)
 	for i, n := range r.nodes {
 		m := backend{node: &r.nodes[i], address: n.addressIn(family, chosen), family: family}
 		if kept := slices.IndexFunc(n.addresses, adopted.Has); kept >= 0 && !adopted.Has(m.address) {
@@ -80,55 +81,57 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 		if m.address == "" {
 			continue
 		}
-		held := r.facts.portOf(n, m.address)
-		m.port = held.port
-		m.subnet = cmp.Or(configured, held.subnet, home)
-		if corrects && (r.misplaced(m.subnet, m.port) || r.mayBeUnrouted(m.subnet, m.port)) {
-			m.subnet = held.subnet
+		found := r.facts.portOf(n, m.address)
+		m.port = found.port
+		m.subnet = cmp.Or(configured, found.subnet, vipSubnetID)
+		if mayOverride && (r.isWrongMemberSubnet(m.subnet, m.port) || r.mayLackRouteToNode(m.subnet, m.port)) {
+			m.subnet = found.subnet
 		}
 		switch at, taken := index[m.address]; {
 		case !taken:
 			all, index[m.address] = append(all, m), len(all)
-		case all[at].leaving && !m.leaving, m.state < all[at].state:
+		case all[at].drainingOrDown && !m.drainingOrDown, m.state < all[at].state:
 			all[at] = m
 		}
 	}
 	return all
 }
 
-// adoptedAddresses are those of the members of an adopted load balancer. A node with several addresses stays a member at
-// the address that the other controller chose, until member-subnet-id changes.
-func (r *resolver) adoptedAddresses(family v1.IPFamily) sets.Set[string] {
+// adoptedMemberAddresses returns the member addresses of a load balancer that another controller created. A node with
+// several addresses keeps that controller's choice until member-subnet-id changes.
+func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 	if r.memberSubnetChanged() || !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 		return nil
 	}
 	all := sets.New[string]()
 	for _, m := range r.existingMembers() {
-		if familyOfText(m.Address) == family {
+		if familyOfAddress(m.Address) == family {
 			all.Insert(m.Address)
 		}
 	}
 	return all
 }
 
-// misplaced reports whether a member in the subnet may not work, because the node's port (nil: unknown) is on another
-// network. As a rule no route leads there from an external network. The provider ovn looks for the port of a monitored
-// member in the subnet's network (ovn_octavia_provider/helper.py, _get_member_lsp).
-func (r *resolver) misplaced(subnetID string, port *tree.Port) bool {
+// isWrongMemberSubnet reports whether a member in the subnet may fail because its node's port, which may be nil, is on
+// another network. This matters in two cases:
+//   - The subnet is external, and so usually has no route to the node.
+//   - The provider is ovn, which looks for a monitored member's port in the subnet's network
+//     (ovn_octavia_provider/helper.py, _get_member_lsp).
+func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 	if !outsideSubnet(port, subnetID) {
 		return false
 	}
-	if r.facts.external(subnetID) {
-		return !r.facts.externalNetwork(port.NetworkID)
+	if r.facts.isExternalSubnet(subnetID) {
+		return !r.facts.isExternalNetwork(port.NetworkID)
 	}
 	subnet := r.facts.subnet(subnetID)
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
 }
 
-// mayBeUnrouted reports whether a member in the subnet would be misplaced if that is as public as its addresses are. The
-// subnet of the node's port works in either case.
-func (r *resolver) mayBeUnrouted(subnetID string, port *tree.Port) bool {
-	return outsideSubnet(port, subnetID) && r.facts.sharedPublic(subnetID) && !r.facts.externalNetwork(port.NetworkID)
+// mayLackRouteToNode reports whether the node's port lies outside a shared subnet with public addresses. Like an
+// external subnet, such a subnet may have no route to the node.
+func (r *resolver) mayLackRouteToNode(subnetID string, port *tree.Port) bool {
+	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
 
 // outsideSubnet reports whether a port is known to have no address in the subnet.
@@ -136,11 +139,11 @@ func outsideSubnet(port *tree.Port, subnetID string) bool {
 	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// correctsSubnet reports whether misplaced new members get the subnet of their node's port. member-subnet-id is obeyed.
-// So is the subnet of a proxy's existing members: with a port in the nodes' subnet, the proxy would connect to all
-// members from another address.
-func (r *resolver) correctsSubnet(configured string) bool {
-	if configured == "" || r.vip.memberSetting.value != "" {
+// mayOverrideMemberSubnet reports whether new members may use their node's subnet instead of an unsuitable configured
+// one. An explicit member-subnet-id always wins. Except with ovn, so does a subnet that members already use: adding the
+// nodes' subnet would change the address from which the load balancer connects to all members.
+func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
+	if configured == "" || r.vip.memberSubnetSetting.value != "" {
 		return false
 	}
 	return r.caps.Provider == tree.OVN || !slices.ContainsFunc(r.existingMembers(), func(m *tree.Member) bool {
@@ -148,7 +151,6 @@ func (r *resolver) correctsSubnet(configured string) bool {
 	})
 }
 
-// existingMembers are those of the Service's listeners.
 func (r *resolver) existingMembers() (all []*tree.Member) {
 	for _, l := range r.ownListeners() {
 		if l.Pool != nil {
@@ -158,8 +160,9 @@ func (r *resolver) existingMembers() (all []*tree.Member) {
 	return all
 }
 
-// noticeMisplacedMembers adds a notice for the first member that stays misplaced. It needs the listeners.
-func (r *resolver) noticeMisplacedMembers() {
+// checkMemberSubnets warns about the first desired member whose subnet may not reach its node. resolveListeners must
+// have run.
+func (r *resolver) checkMemberSubnets() {
 	for _, l := range r.desired.Balancer.Listeners {
 		if l.Pool == nil || (r.caps.Provider == tree.OVN && l.Pool.Monitor == nil) {
 			continue
@@ -169,76 +172,76 @@ func (r *resolver) noticeMisplacedMembers() {
 			if !isNode || m.SubnetID == nil {
 				continue
 			}
-			if b := &r.backends[at]; r.misplaced(*m.SubnetID, b.port) || r.mayBeUnrouted(*m.SubnetID, b.port) {
-				r.noticeMemberSubnet(b, *m.SubnetID)
+			if b := &r.backends[at]; r.isWrongMemberSubnet(*m.SubnetID, b.port) || r.mayLackRouteToNode(*m.SubnetID, b.port) {
+				r.warnAboutWrongMemberSubnet(b, *m.SubnetID)
 				return
 			}
 		}
 	}
 }
 
-// noticeMemberSubnet adds the notice unless the health checks show that members get traffic. If the subnet is only
-// guessed to be unrouted, it needs failed health checks, and is advice.
-func (r *resolver) noticeMemberSubnet(b *backend, subnetID string) {
+// warnAboutWrongMemberSubnet warns that a member may be unreachable from its subnet. It consults the members' operating
+// status to avoid false alarms.
+func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
-	answers := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
-	fails := !answers && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
-	say := func(lacks bool) {
-		r.noticeOrAdvise(lacks, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
+	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
+	fails := !anyOnline && slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Unhealthy })
+	addNotice := func(affectsService bool) {
+		r.addWarning(affectsService, WrongMemberSubnet, "node %s is a member in subnet %s, but its port is on network %s, so it may get no traffic; set %s to the subnet of the nodes",
 			b.name, subnetID, b.port.NetworkID, Prefix+memberSubnetID)
 	}
-	switch certain := r.misplaced(subnetID, b.port); {
+	switch certain := r.isWrongMemberSubnet(subnetID, b.port); {
 	case certain && r.caps.Provider == tree.OVN:
-		say(true)
-	case certain && !answers:
-		say(fails)
+		addNotice(true)
+	case certain && !anyOnline:
+		addNotice(fails)
 	case fails:
-		say(false)
+		addNotice(false)
 	}
 }
 
-// memberSubnet is the chosen subnet where it fits the family; a subnet that is not visible is assumed to be of the
-// preferred family.
+// memberSubnet returns the configured member subnet if it has the IP family, and "" otherwise. A subnet that is not
+// visible is assumed to have the Service's preferred family.
 func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
-		return r.chosenSubnet()
+		return r.configuredMemberSubnet()
 	}
 	return ""
 }
 
-// chosenSubnet returns the members' subnet if one is configured, for them or for the VIP. An existing load balancer
-// keeps its subnet.
-func (r *resolver) chosenSubnet() string {
+// configuredMemberSubnet returns the subnet configured for members, or "". If only a VIP subnet is configured, the
+// members use the subnet that the VIP is actually in.
+func (r *resolver) configuredMemberSubnet() string {
 	if r.vip.memberSubnet != "" || r.vip.subnet.value == "" {
 		return r.vip.memberSubnet
 	}
 	return cmp.Or(r.desired.Balancer.VIP.SubnetID, r.vip.subnet.value)
 }
 
-// vipSubnet is the subnet of the VIP of a family, or "".
+// vipSubnet returns the subnet ID of the desired VIP of the IP family, or "".
 func (r *resolver) vipSubnet(family v1.IPFamily) string {
 	for i, vip := range r.desired.Balancer.VIPs() {
-		own := familyOfText(vip.Address)
-		if own == "" && i < len(r.vipFamilies) {
-			own = r.vipFamilies[i]
+		vipFamily := familyOfAddress(vip.Address)
+		if vipFamily == "" && i < len(r.vipFamilies) {
+			vipFamily = r.vipFamilies[i]
 		}
-		if own == family && vip.SubnetID != "" {
+		if vipFamily == family && vip.SubnetID != "" {
 			return vip.SubnetID
 		}
 	}
 	return ""
 }
 
-// members returns those of a port, sorted; never nil.
-func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
+// desiredMembers returns the sorted members of the port's pool. The result is never nil.
+func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	var monitorPort *int
 	if r.caps.Has(tree.MonitorPort) {
 		monitorPort = new(0)
 		if monitor != nil && monitor.Type == "HTTP" {
-			monitorPort = new(p.checkPort)
+			monitorPort = new(p.healthCheckNodePort)
 		}
 	}
-	if p.servedByPods {
+	if p.usesPodMembers {
 		return r.podMembers(p, monitorPort)
 	}
 	members, families := make([]tree.Member, 0, len(r.backends)), r.memberFamilies(p)
@@ -248,7 +251,7 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 			continue
 		}
 		member := tree.Member{Target: tree.Target{Address: m.address, Port: int(p.port.NodePort)}, Name: m.name, Weight: &m.weight, MonitorPort: monitorPort}
-		if kept, ok := r.keptSubnets[member.Target]; ok {
+		if kept, ok := r.preservedMemberSubnets[member.Target]; ok {
 			member.SubnetID = kept
 		} else if m.subnet != "" {
 			member.SubnetID = &m.subnet
@@ -258,16 +261,15 @@ func (r *resolver) members(p *portIntent, monitor *tree.Monitor) []tree.Member {
 	return members
 }
 
-// memberFamilies are the families of a pool's members. A proxy reaches members
-// of one family from clients of both; LVS, which carries UDP and SCTP, and Open
-// vSwitch need members of the client's own family.
+// memberFamilies returns the IP families of a pool's members. A TCP proxy can forward clients of both families to
+// members of one family. LVS, which carries UDP and SCTP, and ovn need members of the client's own family.
 func (r *resolver) memberFamilies(p *portIntent) []v1.IPFamily {
-	served := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
-	if p.servedByPods && len(served) == 1 {
-		return served // the load balancer reaches pods only from the subnet of a VIP
+	common := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
+	if p.usesPodMembers && len(common) == 1 {
+		return common // the load balancer reaches pods only from the subnet of a VIP
 	}
-	if p.key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(served) == 0 {
+	if p.key.Transport == tree.TCP && r.caps.Provider != tree.OVN || len(common) == 0 {
 		return r.families[:1]
 	}
-	return served
+	return common
 }

@@ -13,48 +13,48 @@ import (
 
 // monitorIntent is the health check of one port's members.
 type monitorIntent struct {
-	// enabled is the annotation, else create-monitor.
+	// enabled comes from the enable-health-monitor annotation, or else from create-monitor in cloud.conf.
 	enabled setting[bool]
-	// The times are in seconds.
+	// delay and timeout are in seconds.
 	delay, timeout, retries, retriesDown int
-	// http is nil unless annotations ask for a check by HTTP.
+	// http is nil unless annotations request an HTTP health check.
 	http *httpCheck
 }
 
-func (s scope) monitor(conf config.LoadBalancer) monitorIntent {
+func (s annotationScope) readMonitorIntent(conf config.LoadBalancer) monitorIntent {
 	return monitorIntent{
 		enabled:     s.boolean(enableMonitor, conf.CreateMonitor),
 		delay:       s.integer(monitorDelay, int(conf.MonitorDelay/time.Second)).value,
 		timeout:     s.integer(monitorTimeout, int(conf.MonitorTimeout/time.Second)).value,
 		retries:     s.integer(monitorRetries, conf.MonitorMaxRetries).value,
-		retriesDown: s.integer(monitorDown, conf.MonitorMaxRetriesDown).value,
+		retriesDown: s.integer(monitorRetriesDown, conf.MonitorMaxRetriesDown).value,
 	}
 }
 
-// kubeProxyPath is what a monitor asks for at healthCheckNodePort.
+// kubeProxyPath is the URL path that a monitor requests from kube-proxy at healthCheckNodePort.
 const kubeProxyPath = "/healthz"
 
 // canProbeKubeProxy reports whether the monitor can probe kube-proxy, by HTTP on a separate port.
-func canProbeKubeProxy(transport tree.Protocol, can tree.Capabilities) bool {
-	return can.Has(tree.MonitorPort) && can.Has(tree.Layer7) && (transport != tree.UDP || can.Has(tree.UDPWithHTTPMonitor))
+func canProbeKubeProxy(transport tree.Protocol, caps tree.Capabilities) bool {
+	return caps.Has(tree.MonitorPort) && caps.Has(tree.Layer7) && (transport != tree.UDP || caps.Has(tree.UDPWithHTTPMonitor))
 }
 
-// healthMonitor returns the health monitor, or nil. A Service with externalTrafficPolicy=Local is checked if
-// kube-proxy can be probed, since nodes without one of its pods drop its traffic, unless an annotation disables the
-// monitor. Open vSwitch monitors TCP and UDP only.
+// healthMonitor returns the port's health monitor, or nil. With externalTrafficPolicy=Local, nodes without a pod drop
+// the traffic, so the port gets a monitor by default if kube-proxy can be probed. An annotation can disable it. The ovn
+// provider monitors only TCP and UDP.
 // Source: ovn_octavia_provider/driver.py, _validate_hm_support.
-func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
-	local := p.checkPort > 0 && canProbeKubeProxy(p.key.Transport, can)
+func (p *portIntent) healthMonitor(caps tree.Capabilities) *tree.Monitor {
+	local := p.healthCheckNodePort > 0 && canProbeKubeProxy(p.key.Transport, caps)
 	m := p.monitor
-	if !m.enabled.value && (!local || m.enabled.key != "") || can.Provider == tree.OVN && p.key.Transport == tree.SCTP {
+	if !m.enabled.value && (!local || m.enabled.key != "") || caps.Provider == tree.OVN && p.key.Transport == tree.SCTP {
 		return nil
 	}
-	desired := p.timedMonitor(string(p.key.Transport))
+	desired := p.newMonitor(string(p.key.Transport))
 	switch {
 	case local:
 		desired.Type = "HTTP"
 		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = new("GET"), new(kubeProxyPath), new("200")
-	case m.http != nil && can.Has(tree.Layer7):
+	case m.http != nil && caps.Has(tree.Layer7):
 		desired.Type = m.http.protocol
 		desired.HTTPMethod, desired.URLPath, desired.ExpectedCodes = &m.http.method, &m.http.path, &m.http.codes
 	case p.key.Transport == tree.UDP:
@@ -63,54 +63,54 @@ func (p *portIntent) healthMonitor(can tree.Capabilities) *tree.Monitor {
 	return desired
 }
 
-// timedMonitor returns a monitor of a type with the port's name and times.
-func (p *portIntent) timedMonitor(kind string) *tree.Monitor {
+func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 	m := p.monitor
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
 }
 
-// markUnwatched tags an adopted load balancer whose pool goes without the monitor that older releases would add after a
-// rollback. With managed security groups they add it in any case.
-func (k *keeper) markUnwatched(p *portIntent, monitor *tree.Monitor) {
-	unwatched := p.checkPort != 0 && monitor == nil && p.monitor.enabled.key == ""
-	heeded := k.caps.Has(tree.Tags) && !k.config.ManageSecurityGroups
-	if k.adopted && unwatched && heeded {
-		k.desired.Balancer.Tags = append(k.desired.Balancer.Tags, owner.UnwatchedTag)
+// tagIfUnmonitored tags another controller's load balancer if a port with externalTrafficPolicy=Local has no monitor.
+// After a rollback, the tag stops older releases from adding one. They ignore the tag with manage-security-groups.
+func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
+	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
+	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
+	if builder.adopted && unmonitored && tagHasEffect {
+		builder.desired.Balancer.Tags = append(builder.desired.Balancer.Tags, owner.UnwatchedTag)
 	}
 }
 
-// noticeMonitor adds a notice where no monitor is possible, and where traffic to nodes
-// without a pod is lost.
-func (r *resolver) noticeMonitor(p *portIntent, monitor *tree.Monitor) {
+// warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic may be lost because no monitor
+// detects the nodes without a pod.
+func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
-		r.advise(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
+		r.addAdvice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
-	r.noticeHTTPCheck(p, monitor)
-	if p.checkPort == 0 || monitor != nil && monitor.Type == "HTTP" {
+	r.warnIfHTTPCheckUnsupported(p, monitor)
+	if p.healthCheckNodePort == 0 || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}
 	if !canProbeKubeProxy(p.key.Transport, r.caps) {
-		r.noticeNodePortCheck(p, monitor)
+		r.warnIfNodePortCheckInsufficient(p, monitor)
 		return
 	}
 	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
 	switch {
-	case p.holds(enableMonitor):
-		why = "annotation " + p.annotations.heldKey(enableMonitor) + " cannot be read"
+	case p.hasInvalidAnnotation(enableMonitor):
+		why = "annotation " + p.annotations.invalidKey(enableMonitor) + " cannot be read"
 	case p.monitor.enabled.key != "":
 	case r.caps.ThirdParty():
 		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",
 			text.Short(r.caps.Provider), Prefix+enableMonitor)
 	default:
 		why = fmt.Sprintf("another controller created the load balancer without a health monitor that queries kube-proxy, and Underlay does not add one; allow the load balancer to reach the nodes' TCP port %d "+
-			"(healthCheckNodePort), then set annotation %s: \"true\"", p.checkPort, Prefix+enableMonitor)
+			"(healthCheckNodePort), then set annotation %s: \"true\"", p.healthCheckNodePort, Prefix+enableMonitor)
 	}
-	r.notice(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
+	r.warn(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }
 
-// noticeNodePortCheck is noticeMonitor where a monitor can only check the NodePort. A node without a pod drops the probe,
-// which fails a TCP check. A UDP check counts no answer as success.
-func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
+// warnIfNodePortCheckInsufficient warns that traffic may go to nodes without a pod. It is for
+// externalTrafficPolicy=Local on providers that cannot probe kube-proxy. A TCP monitor on the NodePort suffices,
+// because such nodes drop its probe. A UDP monitor does not, because it treats a missing reply as success.
+func (r *resolver) warnIfNodePortCheckInsufficient(p *portIntent, monitor *tree.Monitor) {
 	remedy := "use externalTrafficPolicy: Cluster"
 	if p.key.Transport == tree.TCP {
 		if monitor != nil {
@@ -118,6 +118,6 @@ func (r *resolver) noticeNodePortCheck(p *portIntent, monitor *tree.Monitor) {
 		}
 		remedy = fmt.Sprintf("to check the NodePort instead, set annotation %s: \"true\"", cmp.Or(p.monitor.enabled.key, Prefix+enableMonitor))
 	}
-	r.notice(UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
+	r.warn(UnwatchedTraffic, "port %s: health monitors of %s cannot probe healthCheckNodePort, so traffic to nodes without a pod may be lost; %s",
 		p.key, r.describeOctavia(), remedy)
 }

@@ -10,31 +10,32 @@ import (
 )
 
 const (
-	// sourceIP is both a type of session persistence and a method.
+	// sourceIP is the name of both a session persistence type and a load balancing algorithm.
 	sourceIP = "SOURCE_IP"
-	// defaultAffinity is what the API server fills in, so it is not taken for a request.
-	defaultAffinity = int(v1.DefaultClientIPServiceAffinitySeconds)
-	affinityKey     = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
+	// defaultAffinitySeconds is the timeout that the API server fills in, so it does not count as a user's request.
+	defaultAffinitySeconds = int(v1.DefaultClientIPServiceAffinitySeconds)
+	affinityTimeoutField   = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
 )
 
-// pool returns the pool of a port, with its monitor and members. p is the caller's copy.
-func (k *keeper) pool(p *portIntent) *tree.Pool {
-	k.keepMethod(p)
-	monitor, monitorPort := k.chooseMonitor(p)
-	pool := &tree.Pool{Name: p.poolName, Protocol: p.pool, Settings: k.poolSettings(p), Monitor: monitor, Members: k.members(p, monitor)}
-	if !k.caps.Has(tree.Weights) {
+// buildPool returns the desired pool of a port, with its monitor and members. It modifies p, so the caller must pass a
+// copy.
+func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
+	builder.preserveMethod(p)
+	monitor, monitorPort := builder.chooseMonitor(p)
+	pool := &tree.Pool{Name: p.poolName, Protocol: p.poolProtocol, Settings: builder.poolSettings(p), Monitor: monitor, Members: builder.desiredMembers(p, monitor)}
+	if !builder.caps.Has(tree.Weights) {
 		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
 	}
-	k.claimPool(p, pool)
-	k.keepMembers(p, pool.Members, monitorPort)
-	k.noticeMonitor(p, monitor)
-	k.markUnwatched(p, monitor)
+	builder.reuseAdoptedPool(p, pool)
+	builder.preserveMemberSettings(p, pool.Members, monitorPort)
+	builder.warnAboutMissingMonitor(p, monitor)
+	builder.tagIfUnmonitored(p, monitor)
 	return pool
 }
 
 func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
-	s := tree.PoolSettings{Method: new(r.method(p)), Persistence: &tree.Persistence{}}
-	r.affinity(p, &s)
+	s := tree.PoolSettings{Method: new(r.resolveMethod(p)), Persistence: &tree.Persistence{}}
+	r.applyAffinity(p, &s)
 	if r.caps.Has(tree.MemberTLS) {
 		s.TLSEnabled = p.tlsToMembers
 	} else if ptr.Deref(p.tlsToMembers, false) {
@@ -43,35 +44,35 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 	return s
 }
 
-// method returns the requested algorithm, or one that the provider supports: a Service may use another provider than
-// cloud.conf, and a load balancer one that was configured earlier.
-func (r *resolver) method(p *portIntent) string {
-	const ovns, usual = "SOURCE_IP_PORT", "ROUND_ROBIN"
+// resolveMethod returns the requested algorithm, or a substitute if the provider does not support it. The default in
+// cloud.conf may not fit, because the Service or its existing load balancer may use another provider than cloud.conf.
+func (r *resolver) resolveMethod(p *portIntent) string {
+	const sourceIPPort, roundRobin = "SOURCE_IP_PORT", "ROUND_ROBIN"
 	chosen, why := p.method.value, ""
-	others := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
+	inheritsOVNDefault := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
-	case r.caps.Provider == tree.OVN && r.hasPoolWith(chosen): // releases after 2026.1 have SOURCE_IP, which no API version shows
-	case r.caps.Provider == tree.OVN && chosen != ovns:
-		chosen, why = ovns, "the provider ovn supports only SOURCE_IP_PORT"
-	case others && r.class.LBMethod == "":
-		chosen = usual
-	case chosen == ovns && (others || !r.caps.SourceIPPort()):
-		chosen, why = usual, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
+	case r.caps.Provider == tree.OVN && r.hasPoolWithMethod(chosen): // ovn supports SOURCE_IP after 2026.1, but the API version does not show it
+	case r.caps.Provider == tree.OVN && chosen != sourceIPPort:
+		chosen, why = sourceIPPort, "the provider ovn supports only SOURCE_IP_PORT"
+	case inheritsOVNDefault && r.class.LBMethod == "":
+		chosen = roundRobin
+	case chosen == sourceIPPort && (inheritsOVNDefault || !r.caps.SourceIPPort()):
+		chosen, why = roundRobin, "SOURCE_IP_PORT is not supported by "+r.describeOctavia()+", so ROUND_ROBIN is used"
 	}
 	if why != "" && p.method.key != "" {
-		r.advise(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
+		r.addAdvice(SettingNotSupported, "%s has no effect: %s", p.method.key, why)
 	}
 	return chosen
 }
 
-// hasPoolWith reports whether a pool of the load balancer has the method, so that its provider supports it.
-func (r *resolver) hasPoolWith(method string) bool {
+// hasPoolWithMethod reports whether an existing pool uses the algorithm, which proves that the provider supports it.
+func (r *resolver) hasPoolWithMethod(method string) bool {
 	return r.facts.Balancer != nil && slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Pool != nil && ptr.Deref(l.Pool.Settings.Method, "") == method
 	})
 }
 
-// affinitySeconds is how long a client is to keep its member; 0 without session affinity.
+// affinitySeconds returns the Service's session affinity timeout, or 0 without session affinity.
 func affinitySeconds(service *v1.Service) int {
 	if service.Spec.SessionAffinity != v1.ServiceAffinityClientIP {
 		return 0
@@ -79,20 +80,19 @@ func affinitySeconds(service *v1.Service) int {
 	if c := service.Spec.SessionAffinityConfig; c != nil && c.ClientIP != nil && c.ClientIP.TimeoutSeconds != nil {
 		return max(int(*c.ClientIP.TimeoutSeconds), 1)
 	}
-	return defaultAffinity
+	return defaultAffinitySeconds
 }
 
-// affinity applies session affinity to the settings of a pool.
-func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
+func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	if r.affinitySeconds == 0 {
 		return
 	}
 	s.Persistence.Type = sourceIP
 	if !r.caps.Has(tree.SessionPersistence) {
-		r.notice(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
+		r.warn(SettingNotSupported, "spec.sessionAffinity has no effect on port %s: the provider ovn ignores it before Octavia 2.27, and this is %s", p.key, r.describeOctavia())
 		return
 	}
-	var sticky *tree.PoolSettings // of an existing pool that has affinity already
+	var sticky *tree.PoolSettings // the existing pool's settings, if it already has session affinity
 	if l := r.actualListener(p.key); l != nil && l.Pool != nil && l.Pool.Settings.Persistence != nil && l.Pool.Settings.Persistence.Type == sourceIP {
 		sticky = &l.Pool.Settings
 	}
@@ -103,37 +103,37 @@ func (r *resolver) affinity(p *portIntent, s *tree.PoolSettings) {
 	case amphora:
 		s.Method = new(r.affinityMethod(p, *s.Method, sticky))
 	}
-	if r.affinitySeconds != defaultAffinity {
-		r.advise(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityKey, p.key)
+	if r.affinitySeconds != defaultAffinitySeconds {
+		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
 	}
 }
 
-// affinityMethod is the method of a TCP pool of an amphora. HAProxy forgets its table of clients at every reload, and a
-// hash of the client's address finds the same member again. It replaces the default method, except in a pool that has
-// affinity already: the change would move its clients.
+// affinityMethod returns the algorithm for an amphora TCP pool with session affinity. HAProxy loses its stick table at
+// every reload, but SOURCE_IP hashes a client to the same member again, so it replaces the default algorithm. A pool
+// that already has affinity keeps its algorithm, because the change would move its clients to other members.
 func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
 	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
 	}
-	r.advise(SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
+	r.addAdvice(SettingNotSupported, "port %s: with the method %s, a single amphora loses session affinity at every update of the load balancer; "+
 		"to keep it, set annotation %s: %s, which reassigns clients once", p.key, chosen, Prefix+method, sourceIP)
 	return chosen
 }
 
-// affinityTimeout is the timeout of a UDP or SCTP pool of an amphora; 0 is Octavia's 360 seconds. An update cannot take
-// a timeout away. So a pool that has affinity without one gets none: older releases want none, and could not take the
-// pool back.
+// affinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of 360
+// seconds. It adds no timeout to a pool that already has affinity. Octavia cannot remove a timeout, so after a rollback
+// an older release could not reconcile that pool.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
 func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
 	switch {
 	case sticky != nil && sticky.Persistence.Timeout != 0:
 		return r.affinitySeconds
-	case r.affinitySeconds == defaultAffinity:
+	case r.affinitySeconds == defaultAffinitySeconds:
 		return 0
 	case sticky == nil:
 		return r.affinitySeconds
 	}
-	r.advise(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityKey, p.key)
+	r.addAdvice(SettingNotSupported, "%s is not applied to port %s, whose pool already has session affinity without a timeout; set spec.sessionAffinity to None and back", affinityTimeoutField, p.key)
 	return 0
 }

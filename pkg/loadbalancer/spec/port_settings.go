@@ -9,60 +9,64 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// portSetting is a row of the table of a port's settings. The row is all that is needed to hold the setting back, to note
-// it at adoption, and to give it to a replacement.
+// portSetting describes one setting of a port's listener, pool or monitor, so that generic code can copy its value from
+// an existing resource to the desired state.
 type portSetting struct {
-	// name is that of the annotation, if there is one.
+	// name identifies the setting. If the setting has an annotation, it is the annotation's name.
 	name string
 	field
-	// onlyTLS: only a listener that terminates TLS has the setting.
+	// onlyTLS is true if the setting applies only to listeners that terminate TLS.
 	onlyTLS bool
-	// needs is the feature without which the setting is left out, with a notice. With protects, the Service is refused.
-	needs    tree.Feature
-	protects bool
+	// requiredFeature is the Octavia feature that the setting needs. Without it, the setting is omitted with a warning.
+	// If securityCritical is true, the Service is rejected instead.
+	requiredFeature  tree.Feature
+	securityCritical bool
 }
 
-// octaviasDefault is the Default of an annotation whose setting is not managed while it is absent.
+// octaviasDefault is the Annotation.Default of settings that the controller leaves to Octavia if the annotation is
+// absent.
 const octaviasDefault = "Octavia's"
 
-// declarePlain declares an annotation that sets one field of a listener, and nothing else. Its Default is a value, or
-// octaviasDefault.
-func (g *Group) declarePlain(row portSetting, a Annotation) string {
+// declareListenerField declares an annotation that maps directly to one listener field. Its Default must be a literal
+// value or octaviasDefault.
+func (g *Group) declareListenerField(row portSetting, a Annotation) string {
 	row.name = a.Name
-	plainSettings = append(plainSettings, row)
+	listenerFieldSettings = append(listenerFieldSettings, row)
 	return g.declare(a)
 }
 
-// readPlain reads the plain settings of any listener, or those of one that terminates TLS.
-func (p *portIntent) readPlain(s scope, onlyTLS bool) {
+// readListenerFields reads the annotations that map directly to a listener field. If onlyTLS is true, it reads the TLS
+// settings, and otherwise the settings that apply to every listener.
+func (p *portIntent) readListenerFields(s annotationScope, onlyTLS bool) {
 	l := &tree.Listener{Settings: p.settings}
-	for _, row := range plainSettings {
+	for _, row := range listenerFieldSettings {
 		if row.onlyTLS != onlyTLS {
 			continue
 		}
-		asked, byDefault := s.canonical(row.name), declared[row.name].Default
+		requested, byDefault := s.canonicalText(row.name), annotationsByName[row.name].Default
 		switch {
-		case asked.value != "" && asked.value != byDefault:
-			row.set(l, asked.value)
-			p.requestedBy[row.name] = asked.key
+		case requested.value != "" && requested.value != byDefault:
+			row.set(l, requested.value)
+			p.requestedBy[row.name] = requested.key
 		case byDefault != octaviasDefault:
 			row.set(l, byDefault)
 		case s.wasApplied(row.name):
-			row.set(l, "") // Octavia's own
+			row.set(l, "") // the annotation was removed, so reset the field to Octavia's default
 		}
 	}
 	p.settings = l.Settings
 }
 
-// canonical reads an annotation as its field would show it; "" if it is absent or invalid.
-func (s scope) canonical(name string) setting[string] {
+// canonicalText validates an annotation, and returns its value in the format of field.get. The value is "" if the
+// annotation is absent, and the default or zero value if it is invalid.
+func (s annotationScope) canonicalText(name string) setting[string] {
 	found := s.text(name, "")
 	if found.key == "" {
 		return found
 	}
-	switch a := declared[name]; a.Kind {
+	switch a := annotationsByName[name]; a.Kind {
 	case Int:
-		found.value = strconv.Itoa(s.integer(name, numberIn(a.Default)).value)
+		found.value = strconv.Itoa(s.integer(name, atoiOrZero(a.Default)).value)
 	case Bool:
 		found.value = strconv.FormatBool(s.boolean(name, false).value)
 	case Enum:
@@ -74,10 +78,10 @@ func (s scope) canonical(name string) setting[string] {
 	return found
 }
 
-// ofAnyProtocol returns the plain settings that a listener of any protocol has.
-func ofAnyProtocol(all tree.ListenerSettings) tree.ListenerSettings {
+// protocolIndependentSettings returns only the settings that apply to listeners of every protocol, such as timeouts.
+func protocolIndependentSettings(all tree.ListenerSettings) tree.ListenerSettings {
 	from, to := &tree.Listener{Settings: all}, &tree.Listener{}
-	for _, row := range plainSettings {
+	for _, row := range listenerFieldSettings {
 		if text, ok := row.get(from); ok && !row.onlyTLS {
 			row.set(to, text)
 		}
@@ -85,52 +89,55 @@ func ofAnyProtocol(all tree.ListenerSettings) tree.ListenerSettings {
 	return to.Settings
 }
 
-// affinityGranularity is the netmask of clients that share a member. It has no annotation.
+// affinityGranularity is the name of the setting for Octavia's persistence_granularity, the netmask of the clients that
+// share a member. It has no annotation.
 const affinityGranularity = "session-affinity-granularity"
 
-// sslHeaders have no annotations.
+// sslHeaders are the client certificate headers that a listener can insert. They have no annotations, and can only be
+// set directly in Octavia.
 // Source: octavia/common/constants.py, SUPPORTED_SSL_HEADERS.
 var sslHeaders = []string{
 	"X-SSL-Client-Verify", "X-SSL-Client-Has-Cert", "X-SSL-Client-DN", "X-SSL-Client-CN", "X-SSL-Issuer",
 	"X-SSL-Client-SHA1", "X-SSL-Client-Not-Before", "X-SSL-Client-Not-After",
 }
 
-// portSettings is the whole table: the plain settings, and those whose values are computed.
+// portSettings returns the table of all port settings: listenerFieldSettings, and the settings that have their own
+// parsing code or no annotation.
 var portSettings = sync.OnceValue(func() []portSetting {
 	hsts := func(l *tree.Listener) **tree.HSTS { return &l.Settings.HSTS }
-	persistence := ofPool(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
-	all := slices.Concat(plainSettings, []portSetting{
-		{name: sniContainers, onlyTLS: true, field: setField(func(l *tree.Listener) *[]string { return &l.Settings.SNIContainerRefs })},
-		{name: hstsMaxAge, onlyTLS: true, needs: tree.HSTSHeader, field: partField(hsts,
+	persistence := poolLocator(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
+	all := slices.Concat(listenerFieldSettings, []portSetting{
+		{name: sniContainers, onlyTLS: true, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.SNIContainerRefs })},
+		{name: hstsMaxAge, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
 			func(h *tree.HSTS) string { return strconv.Itoa(h.MaxAge) },
-			func(h *tree.HSTS, text string) { h.MaxAge = numberIn(text) })},
-		{name: hstsSubdomains, onlyTLS: true, needs: tree.HSTSHeader, field: partField(hsts,
+			func(h *tree.HSTS, text string) { h.MaxAge = atoiOrZero(text) })},
+		{name: hstsSubdomains, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
 			func(h *tree.HSTS) string { return strconv.FormatBool(h.IncludeSubdomains) },
 			func(h *tree.HSTS, text string) { h.IncludeSubdomains = text == "true" && h.MaxAge > 0 })},
-		{name: hstsPreload, onlyTLS: true, needs: tree.HSTSHeader, field: partField(hsts,
+		{name: hstsPreload, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
 			func(h *tree.HSTS) string { return strconv.FormatBool(h.Preload) },
 			func(h *tree.HSTS, text string) { h.Preload = text == "true" && h.MaxAge > 0 })},
 
-		{name: tlsToMembers, field: switchField(ofPool(func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }))},
-		{name: affinityEntry, field: partField(persistence,
+		{name: tlsToMembers, field: boolField(poolLocator(func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }))},
+		{name: affinitySetting, field: structField(persistence,
 			func(p *tree.Persistence) string { return strings.TrimSpace(p.Type + " " + p.CookieName) },
 			func(p *tree.Persistence, text string) { p.Type, p.CookieName, _ = strings.Cut(text, " ") })},
-		{name: affinityLimitEntry, field: partField(persistence,
+		{name: affinityTimeoutSetting, field: structField(persistence,
 			func(p *tree.Persistence) string { return strconv.Itoa(p.Timeout) },
-			func(p *tree.Persistence, text string) { p.Timeout = numberIn(text) })},
-		{name: affinityGranularity, field: partField(persistence,
+			func(p *tree.Persistence, text string) { p.Timeout = atoiOrZero(text) })},
+		{name: affinityGranularity, field: structField(persistence,
 			func(p *tree.Persistence) string { return p.Granularity },
 			func(p *tree.Persistence, text string) { p.Granularity = text })},
 
-		{name: monitorDelay, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.Delay }))},
-		{name: monitorTimeout, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.Timeout }))},
-		{name: monitorRetries, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.MaxRetries }))},
-		{name: monitorDown, field: numberField(ofMonitor(func(m *tree.Monitor) **int { return &m.MaxRetriesDown }))},
-		{name: monitorMethod, field: textField(ofMonitor(func(m *tree.Monitor) **string { return &m.HTTPMethod }))},
-		{name: monitorPath, field: textField(ofMonitor(func(m *tree.Monitor) **string { return &m.URLPath }))},
-		{name: monitorCodes, field: textField(ofMonitor(func(m *tree.Monitor) **string { return &m.ExpectedCodes }))},
+		{name: monitorDelay, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.Delay }))},
+		{name: monitorTimeout, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.Timeout }))},
+		{name: monitorRetries, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.MaxRetries }))},
+		{name: monitorRetriesDown, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.MaxRetriesDown }))},
+		{name: monitorMethod, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.HTTPMethod }))},
+		{name: monitorPath, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.URLPath }))},
+		{name: monitorCodes, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.ExpectedCodes }))},
 	})
-	for _, h := range headers {
+	for _, h := range headerAnnotations {
 		all = append(all, portSetting{name: h.name, field: headerField(h.header)})
 	}
 	for _, header := range sslHeaders {
@@ -140,24 +147,24 @@ var portSettings = sync.OnceValue(func() []portSetting {
 })
 
 // appliesTo reports whether a desired listener can have the setting.
-func (row *portSetting) appliesTo(l *tree.Listener, can tree.Capabilities) bool {
+func (row *portSetting) appliesTo(l *tree.Listener, caps tree.Capabilities) bool {
 	if row.onlyTLS {
-		return terminates(l) && can.Has(row.needs)
+		return isTerminatedHTTPS(l) && caps.Has(row.requiredFeature)
 	}
 	_, managed := row.get(l)
 	return managed
 }
 
-// resetsOnRemoval reports whether an annotation has no default. The cloud keeps its value until another is written, so
-// it is recorded in lastApplied, and reset when the annotation is removed.
+// resetsOnRemoval reports whether the setting must be reset explicitly when its annotation is removed, because it has
+// no default that would overwrite the old value.
 func resetsOnRemoval(name string) bool {
-	return declared[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
+	return annotationsByName[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
 }
 
-// tlsNames are the annotations that apply only to a listener that terminates TLS.
-var tlsNames = sync.OnceValue(func() (names []string) {
+// tlsOnlyAnnotations returns the names of the annotations that apply only to listeners that terminate TLS.
+var tlsOnlyAnnotations = sync.OnceValue(func() (names []string) {
 	for _, row := range portSettings() {
-		if row.onlyTLS && declared[row.name].PerPort {
+		if row.onlyTLS && annotationsByName[row.name].PerPort {
 			names = append(names, row.name)
 		}
 	}

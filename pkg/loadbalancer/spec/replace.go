@@ -15,7 +15,8 @@ import (
 // Replace is the annotation that requests a replacement of the load balancer.
 var Replace = Prefix + replace
 
-// Request returns the digest of the annotation Replace; "" without one.
+// Request returns a digest of the Replace annotation's value, or "" if it is unset. Each new value is a new request to
+// replace the load balancer.
 func (in Input) Request() string { return requestDigest(in.Service.Annotations[Replace]) }
 
 const digestBytes = 8
@@ -28,14 +29,13 @@ func requestDigest(value string) string {
 	return hex.EncodeToString(sum[:digestBytes])
 }
 
-// HasOpenRequest reports whether the annotation Replace has a value that no load balancer of the Service has fulfilled. b is
-// the present one.
+// HasOpenRequest reports whether the user's request to replace load balancer b has yet to be carried out.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
 	request := requestDigest(intent.annotations.annotation(replace).value)
 	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
 }
 
-// FulfilledRequests is FulfilledRequest with the earlier requests, the oldest first.
+// FulfilledRequests returns the digests of the Replace annotation values that have been acted on, oldest first.
 func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	origin, last := b.Origin(), &intent.lastApplied
 	all := slices.Concat(last.EarlierRequests.Value().Items(), origin.EarlierRequests.Items(), []string{last.FulfilledRequest.Value(), origin.Request})
@@ -48,13 +48,13 @@ func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	})
 }
 
-// FulfilledRequest returns the digest of the last request that a load balancer of the Service has fulfilled, or "". The
-// load balancer and the Service both record it, because either can lose its record.
+// FulfilledRequest returns the digest of the last Replace annotation value that was acted on, or "". It is recorded on
+// both the load balancer and the Service, because either record can be lost.
 func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 	return cmp.Or(b.Origin().Request, intent.lastApplied.FulfilledRequest.Value())
 }
 
-// Like returns the intent whose next load balancer gets the provider, flavor and availability zone of b.
+// Like returns a copy of the intent that creates a load balancer with the provider, flavor and availability zone of b.
 func (intent Intent) Like(b *tree.Balancer) Intent {
 	intent.creation.provider.value = b.Provider
 	intent.creation.flavor.value = b.FlavorID

@@ -15,52 +15,53 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// resolver brings an intent and the facts together.
+// resolver computes the desired state of a Service from its parsed settings (Intent) and the cloud's state (Facts).
 type resolver struct {
 	Intent
 	problems
-	facts Facts
-	caps  tree.Capabilities
-	name  string
+	facts        Facts
+	caps         tree.Capabilities
+	balancerName string
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
-	// backends are sorted by address. keptSubnets are those of the existing members that stay where they are.
-	backends    []backend
-	keptSubnets map[tree.Target]*string
-	// confined is set by confineIPv6.
-	confined legacyConfinement
-	// allowedCIDRs is the result of allowed, which all listeners share.
+	// backends is sorted by address. preservedMemberSubnets has the subnet IDs that existing members keep.
+	backends               []backend
+	preservedMemberSubnets map[tree.Target]*string
+	// legacyRestriction lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them.
+	// restrictIPv6Access sets it.
+	legacyRestriction legacyIPv6Restriction
+	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
 	allowedCIDRs []string
 	desired      tree.Desired
 }
 
-// Resolve returns the Service's desired state in this cloud. Each notice should become a warning event. The error joins
-// a Problem for each setting that can be neither applied nor omitted; then only the steps of plan.Essentials may be
-// applied.
+// Resolve returns the Service's desired state in this cloud, and the Warning events to emit. The error contains a
+// Problem for each setting that can be neither applied nor omitted. After an error, the caller may only restrict access
+// and update members (see plan.Essentials).
 //
-// Shared is the controller's to set.
+// Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
-	r := intent.withNotes(f).withoutOpenIPv6(f).resolver(f)
-	r.checkNotes()
-	r.balancer()
-	r.noticeFixedSettings()
-	r.noticeOtherFamily()
-	r.checkInternal()
-	r.noticeUnknownSubnets()
-	r.vipSecurityGroups()
+	r := intent.withManualSettings(f).withoutExposedIPv6(f).newResolver(f)
+	r.checkManualSettings()
+	r.resolveBalancer()
+	r.warnAboutImmutableSettings()
+	r.checkVIPFamily()
+	r.checkInternalVIP()
+	r.warnAboutUnknownSubnets()
+	r.resolveVIPSecurityGroups()
 	r.findBackends()
 	r.checkRanges()
-	r.confineIPv6()
-	r.listeners()
-	r.noticeManualSettings()
-	r.noticeMisplacedMembers()
-	r.noticeUnroutedPods()
-	r.floatingIP()
-	r.holdBackCreation()
+	r.restrictIPv6Access()
+	r.resolveListeners()
+	r.warnAboutManualSettings()
+	r.checkMemberSubnets()
+	r.warnAboutUnroutedPods()
+	r.resolveFloatingIP()
+	r.blockCreationIfPlacementInvalid()
 	r.checkRestrictions()
-	r.securityGroup()
-	if slices.Contains(r.problems, noNodes) {
-		r.notices = nil // they would be about a subnet that is not known yet
+	r.resolveSecurityGroup()
+	if slices.Contains(r.problems, noNodesProblem) {
+		r.notices = nil // the warnings are unreliable while the VIP's subnet is unknown
 	}
 	slices.SortFunc(r.notices, func(a, b Notice) int {
 		return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Message, b.Message))
@@ -85,42 +86,41 @@ func DesiredForDeletion(in Input) tree.Desired {
 	}
 }
 
-// resolver returns a resolver for the facts, with an empty desired state.
-func (intent Intent) resolver(f Facts) *resolver {
-	r := &resolver{Intent: intent, facts: f, name: intent.cluster.BalancerName(intent.service)}
+func (intent Intent) newResolver(f Facts) *resolver {
+	r := &resolver{Intent: intent, facts: f, balancerName: intent.cluster.BalancerName(intent.service)}
 	r.notices = slices.Clone(intent.notices)
 	r.caps = tree.Capabilities{Version: f.Version, Provider: intent.creation.provider.value}
 	if f.Balancer != nil && f.Balancer.Provider != "" {
 		r.caps.Provider = f.Balancer.Provider
 	}
 	r.desired = tree.Desired{
-		Cluster: intent.cluster, Service: intent.service, BalancerName: r.name, Capabilities: r.caps,
+		Cluster: intent.cluster, Service: intent.service, BalancerName: r.balancerName, Capabilities: r.caps,
 		KeepFloatingIP: intent.keepFloatingIP, PinnedAddress: intent.pinnedAddress, CascadeDelete: intent.config.CascadeDelete,
-		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.knownAddresses[v1.IPv4Protocol],
+		Serial: intent.config.ProviderRequiresSerialAPICalls, KnownAddress: intent.publishedAddresses[v1.IPv4Protocol],
 		ObsoleteTags: intent.obsoleteTags(), PortDescription: intent.floating.portDescription,
 	}
 	if f.PortIndex == nil {
 		r.facts.PortIndex = neutron.IndexPorts(f.Ports)
 	}
-	r.settleNetwork()
+	r.resolveSubnetNetworkConflict()
 	return r
 }
 
-// balancer sets all of the load balancer but its listeners.
-func (r *resolver) balancer() {
+// resolveBalancer sets the desired load balancer, except for its listeners.
+func (r *resolver) resolveBalancer() {
 	b := &r.desired.Balancer
-	b.Name, b.Description = r.name, r.cluster.BalancerDescription(r.service)
+	b.Name, b.Description = r.balancerName, r.cluster.BalancerDescription(r.service)
 	if r.caps.Has(tree.Tags) {
-		b.Tags = append([]string{r.cluster.Tag(), r.name}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
+		b.Tags = append([]string{r.cluster.Tag(), r.balancerName}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
 		slices.Sort(b.Tags)
 	} else if len(r.creation.tags) > 0 {
 		r.ignoreUnsupported(tags, Prefix+tags)
 	}
 	if r.facts.Balancer != nil {
-		r.keepExisting(r.facts.Balancer)
+		r.copyImmutableSettings(r.facts.Balancer)
 		return
 	}
-	if r.notes != nil && r.lastApplied.Adopted.HasValue() { // so that lost notes can be taken again
+	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() { // so that an operator's values can be reread from Octavia if the annotation is lost
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}
 	b.Provider = r.creation.provider.value
@@ -132,25 +132,27 @@ func (r *resolver) balancer() {
 		b.AvailabilityZone = ""
 		r.ignoreUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
 	}
-	r.newVIPs()
+	r.resolveNewVIPs()
 }
 
-// ignoresTag reports whether a tag is reserved and new to the load balancer, and adds a notice if so.
+// ignoresTag reports whether a user's tag is skipped for having the reserved prefix, and warns if so. Existing tags are
+// kept.
 func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
-	r.advise(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedPrefix)
+	r.addAdvice(SettingNotSupported, "%s: tag %q is not added, because the prefix %s is reserved; choose another prefix", Prefix+tags, text.Short(tag), reservedTagPrefix)
 	return true
 }
 
-// vipSecurityGroups sets the user's own groups on the VIP port. Without the annotation, or on a load balancer that the
-// Service does not own, existing groups stay; Octavia then refuses allowed_cidrs too.
-func (r *resolver) vipSecurityGroups() {
+// resolveVIPSecurityGroups sets the user-defined security groups of the VIP port. Existing groups are kept if the
+// annotation is absent or the Service does not own the load balancer. Source ranges are rejected whenever the port has
+// such groups, because Octavia does not accept allowed_cidrs together with them.
+func (r *resolver) resolveVIPSecurityGroups() {
 	groups := r.creation.vipGroups
 	if r.facts.Shared {
-		others := func(id string) bool { return !slices.Contains(r.facts.Balancer.VIPSecurityGroupIDs, id) }
-		if slices.ContainsFunc(groups.value, others) {
+		isMissing := func(id string) bool { return !slices.Contains(r.facts.Balancer.VIPSecurityGroupIDs, id) }
+		if slices.ContainsFunc(groups.value, isMissing) {
 			r.reject(groups.key, "", "cannot change a load balancer that the Service does not own", "set it on the Service that the load balancer was created for, or remove it")
 		}
 		groups = setting[[]string]{}
@@ -161,21 +163,20 @@ func (r *resolver) vipSecurityGroups() {
 	if len(groups.value) > 0 && !r.caps.Has(tree.VIPSecurityGroups) {
 		r.rejectUnsupported(vipGroups, groups.key)
 	}
-	if r.hasVIPGroups() && r.ranges.restricted(r.vipFamilies...) {
+	if r.hasVIPSecurityGroups() && r.ranges.blocksSomeClients(r.vipFamilies...) {
 		r.reject(r.ranges.key, "", "cannot be used together with security groups on the VIP port", "restrict the sources in those groups, or remove them with an empty "+vipGroups)
 	}
 }
 
-// hasVIPGroups reports whether the VIP port has, or will have, user-defined security groups.
-func (r *resolver) hasVIPGroups() bool {
+// hasVIPSecurityGroups reports whether the VIP port has, or will have, user-defined security groups.
+func (r *resolver) hasVIPSecurityGroups() bool {
 	if r.creation.vipGroups.key != "" && !r.facts.Shared {
 		return len(r.creation.vipGroups.value) > 0
 	}
 	return r.facts.Balancer != nil && len(r.facts.Balancer.VIPSecurityGroupIDs) > 0
 }
 
-// keepExisting takes over what can only be chosen when a load balancer is created.
-func (r *resolver) keepExisting(actual *tree.Balancer) {
+func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	b := &r.desired.Balancer
 	if actual.Name == owner.LegacyBalancerName(r.service) {
 		b.Name = actual.Name
@@ -184,17 +185,17 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 		b.Description = actual.Description // the tags identify the owner
 	}
 	b.Provider, b.FlavorID, b.AvailabilityZone = actual.Provider, actual.FlavorID, actual.AvailabilityZone
-	as := func(vip tree.VIP) tree.VIP {
-		asked := r.vip.addresses[familyOfText(vip.Address)].value == vip.Address
-		return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID, Address: vip.Address, Kept: vip.Address != "" && !asked}
+	desiredVIP := func(vip tree.VIP) tree.VIP {
+		requested := r.vip.addresses[familyOfAddress(vip.Address)].value == vip.Address
+		return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID, Address: vip.Address, Kept: vip.Address != "" && !requested}
 	}
-	b.VIP = as(actual.VIP)
+	b.VIP = desiredVIP(actual.VIP)
 	b.VIP.PortID = r.vip.port.value
 	for _, vip := range actual.AdditionalVIPs {
-		b.AdditionalVIPs = append(b.AdditionalVIPs, as(vip))
+		b.AdditionalVIPs = append(b.AdditionalVIPs, desiredVIP(vip))
 	}
 	for _, vip := range actual.VIPs() {
-		if family := familyOfText(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
+		if family := familyOfAddress(vip.Address); family != "" && !slices.Contains(r.vipFamilies, family) {
 			r.vipFamilies = append(r.vipFamilies, family)
 		}
 	}
@@ -202,61 +203,62 @@ func (r *resolver) keepExisting(actual *tree.Balancer) {
 		r.vipFamilies = r.families[:1]
 	}
 	if len(r.families) > 1 && len(r.vipFamilies) < 2 && r.canHaveAdditionalVIP(otherFamily(r.vipFamilies[0])) {
-		r.noticeSingleStack(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
+		r.warnSingleStack(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
 	}
 }
 
-// noticeFixedSettings adds a notice for each setting that the Service's own load balancer cannot follow.
-func (r *resolver) noticeFixedSettings() {
+// warnAboutImmutableSettings warns about requested changes that the existing load balancer cannot take. If the Service
+// does not own it, only the addresses are checked.
+func (r *resolver) warnAboutImmutableSettings() {
 	actual := r.facts.Balancer
 	if actual == nil {
 		return
 	}
-	r.noticeFixedAddresses(actual)
+	r.warnAboutImmutableAddresses(actual)
 	ownAfterRename := !r.facts.Shared && r.service.MatchesBalancerName(actual.Name)
-	if actual.Name != r.name && !ownAfterRename {
+	if actual.Name != r.balancerName && !ownAfterRename {
 		return
 	}
 	for _, p := range append(r.immutableSettings(tree.Actual{Balancer: actual}), immutableSetting{provider, r.creation.provider, actual.Provider}) {
-		if p.name != subnetID || !r.followsSubnet(actual) {
-			r.noticeIgnored(p)
+		if p.name != subnetID || !r.satisfiesSubnetSetting(actual) {
+			r.warnIfImmutableSettingChanged(p)
 		}
 	}
 }
 
-func (r *resolver) noticeFixedAddresses(actual *tree.Balancer) {
+func (r *resolver) warnAboutImmutableAddresses(actual *tree.Balancer) {
 	for _, vip := range actual.VIPs() {
-		wanted := r.vip.addresses[familyOfText(vip.Address)]
-		if wanted.value == "" || wanted.value == vip.Address {
+		requested := r.vip.addresses[familyOfAddress(vip.Address)]
+		if requested.value == "" || requested.value == vip.Address {
 			continue
 		}
 		advice := "and is shared; remove the request, or stop sharing"
 		if !r.facts.Shared {
-			advice = r.howToApply(balancerIP)
+			advice = r.adviceForImmutableSetting(balancerIP)
 		}
-		r.notice(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", wanted.key, wanted.value, vip.Address, advice)
+		r.warn(SettingIsFixed, "%s requests address %s, but the load balancer has %s, %s", requested.key, requested.value, vip.Address, advice)
 	}
 }
 
-// ignoreUnsupported adds a notice for a setting that the Service works without.
+// ignoreUnsupported warns that an optional setting is unsupported and has no effect. It does nothing if key is "".
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
-		r.advise(SettingNotSupported, "%s", r.noEffect(name, key))
+		r.addAdvice(SettingNotSupported, "%s", r.noEffectMessage(name, key))
 	}
 }
 
-func (r *resolver) noEffect(name, key string) string {
-	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, needs(name), r.describeOctavia())
+func (r *resolver) noEffectMessage(name, key string) string {
+	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, describeRequirement(name), r.describeOctavia())
 }
 
 // rejectUnsupported adds a problem for a setting that must not be ignored.
 func (r *resolver) rejectUnsupported(name, key string) {
-	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", needs(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
+	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", describeRequirement(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
 }
 
-// needs describes the API version or provider that an annotation depends on.
-func needs(name string) string {
-	return strings.NewReplacer("`", "", ", not `ovn`", " and a provider other than ovn", "not `ovn`", "a provider other than ovn").Replace(declared[name].Needs)
+// describeRequirement describes the API version or provider that an annotation depends on.
+func describeRequirement(name string) string {
+	return strings.NewReplacer("`", "", ", not `ovn`", " and a provider other than ovn", "not `ovn`", "a provider other than ovn").Replace(annotationsByName[name].Needs)
 }
 
 func (r *resolver) describeOctavia() string {

@@ -17,8 +17,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Restriction returns the value of restrict that refuses the annotation, or "". load-balancer-id has none: the
-// controller writes it too.
+// Restriction returns which value of "restrict" in cloud.conf forbids the annotation, or "". load-balancer-id is never
+// forbidden, because the controller writes it too.
 func (a Annotation) Restriction() config.Restriction {
 	switch {
 	case a.Name == tlsContainer, a.Name == sniContainers:
@@ -29,85 +29,87 @@ func (a Annotation) Restriction() config.Restriction {
 	return ""
 }
 
-// restrictionAdvice says what to write in place of an annotation that restrict refuses.
+// restrictionAdvice tells users the alternative to an annotation that the restrict option of cloud.conf forbids.
 var restrictionAdvice = map[config.Restriction]string{
 	config.RestrictCertificates: "specify a Secret with tls-secrets",
 	config.RestrictCloudIDs:     "remove it, or choose a class of cloud.conf with the annotation class",
 }
 
-func notAllowed(by config.Restriction) string {
+func notAllowedMessage(by config.Restriction) string {
 	return "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)"
 }
 
-// floatingSelectors choose the subnet of a new floating IP. They are no obstacle to a Service that needs none.
-var floatingSelectors = []string{floatSubnetID, floatSubnet, floatSubnetTags}
+// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option of cloud.conf tolerates them on
+// a Service that already has a floating IP.
+var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
-// valuesOf returns the values in the text of an annotation or a note, as the cloud would show them.
-func valuesOf(name, value string) []exemption {
+// normalizedValues splits a setting's value into items that can be compared with the values in the cloud.
+func normalizedValues(name, value string) []settingValue {
 	items := []string{strings.TrimSpace(value)}
 	if name == sniContainers || name == vipGroups {
-		items = split(value)
+		items = splitCommas(value)
 	}
-	return lists.Map(items, func(item string) exemption {
+	return lists.Map(items, func(item string) settingValue {
 		if name == tlsContainer || name == sniContainers {
-			return exemption{exemptCertificate, item}
+			return settingValue{exemptCertificate, item}
 		}
 		id, _ := config.ParseUUID(item)
-		return exemption{name, cmp.Or(id, item)}
+		return settingValue{name, cmp.Or(id, item)}
 	})
 }
 
-// restrictedIn returns the values in the text of an annotation or a note that restrict does not let a Service choose.
-func restrictedIn(conf *config.LoadBalancer, name, value string) []exemption {
-	by := declared[name].Restriction()
-	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value names nothing
+// forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. A Service that
+// already uses them may still keep them.
+func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingValue {
+	by := annotationsByName[name].Restriction()
+	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
-	return valuesOf(name, value)
+	return normalizedValues(name, value)
 }
 
-// allows reports whether restrict lets the Service have a value, wherever that comes from.
+// allows reports whether cloud.conf permits the value, or the Service already uses it.
 func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
-	return e.hasAll(restrictedIn(conf, name, value))
+	return e.hasAll(forbiddenValues(conf, name, value))
 }
 
-// restrictedValues returns all that the Service asks for, by an annotation or by its stored settings, and may only have as
-// an exemption.
-func (intent *Intent) restrictedValues() (all []exemption) {
-	for key, value := range intent.annotations.texts {
-		all = append(all, restrictedIn(&intent.config, nameOf(key), value)...)
+// allForbiddenValues returns the Service's annotated and saved values that the restrict option of cloud.conf forbids.
+func (intent *Intent) allForbiddenValues() (all []settingValue) {
+	for key, value := range intent.annotations.rawValues {
+		all = append(all, forbiddenValues(&intent.config, annotationName(key), value)...)
 	}
-	for _, group := range intent.notes.Grouped() {
-		all = append(all, restrictedIn(&intent.config, group.Name, group.Value)...)
+	for _, group := range intent.manualSettings.Grouped() {
+		all = append(all, forbiddenValues(&intent.config, group.Name, group.Value)...)
 	}
-	if former := intent.lastApplied.SubnetID.Value(); former != intent.vip.subnet.value { // see formerSubnet
-		all = append(all, restrictedIn(&intent.config, subnetID, former)...)
+	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet
+		all = append(all, forbiddenValues(&intent.config, subnetID, previous)...)
 	}
 	return all
 }
 
-// checkRestrictions checks the desired state against restrict, and takes out what is not allowed. Annotations have
-// passed the same test in screen, so that a refused one has no effect on the members either.
+// checkRestrictions removes or blocks the parts of the desired state that the restrict option of cloud.conf forbids.
+// sanitizeAnnotations has already checked the annotations, so that a forbidden annotation cannot affect the members.
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
 		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {
-			r.reject("port "+l.Key().String(), *ref, notAllowed(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
+			r.reject("port "+l.Key().String(), *ref, notAllowedMessage(config.RestrictCertificates), restrictionAdvice[config.RestrictCertificates])
 			l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 		}
 	}
 	ip := r.desired.FloatingIP
-	byClass := r.floating.subnets == selector{r.class.FloatingSubnetID, r.class.FloatingSubnet, r.class.FloatingSubnetTags}
+	byClass := r.floating.subnets == subnetSelector{r.class.FloatingSubnetID, r.class.FloatingSubnet, r.class.FloatingSubnetTags}
 	if ip == nil || byClass || r.exemptions.hasFloatingIP && ip.Address == "" {
 		return
 	}
-	for _, name := range floatingSelectors {
-		if asked := r.annotations.text(name, ""); len(restrictedIn(&r.config, name, asked.value)) > 0 {
-			ip.BlockedReason = Problem{asked.key, asked.value, notAllowed(config.RestrictCloudIDs), restrictionAdvice[config.RestrictCloudIDs]}.Error()
+	for _, name := range floatingSubnetAnnotations {
+		if requested := r.annotations.text(name, ""); len(forbiddenValues(&r.config, name, requested.value)) > 0 {
+			ip.BlockedReason = Problem{requested.key, requested.value, notAllowedMessage(config.RestrictCloudIDs), restrictionAdvice[config.RestrictCloudIDs]}.Error()
 		}
 	}
 }
 
-// forbidsCertificate reports whether restrict refuses a reference. It allows those of the Service's Secrets and of cloud.conf.
+// forbidsCertificate reports whether the restrict option of cloud.conf forbids a certificate reference. Certificates
+// from the Service's Secrets and from cloud.conf are always allowed.
 func (r *resolver) forbidsCertificate(ref string) bool {
 	if ref == r.config.DefaultTLSContainerRef || tree.IsPendingRef(ref) {
 		return false
@@ -116,19 +118,19 @@ func (r *resolver) forbidsCertificate(ref string) bool {
 	return !r.exemptions.allows(&r.config, tlsContainer, ref) && !slices.ContainsFunc(slices.Collect(maps.Values(r.facts.Certificates)), isOfSecret)
 }
 
-// endpoints returns the Service's endpoints. With restrict=members, those whose address is neither in a pod CIDR nor
-// that of a node are left out, with a notice.
-func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
+// allowedEndpoints returns the Service's EndpointSlices. With restrict=members in cloud.conf, it omits endpoints whose
+// address is neither in a pod CIDR nor a node address, and warns.
+func (intent *Intent) allowedEndpoints(in Input) []*discovery.EndpointSlice {
 	if !in.Config.Restricts(config.RestrictMembers) || !UsesPodMembers(in.Service) {
 		return in.Endpoints
 	}
-	inside := insideCluster(in)
+	inCluster := clusterAddressMatcher(in)
 	var all []*discovery.EndpointSlice
 	var outside []string
 	for _, original := range in.Endpoints {
 		s := *original
 		s.Endpoints = slices.DeleteFunc(slices.Clone(s.Endpoints), func(e discovery.Endpoint) bool {
-			if p, serves := newPod(&e, 0); serves && !inside(p.Address) {
+			if p, serves := newPod(&e, 0); serves && !inCluster(p.Address) {
 				outside = append(outside, p.Address)
 				return true
 			}
@@ -137,18 +139,19 @@ func (intent *Intent) endpoints(in Input) []*discovery.EndpointSlice {
 		all = append(all, &s)
 	}
 	if len(outside) > 0 {
-		intent.notice(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
+		intent.warn(EndpointsLeftOut, "endpoints that are neither in a pod CIDR nor node addresses receive no traffic (restrict=members in cloud.conf): %s",
 			text.Short(strings.Join(lists.Unique(outside), ", ")))
 	}
 	return all
 }
 
-// insideCluster returns the test for a canonical address. The pod CIDRs are --cluster-cidr and those of the nodes.
-func insideCluster(in Input) func(address string) bool {
-	ofNodes, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
+// clusterAddressMatcher returns a function that reports whether a canonical address belongs to a node, to a node's pod
+// CIDR or to --cluster-cidr.
+func clusterAddressMatcher(in Input) func(address string) bool {
+	nodeAddresses, cidrs := NodeAddresses(in.Nodes, v1.NodeInternalIP, v1.NodeExternalIP), slices.Clone(in.ClusterCIDRs)
 	for _, n := range in.Nodes {
-		if own, err := parsePrefixes(n.Spec.PodCIDRs); err == nil {
-			cidrs = append(cidrs, own...)
+		if podCIDRs, err := parsePrefixes(n.Spec.PodCIDRs); err == nil {
+			cidrs = append(cidrs, podCIDRs...)
 		}
 	}
 	known, lengths := sets.New[netip.Prefix](), []int{}
@@ -159,6 +162,6 @@ func insideCluster(in Input) func(address string) bool {
 	return func(text string) bool {
 		address, err := netip.ParseAddr(text)
 		within := func(bits int) bool { return known.Has(netip.PrefixFrom(address, bits).Masked()) }
-		return ofNodes[text] || err == nil && address.Zone() == "" && slices.ContainsFunc(lengths, within)
+		return nodeAddresses[text] || err == nil && address.Zone() == "" && slices.ContainsFunc(lengths, within)
 	}
 }

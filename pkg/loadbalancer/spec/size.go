@@ -11,25 +11,26 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The limits of one Service, which keep it from using up the memory that all Services share. Each port has its own copy
-// of the source ranges, of some other lists, and of the members. docs/explanation/load-balancer-limits.md states them.
+// These limits prevent one Service from exhausting the controller's memory. Each port has its own copy of the members,
+// the source ranges and some other lists. docs/explanation/load-balancer-limits.md documents the limits.
 const (
 	maxPorts   = 10_000
 	maxEntries = 250_000
 	maxMembers = 500_000
 )
 
-// copiedLists are the annotations, beside the source ranges, whose items each port gets.
-var copiedLists = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
+// listsCopiedPerPort are the list annotations, other than the source ranges, whose items are copied to every port.
+var listsCopiedPerPort = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
 
-// rejectSize adds the problem of a Service that exceeds a limit. Resolve then only computes the members of its
-// existing ports.
+// rejectSize records that the Service exceeds a size limit. Resolve then computes only the members of its existing
+// ports.
 func (r *reader) rejectSize(advice, format string, args ...any) {
 	r.oversized = true
 	r.reject("spec.ports", "", "the Service is too large: "+fmt.Sprintf(format, args...), advice)
 }
 
-// checkSize comes before anything is read for each port. It shortens what exceeds a limit, so that the rest can be read.
+// checkSize rejects a Service with too many ports, endpoints or list items. It truncates oversized lists so that the
+// rest of the Service can be parsed, and so must run before the ports are read.
 func (r *reader) checkSize(in *Input) {
 	ports := len(in.Service.Spec.Ports)
 	if ports > maxPorts {
@@ -42,24 +43,24 @@ func (r *reader) checkSize(in *Input) {
 			in.Endpoints = nil
 		}
 	}
-	entries := r.entriesPerPort(in.Service)
+	entries := r.maxListItemsPerPort(in.Service)
 	if ports*entries <= maxEntries {
 		return
 	}
 	r.rejectSize("merge ranges, or split it into several Services",
 		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxEntries)
-	for _, name := range copiedLists {
-		if items := split(r.texts[Prefix+name]); len(items) > 0 {
-			r.texts[Prefix+name] = items[0][:min(len(items[0]), maxText)]
+	for _, name := range listsCopiedPerPort {
+		if items := splitCommas(r.rawValues[Prefix+name]); len(items) > 0 {
+			r.rawValues[Prefix+name] = items[0][:min(len(items[0]), maxTextLength)]
 		}
 	}
 }
 
-// checkNodeCount is checkSize for the nodes that become members.
+// checkNodeCount rejects a Service whose ports and nodes would result in too many members.
 func (r *reader) checkNodeCount(intent *Intent) {
 	ports := 0
 	for i := range intent.ports {
-		if !intent.ports[i].servedByPods {
+		if !intent.ports[i].usesPodMembers {
 			ports++
 		}
 	}
@@ -69,7 +70,8 @@ func (r *reader) checkNodeCount(intent *Intent) {
 	}
 }
 
-// countPodMembers returns the number of distinct ports in the EndpointSlices, and that of their endpoints at all ports.
+// countPodMembers returns the number of distinct ports in the EndpointSlices, and the number of members that they
+// require.
 func countPodMembers(in *Input) (targets, members int) {
 	type target struct {
 		name   string
@@ -85,19 +87,19 @@ func countPodMembers(in *Input) (targets, members int) {
 	return len(all), members
 }
 
-// entriesPerPort returns the most list items that one port can get from the Service as a whole. A new port may inherit
-// the noted list of another.
-func (r *reader) entriesPerPort(service *v1.Service) int {
+// maxListItemsPerPort returns the maximum number of list items, such as source ranges, that one port can get from
+// Service-wide settings. Lists set directly in Octavia count too, because a new port may inherit them.
+func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {
-		entries = countItems(r.texts[sourceRanges])
+		entries = countItems(r.rawValues[sourceRanges])
 	}
-	for _, name := range copiedLists {
-		entries += countItems(r.texts[Prefix+name])
+	for _, name := range listsCopiedPerPort {
+		entries += countItems(r.rawValues[Prefix+name])
 	}
 	longest := map[string]int{}
 	for _, group := range r.lastApplied.Notes(ServiceOf(service).String()).Grouped() {
-		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value is no list
+		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value does not count as a list
 	}
 	for _, items := range longest {
 		entries += items
@@ -107,18 +109,18 @@ func (r *reader) entriesPerPort(service *v1.Service) int {
 
 // countItems counts the items of a list. An item that is too long for the cloud counts as several.
 func countItems(list string) int {
-	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxText)
+	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxTextLength)
 }
 
-// unchangedListener returns a port of an oversized Service as it is, with the members that it should have; nil if it has no
-// listener.
-func (k *keeper) unchangedListener(p *portIntent) *tree.Listener {
-	own := k.byKey[p.key]
-	if own == nil {
+// existingListenerWithNewMembers returns the desired listener for a port of an oversized Service: a copy of the
+// existing listener with updated members. It returns nil if the port has no listener.
+func (builder *listenerBuilder) existingListenerWithNewMembers(p *portIntent) *tree.Listener {
+	actual := builder.existingByKey[p.key]
+	if actual == nil {
 		return nil
 	}
-	l := &tree.Listener{Name: own.Name, Tags: own.Tags, Protocol: own.Protocol, Port: own.Port, Settings: own.Settings}
-	p.keepProtocol(own)
-	l.Pool = k.pool(p)
+	l := &tree.Listener{Name: actual.Name, Tags: actual.Tags, Protocol: actual.Protocol, Port: actual.Port, Settings: actual.Settings}
+	p.useExistingProtocols(actual)
+	l.Pool = builder.buildPool(p)
 	return l
 }

@@ -12,29 +12,29 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Status is what the Service shows: the addresses at which it can be reached, in the order of its IP families. It is
-// empty while the Service has no address that it wants to show; in particular an external Service does not show the
-// private address that a floating IP will map to.
+// Status returns the load balancer status of the Service, with its addresses in the order of its IP families. The
+// status is empty while there is no address to publish. In particular, an external Service does not publish its private
+// VIP while it waits for a floating IP.
 func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBalancerStatus {
 	if actual.Balancer != nil && intent.hostname != "" {
 		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.hostname}}}
 	}
-	intent = intent.asServed(desired, actual)
+	intent = intent.withEffectiveProtocols(desired, actual)
 	status := &v1.LoadBalancerStatus{}
-	for _, address := range intent.shown(desired, actual) {
+	for _, address := range intent.addressesToPublish(desired, actual) {
 		status.Ingress = append(status.Ingress, intent.ingress(address))
 	}
 	return status
 }
 
-// Address is the first address at which the Service can be reached, whatever name
-// its status shows in its place; "" while there is none.
+// Address returns the first IP address of the Service, even if its status has a hostname instead. It returns "" while
+// there is no address.
 func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
-	return cmp.Or(intent.shown(desired, actual)...)
+	return cmp.Or(intent.addressesToPublish(desired, actual)...)
 }
 
-// shown are the addresses: a floating IP in place of the IPv4 address it is for.
-func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
+// addressesToPublish returns the load balancer's VIPs. For an external Service, the floating IP replaces the IPv4 VIP.
+func (intent Intent) addressesToPublish(desired tree.Desired, actual tree.Actual) []string {
 	if actual.Balancer == nil {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 	for _, vip := range actual.Balancer.VIPs() {
 		switch {
 		case vip.Address == "":
-		case intent.internal || familyOfText(vip.Address) != v1.IPv4Protocol:
+		case intent.internal || familyOfAddress(vip.Address) != v1.IPv4Protocol:
 			all = append(all, vip.Address)
 		case public == "" && desired.FloatingIP != nil && desired.FloatingIP.NetworkID != "" && actual.Owned:
 			return nil
@@ -51,24 +51,24 @@ func (intent Intent) shown(desired tree.Desired, actual tree.Actual) []string {
 			all = append(all, cmp.Or(public, vip.Address))
 		}
 	}
-	slices.SortStableFunc(all, func(a, b string) int { return intent.rank(a) - intent.rank(b) })
-	// The members of a family that the Service gave up are gone.
-	if wanted := slices.IndexFunc(all, func(a string) bool { return intent.rank(a) == len(intent.families) }); wanted > 0 {
-		all = all[:wanted]
+	slices.SortStableFunc(all, func(a, b string) int { return intent.familyRank(a) - intent.familyRank(b) })
+	// Omit addresses of an IP family that the Service no longer has, because the members of that family are removed.
+	if firstUnwanted := slices.IndexFunc(all, func(a string) bool { return intent.familyRank(a) == len(intent.families) }); firstUnwanted > 0 {
+		all = all[:firstUnwanted]
 	}
 	return all
 }
 
-// rank is the place of an address's family in the Service.
-func (intent Intent) rank(address string) int {
-	if i := slices.Index(intent.families, familyOfText(address)); i >= 0 {
+// familyRank returns the index of the address's family in the Service's IP families. Other families rank last.
+func (intent Intent) familyRank(address string) int {
+	if i := slices.Index(intent.families, familyOfAddress(address)); i >= 0 {
 		return i
 	}
 	return len(intent.families)
 }
 
-// floatingAddress is the floating IP on the VIP port, or "". Of several it is the wanted one, or else the one
-// by which the Service is known.
+// floatingAddress returns the floating IP that is attached to the VIP port, or "". If there are several, it prefers the
+// requested address, and then the published address.
 func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	all := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
 	if desired.FloatingIP != nil && slices.Contains(all, desired.FloatingIP.Address) {
@@ -80,11 +80,11 @@ func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	return cmp.Or(all...)
 }
 
-// ingress returns the status entry for one address. With the PROXY protocol or TLS termination, traffic from within the
-// cluster has to pass through the load balancer too, or members would miss the header and clients would get plain HTTP.
-// So the entry sets the IP mode for kube-proxy, or has a host name, which kube-proxy cannot bypass.
+// ingress returns the status entry for one address. With the PROXY protocol or TLS termination, kube-proxy must not
+// bypass the load balancer: members would miss the header, and clients would get plain HTTP. The entry prevents that
+// with its IP mode or a host name.
 func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
-	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.pool == tree.Proxy || p.pool == tree.ProxyV2 })
+	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.poolProtocol == tree.Proxy || p.poolProtocol == tree.ProxyV2 })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {
 		return v1.LoadBalancerIngress{Hostname: dnsLabel(address) + "." + strings.TrimPrefix(intent.config.IngressHostnameSuffix, ".")}
 	}
@@ -95,8 +95,8 @@ func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
 	return v1.LoadBalancerIngress{IP: address, IPMode: &mode}
 }
 
-// dnsLabel writes an address as a DNS label: IPv6 in full, with hyphens, since a DNS name has no colons and begins with
-// no hyphen.
+// dnsLabel formats an address for use in a DNS name. An IPv6 address is fully expanded and written with hyphens,
+// because a DNS label cannot contain colons or begin with a hyphen.
 func dnsLabel(text string) string {
 	address, err := netip.ParseAddr(text)
 	if err != nil || address.Is4() {

@@ -11,28 +11,30 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// tagLists are the annotations that add tags to the load balancer, its listeners and its pools.
-var tagLists = []string{balancerTags, listenerTags, poolTags}
+// tagAnnotations are the annotations that add tags to the load balancer, its listeners and its pools.
+var tagAnnotations = []string{balancerTags, listenerTags, poolTags}
 
-// addedTags are the sorted tags of each of tagLists.
-type addedTags map[string][]string
+// tagsByAnnotation maps each name in tagAnnotations to the sorted tags that it requests.
+type tagsByAnnotation map[string][]string
 
-// addedTags reads the lists. White space separates tags too, as in kubernetes/cloud-provider-openstack.
-func (s scope) addedTags() addedTags {
-	all := addedTags{}
-	for _, name := range tagLists {
-		all[name] = read(s, name, nil, parseTags).value
+// readAddedTags parses the tagAnnotations. Commas and white space both separate tags, as in
+// kubernetes/cloud-provider-openstack.
+func (s annotationScope) readAddedTags() tagsByAnnotation {
+	all := tagsByAnnotation{}
+	for _, name := range tagAnnotations {
+		all[name] = parseAnnotation(s, name, nil, parseTags).value
 	}
 	return all
 }
 
-// parseTags returns advice for a list with a tag that Octavia would refuse, or that would decide whose an object is.
+// parseTags parses a list of tags. It returns advice for the user instead if a tag is too long for Octavia, or has a
+// prefix that is reserved for the controller's own tags.
 func parseTags(text string) (parsed []string, advice string) {
 	parsed = lists.Unique(strings.Fields(strings.ReplaceAll(text, ",", " ")))
 	for _, tag := range parsed {
 		switch {
-		case isOwnershipTag(tag), strings.HasPrefix(tag, reservedPrefix):
-			return nil, fmt.Sprintf("the prefixes %s and %s are reserved: choose another", owner.ServicePrefix, reservedPrefix)
+		case isOwnershipTag(tag), strings.HasPrefix(tag, reservedTagPrefix):
+			return nil, fmt.Sprintf("the prefixes %s and %s are reserved: choose another", owner.ServicePrefix, reservedTagPrefix)
 		case len(tag) > owner.MaxName:
 			return nil, fmt.Sprintf("a tag has at most %d characters", owner.MaxName)
 		}
@@ -40,7 +42,7 @@ func parseTags(text string) (parsed []string, advice string) {
 	return parsed, ""
 }
 
-// tagsEntry returns the entry of the annotation tags, or of one of tagLists.
+// tagsEntry returns the field of s that records the tags of the given annotation.
 func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	switch name {
 	case balancerTags:
@@ -54,8 +56,8 @@ func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	}
 }
 
-// record stores the lists, so that a tag is removed when it leaves its list.
-func (a addedTags) record(applied *stored.Settings) {
+// record stores the applied tags, so that a later reconcile can delete a tag that was removed from its annotation.
+func (a tagsByAnnotation) record(applied *stored.Settings) {
 	for name, list := range a {
 		if len(list) > 0 {
 			tagsEntry(applied, name).Set(stored.ListOf(list))
@@ -63,25 +65,25 @@ func (a addedTags) record(applied *stored.Settings) {
 	}
 }
 
-// droppedTags are those that an annotation had at the last reconcile, and that are no longer wanted.
-func (intent *Intent) droppedTags(name string, wanted []string) []string {
-	if intent.annotations.held.has(name) {
+// droppedTags returns the tags that an annotation had at the last reconcile and that are no longer desired.
+func (intent *Intent) droppedTags(name string, desired []string) []string {
+	if intent.annotations.invalid.has(name) {
 		return nil
 	}
-	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(wanted, tag) || isOwnershipTag(tag) })
+	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(desired, tag) || isOwnershipTag(tag) })
 }
 
-// obsoleteTags are tags that were applied to the load balancer and are no longer requested.
+// obsoleteTags returns the tags that were applied to the load balancer and are no longer requested.
 func (intent *Intent) obsoleteTags() []string {
-	wanted := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
-	return append(intent.droppedTags(tags, wanted), intent.droppedTags(balancerTags, wanted)...)
+	desired := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
+	return append(intent.droppedTags(tags, desired), intent.droppedTags(balancerTags, desired)...)
 }
 
-// addTags adds the lists to the desired load balancer and its parts. A pool that only its name identifies gets no tag of
-// the Service with them: Adopted tells it by that.
+// addTags adds the user's tags to the desired load balancer, listeners and pools. It never adds a missing kube_service_
+// tag to a pool, because its absence shows that another controller created the pool.
 func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
-		for _, name := range tagLists {
+		for _, name := range tagAnnotations {
 			if len(r.addedTags[name]) > 0 {
 				r.ignoreUnsupported(name, Prefix+name)
 			}

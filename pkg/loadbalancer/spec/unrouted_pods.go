@@ -14,22 +14,22 @@ import (
 	"underlay/internal/lists"
 )
 
-// unroutedPod is a ready pod whose address is neither in a pod CIDR of its node nor one of the node's own. No pod route
-// leads to it.
+// unroutedPod is a ready pod whose address is not routed to its node: it is neither in the node's pod CIDRs nor a node
+// address.
 type unroutedPod struct {
 	pod
 	node *node
 }
 
-// findUnroutedPods returns those that serve a port without a NodePort, sorted by address. An endpoint without a node
-// name may be a server outside the cluster, and is not checked. Neither is one whose node is not known or has no
-// addresses yet.
+// findUnroutedPods returns the unrouted pods behind the ports without a NodePort, sorted by address. It skips endpoints
+// without a node name, which may be servers outside the cluster, and endpoints whose node is unknown or not yet
+// initialized.
 func findUnroutedPods(in Input) (all []unroutedPod) {
 	if !in.PodRoutes || !UsesPodMembers(in.Service) {
 		return nil
 	}
 	nodes := make(map[string]*node, len(in.Nodes))
-	for _, n := range lists.Filter(in.Nodes, initialized) {
+	for _, n := range lists.Filter(in.Nodes, isInitialized) {
 		nodes[n.Name] = new(newNode(n))
 	}
 	for _, s := range in.Endpoints {
@@ -39,7 +39,7 @@ func findUnroutedPods(in Input) (all []unroutedPod) {
 		for _, e := range lists.Pointers(s.Endpoints) {
 			p, serves := newPod(e, 0)
 			ready := serves && p.weight > 0
-			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.receives(p.Address) {
+			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.hostsAddress(p.Address) {
 				all = append(all, unroutedPod{p, n})
 			}
 		}
@@ -50,12 +50,12 @@ func findUnroutedPods(in Input) (all []unroutedPod) {
 
 func servesPortWithoutNodePort(s *discovery.EndpointSlice, service *v1.Service) bool {
 	return slices.ContainsFunc(service.Spec.Ports, func(port v1.ServicePort) bool {
-		return !byNode(port) && slices.ContainsFunc(s.Ports, func(p discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name })
+		return !hasNodePort(port) && slices.ContainsFunc(s.Ports, func(p discovery.EndpointPort) bool { return ptr.Deref(p.Name, "") == port.Name })
 	})
 }
 
-// receives reports whether a canonical address is the node's own, or in one of its pod CIDRs.
-func (n node) receives(address string) bool {
+// hostsAddress reports whether a canonical address is an address of the node, or is in one of its pod CIDRs.
+func (n node) hostsAddress(address string) bool {
 	ip, _ := netip.ParseAddr(address)
 	return slices.Contains(n.addresses, address) || slices.ContainsFunc(n.podCIDRs, func(text string) bool {
 		cidr, err := netip.ParsePrefix(text)
@@ -63,15 +63,15 @@ func (n node) receives(address string) bool {
 	})
 }
 
-// noticeUnroutedPods adds one notice for all such pods in the members' IP families. It is only advice, and the pods stay
-// members: an administrator's routes, BGP or Neutron ports of their own may make them reachable.
-func (r *resolver) noticeUnroutedPods() {
-	if len(r.unroutedPods) == 0 || !r.reachesPods() {
+// warnAboutUnroutedPods adds one warning for all pod members outside their node's pod CIDRs. The pods remain members,
+// because static routes, BGP or their own Neutron ports may make them reachable.
+func (r *resolver) warnAboutUnroutedPods() {
+	if len(r.unroutedPods) == 0 || !r.canReachPods() {
 		return
 	}
 	var families []v1.IPFamily
 	for _, p := range lists.Pointers(r.ports) {
-		if p.servedByPods {
+		if p.usesPodMembers {
 			families = append(families, r.memberFamilies(p)...)
 		}
 	}
@@ -83,7 +83,7 @@ func (r *resolver) noticeUnroutedPods() {
 	if slices.ContainsFunc(pods, func(p unroutedPod) bool { return len(p.node.podCIDRs) == 0 }) {
 		allocate = "run kube-controller-manager with --allocate-node-cidrs, "
 	}
-	r.advise(PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
+	r.addAdvice(PodsOutsidePodCIDR, "pod addresses are outside the pod CIDRs of their nodes, so the load balancer cannot reach them through pod routes: %s. "+
 		"To fix this, %smake the network plugin use the nodes' pod CIDRs (Cilium: ipam.mode=kubernetes; Calico: host-local IPAM) and recreate the pods, "+
 		"or set spec.allocateLoadBalancerNodePorts to true",
 		strings.Join(lists.Abridged(lists.Map(pods, unroutedPod.describe), 3), ", "), allocate)

@@ -10,31 +10,32 @@ import (
 	"underlay/pkg/config"
 )
 
-// vipIntent is the VIP as far as it was chosen. All empty: the subnet of a node.
+// vipIntent holds the requested location and addresses of the VIPs. If nothing is set, the VIP goes in the subnet of a
+// node.
 type vipIntent struct {
 	subnet, network, port setting[string]
 	additionalSubnet      setting[string]
-	// addresses by family; missing: any.
+	// addresses holds the requested VIP of each IP family. A family without an entry may get any address.
 	addresses map[v1.IPFamily]setting[string]
-	// memberSubnet is the members' subnet if one is configured; otherwise they are in the VIP's subnet, if that is
-	// configured.
+	// memberSubnet is member-subnet-id, or else the subnet-id of cloud.conf. If it is empty, the members use the
+	// configured VIP subnet, if there is one.
 	memberSubnet string
-	// memberSetting is member-subnet-id, of the Service or of cloud.conf.
-	memberSetting setting[string]
-	// byClass: the Service's class has a subnet or a network.
-	byClass bool
+	// memberSubnetSetting is member-subnet-id from the annotation, the class or cloud.conf.
+	memberSubnetSetting setting[string]
+	// placedByClass is true if the Service's class specifies a subnet or a network.
+	placedByClass bool
 }
 
-// vip chooses the networks: for an external Service the class comes first, else
-// the annotation; cloud.conf comes last.
-func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
+// readVIPIntent reads the network settings of the VIP and the members. Annotations override the class, which overrides
+// cloud.conf. For an external Service, however, the VIP subnet and network of the class override the annotations.
+func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.LoadBalancerClass, external bool) vipIntent {
 	v := vipIntent{
 		subnet:           s.uuid(subnetID, cmp.Or(class.SubnetID, conf.SubnetID)),
 		network:          s.uuid(networkID, cmp.Or(class.NetworkID, conf.NetworkID)),
 		port:             s.uuid(portID, ""),
-		additionalSubnet: s.uuid(additionalID, ""),
+		additionalSubnet: s.uuid(additionalSubnetID, ""),
 		addresses:        map[v1.IPFamily]setting[string]{},
-		byClass:          class.SubnetID != "" || class.NetworkID != "",
+		placedByClass:    class.SubnetID != "" || class.NetworkID != "",
 	}
 	if external && class.SubnetID != "" {
 		v.subnet = setting[string]{value: class.SubnetID}
@@ -42,16 +43,17 @@ func (s scope) vip(conf config.LoadBalancer, class *config.LoadBalancerClass, ex
 	if external && class.NetworkID != "" {
 		v.network = setting[string]{value: class.NetworkID}
 	}
-	v.memberSetting = s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
-	v.memberSubnet = cmp.Or(v.memberSetting.value, conf.SubnetID)
+	v.memberSubnetSetting = s.uuid(memberSubnetID, cmp.Or(class.MemberSubnetID, conf.MemberSubnetID))
+	v.memberSubnet = cmp.Or(v.memberSubnetSetting.value, conf.SubnetID)
 	return v
 }
 
-// addresses assigns the requested addresses to the floating IP or to the VIPs.
-func (r *reader) addresses(service *v1.Service, w *Intent) {
-	key, texts := "spec.loadBalancerIP", split(service.Spec.LoadBalancerIP)
-	if own := r.service().text(balancerIP, ""); own.value != "" {
-		key, texts = own.key, split(own.value)
+// readRequestedAddresses parses the requested addresses. The IPv4 address of an external Service is its floating IP,
+// and all other addresses are VIPs.
+func (r *reader) readRequestedAddresses(service *v1.Service, intent *Intent) {
+	key, texts := "spec.loadBalancerIP", splitCommas(service.Spec.LoadBalancerIP)
+	if annotated := r.serviceScope().text(balancerIP, ""); annotated.value != "" {
+		key, texts = annotated.key, splitCommas(annotated.value)
 	}
 	seen := map[v1.IPFamily]bool{}
 	for _, text := range texts {
@@ -60,18 +62,18 @@ func (r *reader) addresses(service *v1.Service, w *Intent) {
 			r.reject(key, text, "is not an IP address", "use an address such as 192.0.2.10")
 			continue
 		}
-		family, wanted := familyOf(address.Unmap()), setting[string]{value: canonicalIP(text), key: key}
+		family, requested := familyOf(address.Unmap()), setting[string]{value: canonicalIP(text), key: key}
 		if seen[family] {
 			r.reject(key, text, "is the second address of its IP family", "use at most one per family")
 		}
-		if !slices.Contains(w.families, family) {
+		if !slices.Contains(intent.families, family) {
 			r.reject(key, text, "is in an IP family that the Service does not have", "use an address of a family in spec.ipFamilies")
 		}
 		seen[family] = true
-		if family == v1.IPv4Protocol && !w.internal {
-			w.floating.address = wanted
+		if family == v1.IPv4Protocol && !intent.internal {
+			intent.floating.address = requested
 		} else {
-			w.vip.addresses[family] = wanted
+			intent.vip.addresses[family] = requested
 		}
 	}
 }
@@ -83,8 +85,8 @@ func familyOf(address netip.Addr) v1.IPFamily {
 	return v1.IPv6Protocol
 }
 
-// familyOfText is the family of an IP address; "" for any other text.
-func familyOfText(text string) v1.IPFamily {
+// familyOfAddress returns the family of an IP address, or "" if text is not an IP address.
+func familyOfAddress(text string) v1.IPFamily {
 	address, err := netip.ParseAddr(text)
 	if err != nil {
 		return ""
@@ -92,7 +94,7 @@ func familyOfText(text string) v1.IPFamily {
 	return familyOf(address.Unmap())
 }
 
-// canonicalIP returns an IP address as OpenStack writes it; "" for any other text.
+// canonicalIP returns an IP address in the form that OpenStack uses, or "" if text is not an IP address.
 func canonicalIP(text string) string {
 	address, err := netip.ParseAddr(text)
 	if err != nil {

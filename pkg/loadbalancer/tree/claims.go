@@ -1,40 +1,45 @@
 package tree
 
-// Claims is what the other Services mean for the addresses of one Service. The zero value is that of a Service which is
-// alone in its cluster.
+// Claims tells one Service which addresses it may use, given what other Services use or request. The zero value means
+// that no other Service is involved.
 type Claims struct {
-	// To has floating IPs and VIPs by their address, and users' ports by their id.
+	// To has an entry for each floating IP and VIP, keyed by IP address, and for each user-created port, keyed by ID.
 	To map[string]Claim
-	// Leads: the Service is a guest, and attaches the group's floating IP in place of an owner that has left.
+	// Leads is true if this Service manages the floating IP of a shared load balancer, because the owning Service has
+	// left.
 	Leads bool
-	// Private says why a listener of another Service must not get a floating IP; "" if all may.
+	// Private explains why the load balancer must not get a floating IP, which would expose another Service's listener.
+	// It is empty if a floating IP is allowed.
 	Private string
 }
 
-// Claim is the standing of a Service towards one address.
+// Claim describes whether a Service may use one address, and whether other Services compete for it.
 type Claim struct {
-	// Denied says why the Service may not have the address; "" if it may.
+	// Denied explains why the Service may not use the address. It is empty if the Service may use it.
 	Denied string
 	Title  Title
-	// Contested: another Service asks for the address, or waits to get it back.
+	// Contested is true if another Service requests the address, or is waiting to get it back.
 	Contested bool
-	// Stranded: the floating IP is on a port that the group's load balancer has left.
+	// Stranded is true if the floating IP is attached to a port that the Service's load balancer no longer uses.
 	Stranded bool
-	// Pinned: the floating IP was created for another Service, which names it or has keep-floatingip, and may be
-	// leaving at the same time.
+	// Pinned is true if the floating IP must not be released. It was created for another Service, which protects it by
+	// requesting its address or with keep-floatingip. This holds even while that Service is being deleted.
 	Pinned bool
-	// InUse names the other Service or cluster whose load balancer has the address, and says how to get it; "" if there is none.
+	// InUse is a message for the user if another Service or cluster is using the address, and "" otherwise. It says who
+	// that is and how to obtain the address.
 	InUse string
 }
 
-// Title says why a floating IP counts as a Service's own although its description may name another Service.
+// Title is a Service's right to a floating IP. It overrides the owner that is written in the floating IP's description.
 type Title int
 
 const (
-	// NoTitle leaves the decision to the description.
+	// NoTitle means that only the description of the floating IP determines its owner.
 	NoTitle Title = iota
-	// Holder means that the Service's group is known by the floating IP.
+	// Holder means that the floating IP is in the status of this Service, or of the Services that share its load
+	// balancer.
 	Holder
-	// Heir means that the Service in the description is gone, too. The description is to name the heir.
+	// Heir means that this Service uses a floating IP whose original Service has been deleted. This Service becomes the
+	// owner, and is written into the floating IP's description.
 	Heir
 )

@@ -1,6 +1,6 @@
-// Package health remembers what Octavia does not report about a load balancer: whether its amphora accepts changes,
-// which configuration is in effect, and whether it has traffic. The Services that share a load balancer share that
-// knowledge. A process that has lost it observes again before it acts.
+// Package health tracks facts about a load balancer that Octavia does not report: whether its amphora accepts changes,
+// which configuration is in effect, and whether it has traffic. The state is kept in memory per load balancer, not per
+// Service. After a restart, the controller collects it again before it acts.
 package health
 
 import (
@@ -15,72 +15,74 @@ import (
 )
 
 const (
-	// SlowWrite is the duration from which a failed write means that Octavia cannot reach the amphora. An amphora
-	// refuses a configuration within seconds, and by default Octavia tries to connect for ten minutes.
+	// SlowWrite tells why an update failed: if it took at least this long, Octavia could not reach the amphora. A
+	// reachable amphora rejects a configuration within seconds, whereas Octavia by default tries to connect for ten
+	// minutes.
 	SlowWrite = time.Minute
-	// maxPause limits the pause after a failed write, which is twice as long as that write has locked the load balancer.
+	// maxPause limits how long writes to a load balancer are suspended after Octavia could not reach its amphora.
 	maxPause = time.Hour
-	// probePause is the pause after a probe that has failed quickly.
+	// probePause is how long writes are suspended after a no-op update, sent to test the amphora, has failed.
 	probePause = 5 * time.Minute
-	// failoverPeriod is the least time between two failovers of a load balancer.
+	// failoverPeriod is the minimum time between two failovers of a load balancer.
 	failoverPeriod = 30 * time.Minute
 )
 
 // Status is the health of one load balancer.
 type Status struct {
-	// Broken: it was in ERROR or unresponsive when Octavia last finished an operation.
+	// Broken is true if the load balancer is in ERROR or Unresponsive. It stays true while an operation is PENDING.
 	Broken bool
-	// Unresponsive: it was ACTIVE then, but its amphora accepted no change.
+	// Unresponsive is true if the load balancer is not in ERROR itself, but its amphora does not accept changes.
 	Unresponsive bool
-	// Paused: it is unresponsive, and is not to be written now. An administrator can fail it over meanwhile.
+	// Paused is true while writes to an unresponsive load balancer are suspended, so that an administrator can fail it
+	// over.
 	Paused bool
-	// CanFailOver is false after a denied or a recent failover.
+	// CanFailOver is false if the credentials may not request a failover, or if one was requested recently.
 	CanFailOver bool
-	// InEffect is the load balancer when all its parts were last ACTIVE, or else when it was first seen. Octavia also
-	// shows the values of a change that has failed.
+	// InEffect is the configuration that the amphora is assumed to run. It is the last fully ACTIVE state, or else the
+	// first state observed. Octavia's API cannot tell, because it also returns the values of a failed update.
 	InEffect *tree.Balancer
 }
 
-// Tracker has the health of all load balancers. The zero value is ready to use, and safe for concurrent use.
+// Tracker tracks the health of all load balancers. The zero value is ready to use, and safe for concurrent use.
 type Tracker struct {
 	mu      sync.Mutex
-	entries map[string]*entry
-	// failoverDenied are the providers whose load balancers the credentials may not fail over.
+	entries map[string]*balancerState
+	// failoverDenied lists the Octavia providers for which a failover request was forbidden.
 	failoverDenied []string
 }
 
-type entry struct {
-	inError, partsFailed, unresponsive bool
-	inEffect                           *tree.Balancer
-	traffic                            trafficWatch
-	// The load balancer is known to have been PENDING from lockedFrom to lockedUntil; both are zero if it is not.
-	lockedFrom, lockedUntil time.Time
-	pausedUntil, failedOver time.Time
+type balancerState struct {
+	inError, childResourcesFailed, unresponsive bool
+	inEffect                                    *tree.Balancer
+	traffic                                     trafficWatch
+	// pendingFrom and pendingUntil span the load balancer's current PENDING state, as far as observed, or are zero.
+	pendingFrom, pendingUntil time.Time
+	pausedUntil, lastFailover time.Time
 }
 
-func (t *Tracker) update(id string, change func(*entry)) {
+func (t *Tracker) update(id string, change func(*balancerState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.entries == nil {
-		t.entries = map[string]*entry{}
+		t.entries = map[string]*balancerState{}
 	}
 	if t.entries[id] == nil {
-		t.entries[id] = &entry{}
+		t.entries[id] = &balancerState{}
 	}
 	change(t.entries[id])
 }
 
-// Observe takes a load balancer with its parts (nil: none), and returns its health.
+// Observe records the current state of a load balancer and its child resources, and returns its health. b may be nil.
 func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	if b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete {
 		return Status{InEffect: b}
 	}
-	t.update(b.ID, func(e *entry) {
-		e.observe(b)
+	t.update(b.ID, func(e *balancerState) {
+		e.updateFrom(b)
 		s = Status{
 			Broken: e.inError || e.unresponsive, Unresponsive: e.unresponsive, InEffect: e.inEffect,
 			Paused:      e.unresponsive && time.Now().Before(e.pausedUntil),
-			CanFailOver: !slices.Contains(t.failoverDenied, b.Provider) && time.Since(e.failedOver) >= failoverPeriod,
+			CanFailOver: !slices.Contains(t.failoverDenied, b.Provider) && time.Since(e.lastFailover) >= failoverPeriod,
 		}
 	})
 	if s.InEffect == nil {
@@ -89,73 +91,73 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	return s
 }
 
-func (e *entry) observe(b *tree.Balancer) {
+func (e *balancerState) updateFrom(b *tree.Balancer) {
 	if b.Provisioning.Pending() {
-		e.noteLocked(time.Now())
-		retryHangs := e.partsFailed && e.lockedUntil.Sub(e.lockedFrom) >= 2*SlowWrite
+		e.markPending(time.Now())
+		retryHangs := e.childResourcesFailed && e.pendingUntil.Sub(e.pendingFrom) >= 2*SlowWrite
 		e.unresponsive = e.unresponsive || retryHangs
 		return
 	}
-	locked := e.lockedUntil.Sub(e.lockedFrom)
-	e.lockedFrom, e.lockedUntil = time.Time{}, time.Time{}
+	pendingFor := e.pendingUntil.Sub(e.pendingFrom)
+	e.pendingFrom, e.pendingUntil = time.Time{}, time.Time{}
 	e.inError = b.Provisioning == tree.Failed
-	e.partsFailed = !e.inError && b.Provider != tree.OVN && b.HasFailedParts()
+	e.childResourcesFailed = !e.inError && b.Provider != tree.OVN && b.HasFailedParts()
 	switch {
-	case !e.partsFailed:
+	case !e.childResourcesFailed:
 		e.unresponsive = false
-	case locked >= SlowWrite:
+	case pendingFor >= SlowWrite:
 		e.unresponsive = true
-		e.pausedUntil = time.Now().Add(min(2*locked, maxPause))
+		e.pausedUntil = time.Now().Add(min(2*pendingFor, maxPause))
 	}
 	if settled := !e.inError && len(b.Unsettled()) == 0; settled || e.inEffect == nil {
 		e.inEffect, e.traffic = b, trafficWatch{}
 	}
 }
 
-func (e *entry) noteLocked(since time.Time) {
-	if e.lockedFrom.IsZero() {
-		e.lockedFrom = since
+func (e *balancerState) markPending(since time.Time) {
+	if e.pendingFrom.IsZero() {
+		e.pendingFrom = since
 	}
-	e.lockedUntil = time.Now()
+	e.pendingUntil = time.Now()
 }
 
-// Waited notes that a write has locked a load balancer for this long, until now.
-func (t *Tracker) Waited(id string, d time.Duration) {
-	t.update(id, func(e *entry) { e.noteLocked(time.Now().Add(-d)) })
+// RecordPending records that the load balancer has been PENDING for d.
+func (t *Tracker) RecordPending(id string, d time.Duration) {
+	t.update(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
 }
 
-// Resume notes that a load balancer has a replacement. If an earlier process has begun that, parts in ERROR need no further
-// write to show that it is unresponsive.
-func (t *Tracker) Resume(b *tree.Balancer) {
-	t.update(b.ID, func(e *entry) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
+// RestoreUnresponsive restores the Unresponsive status, which a controller restart loses. Call it if b is already being
+// replaced: child resources in ERROR are then proof enough, without another test of the amphora.
+func (t *Tracker) RestoreUnresponsive(b *tree.Balancer) {
+	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }
 
-// Probed notes whether a write that changes nothing has failed.
-func (t *Tracker) Probed(id string, failed bool) {
-	t.update(id, func(e *entry) {
+// RecordProbe records the result of a probe, which is a no-op update that tests whether the amphora responds.
+func (t *Tracker) RecordProbe(id string, failed bool) {
+	t.update(id, func(e *balancerState) {
 		if e.unresponsive = failed; failed && time.Now().After(e.pausedUntil) {
 			e.pausedUntil = time.Now().Add(probePause)
 		}
 	})
 }
 
-// FailedOver notes a request for a failover, and whether the cloud has denied it.
-func (t *Tracker) FailedOver(b *tree.Balancer, denied bool) {
-	t.update(b.ID, func(e *entry) {
-		e.failedOver = time.Now()
+// RecordFailover records that a failover was requested, and whether the cloud denied it.
+func (t *Tracker) RecordFailover(b *tree.Balancer, denied bool) {
+	t.update(b.ID, func(e *balancerState) {
+		e.lastFailover = time.Now()
 		if denied && !slices.Contains(t.failoverDenied, b.Provider) {
 			t.failoverDenied = append(t.failoverDenied, b.Provider)
 		}
 	})
 }
 
-// Retain forgets all other load balancers.
-func (t *Tracker) Retain(existing []*tree.Balancer) {
+// Prune drops the state of all load balancers that are not in existing.
+func (t *Tracker) Prune(existing []*tree.Balancer) {
 	ids := sets.New[string]()
 	for _, b := range existing {
 		ids.Insert(b.ID)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.entries, func(id string, _ *entry) bool { return !ids.Has(id) })
+	maps.DeleteFunc(t.entries, func(id string, _ *balancerState) bool { return !ids.Has(id) })
 }

@@ -1,105 +1,106 @@
-// Package repair decides whether a load balancer is kept, failed over or replaced. It is pure. The controller, the
-// condition of a Service, and the dry runs of the tool all read this decision.
+// Package repair decides whether a load balancer is kept, failed over or replaced. It has no side effects. The
+// controller's actions, the Service's condition and the dry runs of the command-line tool all use this decision.
 package repair
 
-// State is what Octavia can do with a load balancer.
+// State classifies a load balancer by whether Octavia can still update it.
 type State int
 
 const (
-	// Healthy accepts changes.
+	// Healthy means that the load balancer accepts changes.
 	Healthy State = iota
-	// Broken is in ERROR, or its amphora accepts no change. It may still forward traffic.
+	// Broken means that the load balancer is in ERROR, or that its amphora accepts no changes. It may still forward
+	// traffic.
 	Broken
-	// NeverStarted is in ERROR since its creation.
+	// NeverStarted means that the load balancer has been in ERROR since its creation.
 	NeverStarted
 )
 
-// Traffic is what the statistics of a load balancer show.
+// Traffic classifies a load balancer's client activity according to its statistics.
 type Traffic int
 
 const (
-	// Unknown means that there are no two readings to compare yet.
+	// Unknown means that the statistics have not been read twice yet, so there is nothing to compare.
 	Unknown Traffic = iota
-	// Flowing means that a client was connected within the grace period.
+	// Flowing means that a client was connected within the last health.GracePeriod.
 	Flowing
-	// Quiet means that no client was seen, for less than the grace period.
+	// Quiet means that there is no traffic, but health.GracePeriod has not elapsed yet.
 	Quiet
-	// Silent means that no client was seen for the grace period.
+	// Silent means that there has been no traffic for at least health.GracePeriod.
 	Silent
-	// Unreadable means that reads have failed for the grace period.
+	// Unreadable means that reads of the statistics fail, and the last result can no longer be trusted.
 	Unreadable
 	// NotReported means that the provider is not known to count connections.
 	NotReported
 )
 
-// Progress is how far a second load balancer is.
-type Progress int
+// ReplacementState is the state of the new load balancer that is to replace the current one.
+type ReplacementState int
 
 const (
-	// Absent means that there is none.
-	Absent Progress = iota
-	// Building means that it does not serve all ports yet.
-	Building
-	// Ready means that it is ACTIVE, and has the ports of all Services.
+	// Absent means that no new load balancer exists.
+	Absent ReplacementState = iota
+	// Preparing means that the new load balancer does not serve all ports yet.
+	Preparing
+	// Ready means that the new load balancer is ACTIVE and has the ports of all its Services.
 	Ready
 )
 
-// Evidence is all that the decision depends on.
+// Evidence holds the facts about a load balancer that Decide uses.
 type Evidence struct {
 	State   State
 	Traffic Traffic
-	// Outdated: the load balancer lacks something that one of its Services needs.
+	// Outdated is true if the load balancer is missing a change that one of its Services needs.
 	Outdated bool
-	// Offline: its operating status says that it serves nothing. That status may be stale.
+	// Offline is true if the operating status says that the load balancer serves no traffic. That status may be stale.
 	Offline bool
-	// NoMembers: none of the nodes and pods that it forwards to is left.
-	NoMembers bool
-	// Movable: its Services publish only a floating IP.
-	Movable bool
-	// Unsafe: a replacement would lose something, open something, or not serve a Service.
+	// OnlyStaleMembers is true if all members point to nodes or pods that no longer exist.
+	OnlyStaleMembers bool
+	// AddressMovable is true if the only published address is a floating IP, which can move to a new load balancer.
+	AddressMovable bool
+	// Unsafe is true if replacing the load balancer would lose configuration, widen access or break a Service.
 	Unsafe bool
-	// Requested: the user has asked for a replacement.
+	// Requested is true if the user has requested that the load balancer be replaced.
 	Requested bool
-	// Displaced: an earlier replacement has yet to restore the private address.
-	Displaced bool
-	// Disabled: cloud.conf turns automatic replacement off.
-	Disabled bool
-	// CanFailOver: a failover has not been denied, and none was tried recently.
+	// HasTemporaryVIP is true if the load balancer replaced another one, and has yet to get that one's private address.
+	HasTemporaryVIP bool
+	// AutoReplaceDisabled is true if cloud.conf turns automatic replacement off.
+	AutoReplaceDisabled bool
+	// CanFailOver is true if the cloud has not denied a failover, and none was tried recently.
 	CanFailOver bool
-	// Untested: a new load balancer could show whether new amphorae reach the members, and none has done so recently. A
-	// failover cannot be undone.
-	Untested    bool
-	Replacement Progress
+	// NewAmphoraeUntested is true if a test load balancer should first prove that new amphorae can reach the members. A
+	// failover to amphorae that cannot reach them could not be undone.
+	NewAmphoraeUntested bool
+	Replacement         ReplacementState
 }
 
 // ServesNobody reports whether the load balancer has never started, or shows no sign of serving a client.
 func (e Evidence) ServesNobody() bool {
-	return e.State == NeverStarted || e.Traffic == Silent || e.NoMembers
+	return e.State == NeverStarted || e.Traffic == Silent || e.OnlyStaleMembers
 }
 
-// ServesAsAsked reports whether the load balancer is healthy, or is known to have clients and all that its Services need.
-func (e Evidence) ServesAsAsked() bool {
+// WorksAsDesired reports whether the load balancer is healthy, or at least has traffic and an up-to-date configuration.
+func (e Evidence) WorksAsDesired() bool {
 	return e.State == Healthy || e.Traffic == Flowing && !e.Outdated
 }
 
-// MayBeDown reports whether the load balancer is not healthy, and nothing shows that clients get through it.
+// MayBeDown reports whether the load balancer is unhealthy and there is no proof that it still serves clients.
 func (e Evidence) MayBeDown() bool {
-	return e.State != Healthy && (e.Traffic != Flowing || e.NoMembers)
+	return e.State != Healthy && (e.Traffic != Flowing || e.OnlyStaleMembers)
 }
 
-// Action is what is done with a load balancer.
+// Action is the next operation to perform on a load balancer.
 type Action int
 
 const (
-	// Keep leaves it in place, and deletes an unused replacement.
+	// Keep leaves the load balancer in place, and deletes any that was created to replace it.
 	Keep Action = iota
-	// FailOver lets Octavia replace its amphorae.
+	// FailOver makes Octavia replace the load balancer's amphorae.
 	FailOver
-	// Build creates or completes a second load balancer. It changes nothing for clients.
-	Build
-	// Move attaches the floating IP to the second load balancer. The old one is deleted afterwards.
-	Move
-	// Recreate deletes it, and creates another at its addresses.
+	// PrepareReplacement creates or finishes configuring a second load balancer. It does not affect clients.
+	PrepareReplacement
+	// MoveFloatingIP attaches the floating IP to the new load balancer. The old one is deleted afterwards.
+	MoveFloatingIP
+	// Recreate deletes the load balancer, and creates another at its addresses.
 	Recreate
 )
 
@@ -116,7 +117,7 @@ const (
 	TurnedOff
 )
 
-// The reasons for any other action.
+// The reasons to fail over or replace a load balancer.
 const (
 	CreateFailed Reason = iota + TurnedOff + 1
 	UserRequest
@@ -127,70 +128,70 @@ const (
 	MayBeDown
 )
 
-// Verdict is the decision. The zero value keeps the load balancer.
-type Verdict struct {
+// Decision is an action together with its reason. The zero value keeps the load balancer.
+type Decision struct {
 	Action Action
 	Reason Reason
 }
 
-// Decide returns the verdict for the evidence.
-func Decide(e Evidence) Verdict {
-	why, wanted := e.cause()
-	automatic := e.State == Broken && why != UserRequest
-	// A failover keeps all parts and addresses, so it does not wait for the end of the grace period.
+// Decide chooses whether to keep, fail over or replace the load balancer that e describes.
+func Decide(e Evidence) Decision {
+	reason, wanted := e.needsReplacement()
+	automatic := e.State == Broken && reason != UserRequest
+	// A failover loses no configuration or address, so a short time without traffic (Quiet) justifies it.
 	worthFailover := automatic && (wanted || e.Traffic == Quiet)
 	failsOver := worthFailover && e.CanFailOver
-	downtimeAllowed := why == UserRequest || why == NoMembersLeft || why == NoTraffic
+	downtimeAllowed := reason == UserRequest || reason == NoMembersLeft || reason == NoTraffic
 	switch {
-	case automatic && e.Disabled && why != HasTraffic:
-		return Verdict{Keep, TurnedOff}
-	case failsOver && e.awaitsTest():
-		return Verdict{Build, reasonToTest(why, wanted)}
+	case automatic && e.AutoReplaceDisabled && reason != HasTraffic:
+		return Decision{Keep, TurnedOff}
+	case failsOver && e.needsTestBeforeFailover():
+		return Decision{PrepareReplacement, reasonForTestBalancer(reason, wanted)}
 	case failsOver && e.Replacement == Absent:
-		return Verdict{FailOver, MayBeDown}
+		return Decision{FailOver, MayBeDown}
 	case !wanted:
-		return Verdict{Keep, why}
+		return Decision{Keep, reason}
 	case e.Unsafe:
-		return Verdict{Keep, ReplacementUnsafe}
+		return Decision{Keep, ReplacementUnsafe}
 	case e.State == NeverStarted:
-		return Verdict{Recreate, why}
-	case !e.Movable && !downtimeAllowed:
-		return Verdict{Keep, AddressCannotMove}
+		return Decision{Recreate, reason}
+	case !e.AddressMovable && !downtimeAllowed:
+		return Decision{Keep, AddressCannotMove}
 	case e.Replacement != Ready:
-		return Verdict{Build, why}
-	case e.Movable:
-		return Verdict{Move, why}
+		return Decision{PrepareReplacement, reason}
+	case e.AddressMovable:
+		return Decision{MoveFloatingIP, reason}
 	default:
-		return Verdict{Recreate, why}
+		return Decision{Recreate, reason}
 	}
 }
 
-// awaitsTest reports whether a failover has to wait until a new load balancer is ready.
-func (e Evidence) awaitsTest() bool {
-	mayForward := !e.NoMembers
+// needsTestBeforeFailover reports whether a test load balancer must first prove that new amphorae work.
+func (e Evidence) needsTestBeforeFailover() bool {
+	mayForward := !e.OnlyStaleMembers
 	canBuild := !e.Unsafe && e.Replacement != Ready
-	return e.Untested && mayForward && canBuild
+	return e.NewAmphoraeUntested && mayForward && canBuild
 }
 
-func reasonToTest(why Reason, wanted bool) Reason {
+func reasonForTestBalancer(reason Reason, wanted bool) Reason {
 	if wanted {
-		return why
+		return reason
 	}
 	return MayBeDown
 }
 
-// cause reports whether another load balancer is wanted, and the reason for either answer.
-func (e Evidence) cause() (_ Reason, wanted bool) {
+// needsReplacement reports whether the load balancer should be replaced, and the reason for either answer.
+func (e Evidence) needsReplacement() (_ Reason, wanted bool) {
 	switch {
 	case e.Requested:
 		return UserRequest, true
 	case e.State == NeverStarted:
 		return CreateFailed, true
-	case e.State == Healthy && e.Displaced:
+	case e.State == Healthy && e.HasTemporaryVIP:
 		return RestoreAddress, true
 	case e.State == Healthy:
 		return NothingToDo, false
-	case e.NoMembers:
+	case e.OnlyStaleMembers:
 		return NoMembersLeft, true
 	case e.Traffic == Silent:
 		return NoTraffic, true

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Parse reads the annotation. Anything but a JSON object of strings counts as no annotation.
+// Parse decodes the load-balancer-settings annotation. Anything but a JSON object of strings yields the zero Settings.
 func Parse(text string) Settings {
 	var entries map[string]string
 	if err := json.Unmarshal([]byte(text), &entries); err != nil || entries == nil {
@@ -16,7 +16,7 @@ func Parse(text string) Settings {
 	return s
 }
 
-// SharedWith returns that entry of an annotation. For most Services it is much cheaper than Parse.
+// SharedWith returns Parse(text).SharedWith as a string. It skips parsing in the usual case that the key is absent.
 func SharedWith(text string) string {
 	if !strings.Contains(text, sharedWithKey) {
 		return ""
@@ -24,19 +24,20 @@ func SharedWith(text string) string {
 	return Parse(text).SharedWith.Value()
 }
 
-// String returns the value of the annotation, with the entries sorted by key.
+// String encodes s as the load-balancer-settings annotation, sorted by key.
 func (s Settings) String() string {
-	text, _ := json.Marshal(s.entries()) // strings always marshal
+	// Marshaling a map of strings cannot fail.
+	text, _ := json.Marshal(s.entries())
 	return string(text)
 }
 
 func fromEntries(entries map[string]string) Settings {
-	s := Settings{notes: map[noteEntry]string{}, replacedListeners: map[string]replacedListener{}, annotations: map[AnnotationKey]string{}}
+	s := Settings{notes: map[manualEntryKey]string{}, replacedListeners: map[string]replacedListener{}, annotations: map[AnnotationKey]string{}}
 	for key, text := range entries {
 		if fieldOf, found := fields[key]; found {
 			fieldOf(&s).setText(text)
 		} else if note, found := strings.CutPrefix(key, notePrefix); found {
-			s.notes[noteEntry(note)] = text
+			s.notes[manualEntryKey(note)] = text
 		} else if port, found := strings.CutPrefix(key, replacedListenerPrefix); found {
 			s.replacedListeners[port] = replacedListener(text)
 		} else {
@@ -46,7 +47,7 @@ func fromEntries(entries map[string]string) Settings {
 	return s
 }
 
-// entries is the inverse of fromEntries. The result is never nil.
+// entries returns the keys and values of the JSON object. The result is never nil.
 func (s Settings) entries() map[string]string {
 	all := map[string]string{}
 	for key, text := range s.annotations {

@@ -2,53 +2,57 @@ package stored
 
 import "slices"
 
-// The annotation has no version. The methods in this file infer the release that wrote it from the entries that it has.
+// The load-balancer-settings annotation has no version. These methods infer from its keys which release wrote it.
 
-// PredatesAdoptedEntry reports whether 0.2.0 wrote the settings of a Service whose load balancer is adopted. Later
-// releases store the ID of such a load balancer.
+// PredatesAdoptedEntry reports whether release 0.2.0 wrote the settings. Call it only for a load balancer that another
+// controller created: all later releases set Adopted for those.
 func (s Settings) PredatesAdoptedEntry() bool { return s.exists && !s.Adopted.HasValue() }
 
-// PredatesIPv6State reports whether 0.2.0 wrote the settings of a Service that has a global IPv6 address. That release
-// left every such address open. Later releases store the state of the address, or that the load balancer is adopted.
-// The exception is an internal Service that had source ranges under 0.3.0: it has neither, and the result is true.
+// PredatesIPv6State reports whether release 0.2.0 wrote the settings. That release never restricted access to global IPv6
+// addresses. Call it only for a Service with such an address.
+//
+// There is one false positive: an internal Service with source ranges, last reconciled by 0.3.0.
 func (s Settings) PredatesIPv6State() bool {
 	hasState := s.GlobalIPv6.HasValue() || s.IPv6Clients.HasValue()
 	return s.PredatesAdoptedEntry() && !hasState
 }
 
-// WrittenSince040 reports whether the settings have an entry that 0.4.0 introduced. An internal Service with a global
-// IPv6 address has one as soon as 0.4.0 or a later release has served it.
+// WrittenSince040 reports whether release 0.4.0 or later wrote the settings. A false result is reliable only for an
+// internal Service with a global IPv6 address.
 func (s Settings) WrittenSince040() bool {
 	return s.LimitedBy.HasValue() || s.IPv6Clients.HasValue() || s.NotedFor.HasValue()
 }
 
-// MayPredateLimitedBy reports whether it is unknown what limited the clients. Releases before 0.4.0 do not store it,
-// and later ones omit it for a Service whose listeners admit everybody.
+// MayPredateLimitedBy reports whether LimitedBy is absent. Either a release before 0.4.0 wrote the settings, or the
+// listeners allowed all clients.
 func (s Settings) MayPredateLimitedBy() bool { return !s.LimitedBy.HasValue() }
 
-// ControllerSetRanges reports whether the controller has written source ranges to the listeners of an adopted Service.
-// listenersCanConfine: allowed CIDRs can limit the clients in each IP family of the load balancer.
+// ControllerSetRanges reports whether this controller wrote the allowed CIDRs of a load balancer that it took over.
+// listenersCanRestrict is true if allowed CIDRs work for all of the load balancer's IP families.
 //
-// 0.3.0, and releases since 0.5.0, store that in SourceRanges. 0.4.0 stores only ByListeners, which an internal Service
-// with a global IPv6 address also has without source ranges.
-func (s Settings) ControllerSetRanges(listenersCanConfine bool) bool {
+// SourceRanges holds the answer, but release 0.4.0 did not write it. LimitedBy is the fallback, except where 0.4.0 may
+// have set it only because an internal Service has a global IPv6 address.
+func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	if s.SourceRanges.HasValue() {
 		return true
 	}
-	cannotConfine := s.IPv6Clients.HasValue() && !listenersCanConfine
-	forIPv6 := s.GlobalIPv6.Is(Confined) || s.IPv6Clients.Is(Open) || cannotConfine
+	cannotRestrict := s.IPv6Clients.HasValue() && !listenersCanRestrict
+	forIPv6 := s.GlobalIPv6.Is(Confined) || s.IPv6Clients.Is(Open) || cannotRestrict
 	return s.LimitedBy.Is(ByListeners) && !forIPv6
 }
 
-// NeverAppliedPadded reports whether no release has applied an annotation that has white space around its value. key
-// is the annotation's full key, and entry that of its entry.
+// NeverAppliedPadded reports whether an annotation with white space around its value, such as " true", has always been
+// ignored. key is the annotation's full key, and entry is its parsed form.
 func (s Settings) NeverAppliedPadded(key string, entry AnnotationKey) bool {
 	switch {
 	case !s.exists:
 		return true
-	case s.NotedFor.HasValue(): // since 0.4.0, the notes list such annotations
+	// Since release 0.4.0, PaddedKeys lists the annotations that were ignored.
+	case s.NotedFor.HasValue():
 		return slices.Contains(List(s.notes[PaddedKeys]).Items(), key)
-	default: // 0.3.0 has an entry for each annotation that it applied to an adopted load balancer; 0.2.0 applied all
+	// On a load balancer created by another controller, release 0.3.0 saved each annotation that it applied. Release
+	// 0.2.0 applied all annotations.
+	default:
 		applied, _ := s.Annotation(entry)
 		return s.Adopted.HasValue() && applied == ""
 	}

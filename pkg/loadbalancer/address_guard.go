@@ -1,0 +1,75 @@
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// guardAddresses runs call, the API call of step s. If s acquires, moves or releases an address, it first locks the address
+// and checks s again, because another Service may have taken the address since s was planned. It returns apply.ErrOutdated
+// if the check fails. The lock is brief, because such calls never wait for Octavia.
+func (c *Controller) guardAddresses(ctx context.Context, observed *observation, s step.Step, call func() error) error {
+	addresses, guarded := plan.AddressesOf(&observed.desired, s)
+	if !guarded {
+		return call()
+	}
+	for _, address := range addresses {
+		unlock, err := c.claims.locks.Lock(ctx, address)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
+	current, err := c.recomputeAssignment(ctx, observed, s)
+	if err != nil {
+		return err
+	}
+	newlyLost := slices.ContainsFunc(current.Lost, func(address string) bool {
+		return slices.Contains(addresses, address) && !slices.Contains(observed.assigned.Lost, address)
+	})
+	takesLostVIP := newlyLost && step.Is[plan.CreateLoadBalancer](s)
+	if takesLostVIP || !plan.StillRight(s, observed.desired, observed.actual, current.Actual) {
+		return apply.ErrOutdated
+	}
+	return call()
+}
+
+// guardCleanup wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
+// may still be deleted, and returns apply.ErrOutdated if they may not.
+func (c *Controller) guardCleanup(observed *observation, call func() error) func() error {
+	return func() error {
+		if observed.kube.cleaningUp && !c.mayCleanUp(observed.kube.Service) {
+			return apply.ErrOutdated
+		}
+		return call()
+	}
+}
+
+// recomputeAssignment decides again which cloud resources the Service may use. It reads the cached resource lists, which
+// already include every write of this process.
+func (c *Controller) recomputeAssignment(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
+	kube, in := &observed.kube, *observed.assigned.Input
+	in.Services = c.services.current().all
+	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, kube.since); err != nil {
+		return assign.Grant{}, fmt.Errorf("list floating IPs: %w", err)
+	}
+	// Refresh the load balancers only before a create, because no other step takes a VIP or a port.
+	if step.Is[plan.CreateLoadBalancer](s) {
+		if in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), ""); err != nil {
+			return assign.Grant{}, err
+		}
+		existing := lists.Map(assign.Candidates(&in, kube.Service), func(b *tree.Balancer) string { return b.ID })
+		in.Trees = maps.Clone(in.Trees)
+		maps.DeleteFunc(in.Trees, func(id string, _ *tree.Balancer) bool { return !slices.Contains(existing, id) })
+	}
+	return assign.Of(&in, kube.Service, kube.cleaningUp), nil
+}

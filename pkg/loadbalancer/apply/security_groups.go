@@ -1,0 +1,82 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) error {
+	switch s := s.(type) {
+	case plan.CreateSecurityGroup:
+		return r.createSecurityGroup(ctx, s)
+	case plan.CreateRules:
+		r.wroteRules = true
+		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, s.Rules)
+	case plan.DeleteRule:
+		r.wroteRules = true
+		return cloud.IgnoreNotFound(r.Cloud.DeleteRule(ctx, s.ID))
+	case plan.SetPortGroups:
+		return r.setPortGroups(ctx, s)
+	case plan.DeleteSecurityGroup:
+		err := cloud.IgnoreNotFound(r.Cloud.DeleteSecurityGroup(ctx, s.ID))
+		if err == nil {
+			r.Inventory.Groups.Remove(s.ID)
+		}
+		return err
+	case plan.DescribePort:
+		return r.Cloud.DescribePort(ctx, cmp.Or(s.PortID, r.vip().PortID), s.Description)
+	default:
+		return fmt.Errorf("apply step %v: unknown step type", s)
+	}
+}
+
+// createSecurityGroup creates the Service's security group. Neutron may ignore the "stateful" attribute and create a
+// group that the ports cannot use. Such a group is deleted at once, so that retries do not pile up unusable groups.
+func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
+	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
+	if err != nil {
+		return err
+	}
+	kindMatters := slices.ContainsFunc(r.Actual.Ports, func(p tree.Port) bool { return len(p.SecurityGroupIDs) > 0 })
+	if created.Stateless != s.Stateless && kindMatters {
+		unusable := fmt.Errorf("the cloud ignores stateful=%t, and the nodes' ports require that kind of group: %w", !s.Stateless, cloud.ErrUnsupported)
+		return cloud.Join(unusable, r.Cloud.DeleteSecurityGroup(ctx, created.ID))
+	}
+	r.group = &created
+	r.Inventory.Groups.Put(created)
+	return nil
+}
+
+// groupID returns the ID of the security group that ref refers to, which this job may have created.
+func (r *jobRun) groupID(ref plan.GroupRef) string {
+	if ref.ID == "" && r.group != nil {
+		return r.group.ID
+	}
+	return ref.ID
+}
+
+// refreshCachedSecurityGroup reads the Service's security group into the inventory if the job has changed its rules.
+func (r *jobRun) refreshCachedSecurityGroup(ctx context.Context) {
+	if !r.wroteRules {
+		return
+	}
+	if groups := r.Actual.SecurityGroups; r.group == nil && len(groups) == 1 {
+		r.group = &groups[0]
+	}
+	if r.group != nil {
+		// The error can be ignored, because the cache is then invalidated below.
+		found, _ := r.Cloud.SecurityGroups(ctx, r.group.Name)
+		if at := slices.IndexFunc(found, func(g tree.SecurityGroup) bool { return g.ID == r.group.ID }); at >= 0 {
+			r.Inventory.Groups.Put(found[at])
+			return
+		}
+	}
+	r.Inventory.Groups.Invalidate()
+}

@@ -1,0 +1,145 @@
+package loadbalancer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// securityGroupTracker detects outside changes to a Service's managed security group. It remembers which of the desired
+// rules and port attachments have existed. If one of them has to be created again, someone else removed it.
+type securityGroupTracker struct {
+	id string
+	// ports are the sorted IDs of the ports on which the group was observed.
+	ports []string
+	rules []tree.RuleMatch
+	// rewritten holds the controller's attempts to restore the security group. detectRestored checks whether they worked,
+	// because a request may have got no response.
+	rewritten securityGroupChanges
+}
+
+// securityGroupChanges describes the writes that restore a security group: recreating it, attaching it to ports, and
+// adding rules.
+type securityGroupChanges struct {
+	recreated bool
+	ports     []string
+	rules     []tree.RuleMatch
+}
+
+// recordWrites remembers the API calls that may have restored the security group, its rules or its ports.
+func (t *securityGroupTracker) recordWrites(observed *observation, result apply.Result) {
+	if t.id == "" {
+		return
+	}
+	written := slices.Clone(result.Done)
+	if errors.Is(result.Err, cloud.ErrAmbiguous) {
+		written = append(written, result.Failed)
+	}
+	for _, s := range written {
+		switch s := s.(type) {
+		case plan.CreateSecurityGroup:
+			t.rewritten.recreated = len(observed.actual.SecurityGroups) == 0
+		case plan.CreateRules:
+			t.rewritten.rules = append(t.rewritten.rules, lists.Filter(s.Rules, sets.New(t.rules...).Has)...)
+		case plan.SetPortGroups:
+			if s.Add != nil && t.wasOnPort(s.PortID) {
+				t.rewritten.ports = append(t.rewritten.ports, s.PortID)
+			}
+		}
+	}
+}
+
+func (t *securityGroupTracker) wasOnPort(portID string) bool {
+	_, found := slices.BinarySearch(t.ports, portID)
+	return found
+}
+
+// detectRestored returns the parts of the security group that were restored since the last call, and updates t.
+func (t *securityGroupTracker) detectRestored(observed *observation) (restored securityGroupChanges) {
+	desired := observed.desired.SecurityGroup
+	groups := observed.actual.SecurityGroups
+	if desired == nil || observed.invalidErr != nil || willDeleteSecurityGroup(desired, groups) {
+		*t = securityGroupTracker{} // stop tracking, because the controller itself may now remove rules or the group
+		return restored
+	}
+	if len(groups) == 0 {
+		return restored
+	}
+	group := &groups[0]
+	if group.ID != t.id {
+		restored.recreated = t.rewritten.recreated
+		*t = securityGroupTracker{id: group.ID}
+	}
+	restored.ports = t.detectRestoredPorts(desired, observed.actual.Ports)
+	restored.rules = t.detectRestoredRules(desired, group)
+	t.rewritten = securityGroupChanges{}
+	return restored
+}
+
+// willDeleteSecurityGroup is true for a duplicate group, and for a group with the wrong stateless setting.
+func willDeleteSecurityGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
+	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
+	return wrongKind || len(groups) > 1
+}
+
+func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
+	known := make([]string, 0, len(desired.PortIDs))
+	for i := range ports {
+		port := &ports[i]
+		_, wanted := slices.BinarySearch(desired.PortIDs, port.ID)
+		if !wanted || !port.PortSecurity {
+			continue
+		}
+		present := slices.Contains(port.SecurityGroupIDs, t.id)
+		if present || t.wasOnPort(port.ID) {
+			known = append(known, port.ID)
+		}
+		if present && slices.Contains(t.rewritten.ports, port.ID) {
+			restored = append(restored, port.ID)
+		}
+	}
+	slices.Sort(known)
+	t.ports = known
+	return restored
+}
+
+func (t *securityGroupTracker) detectRestoredRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
+	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
+	t.rules = lists.Filter(desired.Rules, present.Clone().Insert(t.rules...).Has)
+	return lists.Filter(t.rewritten.rules, present.Has)
+}
+
+// warnOfRestoredSecurityGroup records an event after the controller has undone an outside change to the group.
+func (c *Controller) warnOfRestoredSecurityGroup(state *serviceState, observed *observation) {
+	restored := state.securityGroup.detectRestored(observed)
+	warn := func(message string) {
+		signals.CountGroupRepair()
+		c.events.Reset(state.service, signals.GroupRestored.Reason) // bypass deduplication, so that the event counts every repair
+		c.events.Event(state.service, signals.GroupRestored, "", message)
+	}
+	if restored.recreated {
+		warn(fmt.Sprintf("The Service's security group was deleted outside Kubernetes, and Underlay recreated it as %s. "+
+			"Likely cause: a cleanup script deletes unknown groups", state.securityGroup.id))
+	}
+	if len(restored.ports) > 0 {
+		warn(fmt.Sprintf("Security group %s was removed from %s (%s), and Underlay restored it. "+
+			"Likely cause: Terraform declares security_groups on the server, or has changed security_group_ids of the port",
+			state.securityGroup.id, step.Count(len(restored.ports), "port"), strings.Join(lists.Abridged(restored.ports, 3), ", ")))
+	}
+	if len(restored.rules) > 0 {
+		warn(fmt.Sprintf("Underlay restored %s that had been deleted from security group %s. "+
+			"Likely cause: a user or an audit script closes ports; to restrict clients, set spec.loadBalancerSourceRanges instead",
+			step.Count(len(restored.rules), "rule"), state.securityGroup.id))
+	}
+}

@@ -1,0 +1,107 @@
+package address
+
+import (
+	"strings"
+
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func (in *Input) descriptionHasClusterUID(f *tree.FloatingIP) bool {
+	return in.Desired.Cluster.Marked(nil, f.Description)
+}
+
+// belongsToService reports whether f is managed by this cluster for the Service. It may originally have been created for
+// another Service.
+func (in *Input) belongsToService(f *tree.FloatingIP) bool {
+	cluster, service := in.Desired.Cluster, in.Desired.Service
+	switch in.claim(f).Title {
+	case tree.Heir:
+		return in.descriptionHasClusterUID(f) || in.mayBelongToCluster(f)
+	case tree.Holder:
+		return in.descriptionHasClusterUID(f)
+	default:
+		return cluster.CreatedFloatingIP(service, f.Description) || cluster.KeptFloatingIP(service, f.Description)
+	}
+}
+
+// createdForService is like belongsToService, but excludes a floating IP whose description says to keep it.
+func (in *Input) createdForService(f *tree.FloatingIP) bool {
+	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && in.belongsToService(f)
+}
+
+// isPublished reports whether f is the address that the Service's clients use. A floating IP of an unrelated Service or
+// another cluster never counts.
+func (in *Input) isPublished(f *tree.FloatingIP) bool {
+	foreign := in.claim(f).Title == tree.NoTitle && in.Desired.Cluster.IsForeignFloatingIP(in.Desired.Service, f.Description)
+	return f.Address != "" && f.Address == in.Desired.KnownAddress && !foreign
+}
+
+// createdByCluster reports whether this cluster created f for a Service on the load balancer. The description may refer to
+// another Service, or come from cloud-provider-openstack. Then f's port or the Service's status decides.
+func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
+	from := in.abandonedBalancerOf(f)
+	switch {
+	case in.createdForService(f):
+		return true
+	case !strings.HasPrefix(f.Description, owner.FloatingIPPrefix), !in.mayBelongToCluster(f):
+		return false
+	case in.Desired.Gone && in.isPublished(f), in.Desired.FloatingIP == nil && in.claim(f).Title == tree.Holder:
+		return true
+	case in.attachment(f) == Attached:
+		// If the Service only changes its address, clients may still use the old floating IP, so it must not be released.
+		return in.Desired.FloatingIP == nil
+	case from != nil:
+		return !from.Owned
+	case in.Actual.Balancer == nil:
+		return in.onRequestedPort(f)
+	default:
+		return onPortOf(in.Actual.Balancer, f)
+	}
+}
+
+// mayBelongToCluster reports whether the cluster UID or name in the description of f, if any, fits this cluster.
+func (in *Input) mayBelongToCluster(f *tree.FloatingIP) bool {
+	if uid := owner.DescribedCluster(f.Description); uid != "" {
+		return uid == in.Desired.Cluster.UID
+	}
+	name, _ := owner.ParseDescription(f.Description)
+	if name == "" || name == in.Desired.Cluster.Name {
+		return true
+	}
+	b := in.Actual.Balancer
+	if from := in.abandonedBalancerOf(f); from != nil {
+		b = from.Balancer
+	}
+	if b == nil {
+		return false
+	}
+	described, _ := owner.ParseDescription(b.Description)
+	return name == described || name == owner.ClusterOfBalancerName(b.Name)
+}
+
+// newDescription returns the description to set on a floating IP, or "" to leave it unchanged.
+func (in *Input) newDescription(a *FloatingIPState) string {
+	cluster, service := in.Desired.Cluster, in.Desired.Service
+	inherits := in.claim(a.FloatingIP).Title == tree.Heir && a.Action != Release
+	// Once the load balancer is deleted, only the description links a floating IP to the Service.
+	releasedFirst := a.PreviousBalancer != nil && a.Action == Release
+	outlivesBalancer := a.Attachment == Vacated && !releasedFirst
+	// A deleted Service may leave its floating IP on a shared load balancer. Unless the description says to keep it, the
+	// last Service to leave deletes it.
+	leftToGuests := in.Desired.Gone && in.Actual.Owned && a.Attachment == Elsewhere && onPortOf(in.Actual.Balancer, a.FloatingIP)
+	switch {
+	case leftToGuests && a.Created && in.isPinned(a.FloatingIP):
+		return cluster.KeptFloatingIPDescription(service)
+	case a.Action == Ignore, !a.Created:
+		return ""
+	case a.Action == Keep:
+		return cluster.KeptFloatingIPDescription(service)
+	case cluster.CreatedFloatingIP(service, a.Description):
+		return ""
+	case inherits, outlivesBalancer:
+		return cluster.FloatingIPDescription(service)
+	default:
+		return ""
+	}
+}

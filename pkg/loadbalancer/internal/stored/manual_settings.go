@@ -1,0 +1,143 @@
+package stored
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// ManualSettings are values that were set directly in Octavia before this controller took over the load balancer. Each is
+// treated as if the Service requested it, until the Service or cloud.conf specifies that setting. The values also apply
+// when the load balancer is replaced. Nil means that no load balancer was taken over.
+type ManualSettings map[ManualSettingKey]string
+
+// ManualSettingKey identifies a value that was set directly in Octavia.
+type ManualSettingKey struct {
+	// Name is the name of the setting. If an annotation exists for the setting, it has the same name.
+	Name string
+	// Port has the format of tree.Key.String, such as "TCP/80". It is empty for a Service-wide setting.
+	Port string
+}
+
+// These are values of ManualSettingKey.Name. Each records how a load balancer was configured when this controller took it
+// over. The other names are those of annotations and of portSettings in package spec.
+const (
+	// SourceRanges holds a listener's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
+	SourceRanges = "source-ranges"
+	// CheckedPort holds the port on which the health monitor checks the members.
+	CheckedPort = "health-monitor-port"
+	// TunedMembers means that members keep the weight, backup flag and monitor address that were set in Octavia.
+	TunedMembers = "members"
+	// UnwatchedPorts means that the load balancer had no health monitor, despite externalTrafficPolicy=Local.
+	UnwatchedPorts = "no-health-monitor"
+	// WithoutFloatingIP means that the load balancer of an external, IPv6-first Service had no floating IP.
+	WithoutFloatingIP = "no-floating-ip"
+	// OnlyNamedSources means that the Service's security group already enforced its source ranges. The controller then
+	// adds no rules for other sources, such as the pod CIDR.
+	OnlyNamedSources = "no-cluster-sources"
+	// PaddedKeys lists the annotations that had no effect because of white space around their values.
+	PaddedKeys = "white-space"
+)
+
+const (
+	notePrefix = "manual."
+	// InCloud is stored in place of a value that is too long for the annotation. The listener then keeps its current
+	// value in Octavia.
+	InCloud = "*"
+	// maxManualSettingsBytes limits the total size of the "manual.*" values in the annotation.
+	maxManualSettingsBytes = 64 << 10
+)
+
+// manualEntryKey is a JSON key without its "manual." prefix, such as "members" for the whole Service or
+// "source-ranges@TCP/80,TCP/443" for two ports.
+type manualEntryKey string
+
+// Notes returns the saved values that were set directly in Octavia. It returns nil unless they were saved for service
+// (NAMESPACE/NAME).
+func (s Settings) Notes(service string) ManualSettings {
+	if !s.NotedFor.Is(service) {
+		return nil
+	}
+	all := ManualSettings{}
+	for _, entry := range slices.Sorted(maps.Keys(s.notes)) {
+		name, ports, _ := strings.Cut(string(entry), "@")
+		for port := range strings.SplitSeq(ports, ",") {
+			all[ManualSettingKey{name, port}] = s.notes[entry]
+		}
+	}
+	return all
+}
+
+// CopiedTo reports whether service got these settings from a copy of another Service's manifest, going by NotedFor.
+func (s Settings) CopiedTo(service string) bool {
+	return s.NotedFor.HasValue() && !s.NotedFor.Is(service)
+}
+
+// SetNotes saves the values that were set directly in Octavia, and the Service that they belong to. A nil map removes
+// both.
+func (s *Settings) SetNotes(service string, all ManualSettings) {
+	s.notes = map[manualEntryKey]string{}
+	if all == nil {
+		s.NotedFor.Remove()
+		return
+	}
+	s.NotedFor.Set(service)
+	room := maxManualSettingsBytes
+	for _, group := range all.Grouped() {
+		entry := manualEntryKey(strings.TrimSuffix(group.Name+"@"+strings.Join(group.Ports, ","), "@"))
+		if len(group.Value) > room {
+			s.notes[entry] = InCloud
+			continue
+		}
+		s.notes[entry] = group.Value
+		room -= len(group.Value)
+	}
+}
+
+// ManualSettingGroup lists the ports that have the same value for a setting.
+type ManualSettingGroup struct {
+	Name, Value string
+	Ports       []string
+}
+
+// Grouped groups the ports by setting name and value, and sorts the groups in that order.
+func (all ManualSettings) Grouped() (groups []ManualSettingGroup) {
+	inOrder := func(a, b ManualSettingKey) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(all[a], all[b]), cmp.Compare(a.Port, b.Port))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(all), inOrder) {
+		last := len(groups) - 1
+		if last < 0 || groups[last].Name != key.Name || groups[last].Value != all[key] {
+			groups = append(groups, ManualSettingGroup{Name: key.Name, Value: all[key]})
+			last++
+		}
+		groups[last].Ports = append(groups[last].Ports, key.Port)
+	}
+	return groups
+}
+
+// Of returns the value of a port's setting. found is false if there is none, or if it was too long to store.
+func (all ManualSettings) Of(port tree.Key, name string) (text string, found bool) {
+	if len(all) == 0 {
+		return "", false
+	}
+	text, found = all[ManualSettingKey{name, port.String()}]
+	return text, found && text != InCloud
+}
+
+// Has reports whether the named setting has a Service-wide value.
+func (all ManualSettings) Has(name string) bool { return all[ManualSettingKey{Name: name}] != "" }
+
+// Ranges returns the allowed CIDRs that were set directly in Octavia, by port. The result is never nil.
+func (all ManualSettings) Ranges() map[string]string {
+	byPort := map[string]string{}
+	for key, value := range all {
+		if key.Name == SourceRanges {
+			byPort[key.Port] = value
+		}
+	}
+	return byPort
+}

@@ -1,0 +1,161 @@
+package leftovers
+
+import (
+	"cmp"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Spare returns the resources that must not be deleted because another cluster may need them, as a map from ID to reason.
+// The result is meant for Project.Spared. Spare makes no API calls.
+func Spare(p Project, owners Owners) map[string]string {
+	s := &protectionSearch{
+		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
+		sharedNames: sets.New[string](), protected: sets.New[string](), deletable: sets.New[string](), unreadable: sets.New[string](),
+	}
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		s.checkBalancer(b)
+	}
+	for _, group := range lists.Pointers(p.Groups) {
+		s.checkSecurityGroup(group)
+	}
+	for _, address := range lists.Pointers(p.FloatingIPs) {
+		s.checkFloatingIP(address)
+	}
+	return s.reasons
+}
+
+// protectionSearch collects the resources that must not be deleted because another cluster may need them.
+type protectionSearch struct {
+	Project
+	owners  Owners
+	index   *serverIndex
+	reasons map[string]string
+	// sharedNames are the cluster names that another cluster may also be using.
+	sharedNames sets.Set[string]
+	// protected has the tags of the Services with a resource that must stay, and deletable has the tags of the Services
+	// with a resource that may be deleted. A Service can be in both sets.
+	protected, deletable sets.Set[string]
+	// unreadable has the Services whose members could not be read.
+	unreadable sets.Set[string]
+}
+
+const onlyByNamePrefix = "it matches only by cluster name, and "
+
+func (s *protectionSearch) checkBalancer(b *tree.Balancer) {
+	info := ownerOfBalancer(b)
+	for _, pool := range lists.Pointers(b.Pools) {
+		if poolOwner := ownerOfPool(b, pool); len(poolOwner.uids) == 0 {
+			life, services := s.index.serversOfPool(b, pool), servicesOf(pool.Tags, pool.Name)
+			if len(services) == 0 {
+				services = []string{b.Name}
+			}
+			if life.Unread {
+				s.unreadable.Insert(services...)
+			}
+			s.record(pool.ID, s.poolProtectionReason(b, life), poolOwner.clusterName, services...)
+		}
+	}
+	var why string
+	switch user := s.serviceUsing(b, s.owners.kubeEvidence.OtherServices); {
+	case len(info.uids) > 0:
+	case user != nil:
+		why = onlyByNamePrefix + "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig uses it"
+	case s.owners.unknownUsageReason() != "":
+		why = onlyByNamePrefix + s.owners.unknownUsageReason()
+	}
+	s.record(b.ID, why, info.clusterName, b.Name)
+}
+
+// record stores why a resource of the given Services is protected from deletion. An empty reason means that the resource
+// may be deleted.
+func (s *protectionSearch) record(id, why, cluster string, services ...string) {
+	if why == "" {
+		s.deletable.Insert(services...)
+		return
+	}
+	s.reasons[id] = why
+	s.sharedNames.Insert(cluster)
+	s.protected.Insert(services...)
+}
+
+// poolProtectionReason returns why a pool that matches only by cluster name must not be deleted, or "".
+func (s *protectionSearch) poolProtectionReason(b *tree.Balancer, life Life) string {
+	if life.Unread {
+		return onlyByNamePrefix + "its members could not be read"
+	}
+	served := life.backendServers()
+	if len(ownerOfBalancer(b).uids) > 0 {
+		served = life.Members
+	}
+	if otherServers := served.Difference(s.owners.Own); otherServers.Len() > 0 {
+		return s.otherServersReason(otherServers)
+	}
+	return ""
+}
+
+func (s *protectionSearch) otherServersReason(otherServers sets.Set[string]) string {
+	return onlyByNamePrefix + "it serves " + s.DescribeServers(otherServers) + ". They may belong to another cluster"
+}
+
+// checkSecurityGroup protects a security group from deletion if servers of another cluster may depend on it.
+func (s *protectionSearch) checkSecurityGroup(group *tree.SecurityGroup) {
+	info := ownerOfSecurityGroup(group)
+	if len(info.uids) > 0 || info.clusterName == "" {
+		return
+	}
+	service := owner.Cluster{Name: info.clusterName}.BalancerName(parseServiceName(info.service))
+	otherServers := s.index.serversByGroup[group.ID].Difference(s.owners.Own)
+	switch {
+	case s.protected.Has(service) && otherServers.Len() > 0, s.unreadable.Has(service):
+		s.record(group.ID, "the load balancer of its Service is kept", info.clusterName)
+	case !s.deletable.Has(service) && otherServers.Len() > 0:
+		s.record(group.ID, s.otherServersReason(otherServers), info.clusterName)
+	}
+}
+
+func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
+	info := ownerOfFloatingIP(address)
+	unattached := len(info.uids) == 0 && address.PortID == ""
+	if why := cmp.Or(s.owners.describeRequester(address.Address), s.owners.unknownUsageReason()); why != "" {
+		s.reasons[address.ID] = why
+	} else if unattached && s.sharedNames.Has(info.clusterName) {
+		s.reasons[address.ID] = onlyByNamePrefix + "another cluster may have that name"
+	}
+}
+
+// serviceUsing returns the Service that uses b, or nil. A matching name is enough only if b has no members that could
+// identify its cluster.
+func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Service {
+	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
+	public := lists.First(p.FloatingIPs, b.Behind)
+	return lists.Find(services, func(service *v1.Service) bool {
+		publishes := public != nil && spec.ShownAddress(service) == public.Address
+		nameMatches := !hasMembers && spec.ServiceOf(service).MatchesBalancerName(b.Name)
+		return spec.BalancerID(service) == b.ID || publishes || nameMatches
+	})
+}
+
+// NamesOnly reports whether a cluster name is used only by the cluster with these nodes and Services. It returns false if
+// no load balancer matches the name.
+func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
+	index, found := indexServers(p), false
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		if !ownerOfBalancer(b).belongsTo(Selector{Name: name}) {
+			continue
+		}
+		servesNodes := func(pool tree.Pool) bool { return index.serversOfPool(b, &pool).Members.Intersection(nodes).Len() > 0 }
+		if p.serviceUsing(b, services) == nil && !slices.ContainsFunc(b.Pools, servesNodes) {
+			return false
+		}
+		found = true
+	}
+	return found
+}

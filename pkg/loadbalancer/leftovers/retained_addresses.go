@@ -1,0 +1,68 @@
+package leftovers
+
+import (
+	"cmp"
+	"strings"
+
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Keep returns the floating IPs that another cluster requests, as a map from ID to reason for Project.Keep. If
+// reasonForAll is not empty, all other floating IPs are included with that reason. Keep makes no API calls.
+func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
+	reasons := map[string]string{}
+	for _, address := range p.FloatingIPs {
+		if why := owners.describeRequester(address.Address); why != "" {
+			reasons[address.ID] = why
+		} else if reasonForAll != "" {
+			reasons[address.ID] = reasonForAll
+		}
+	}
+	return reasons
+}
+
+// planRetention adds a job that marks a floating IP in Project.Keep as kept, and reports whether it did. A floating IP
+// without a cluster UID may belong to another cluster, so it is changed only to save it from deletion.
+func (f *finder) planRetention(address *tree.FloatingIP) bool {
+	info := ownerOfFloatingIP(address)
+	identified := len(f.uidsByService.withClusterUID(info).uids) > 0
+	deletable := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedPorts[address.PortID])
+	if f.Keep[address.ID] == "" || !identified && !deletable {
+		return false
+	}
+	description := owner.AsKept(address.Description)
+	if !owner.HasClusterMark(description) && f.selector.UID != "" {
+		description = owner.Cluster{Name: info.clusterName, UID: f.selector.UID}.KeptFloatingIPDescription(parseServiceName(info.service))
+	}
+	mark := plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}
+	f.found.Shared = append(f.found.Shared, Job{Steps: []step.Step{mark}})
+	f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: "kept on request: " + f.Keep[address.ID]})
+	return true
+}
+
+// reportRetainedFloatingIPs adds the cluster's floating IPs whose description says to keep them to Found.Kept.
+func (f *finder) reportRetainedFloatingIPs() {
+	for _, address := range f.FloatingIPs {
+		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {
+			continue
+		}
+		// The description does not record why the floating IP was retained, so the message cannot say.
+		why := "it is marked as kept for Service " + owner.ServiceOfDescription(address.Description)
+		if owner.WasReplaced(address.Description) {
+			why = "kept by the handover that replaced it"
+		}
+		switch needed := cmp.Or(f.Keep[address.ID], f.Spared[address.ID]); {
+		case address.PortID != "":
+		case needed != "":
+			why += ", and " + needed
+		case f.selector.UID != "" && owner.DescribedCluster(address.Description) == f.selector.UID:
+			why += ". If you no longer need it, run: openstack floating ip delete " + address.Address
+		default: // Do not suggest deletion, because the floating IP may belong to another cluster with the same name.
+			why += ". To look up its owner, run: openstack floating ip show " + address.Address
+		}
+		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address.Address, FloatingIP: true, Why: why})
+	}
+}

@@ -1,0 +1,150 @@
+package leftovers
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/spec"
+)
+
+// Witness holds nodes and Services read from Kubernetes, which show who owns a server or resource. Any field may be empty.
+type Witness struct {
+	// Nodes are the server IDs of the selected cluster's nodes.
+	Nodes sets.Set[string]
+	// OtherNodes and OtherServices belong to another cluster, whose resources must not be deleted.
+	OtherNodes    sets.Set[string]
+	OtherServices []*v1.Service
+	// OtherNodesErr and OtherServicesErr are the errors from reading OtherNodes and OtherServices. After an error, the
+	// other cluster must be assumed to have any node or Service.
+	OtherNodesErr, OtherServicesErr error
+}
+
+// Owners says which existing servers belong to the selected cluster, and which to other clusters.
+type Owners struct {
+	// Own has the servers that are proven to belong to the selected cluster, and Others has the servers of other
+	// clusters. A server may be in neither set.
+	Own, Others sets.Set[string]
+	// Twins is true if two clusters seem to use the selected name, so that the cleanup could hit the wrong one.
+	Twins bool
+	// Unread is the error of a read that was needed to infer who owns the servers. If it is set, Own has only the servers
+	// in Witness.Nodes.
+	Unread error
+
+	kubeEvidence Witness
+}
+
+// Foreign reports whether a server is treated as belonging to another cluster. That is true of every server that is not
+// proven to belong to the selected cluster.
+func (o Owners) Foreign(server string) bool { return !o.Own.Has(server) }
+
+var errMembersUnreadable = errors.New("the members of a pool could not be read")
+
+// FindOwners determines which cluster each existing server belongs to. Being a node is the strongest evidence, followed
+// by having a cluster's security group, and then by being a pool member. FindOwners makes no API calls.
+func FindOwners(p Project, selector Selector, w Witness) Owners {
+	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, kubeEvidence: w}
+	if selector == (Selector{}) {
+		return o
+	}
+	lives := Lives(p)
+	names := sets.New(newFinder(p, selector).clusterNames...).Insert(selector.Name)
+	// These collect the servers of the other clusters, with and without a cluster UID.
+	var othersByUID, othersByName Life
+	for cluster, life := range lives {
+		switch {
+		case cluster.UID != "" && cluster.UID != selector.UID:
+			othersByUID = othersByUID.merge(life)
+		case cluster.UID == "" && !names.Has(cluster.Name):
+			othersByName = othersByName.merge(life)
+		}
+	}
+	life, nodes := lives[selector.Key()], w.Nodes.Intersection(sets.KeySet(p.Servers))
+	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || othersByUID.Unread || othersByName.Unread {
+		o.Unread = cmp.Or(o.Unread, errMembersUnreadable)
+	}
+	// Ignore the security groups of servers that have only reused a member's address (Heirs). Such a server may have
+	// received the port of a deleted node, with the cluster's groups still on it.
+	inferred := life.Members.Difference(othersByUID.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
+	if o.Unread != nil {
+		inferred = nil
+	}
+	if selector.UID == "" {
+		if life.Servers().Intersection(nodes).Len() == 0 {
+			nodes = nil // The nodes were read from an unrelated cluster.
+		}
+		if nodes.Len() > 0 || !p.serversNamedAfter(inferred, selector.Name) {
+			inferred = nil
+		}
+		inferred = inferred.Difference(othersByUID.Servers())
+		o.Twins = inferred.Len() > 0 && p.nameMatchesTwoClusters(selector)
+	}
+	o.Own = inferred.Union(nodes)
+	o.Others = o.Others.Union(othersByUID.Servers()).Union(othersByName.Servers()).Difference(o.Own)
+	return o
+}
+
+// describeRequester returns a message that says which of Witness.OtherServices requests an address, or "".
+func (o Owners) describeRequester(address string) string {
+	user := lists.Find(o.kubeEvidence.OtherServices, func(service *v1.Service) bool {
+		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address)
+	})
+	if user == nil {
+		return ""
+	}
+	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
+}
+
+// unknownUsageReason returns a reason not to delete resources if Witness.OtherServices could not be read, or else "".
+func (o Owners) unknownUsageReason() string {
+	if o.kubeEvidence.OtherServicesErr == nil {
+		return ""
+	}
+	return "a Service of the cluster in your kubeconfig may use it: " + o.kubeEvidence.OtherServicesErr.Error()
+}
+
+// serversNamedAfter reports whether the name of every server contains the cluster name. It returns false for the default
+// cluster name, which proves nothing.
+func (p Project) serversNamedAfter(servers sets.Set[string], cluster string) bool {
+	lacksName := func(server string) bool { return !strings.Contains(server, cluster) }
+	return cluster != "kubernetes" && !slices.ContainsFunc(p.ServerNames(servers), lacksName)
+}
+
+// nameMatchesTwoClusters reports whether two clusters appear to use the selected name: two pools with that cluster name
+// have members, but no existing server in common.
+func (p Project) nameMatchesTwoClusters(cluster Selector) bool {
+	var pools []sets.Set[string]
+	var largest sets.Set[string]
+	index := indexServers(p)
+	for _, b := range lists.Pointers(p.balancersWithChildren()) {
+		for _, pool := range lists.Pointers(b.Pools) {
+			life := index.serversOfPool(b, pool)
+			if !life.HadServers || !ownerOfPool(b, pool).belongsTo(cluster) {
+				continue
+			}
+			pools = append(pools, life.Members)
+			if life.Members.Len() > largest.Len() {
+				largest = life.Members
+			}
+		}
+	}
+	return slices.ContainsFunc(pools, func(servers sets.Set[string]) bool { return servers.Intersection(largest).Len() == 0 })
+}
+
+// ServerNames returns the sorted names of the servers with these IDs.
+func (p Project) ServerNames(servers sets.Set[string]) []string {
+	names := lists.Map(servers.UnsortedList(), func(id string) string { return p.Servers[id] })
+	slices.Sort(names)
+	return names
+}
+
+// DescribeServers returns a summary such as "5 servers: a, b, c, and 2 more".
+func (p Project) DescribeServers(servers sets.Set[string]) string {
+	return step.Count(servers.Len(), "server") + ": " + strings.Join(lists.Abridged(p.ServerNames(servers), 3), ", ")
+}

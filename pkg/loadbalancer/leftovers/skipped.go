@@ -1,0 +1,132 @@
+package leftovers
+
+import (
+	"cmp"
+	"path"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// skipIfBlocked reports whether there is a reason (why) not to delete a resource, and if so adds it to Found.Kept.
+func (f *finder) skipIfBlocked(what, why string) bool {
+	if why != "" {
+		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
+	}
+	return why != ""
+}
+
+func (f *finder) skipFloatingIPIfBlocked(address, why string) bool {
+	if why != "" {
+		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
+	}
+	return why != ""
+}
+
+// protectionReason returns why a load balancer or one of its pools must not be deleted, or "".
+func (f *finder) protectionReason(b *tree.Balancer) string {
+	why := f.Spared[b.ID]
+	for _, pool := range b.Pools {
+		why = cmp.Or(why, f.Spared[pool.ID])
+	}
+	return why
+}
+
+// withoutProtected removes from p the Services that have a resource in Project.Spared, and returns the first reason. A
+// pool without a Service tag counts for the Service after which b is named.
+func (f *finder) withoutProtected(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
+	reasons := map[string]string{b.Name: f.Spared[b.ID]}
+	for _, pool := range b.Pools {
+		services := servicesOf(pool.Tags, pool.Name)
+		if len(services) == 0 {
+			services = []string{b.Name}
+		}
+		for _, service := range services {
+			reasons[service] = cmp.Or(reasons[service], f.Spared[pool.ID])
+		}
+	}
+	for _, service := range p.services {
+		why = cmp.Or(why, reasons[service])
+	}
+	return selectChildren(b, func(service string) bool { return slices.Contains(p.services, service) && reasons[service] == "" }), why
+}
+
+// deletedIDs returns the IDs of the load balancers, listeners and pools that the jobs delete.
+func (f Found) deletedIDs() sets.Set[string] {
+	ids := sets.New[string]()
+	for _, job := range slices.Concat(f.Shared, f.Balancers) {
+		for _, s := range job.Steps {
+			switch s := s.(type) {
+			case plan.DeleteLoadBalancer:
+				ids.Insert(s.ID)
+			case plan.DeleteListener:
+				ids.Insert(s.ID)
+			case plan.DeletePool:
+				ids.Insert(s.ID)
+			}
+		}
+	}
+	return ids
+}
+
+// KeptListeners returns the listeners that remain after the jobs.
+func (f Found) KeptListeners(p Project) []tree.Listener {
+	deleted := f.deletedIDs()
+	return lists.Filter(p.Listeners, func(l tree.Listener) bool { return !deleted.HasAny(l.ID, l.BalancerID) })
+}
+
+// ListenerWith returns a listener that uses the certificate, or nil. Such a certificate must stay, because Octavia cannot
+// repair a load balancer that refers to a deleted certificate. Only IDs are compared, because the host in a reference
+// depends on the endpoint that returned it.
+func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener {
+	return lists.First(listeners, func(l tree.Listener) bool {
+		return slices.Contains(lists.Map(l.Settings.Refs(), path.Base), path.Base(certificate))
+	})
+}
+
+// neededGroups returns the security groups that a remaining load balancer needs, on its VIP port or to reach its members.
+// The result maps each ID to a reason.
+func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
+	needed, deleted, index := map[string]string{}, f.found.deletedIDs(), indexServers(f.Project)
+	for _, b := range lists.Pointers(f.balancersWithChildren()) {
+		if deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
+			continue
+		}
+		for _, group := range lists.Pointers(groups) {
+			service, serversWithGroup := parseServiceName(ownerOfSecurityGroup(group).service), index.serversByGroup[group.ID]
+			needsGroup := func(pool tree.Pool) bool {
+				if deleted.Has(pool.ID) || !isPoolOf(&pool, service) {
+					return false
+				}
+				life := index.serversOfPool(b, &pool)
+				return life.Members.Intersection(serversWithGroup).Len() > 0
+			}
+			if slices.Contains(b.VIPSecurityGroupIDs, group.ID) || slices.ContainsFunc(b.Pools, needsGroup) {
+				needed[group.ID] = "load balancer " + b.Label() + " is kept, and needs it"
+			}
+		}
+	}
+	return needed
+}
+
+func isPoolOf(pool *tree.Pool, service owner.Service) bool {
+	return slices.ContainsFunc(servicesOf(pool.Tags, pool.Name), service.MatchesBalancerName)
+}
+
+// handoverReason returns a reason to keep an unattached floating IP, or "". A load balancer that was handed over to
+// another cluster may still need it.
+func (f *finder) handoverReason(address *tree.FloatingIP) string {
+	service, cluster := parseServiceName(ownerOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
+	for _, b := range lists.Pointers(f.Balancers) {
+		moved := cluster.HandedOver(b.Tags) && service.MatchesBalancerName(b.Name)
+		if moved && !slices.ContainsFunc(f.FloatingIPs, b.Behind) {
+			return "it belongs to load balancer " + b.Label() + ", which was handed over"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,155 @@
+package plan
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Lacks describes the first requested resource or setting that the load balancer is missing, such as "the listener of
+// port TCP/80", or returns "". Callers use it to decide whether a risky repair is justified. It therefore ignores minor
+// differences: tags, names, draining and extra settings.
+//
+// A listener in ERROR counts as present, because a failed update of the load balancer puts every listener in ERROR.
+func Lacks(desired tree.Desired, actual tree.Actual) string {
+	pl := newPlanner(desired, actual)
+	if pl.balancer == nil {
+		return "a load balancer"
+	}
+	groups := changedSet(&differences{}, "", desired.Balancer.VIPSecurityGroupIDs, pl.balancer.VIPSecurityGroupIDs)
+	if actual.Owned && groups != nil {
+		return "the security groups of the VIP"
+	}
+	for _, want := range lists.Pointers(desired.Balancer.Listeners) {
+		if what := pl.missingFromListener(want); what != "" {
+			return what + " of port " + want.Key().String()
+		}
+	}
+	for _, l := range pl.ownListeners() {
+		if !pl.isPortDesired(l) {
+			return "the removal of port " + l.Key().String()
+		}
+	}
+	return ""
+}
+
+func (pl *planner) missingFromListener(want *tree.Listener) string {
+	existing := pl.balancer.Listener(want.Key())
+	switch {
+	case existing == nil, existing.Provisioning == tree.PendingCreate:
+		return "the listener"
+	case !pl.mayUseListener(existing):
+		return "" // Another Service has the port, and a repair would not change that.
+	case existing.Protocol != want.Protocol:
+		return "the protocol"
+	case pl.sourceRangesMayDiffer(want.Settings.AllowedCIDRs, existing):
+		return "the source ranges"
+	case isListenerSettingMissing(&want.Settings, &existing.Settings):
+		return "a setting"
+	case want.Pool == nil:
+		return ""
+	case existing.Pool != nil && monitorMismatchAffectsTraffic(want.Pool, existing.Pool):
+		return "the health monitor"
+	default:
+		return missingFromPool(want.Pool, existing.Pool)
+	}
+}
+
+// sourceRangesMayDiffer reports whether a listener may allow different clients than desired. If an update of the
+// listener has failed, Octavia may report a restriction that is not in effect.
+func (pl *planner) sourceRangesMayDiffer(want []string, existing *tree.Listener) bool {
+	if want == nil || existing.Settings.AllowedCIDRs == nil {
+		return false
+	}
+	wanted, reported := pl.allowedPrefixes(want), pl.allowedPrefixes(existing.Settings.AllowedCIDRs)
+	ownUpdateFailed := existing.Provisioning == tree.Failed && pl.balancer.Provisioning != tree.Failed
+	if ownUpdateFailed && !covers(wanted, pl.allowedPrefixes(nil)) {
+		return true
+	}
+	return !covers(wanted, reported) || !covers(reported, wanted)
+}
+
+// allowedPrefixes parses the allowed CIDRs of a listener. An empty list allows all clients, so it yields a /0 prefix
+// for the IP family of each VIP.
+func (pl *planner) allowedPrefixes(allowed []string) (ranges []netip.Prefix) {
+	if len(allowed) == 0 {
+		allowed = lists.Map(pl.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
+	}
+	for _, cidr := range allowed {
+		if prefix, err := netip.ParsePrefix(cidr); err == nil {
+			ranges = append(ranges, prefix)
+		}
+	}
+	return ranges
+}
+
+// covers reports whether each inner range lies within one of the outer ranges.
+func covers(outer, inner []netip.Prefix) bool {
+	listed := sets.New(outer...)
+	for _, in := range inner {
+		if !listed.Has(in) && !slices.ContainsFunc(outer, func(out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Overlaps(in) }) {
+			return false
+		}
+	}
+	return true
+}
+
+func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
+	change := listenerChange(&differences{}, want, existing)
+	for header, value := range change.InsertHeaders {
+		if existing.InsertHeaders[header] != value {
+			return true
+		}
+	}
+	if !containsAll(existing.SNIContainerRefs, change.SNIContainerRefs) || isNonZero(change.HSTS) {
+		return true
+	}
+	change.InsertHeaders, change.SNIContainerRefs, change.HSTS = nil, nil, nil
+	return !reflect.ValueOf(change).IsZero()
+}
+
+// monitorMismatchAffectsTraffic reports whether a wrong or missing health monitor can affect clients. It can if a member
+// is marked as down, or if the monitor has to find the nodes that have a pod (externalTrafficPolicy: Local).
+func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
+	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return isNonZero(m.MonitorPort) })
+	if !existing.HasMemberDown() && !asksKubeProxy {
+		return false
+	}
+	if want.Monitor == nil || existing.Monitor == nil {
+		return (want.Monitor != nil) != (existing.MonitorID != "")
+	}
+	d := differences{}
+	monitorChange(&d, want.Monitor, existing.Monitor)
+	return want.Monitor.Type != existing.Monitor.Type || !d.empty()
+}
+
+func missingFromPool(want, existing *tree.Pool) string {
+	if existing == nil || existing.Protocol != want.Protocol || existing.Provisioning == tree.Failed {
+		return "the pool"
+	}
+	change := poolChange(&differences{}, &want.Settings, &existing.Settings)
+	if change.Method != nil || isNonZero(change.Persistence) || isNonZero(change.TLSEnabled) {
+		return "a setting"
+	}
+	monitored := existing.MonitorID != ""
+	serves := func(want, existing tree.Member) bool {
+		wrongCheck := monitored && differ(want.MonitorPort, existing.MonitorPort)
+		wronglyDrained := isNonZero(want.Weight) && existing.Weight != nil && *existing.Weight == 0
+		inEffect := want.Target == existing.Target && existing.Provisioning != tree.Failed
+		return inEffect && !wrongCheck && !wronglyDrained
+	}
+	if want.Members != nil && !slices.EqualFunc(want.Members, existing.Members, serves) {
+		return "the members"
+	}
+	return ""
+}
+
+func isNonZero[T comparable](setting *T) bool {
+	var none T
+	return setting != nil && *setting != none
+}

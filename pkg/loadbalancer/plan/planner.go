@@ -1,0 +1,128 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/address"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// planner computes the steps for one Service. It holds the desired and the actual state, and indexes of the load
+// balancer's child resources.
+type planner struct {
+	desired tree.Desired
+	actual  tree.Actual
+	// balancer is the Service's load balancer, or nil if there is none or it is being deleted. In the latter case
+	// deleting is set instead, because the VIP port may still exist.
+	balancer, deleting *tree.Balancer
+	// decision caches the result of floatingIPActions. It is nil before the first call.
+	decision *address.Decision
+	// ownNames are the strings that identify this Service in Octavia tags and names:
+	// kube_service_<cluster>_<namespace>_<name> and its older variants.
+	ownNames []string
+	// otherServices are the other Services on the load balancer, as kube_service_<cluster>_<namespace>_<name>, sorted.
+	otherServices []string
+	// pools are all pools of the load balancer, with or without a listener, sorted by ID.
+	pools []*tree.Pool
+	// listenersByPool maps a pool ID to the listeners that use the pool. Listeners that have it as their default pool
+	// come first, sorted by key.
+	listenersByPool map[string][]*tree.Listener
+	// neverCreated contains the IDs of the child resources that are stuck in PENDING_CREATE.
+	neverCreated sets.Set[string]
+	// assignedPools maps each desired listener to the existing pool that it will use. assignedPoolIDs contains the IDs
+	// of these pools.
+	assignedPools   map[tree.Key]*tree.Pool
+	assignedPoolIDs map[string]bool
+}
+
+func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
+	pl := &planner{desired: desired, actual: actual, assignedPools: map[tree.Key]*tree.Pool{}, assignedPoolIDs: map[string]bool{}, neverCreated: sets.New(actual.NeverCreated...)}
+	pl.sortActual()
+	pl.ownNames = []string{desired.BalancerName, owner.LegacyBalancerName(desired.Service)}
+	b := actual.Balancer
+	if b == nil {
+		return pl
+	}
+	if b.Provisioning == tree.PendingDelete || b.Provisioning == tree.Deleted {
+		pl.deleting = b
+		return pl
+	}
+	pl.balancer = b
+	if actual.Owned && pl.desired.Service.MatchesBalancerName(b.Name) {
+		pl.ownNames = append(pl.ownNames, b.Name)
+	}
+	// --cluster-name may have changed since the load balancer was created. Recognize listeners and pools that are tagged
+	// with the old cluster name too, even if another Service owns the load balancer.
+	if clusterName := owner.ClusterOfBalancerName(b.Name); clusterName != "" && pl.createdByCluster(b) {
+		pl.ownNames = append(pl.ownNames, owner.Cluster{Name: clusterName}.BalancerName(desired.Service))
+	}
+	pl.ownNames = append(pl.ownNames, actual.Aliases[b.ID]...)
+	pl.collectPools()
+	pl.findOtherServices()
+	pl.assignPools()
+	return pl
+}
+
+// sortActual replaces the lists in the actual state with sorted copies, so that the plan does not depend on the order
+// of API responses. Listeners and members are already sorted.
+func (pl *planner) sortActual() {
+	a := &pl.actual
+	a.FloatingIPs = slices.SortedFunc(slices.Values(a.FloatingIPs), func(x, y tree.FloatingIP) int { return cmp.Compare(x.ID, y.ID) })
+	a.SecurityGroups = slices.SortedFunc(slices.Values(a.SecurityGroups), func(x, y tree.SecurityGroup) int { return cmp.Compare(x.ID, y.ID) })
+	a.Ports = slices.Clone(a.Ports)
+	slices.SortFunc(a.Ports, func(x, y tree.Port) int { return cmp.Compare(x.ID, y.ID) })
+	a.Former = slices.SortedFunc(slices.Values(a.Former), func(x, y tree.Balancer) int { return cmp.Compare(x.ID, y.ID) })
+}
+
+// collectPools gathers every pool once, and the listeners that use it.
+func (pl *planner) collectPools() {
+	b := pl.balancer
+	byID := make(map[string]*tree.Listener, len(b.Listeners))
+	pl.listenersByPool = make(map[string][]*tree.Listener, len(b.Listeners))
+	for _, l := range lists.Pointers(b.Listeners) {
+		byID[l.ID] = l
+		if l.Pool != nil {
+			pl.listenersByPool[l.Pool.ID] = append(pl.listenersByPool[l.Pool.ID], l)
+		}
+	}
+	pl.pools = b.AllPools()
+	slices.SortStableFunc(pl.pools, func(x, y *tree.Pool) int { return cmp.Compare(x.ID, y.ID) })
+	pl.pools = slices.CompactFunc(pl.pools, func(x, y *tree.Pool) bool { return x.ID == y.ID })
+	for _, p := range pl.pools {
+		for _, id := range p.ListenerIDs {
+			if l := byID[id]; l != nil && !isDefaultPool(l, p) {
+				pl.listenersByPool[p.ID] = append(pl.listenersByPool[p.ID], l)
+			}
+		}
+	}
+}
+
+func isDefaultPool(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil && l.Pool.ID == p.ID }
+
+func (pl *planner) needsCreate() bool { return pl.balancer == nil || pl.shouldRecreate() }
+
+// shouldRecreate reports whether a broken load balancer is repaired by deleting and recreating it, not by a failover.
+func (pl *planner) shouldRecreate() bool {
+	allowed := pl.desired.Recreate && !pl.desired.Gone
+	alone := pl.actual.Owned && len(pl.otherServices) == 0
+	return pl.needsRepair() && allowed && alone
+}
+
+// needsRepair reports whether the load balancer accepts no change until it is failed over or recreated.
+func (pl *planner) needsRepair() bool {
+	return pl.balancer != nil && (pl.balancer.Provisioning == tree.Failed || pl.actual.Unresponsive)
+}
+
+// vipPort returns the port to attach floating IPs to. For a load balancer that does not exist yet, it is the
+// user-created port, or "".
+func (pl *planner) vipPort() string {
+	if pl.needsCreate() {
+		return pl.desired.Balancer.VIP.PortID
+	}
+	return pl.balancer.Public().PortID
+}

@@ -1,0 +1,230 @@
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// managedGroups are the security groups of one Service.
+type managedGroups struct {
+	owned []*tree.SecurityGroup
+	// keep is the security group that stays in use. It is nil if none is desired, or no existing group is suitable.
+	keep *tree.SecurityGroup
+	// ports contains the IDs of the Neutron ports that should have the security group.
+	ports sets.Set[string]
+}
+
+func (pl *planner) managedGroups() managedGroups {
+	m := managedGroups{owned: slices.DeleteFunc(lists.Pointers(pl.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !pl.ownsSecurityGroup(g) })}
+	intent := pl.desired.SecurityGroup
+	if intent == nil {
+		return m
+	}
+	m.ports = sets.New(intent.PortIDs...)
+	for _, g := range m.owned {
+		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || pl.securityGroupScore(g) > pl.securityGroupScore(m.keep)) {
+			m.keep = g
+		}
+	}
+	return m
+}
+
+// LacksSecurityGroup reports whether the managed security group, or one of its rules, has yet to be created.
+func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
+	if desired.SecurityGroup == nil {
+		return false
+	}
+	pl := newPlanner(desired, actual)
+	group := pl.managedGroups().keep
+	return group == nil || len(pl.createRules(group)) > 0
+}
+
+// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider these
+// rules enforce the source ranges, so the rules for outdated ranges are deleted immediately.
+func (pl *planner) updateRules() []step.Step {
+	group := pl.managedGroups().keep
+	if group == nil {
+		return nil
+	}
+	sources, _ := pl.deleteObsoleteRules(group)
+	return append(pl.createRules(group), sources...)
+}
+
+func (pl *planner) createRules(group *tree.SecurityGroup) []step.Step {
+	missing := sets.New(pl.desired.SecurityGroup.Rules...)
+	for i := range group.Rules {
+		missing.Delete(group.Rules[i].RuleMatch)
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return []step.Step{CreateRules{Group: GroupRef{ID: group.ID}, Description: pl.desired.Cluster.Tag(), Rules: slices.SortedFunc(maps.Keys(missing), tree.RuleMatch.Compare)}}
+}
+
+// ensureSecurityGroup lets the load balancer reach the nodes: it creates a missing group with its rules, and adds the
+// group to the ports.
+func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
+	intent := pl.desired.SecurityGroup
+	if intent == nil {
+		return nil
+	}
+	groups, ref := pl.managedGroups(), GroupRef{}
+	if groups.keep == nil {
+		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: ptr.Deref(intent.Stateless, false)})
+		steps = append(steps, pl.createRules(&tree.SecurityGroup{})...)
+	} else {
+		ref.ID = groups.keep.ID
+	}
+	for _, p := range lists.Pointers(pl.actual.Ports) {
+		if groups.missingOn(p) {
+			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
+				Add: &ref, Remove: groups.groupsToRemoveFrom(p)})
+		}
+	}
+	return steps
+}
+
+// missingOn reports whether the managed security group has to be added to the port. A port without port security is
+// skipped, because it filters nothing and Neutron rejects security groups on it.
+func (m managedGroups) missingOn(p *tree.Port) bool {
+	has := m.keep != nil && portHasGroup(p, m.keep.ID)
+	return p.PortSecurity && m.ports.Has(p.ID) && !has
+}
+
+// portHasGroup reports whether the port has the security group. A node's port has one group per Service, so the list
+// can be long. The cloud client sorts it, which lets a binary search succeed before the linear scan.
+func portHasGroup(p *tree.Port, groupID string) bool {
+	_, found := slices.BinarySearch(p.SecurityGroupIDs, groupID)
+	return found || slices.Contains(p.SecurityGroupIDs, groupID)
+}
+
+// findGroup returns the security group with the ID, or nil. It falls back to a linear scan, because recently written
+// groups are not in sorted order.
+func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
+	if at, found := slices.BinarySearchFunc(all, id, func(g *tree.SecurityGroup, id string) int { return cmp.Compare(g.ID, id) }); found {
+		return all[at]
+	}
+	return lists.Find(all, func(g *tree.SecurityGroup) bool { return g.ID == id })
+}
+
+// pruneSecurityGroups returns the steps that remove the Service's security groups from ports that no longer need them,
+// delete obsolete rules, and then delete duplicate and unused groups.
+func (pl *planner) pruneSecurityGroups() []step.Step {
+	if pl.desired.SecurityGroup == nil && !pl.desired.Gone {
+		return nil
+	}
+	var steps []step.Step
+	groups := pl.managedGroups()
+	for _, p := range lists.Pointers(pl.actual.Ports) {
+		if remove := groups.groupsToRemoveFrom(p); len(remove) > 0 && !groups.missingOn(p) {
+			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs, Remove: remove})
+		}
+	}
+	if groups.keep != nil {
+		_, others := pl.deleteObsoleteRules(groups.keep)
+		steps = append(steps, others...)
+	}
+	for _, g := range groups.owned {
+		if g != groups.keep {
+			steps = append(steps, DeleteSecurityGroup{ID: g.ID, Name: g.Name})
+		}
+	}
+	return steps
+}
+
+// groupsToRemoveFrom returns the IDs of the Service's security groups that have to be removed from the port.
+func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
+	var remove []string
+	for _, g := range m.owned {
+		stays := m.keep != nil && g.ID == m.keep.ID && m.ports.Has(p.ID)
+		if !stays && slices.Contains(p.SecurityGroupIDs, g.ID) {
+			remove = append(remove, g.ID)
+		}
+	}
+	return remove
+}
+
+// deleteObsoleteRules returns the steps that delete the controller's obsolete security group rules, in two lists. sources
+// deletes the rules of removed source ranges (ovn provider only), and others deletes the rest. Rules that users added are
+// preserved.
+func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, others []step.Step) {
+	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
+	wanted := sets.New(pl.desired.SecurityGroup.Rules...)
+	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
+	slices.SortFunc(rules, func(x, y tree.Rule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
+	preservesClientIP := pl.desired.Capabilities.Provider == tree.OVN || pl.balancer != nil && pl.balancer.Provider == tree.OVN
+	for _, r := range rules {
+		ours := group.Manages(pl.desired.Cluster, &r)
+		switch drop := (DeleteRule{ID: r.ID, Rule: r.RuleMatch}); {
+		case ours && preservesClientIP && ports.Has(r.PortMin):
+			sources = append(sources, drop)
+		case ours:
+			others = append(others, drop)
+		}
+	}
+	return sources, others
+}
+
+// securityGroupScore scores duplicate security groups to select the one to keep. The group on the most ports scores
+// highest, and the number of rules breaks ties.
+func (pl *planner) securityGroupScore(g *tree.SecurityGroup) int {
+	return len(g.Rules) + len(lists.Filter(pl.actual.Ports, func(p tree.Port) bool { return slices.Contains(p.SecurityGroupIDs, g.ID) }))<<20
+}
+
+// ownsSecurityGroup reports whether the name or description of a security group identifies it as this Service's.
+func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
+	uid := owner.DescribedCluster(g.Description)
+	return (uid == "" || uid == pl.desired.Cluster.UID) && g.Name == owner.SecurityGroupName(pl.desired.Service) ||
+		pl.desired.Cluster.CreatedSecurityGroup(pl.desired.Service, g.Description)
+}
+
+// MatchGroups makes the desired security group (intent) stateful or stateless, like the other groups on the nodes' ports.
+// Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port).
+//
+// If the ports disagree, the majority wins. The other ports are removed from intent and returned in leftOut. The argument
+// all lists the security groups of the project.
+func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
+	ours := func(id string) bool {
+		return slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return g.ID == id })
+	}
+	// Consider only the ports that should have the managed group.
+	ports := slices.DeleteFunc(slices.Clone(actual.Ports), func(p tree.Port) bool {
+		_, wanted := slices.BinarySearch(intent.PortIDs, p.ID)
+		return !wanted || !p.PortSecurity
+	})
+	lacksGroup := func(p tree.Port) bool {
+		return !slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return portHasGroup(&p, g.ID) })
+	}
+	if !slices.ContainsFunc(ports, lacksGroup) {
+		return nil
+	}
+	found := map[string]*tree.SecurityGroup{}
+	portsByKind := map[bool][]string{} // The key is true for ports with stateless groups.
+	for _, p := range ports {
+		for _, id := range p.SecurityGroupIDs {
+			if _, searched := found[id]; !searched && !ours(id) {
+				found[id] = findGroup(all, id)
+			}
+			if g := found[id]; g != nil {
+				portsByKind[g.Stateless] = append(portsByKind[g.Stateless], p.ID)
+				break
+			}
+		}
+	}
+	if len(portsByKind) == 0 {
+		return nil
+	}
+	stateless := len(portsByKind[true]) > len(portsByKind[false])
+	intent.Stateless, leftOut = &stateless, portsByKind[!stateless]
+	intent.PortIDs = slices.DeleteFunc(slices.Clone(intent.PortIDs), func(id string) bool { return slices.Contains(leftOut, id) })
+	return leftOut
+}

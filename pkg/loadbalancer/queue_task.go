@@ -1,0 +1,144 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/cloud-provider/service/helpers"
+	"k8s.io/klog/v2"
+
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
+)
+
+// task processes one request for a namespace/name. All writes happen in its two phases:
+//  1. Delete the cloud resources of a Service that no longer needs them.
+//  2. Reconcile the Service that has this name now.
+type task struct {
+	controller *Controller
+	key        string
+	request    request
+	started    bool
+	// cleanup and ensuring are the reconciles of the task's two phases. At most one of them is non-nil.
+	cleanup, ensuring *reconcile
+}
+
+func (c *Controller) newTask(key string, req request) *task {
+	req.since = earliest(req.since, time.Now()) // a retry starts early if it was merged with another request
+	return &task{controller: c, key: key, request: req}
+}
+
+// advance runs the task until it finishes or is blocked. It returns either the result or a wait function.
+func (t *task) advance(ctx context.Context) (taskResult, waitFunc) {
+	c := t.controller
+	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("service", t.key))
+	if !t.started {
+		t.started = true
+		t.cleanup = t.beginCleanup()
+	}
+	if t.cleanup != nil {
+		outcome := c.converge(ctx, t.cleanup, c.cleanUp)
+		if outcome.wait != nil {
+			return taskResult{}, outcome.wait
+		}
+		if removal := t.finishCleanup(ctx, outcome); removal.err != nil {
+			return removal, nil
+		}
+		t.cleanup = nil
+	}
+
+	if t.ensuring == nil {
+		t.ensuring = t.beginEnsure()
+	}
+	if t.ensuring == nil {
+		return taskResult{}, nil
+	}
+	outcome := c.converge(ctx, t.ensuring, c.ensure)
+	if outcome.wait != nil {
+		return taskResult{}, outcome.wait
+	}
+	return c.reportEnsureResult(ctx, t.ensuring, outcome), nil
+}
+
+func (t *task) serviceSnapshot() serviceList {
+	if t.request.changed {
+		return t.controller.services.current()
+	}
+	return t.controller.services.recent()
+}
+
+func (t *task) serviceNeedingBalancer() *v1.Service {
+	listed := t.serviceSnapshot().byKey[t.key]
+	if listed == nil || !assign.Wants(listed) {
+		return nil
+	}
+	return listed
+}
+
+// beginCleanup returns the reconcile for the cleanup phase, or nil if there is nothing to clean up.
+func (t *task) beginCleanup() *reconcile {
+	c := t.controller
+	services := t.serviceSnapshot()
+	state := c.states.get(t.key)
+	switch listed := services.byKey[t.key]; {
+	case state != nil:
+	case t.request.serviceToCleanUp != nil && !assign.Wants(t.request.serviceToCleanUp):
+		// The check above is needed because EnsureLoadBalancerDeleted is also called for Services lost in an etcd restore.
+		state = c.newServiceState(t.request.serviceToCleanUp)
+	case listed != nil && movedToOtherClass(listed):
+		state = c.newServiceState(listed)
+	}
+	if state == nil || services.needsBalancer(state.service) {
+		return nil
+	}
+	// Stop postponing API calls, because the cleanup is the last chance to make them.
+	state.retries.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) })
+	c.states.add(state)
+	return newReconcile(state, t.request)
+}
+
+// finishCleanup reports the outcome of the cleanup phase. The result has an error if the cleanup must be retried.
+func (t *task) finishCleanup(ctx context.Context, outcome iterationResult) taskResult {
+	c := t.controller
+	if errors.Is(outcome.err, errCleanupNotAllowed) {
+		c.abortCleanup(ctx, t.cleanup.state)
+		return taskResult{}
+	}
+	removal := c.reportCleanupResult(ctx, t.cleanup, outcome)
+	// If a new Service has the same name, it inherits the resources that could not be deleted, as it would after a restart.
+	if removal.err != nil && t.serviceNeedingBalancer() == nil {
+		return removal
+	}
+	c.forgetService(t.cleanup.state)
+	return taskResult{}
+}
+
+// beginEnsure starts a reconcile. It returns nil if the Service needs no load balancer or has no finalizer yet.
+func (t *task) beginEnsure() *reconcile {
+	c := t.controller
+	state := c.states.get(t.key)
+	if state == nil {
+		listed := t.serviceNeedingBalancer()
+		if listed == nil || !hasOrHadFinalizer(listed, t.request) {
+			return nil
+		}
+		state = c.newServiceState(listed)
+		c.states.add(state)
+	}
+	return newReconcile(state, t.request)
+}
+
+// hasOrHadFinalizer reports whether the finalizer was ever added to the Service. No resource is created before that.
+func hasOrHadFinalizer(service *v1.Service, req request) bool {
+	return req.hasFinalizer || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
+}
+
+// movedToOtherClass reports whether a Service got a loadBalancerClass before this controller cleaned it up. The service
+// controller does not detect this case.
+func movedToOtherClass(service *v1.Service) bool {
+	wasManaged := helpers.HasLBFinalizer(service) && service.Annotations[spec.LoadBalancerSettings] != ""
+	return wasManaged && service.Spec.LoadBalancerClass != nil && service.DeletionTimestamp == nil
+}

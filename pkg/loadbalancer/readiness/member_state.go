@@ -1,0 +1,133 @@
+package readiness
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// heartbeatInterval is how long an amphora may take to report a health check result to Octavia.
+	// Source: octavia/common/config.py, heartbeat_interval.
+	heartbeatInterval = 10 * time.Second
+	// monitorTimeout is the minimum time before a pod becomes ready without passing a health check. That happens if the
+	// health monitor has no result, or fails for all members.
+	monitorTimeout = time.Minute
+)
+
+// memberState is the state of a pod in a load balancer. Higher values are further from ready.
+type memberState int
+
+const (
+	joined memberState = iota
+	// onlineUnconfirmed means that the member is ONLINE, but too new for that to be reliable: every new member is ONLINE
+	// until its health checks fail.
+	onlineUnconfirmed
+	// unchecked means that the health monitor has no result for the member yet.
+	unchecked
+	// failing means that the member fails its health checks. If no member passes, this state ends after a timeout.
+	failing
+	missing
+)
+
+func (v memberState) String() string {
+	return [...]string{
+		"it is a member",
+		"it is a new member, and Octavia's health checks have no reliable result yet",
+		"it is a member, and Octavia's health monitor has not checked it yet",
+		"it is a member, but fails Octavia's health checks while other members pass",
+		"it is not a member yet",
+	}[v]
+}
+
+// confirmationDelay returns how long Octavia may take to detect a failing member on these ports. Until then, a new
+// member's ONLINE status proves nothing.
+func confirmationDelay(ports []spec.PodPort) time.Duration {
+	var longest time.Duration
+	for _, port := range ports {
+		longest = max(longest, port.Detection)
+	}
+	return longest + heartbeatInterval
+}
+
+// evaluateMembers returns the state of a waiting pod in a load balancer. pools holds the members by pool ID, and is nil
+// if there is no load balancer. age is how long the pod is known to have been a member. The result is:
+//
+//	missing            if a port has no ACTIVE member for the pod, unless the port waits for its certificate
+//	onlineUnconfirmed  if the member is ONLINE, but younger than confirmationDelay
+//	unchecked          if the health monitor has no result, until monitorTimeout
+//	failing            if the member fails while another passes, so that continuing a rollout would lose requests
+//	joined             otherwise
+//
+// A health monitor that fails for all members, or never has a result, therefore blocks a pod only until the timeout.
+func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.Member, age time.Duration) memberState {
+	ports = slices.DeleteFunc(slices.Clone(ports), func(port spec.PodPort) bool { return len(port.Targets[pod]) == 0 })
+	if len(ports) == 0 || pools == nil {
+		return missing
+	}
+	worst := joined
+	// Match each pool only once, because ports with the same target have separate pools.
+	unmatched := maps.Clone(pools)
+	// Ports that need a TLS Secret are matched last, because they may not have a pool yet.
+	for _, needsSecret := range []bool{false, true} {
+		for _, port := range ports {
+			if port.NeedsSecret != needsSecret {
+				continue
+			}
+			switch id, at := findMember(unmatched, port.Targets[pod]); {
+			case at >= 0:
+				worst = max(worst, evaluateHealth(unmatched[id], at, age, confirmationDelay(ports)))
+				delete(unmatched, id)
+			case !needsSecret || mayHavePool(unmatched, port):
+				return missing
+			}
+		}
+	}
+	if len(pools) > 0 && len(unmatched) == len(pools) {
+		return missing
+	}
+	return worst
+}
+
+// findMember returns the ID of a pool that has one of the targets as an ACTIVE member, and the index of that member. The
+// index is -1 if there is none.
+func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool string, at int) {
+	for id, members := range pools {
+		at := slices.IndexFunc(members, func(m tree.Member) bool {
+			return slices.Contains(targets, m.Target) && (m.Provisioning == tree.Active || m.Provisioning == "")
+		})
+		if at >= 0 {
+			return id, at
+		}
+	}
+	return "", -1
+}
+
+// mayHavePool reports whether the port may have a pool already. Any pool counts that is empty or has one of its pods.
+func mayHavePool(pools map[string][]tree.Member, port spec.PodPort) bool {
+	targets := slices.Concat(slices.Collect(maps.Values(port.Targets))...)
+	for _, members := range pools {
+		if len(members) == 0 || slices.ContainsFunc(members, func(m tree.Member) bool { return slices.Contains(targets, m.Target) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// evaluateHealth returns the state of members[at] according to its operating status.
+func evaluateHealth(members []tree.Member, at int, age, confirmAfter time.Duration) memberState {
+	withinTimeout := age < max(monitorTimeout, confirmAfter)
+	switch status := members[at].Operating; {
+	case status == tree.Online && age < confirmAfter:
+		return onlineUnconfirmed
+	case status == tree.Offline && withinTimeout:
+		return unchecked
+	case status == tree.Unhealthy && (withinTimeout || slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == tree.Online })):
+		return failing
+	default:
+		return joined
+	}
+}

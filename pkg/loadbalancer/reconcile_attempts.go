@@ -1,0 +1,154 @@
+package loadbalancer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+)
+
+const (
+	// maxReplans limits how often one reconcile plans again after a call failed because of stale state or got no response.
+	maxReplans = 5
+	// maxTransientFailures is the number of steps that may fail with a transient error before the reconcile assumes that
+	// the cloud is down and stops.
+	maxTransientFailures = 4
+	// maxProviderFailures is how many creates may fail with an Octavia provider error. After that, the controller stops
+	// requesting the Service's previous address, which may be the cause.
+	maxProviderFailures = 3
+	// maxPreemptions is how often one reconcile may interrupt its API calls to plan again because a node has left.
+	maxPreemptions = 10
+	// securityGroupGracePeriod is how long a node keeps the security group after its member is removed, so that open
+	// connections can finish.
+	securityGroupGracePeriod = 45 * time.Second
+)
+
+var (
+	errNoEffect    = errors.New("Octavia or Neutron accepts the request, but it has no effect")                     //nolint:staticcheck // starts with a proper noun
+	errLeftInError = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
+	// probeBackoff spaces out the no-op updates that test whether an amphora responds.
+	// createBackoff applies after a possibly temporary failure to create a load balancer.
+	// urgentCreateBackoff replaces createBackoff while the Service is down.
+	probeBackoff        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
+	createBackoff       = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+	urgentCreateBackoff = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
+)
+
+// attempts tracks the steps that one reconcile has tried, in order to limit retries.
+type attempts struct {
+	memory *retry.Memory
+	// done lists the steps that succeeded. The maps count each step's successes (applied) and failures (replans), by
+	// retry.Key.
+	done                     []step.Step
+	applied, replans         map[string]int
+	plans, transientFailures int
+	// probeKey is the retry.Key of the last no-op update that tests the amphora, or "".
+	probeKey string
+}
+
+func newAttempts(memory *retry.Memory) attempts {
+	return attempts{memory: memory, applied: map[string]int{}, replans: map[string]int{}}
+}
+
+// forgetApplied resets the success counts, so that steps can run again after the Service or its amphorae have changed.
+func (a *attempts) forgetApplied() { clear(a.applied) }
+
+// runnableSteps returns the steps that can run now, and an error that explains why the other steps are blocked.
+func (a *attempts) runnableSteps(observed *observation, steps []step.Step) ([]step.Step, error) {
+	run, failures := plan.Runnable(steps, &observed.actual, func(s step.Step) error { return a.checkBackoff(observed, s) })
+	return run, cloud.Join(failures...)
+}
+
+// checkBackoff returns an error if the step must not run now, for example because it failed recently. It also starts a
+// backoff for a step that repeatedly succeeds without any effect.
+func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
+	if observed.children.Failed && observed.updatesOwnBalancer(s) {
+		return plan.ErrPostponed // a failed update would put the whole load balancer into ERROR, making it immutable
+	}
+	if err := a.memory.StepHeld(s); err != nil || len(a.applied) == 0 {
+		return err
+	}
+	key := retry.Key(s)
+	allowed := 2
+	if failures, _ := a.memory.Failures(key); failures > 0 {
+		allowed = 1
+	}
+	if a.applied[key] < allowed {
+		return nil
+	}
+	why := errNoEffect
+	if observed.children.Failed {
+		why = errLeftInError
+	}
+	err := fmt.Errorf("%s: %w", s, why)
+	a.memory.Hold(key, err, retry.Lacking)
+	return err
+}
+
+func (observed *observation) updatesOwnBalancer(s step.Step) bool {
+	update, ok := s.(plan.UpdateLoadBalancer)
+	stays := observed.actual.Owned && !observed.kube.cleaningUp
+	return ok && stays && update.ID == observed.balancerID()
+}
+
+// setCreateFallbacks simplifies a request to create a load balancer that has failed before. It omits the listeners and,
+// after repeated provider errors, also the previous address.
+func (a *attempts) setCreateFallbacks(job *apply.Job) {
+	if at := slices.IndexFunc(job.Steps, step.Is[plan.CreateLoadBalancer]); at >= 0 {
+		failures, err := a.memory.Failures(retry.Key(job.Steps[at]))
+		job.Bare = failures > 0
+		job.AnyAddress = failures >= maxProviderFailures && errors.Is(err, cloudapi.ErrProvider)
+	}
+}
+
+// recordDone records the steps that succeeded, which are a prefix of planned. After members were removed, their nodes keep
+// the security group for securityGroupGracePeriod.
+func (a *attempts) recordDone(planned, done []step.Step) {
+	a.done = append(a.done, done...)
+	membersRemoved := false
+	for _, s := range done {
+		a.applied[retry.Key(s)]++
+		a.memory.Applied(s)
+		if a.isAmphoraProbe(s) {
+			a.memory.Hold(retry.Key(s), plan.ErrPostponed, probeBackoff)
+		}
+		switch s := s.(type) {
+		case plan.SetMembers:
+			membersRemoved = membersRemoved || len(s.Removed) > 0
+		case plan.DeleteListener, plan.DeletePool, plan.DeleteRule:
+			a.memory.Release(func(err error) bool { return errors.Is(err, cloud.ErrQuota) })
+		}
+	}
+	for _, s := range planned[len(done):] {
+		if set, ok := s.(plan.SetPortGroups); ok && set.Add == nil && membersRemoved {
+			a.memory.Hold(retry.Key(s), plan.ErrPostponed, retry.Schedule{First: securityGroupGracePeriod, Limit: securityGroupGracePeriod})
+		}
+	}
+}
+
+// lastAmphoraProbe returns the last completed step if it was a no-op update to test the amphora, or nil.
+func (a *attempts) lastAmphoraProbe() *plan.UpdateListener {
+	if len(a.done) == 0 || !a.isAmphoraProbe(a.done[len(a.done)-1]) {
+		return nil
+	}
+	probe, _ := a.done[len(a.done)-1].(plan.UpdateListener)
+	return &probe
+}
+
+func (a *attempts) isAmphoraProbe(s step.Step) bool {
+	_, ok := s.(plan.UpdateListener)
+	return ok && a.probeKey != "" && retry.Key(s) == a.probeKey
+}
+
+// shouldReplan counts a failed call, and reports whether to read the cloud again and make a new plan.
+func (a *attempts) shouldReplan(key string, err error) bool {
+	a.replans[key]++
+	return apply.Stale(err) && a.replans[key] <= maxReplans
+}

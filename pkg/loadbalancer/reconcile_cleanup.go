@@ -1,0 +1,169 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/spec"
+)
+
+// errNoOctavia means that there is nothing to clean up: the cloud has no Octavia, and the Service never had a load balancer.
+var errNoOctavia = errors.New("the cloud has no load balancer service")
+
+// cleanUp runs one iteration of deleting a Service's cloud resources: it observes, plans, and starts a job. The cleanup
+// finishes when an iteration finds no step that can run.
+func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult {
+	if handlerWait := c.waitForDeleteEvent(r); handlerWait != nil {
+		return waitingFor(handlerWait)
+	}
+	if !c.mayCleanUp(r.state.service) {
+		return failed(errCleanupNotAllowed)
+	}
+	kube, err := c.readKubeStateForCleanup(ctx, r)
+	if err != nil {
+		return c.handleCleanupReadError(r, err)
+	}
+	if createWait := c.waitForEarlierCreate(r, kube); createWait != nil {
+		return waitingFor(createWait)
+	}
+	if r.pending.err != nil {
+		return c.handleCleanupReadError(r, r.pending.err)
+	}
+	if lockWait := c.lockBalancer(r, spec.BalancerID(kube.Service)); lockWait != nil {
+		return waitingFor(lockWait)
+	}
+
+	observed, err := c.readActualState(ctx, r.state, kube)
+	if err != nil {
+		return c.handleCleanupReadError(r, err)
+	}
+	r.state.checkTLSChanges(observed)
+	if err := c.buildCleanupState(ctx, r.state, observed); err != nil {
+		return r.handleReadError(err)
+	}
+
+	if unused := observed.sparesToDelete(); len(unused) > 0 {
+		return c.beginDeletingSpare(r, observed.withBalancer(unused[0]))
+	}
+	steps, failure := r.attempts.runnableSteps(observed, observed.planSteps())
+	if observed.cleanupMustWaitForRepair(steps) {
+		steps, failure = nil, fmt.Errorf("load balancer %s %s; %w", observed.actual.Balancer.Label(), observed.describeBrokenState(), apply.ErrFailoverDenied)
+	}
+	if undo := r.state.tls.undo; undo != nil {
+		steps = []step.Step{undo}
+	}
+	if id := observed.pendingBalancerID(steps); id != "" {
+		return c.awaitOctavia(r, observed, id)
+	}
+	if len(steps) == 0 {
+		return finished(observed, cloud.Join(failure, observed.blockingError()))
+	}
+	return c.beginJob(r, observed, steps)
+}
+
+// cleanupMustWaitForRepair reports whether the cleanup has to leave a broken, shared load balancer alone. A write would
+// keep it PENDING for the other Services too.
+func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
+	if len(steps) == 0 || !observed.health.Broken {
+		return false
+	}
+	switch target, octavia := plan.NewTargets(&observed.actual).Of(steps[0]); {
+	case !octavia, target != observed.balancerID(), step.Is[plan.DeleteLoadBalancer](steps[0]):
+		return false
+	case step.Is[plan.FailoverLoadBalancer](steps[0]):
+		return !observed.health.CanFailOver || observed.kube.Config.DisableAutoReplace
+	default:
+		return observed.health.Paused
+	}
+}
+
+// beginDeletingSpare starts deleting an unused load balancer that a replacement left behind. It is deleted before the
+// serving load balancer, which is the only proof that other Services do not need it.
+func (c *Controller) beginDeletingSpare(r *reconcile, observed *observation) iterationResult {
+	b := observed.actual.Balancer
+	if b.Provisioning.Pending() {
+		return c.awaitOctavia(r, observed, b.ID)
+	}
+	steps, failure := r.attempts.runnableSteps(observed, []step.Step{deleteUnusedBalancerStep(b)})
+	if len(steps) == 0 {
+		return finished(observed, failure)
+	}
+	return c.beginJob(r, observed, steps)
+}
+
+// readKubeStateForCleanup returns the Kubernetes state for a cleanup. The Service in it has its current annotations and
+// its last known load balancer status.
+func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) (kubeState, error) {
+	cluster, err := c.identity.Cluster(ctx)
+	if err != nil {
+		return kubeState{}, err
+	}
+	state := r.state
+	services := c.services.current()
+	listed := services.versionOf(state.service)
+	if listed != nil && listed != state.listed && !assign.Wants(listed) {
+		published := state.service.Status.LoadBalancer
+		state.updateService(listed)
+		state.service = listed.DeepCopy()
+		state.service.Status.LoadBalancer = published // the API server clears the status when the type changes
+	}
+	r.requireFreshLists()
+	kube := c.newKubeState(state, cluster, services, backends{nodes: c.listNodes()}, r.listCacheCutoff())
+	kube.cleaningUp = true
+	return kube, nil
+}
+
+// waitForEarlierCreate returns a function that waits for a create request sent before the controller restarted. Otherwise
+// the load balancer could appear after the cleanup and leak. It returns nil if no wait is needed.
+func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc {
+	if r.pending.awaitedCreate || assign.Served(kube.Service) {
+		return nil
+	}
+	r.pending.awaitedCreate = true
+	name := kube.Cluster.BalancerName(spec.ServiceOf(kube.Service))
+	return func(ctx context.Context) {
+		r.pending.err = c.inventory.AwaitCreate(ctx, name, c.startedAt.Load().Add(inventory.CreateTimeout))
+	}
+}
+
+// handleCleanupReadError ignores a missing Octavia endpoint if the Service never had a load balancer. If it had one, the
+// catalog or cloud.conf must be wrong, and the cleanup fails so that the resources do not leak.
+func (c *Controller) handleCleanupReadError(r *reconcile, err error) iterationResult {
+	service := r.state.service
+	mayHaveHadAddress := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer
+	recorded := mayHaveHadAddress && spec.BalancerID(service) != ""
+	hadBalancer := recorded || c.states.summary(keyOf(service)).balancerID != ""
+	if !hadBalancer && cloud.NotInCatalog(err, "load-balancer") {
+		return failed(errNoOctavia)
+	}
+	return r.handleReadError(err)
+}
+
+// buildCleanupState adds the Service's stored certificates and an empty desired state to an observation.
+func (c *Controller) buildCleanupState(ctx context.Context, state *serviceState, observed *observation) (err error) {
+	observed.actual.Certificates, err = state.certificates.Stored(ctx, observed.kube.Cluster, spec.HasCertificates(observed.kube.Input))
+	switch {
+	case errors.Is(err, cloud.ErrUnsupported), cloud.Forbidden(err):
+		klog.FromContext(ctx).Info("Certificates of the Service may remain in Barbican", "reason", err)
+	case err != nil:
+		return err
+	}
+	return c.setEmptyDesiredState(ctx, observed)
+}
+
+func (c *Controller) setEmptyDesiredState(ctx context.Context, observed *observation) error {
+	observed.desired = spec.DesiredForDeletion(observed.kube.Input)
+	observed.desired.CascadeDelete = observed.desired.CascadeDelete || observed.health.Unresponsive
+	observed.setDepartingServices()
+	return c.readPorts(ctx, observed)
+}

@@ -1,0 +1,71 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
+	"k8s.io/cloud-provider/service/helpers"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/poll"
+	"underlay/pkg/loadbalancer/assign"
+)
+
+// A Service's resources are deleted only if the controller has observed that the Service was deleted or no longer needs a
+// load balancer. A missing Service is not enough evidence, because an etcd restore removes Services that nobody deleted.
+
+// errCleanupNotAllowed stops a cleanup if the Service needs its load balancer again, or vanished without being deleted.
+var errCleanupNotAllowed = errors.New("the Service still needs its load balancer")
+
+// maxHandlerLag is how long ServiceHandler may be behind the informer's cache.
+const maxHandlerLag = time.Second
+
+// mayCleanUp reports whether the Service is known to be deleted or to no longer need a load balancer.
+func (c *Controller) mayCleanUp(service *v1.Service) bool {
+	if listed := c.services.current().versionOf(service); listed != nil {
+		return !assign.Wants(listed) && !isOlder(listed, service)
+	}
+	if deleted, known := c.states.wasDeleted(service); known {
+		return deleted
+	}
+	return couldHaveBeenDeleted(service)
+}
+
+// couldHaveBeenDeleted reports whether a Service that disappeared may have been deleted normally. If its last known version
+// has the finalizer, that version must also have a deletion timestamp or no longer need a load balancer.
+func couldHaveBeenDeleted(last *v1.Service) bool {
+	return !assign.Wants(last) || !helpers.HasLBFinalizer(last)
+}
+
+// isOlder reports whether the first Service has a lower resourceVersion than the second. The informer goes back to an
+// older version only after an etcd restore.
+func isOlder(version, than *v1.Service) bool {
+	order, err := resourceversion.CompareResourceVersion(version.ResourceVersion, than.ResourceVersion)
+	return err == nil && order < 0
+}
+
+// waitForDeleteEvent returns a function that gives ServiceHandler time to record why the Service is missing from the
+// cache. It returns nil if no wait is needed, or this reconcile has already waited.
+func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
+	service := r.state.service
+	_, known := c.states.wasDeleted(service)
+	listed := c.services.current().versionOf(service) != nil
+	if known || listed || r.pending.awaitedDeleteEvent {
+		return nil
+	}
+	r.pending.awaitedDeleteEvent = true
+	return func(ctx context.Context) { r.pending.err = poll.Sleep(ctx, maxHandlerLag) }
+}
+
+// abortCleanup stops a cleanup and leaves the cloud resources in place. It forgets a Service that has vanished.
+func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
+	state.retries.End(false)
+	if c.services.current().needsBalancer(state.service) {
+		return
+	}
+	klog.FromContext(ctx).Info("The Service is gone, but was not seen to end, as after a restore of etcd. Its objects in the cloud are kept")
+	c.forgetService(state)
+}

@@ -1,0 +1,112 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"underlay/internal/cloud"
+	"underlay/internal/step"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/cloudapi"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/signals"
+)
+
+// handleStepFailure decides when a failed step is retried: in the next iteration, in the next reconcile, or after a backoff.
+func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observed *observation, s step.Step, err error) iterationResult {
+	log := klog.FromContext(ctx)
+	log.V(2).Info("A step failed", "err", err)
+	state := r.state
+	if refs := plan.Refs(s); len(refs) > 0 && errors.Is(err, cloud.ErrInvalid) {
+		state.certificates.Forget()
+		if state.certificates.Blame(refs, err, retry.ScheduleOf(err)) {
+			return nextIteration()
+		}
+	}
+	switch s := s.(type) {
+	case plan.CreateLoadBalancer:
+		return c.handleCreateFailure(log, r, s, err)
+	case plan.StoreCertificate:
+		if !errors.Is(err, cloud.ErrAmbiguous) {
+			return nextIteration() // the next plan omits this certificate
+		}
+	case plan.DeleteCertificate:
+		if errors.Is(err, certificates.ErrNotDeletable) {
+			c.events.Event(state.service, signals.CertificateLeft, s.Ref, fmt.Sprintf(
+				"Cannot delete an old certificate of Secret %s from Barbican: %s. Delete it with: %s",
+				s.Secret, cloud.Text(err), text.Commandf("openstack secret delete %s", s.Ref)))
+			return nextIteration()
+		}
+		if !observed.kube.cleaningUp {
+			log.Error(err, "Cannot delete an old certificate from Barbican; will retry")
+			return r.backOff(log, s, plan.ErrPostponed, retry.Lacking)
+		}
+	case plan.SetMembers:
+		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
+			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())
+		}
+	}
+	return r.backOff(log, s, err, retry.ScheduleOf(err))
+}
+
+// handleCreateFailure chooses the backoff after a failed request to create a load balancer, since each retry could leak
+// resources. If the request got no response, it first waits to see whether the load balancer appears.
+func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
+	key := retry.Key(s)
+	failures, _ := r.state.retries.Failures(key)
+	unanswered := errors.Is(err, cloud.ErrAmbiguous)
+	unansweredRetry := unanswered && failures+r.attempts.replans[key] > 0
+	mayLeakPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
+	isDown := assign.Served(r.state.service)
+	schedule := retry.ScheduleOf(err)
+	switch lacking := schedule == retry.Lacking; {
+	case mayLeakPort:
+		schedule = createBackoff
+	case isDown && lacking:
+		schedule = urgentReplaceBackoff
+	case isDown && (unansweredRetry || schedule == retry.Invalid):
+		schedule = urgentCreateBackoff
+	case unansweredRetry, lacking:
+		schedule = createBackoff
+	}
+	if !unanswered {
+		return r.backOff(log, s, err, schedule)
+	}
+	return waitingFor(func(ctx context.Context) {
+		if err := c.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
+			log.Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
+		}
+		r.backOff(log, s, err, schedule) // the backoff starts after the wait
+	})
+}
+
+// backOff delays the retry of a failed step according to schedule. If a stale cache may have caused the failure, it reads
+// the cloud again and retries immediately.
+func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
+	key := retry.Key(s)
+	rejected := schedule != retry.Schedule{}
+	if !rejected && r.attempts.shouldReplan(key, err) {
+		r.since = time.Now()
+		return nextIteration()
+	}
+	if cloud.Text(err) != text.Message(err.Error()) { // events omit the request ID, which the cloud's operators need
+		log.Error(err, "The cloud refused a request")
+	}
+	r.state.retries.Hold(key, err, schedule)
+	if !rejected {
+		r.attempts.transientFailures++
+	}
+	if r.attempts.transientFailures >= maxTransientFailures {
+		return failed(err)
+	}
+	return nextIteration()
+}

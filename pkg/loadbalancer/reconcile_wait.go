@@ -1,0 +1,117 @@
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"underlay/internal/lists"
+	"underlay/internal/poll"
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// pendingTimeout is how long a load balancer may stay PENDING before the reconcile fails. Meanwhile the reconcile
+	// plans again every pendingRecheckPeriod, in case other steps can run.
+	pendingTimeout       = 20 * time.Minute
+	pendingRecheckPeriod = time.Minute
+	// editPollPeriod is how often a waiting reconcile checks whether its Service was edited.
+	editPollPeriod = 5 * time.Second
+)
+
+// waitFunc blocks until a reconcile can continue or ctx is canceled. A reconcile returns it to the queue, which calls
+// it without holding a worker.
+type waitFunc func(ctx context.Context)
+
+// waitState tracks a reconcile's waits for earlier operations, such as a load balancer that was already PENDING.
+type waitState struct {
+	// since is when the reconcile began to wait for the pending load balancer. It is reset when a job starts.
+	since time.Time
+	// err is the error from the last wait, if that wait failed.
+	err error
+	// These flags make waitForEarlierCreate and waitForDeleteEvent wait at most once per reconcile.
+	awaitedCreate, awaitedDeleteEvent bool
+}
+
+// stuckError means that a load balancer has stayed PENDING for longer than pendingTimeout.
+type stuckError struct{ id string }
+
+func (e stuckError) Error() string {
+	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, pendingTimeout)
+}
+
+// pendingBalancerID returns the ID of a PENDING load balancer that the reconcile has to wait for, or "".
+func (observed *observation) pendingBalancerID(steps []step.Step) string {
+	if observed.removesFloatingIPFirst(steps) {
+		return ""
+	}
+	b := observed.actual.Balancer
+	target := observed.targetBalancerID(steps)
+	removed := len(steps) == 0 && observed.desired.Gone
+	for _, previous := range lists.Pointers(observed.actual.Former) {
+		mayFreeAddress := removed && previous.Provisioning == tree.PendingDelete
+		if previous.ID == target || mayFreeAddress {
+			b = previous
+		}
+	}
+	switch {
+	case b != nil && b.Provisioning.Pending():
+		return b.ID
+	case observed.children.Pending > 0 && !observed.desired.Gone:
+		return observed.balancerID()
+	}
+	return ""
+}
+
+// awaitOctavia unlocks the load balancer, and makes the reconcile wait while it or its child resources are PENDING.
+func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string) iterationResult {
+	pending := &r.pending
+	switch {
+	case pending.err != nil:
+		return failed(pending.err)
+	case pending.since.IsZero():
+		pending.since = time.Now()
+	case time.Since(pending.since) >= pendingTimeout:
+		return failed(stuckError{id})
+	}
+	c.unlockBalancer(r)
+	if id == observed.balancerID() && observed.children.Pending > 0 {
+		return waitingFor(c.cancelOnEdit(r.state, func(ctx context.Context) {
+			c.inventory.AwaitParts(ctx, observed.actual.Balancer, pending.since)
+		}))
+	}
+	return waitingFor(c.cancelOnEdit(r.state, func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, pendingRecheckPeriod)
+		defer cancel()
+		_, err := c.inventory.AwaitSince(ctx, id, inventory.Unknown, pending.since)
+		if ctx.Err() == nil {
+			pending.err = err
+			c.inventory.Invalidate() // other clients may have changed more than the status during the wait
+		}
+	}))
+}
+
+// cancelOnEdit wraps w so that it also returns when the Service is edited, because the new plan may not have to wait.
+func (c *Controller) cancelOnEdit(state *serviceState, w waitFunc) waitFunc {
+	if !c.services.recent().needsBalancer(state.service) {
+		return w
+	}
+	isEdited := state.newEditDetector()
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		var watching sync.WaitGroup
+		watching.Go(func() {
+			for poll.Sleep(ctx, editPollPeriod) == nil {
+				if isEdited(c.services.recent()) {
+					cancel()
+				}
+			}
+		})
+		w(ctx)
+		cancel()
+		watching.Wait()
+	}
+}

@@ -1,0 +1,145 @@
+package loadbalancer
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"underlay/internal/backoff"
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// failurePause is the minimum time between a failed attempt to create a replacement and the next attempt.
+	failurePause = 15 * time.Second
+	// createBackoffResetAfter is the time without an attempt after which the backoff is reset.
+	createBackoffResetAfter = 30 * time.Minute
+	// stalledAfter is the time after which an unfinished replacement is given up and created again. Octavia waits ten
+	// minutes for a new amphora.
+	stalledAfter = 10 * time.Minute
+	// slowAfter is how long other attempts to create a replacement load balancer wait for an unfinished attempt.
+	slowAfter = 3 * time.Minute
+)
+
+// These schedules space out the attempts to create a replacement load balancer:
+//   - urgentReplaceBackoff: the Service may be down.
+//   - repairReplaceBackoff: the old load balancer still serves traffic.
+//   - neverServedBackoff: the Service has never had an address.
+var (
+	urgentReplaceBackoff = retry.Schedule{First: failurePause, Limit: time.Minute}
+	repairReplaceBackoff = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
+	neverServedBackoff   = retry.Schedule{First: 5 * time.Minute, Limit: 9*time.Minute + 30*time.Second}
+)
+
+// replacementHistory is the in-memory record of a Service's attempts to create a replacement load balancer.
+type replacementHistory struct {
+	count int
+	// began and failed are the times at which the last attempt started and failed, or zero. requested is true if the user
+	// requested that replacement.
+	began, failed time.Time
+	requested     bool
+	// edited is true if the Service has changed since the last attempt began.
+	edited bool
+	// err is the last failure, or nil. notCreated is true if Octavia rejected or could not start the new load balancer.
+	err        error
+	notCreated bool
+	// addressRejections counts Octavia's consecutive rejections of the original load balancer's private VIP.
+	addressRejections int
+	// rejectedQoSPolicy is the ID of a QoS policy that Octavia has rejected during the current replacement, or "".
+	rejectedQoSPolicy string
+	// lastReady is when a replacement was last observed to be ready to take over.
+	lastReady time.Time
+	// failedIDs are the IDs of new load balancers that have failed and must not be used.
+	failedIDs []string
+
+	// candidate is the ID of the new load balancer.
+	// updatedAt is its updated_at value in Octavia, and changed is when that value was first observed.
+	// started is true once it has been ACTIVE.
+	// completeSince is when its configuration became complete, or zero.
+	candidate, updatedAt   string
+	started                bool
+	changed, completeSince time.Time
+}
+
+func (h *replacementHistory) beginAttempt(at time.Time, requested bool) {
+	if time.Since(h.began) > createBackoffResetAfter {
+		h.count = 0
+	}
+	h.count++
+	h.began, h.failed, h.requested, h.edited = at, time.Time{}, requested, false
+}
+
+func (h *replacementHistory) failAttempt(err error, requested, notCreated bool) {
+	h.err, h.notCreated = err, notCreated
+	h.failed, h.requested, h.edited = time.Now(), requested, false
+}
+
+// timeUntilNextAttempt returns the time until the next attempt, which begins at least pause after a failure.
+func (h *replacementHistory) timeUntilNextAttempt(schedule retry.Schedule, pause time.Duration) time.Duration {
+	if h.edited {
+		return 0
+	}
+	due := h.failed.Add(pause)
+	if h.count > 0 {
+		due = latest(due, h.began.Add(backoff.Delay(schedule.First, schedule.Limit, h.count-1)))
+	}
+	return time.Until(due)
+}
+
+// isUserRequestNext reports whether to try the user-requested replacement now, rather than a repair with the old settings.
+// The two alternate whenever an attempt fails or takes longer than slowAfter.
+func (h *replacementHistory) isUserRequestNext() bool {
+	if h.edited || h.began.IsZero() && h.failed.IsZero() {
+		return true
+	}
+	over := !h.failed.IsZero() || time.Since(h.began) > slowAfter
+	return h.requested != over
+}
+
+// needsAmphoraTest reports whether to create a load balancer just to test that new amphorae work. A recent success makes
+// the test unnecessary, and a quota error makes it impossible.
+func (h *replacementHistory) needsAmphoraTest() bool {
+	return time.Since(h.lastReady) > createSuccessTTL && !errors.Is(h.err, cloud.ErrQuota)
+}
+
+// addFailedID records a load balancer that has failed, and drops the IDs that no longer exist in the project.
+func (h *replacementHistory) addFailedID(id string, project []*tree.Balancer) {
+	exists := func(id string) bool {
+		return slices.ContainsFunc(project, func(b *tree.Balancer) bool { return b.ID == id })
+	}
+	h.failedIDs = append(lists.Filter(h.failedIDs, exists), id)
+}
+
+// forgetFailures clears the last failure. It is called when the Service is edited or needs no further attempt.
+func (h *replacementHistory) forgetFailures() {
+	h.err, h.notCreated, h.addressRejections = nil, false, 0
+}
+
+// recordCandidateState returns true the first time that it finds the new load balancer ACTIVE.
+func (h *replacementHistory) recordCandidateState(a *assessment) (started bool) {
+	b := a.candidate
+	if h.candidate != b.ID {
+		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}
+	}
+	// The start time is unknown if the attempt began before the controller restarted.
+	if h.began.IsZero() {
+		h.began, h.requested = time.Now(), a.replacement.requested
+	}
+	if h.updatedAt != b.UpdatedAt {
+		h.updatedAt, h.changed = b.UpdatedAt, time.Now()
+	}
+	switch complete := a.missing == ""; {
+	case complete && h.completeSince.IsZero():
+		h.completeSince = time.Now()
+	// A configuration change restarts the wait for health checks, but only until stalledAfter. Otherwise pod churn could
+	// delay the switch to the new load balancer forever.
+	case !complete && time.Since(h.began) < stalledAfter:
+		h.completeSince = time.Time{}
+	}
+	started = !h.started && b.Provisioning == tree.Active
+	h.started = h.started || started
+	return started
+}

@@ -1,0 +1,158 @@
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// heartbeatPeriod is how long an amphora may take to report its health checks.
+	heartbeatPeriod = 10 * time.Second
+	// maxWarmUp limits the wait for the first health checks.
+	maxWarmUp = 2 * time.Minute
+)
+
+// remainingWarmUp returns the time until the new load balancer has run its first health checks. Until then, it reports all
+// members as healthy.
+func (a *assessment) remainingWarmUp(history *replacementHistory) (left time.Duration) {
+	for _, pool := range a.candidate.AllPools() {
+		if m := pool.Monitor; m != nil {
+			seconds := ptr.Deref(m.Delay, 0)*ptr.Deref(m.MaxRetriesDown, 0) + ptr.Deref(m.Timeout, 0)
+			left = max(left, min(time.Duration(seconds)*time.Second+heartbeatPeriod, maxWarmUp))
+		}
+	}
+	if history.candidate == a.candidate.ID && !history.completeSince.IsZero() {
+		left -= time.Since(history.completeSince)
+	}
+	return left
+}
+
+// portHealth summarizes the health monitor's results for the members behind one port.
+type portHealth int
+
+const (
+	// notChecked means that the pool has no health monitor, or that the monitor has no result yet.
+	notChecked portHealth = iota
+	somePass
+	allFail
+)
+
+// healthByPort has an entry for each port that has members.
+type healthByPort map[tree.Key]portHealth
+
+// checkCandidateHealth sets a.failingPort if moving to the replacement would break a port. It does nothing until the
+// replacement is fully configured and its health monitors have run.
+func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, history *replacementHistory) error {
+	complete := a.candidate != nil && a.missing == ""
+	if !a.leadsReplacement || !complete || a.remainingWarmUp(history) > 0 {
+		return nil
+	}
+	next, err := c.readPortHealth(ctx, a.candidate)
+	if err != nil || len(next.failingPorts(nil)) == 0 {
+		return err
+	}
+	var old healthByPort
+	// Ignore the old load balancer's health if all its members point to nodes or pods that are gone.
+	if !a.evidence.OnlyStaleMembers {
+		old, err = c.readPortHealth(ctx, a.replacement.old)
+	}
+	if err == nil {
+		a.failingPort = a.findRegressedPort(old, next)
+	}
+	return err
+}
+
+// readPortHealth reads the members' operating status from Octavia, because the cached status may be outdated.
+func (c *Controller) readPortHealth(ctx context.Context, b *tree.Balancer) (_ healthByPort, err error) {
+	var members map[string][]tree.Member
+	if hasMonitor(b) {
+		members, err = c.applier.Cloud.StatusMembers(ctx, b.ID)
+	}
+	if cloud.Forbidden(err) {
+		members, err = c.listMembers(ctx, b)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the health of load balancer %s: %w", b.ID, err)
+	}
+	results := healthByPort{}
+	for _, l := range lists.Pointers(b.Listeners) {
+		if l.Pool != nil && len(l.Pool.Members) > 0 {
+			results[l.Key()] = summarizeHealth(members[l.Pool.ID])
+		}
+	}
+	return results, nil
+}
+
+func hasMonitor(b *tree.Balancer) bool {
+	return slices.ContainsFunc(b.AllPools(), func(p *tree.Pool) bool { return p.MonitorID != "" })
+}
+
+// listMembers returns the members of all pools by pool ID. It makes one API call per pool.
+func (c *Controller) listMembers(ctx context.Context, b *tree.Balancer) (all map[string][]tree.Member, err error) {
+	all = map[string][]tree.Member{}
+	for _, pool := range b.AllPools() {
+		if all[pool.ID], err = c.applier.Cloud.Members(ctx, pool.ID); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func summarizeHealth(members []tree.Member) portHealth {
+	some := func(status tree.Operating) bool {
+		return slices.ContainsFunc(members, func(m tree.Member) bool { return m.Operating == status })
+	}
+	switch {
+	case some(tree.Online):
+		return somePass
+	case some(tree.Unhealthy):
+		return allFail
+	default:
+		return notChecked
+	}
+}
+
+// failingPorts returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
+// that may still work on the old load balancer.
+func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
+	for port, result := range results {
+		before, served := old[port]
+		mayServe := served && before != allFail
+		if result == allFail && (old == nil || mayServe) {
+			ports = append(ports, port)
+		}
+	}
+	slices.SortFunc(ports, tree.Key.Compare)
+	return ports
+}
+
+// findRegressedPort returns a port that switching to the new load balancer would break, or nil.
+//
+// If the old load balancer has no clients, its health results are outdated, and the check is relaxed:
+//   - If it has no traffic, one healthy Service on the new load balancer is enough.
+//   - If all its members are gone, one healthy port is enough.
+func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
+	lost := next.failingPorts(old)
+	if len(lost) == 0 {
+		return nil
+	}
+	for _, desired := range a.replacement.desired {
+		ports := lists.Map(desired.Balancer.Listeners, func(l tree.Listener) tree.Key { return l.Key() })
+		gains := slices.ContainsFunc(ports, func(port tree.Key) bool { return next[port] == somePass })
+		loses := slices.ContainsFunc(lost, func(port tree.Key) bool { return slices.Contains(ports, port) })
+		onlyOthersLose := a.evidence.Traffic == repair.Silent && !loses
+		if gains && (a.evidence.OnlyStaleMembers || onlyOthersLose) {
+			return nil
+		}
+	}
+	return &lost[0]
+}

@@ -1,0 +1,73 @@
+package loadbalancer
+
+import (
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// invalidGuests describes the Services with invalid settings that share another Service's load balancer while it is
+// replaced.
+type invalidGuests struct {
+	// err describes an invalid Service that has a listener on the old load balancer, or is nil.
+	err error
+	// losePorts is true if an invalid Service gets no listeners on the new load balancer until it is corrected.
+	losePorts bool
+}
+
+func (rs *replacementSpec) isInvalidSharingService(i int) bool {
+	return i > 0 && rs.services[i].invalidErr != nil
+}
+
+// planListenersOfInvalidServices decides what an invalid Service gets when a shared load balancer is replaced: its current
+// listeners if the mistake does not affect them, and otherwise none.
+func (rs *replacementSpec) planListenersOfInvalidServices() {
+	for i, guest := range rs.services {
+		if !rs.isInvalidSharingService(i) {
+			continue
+		}
+		desired := &rs.desired[i]
+		// Leave the invalid Service's security group unchanged.
+		desired.SecurityGroup = nil
+		desired.Balancer.Listeners = lists.Filter(desired.Balancer.Listeners, func(l tree.Listener) bool { return rs.old.Listener(l.Key()) != nil })
+		if !plan.Serves(guest.desired, guest.actual) {
+			continue
+		}
+		rs.invalidGuests.err = wouldNotWorkError(guest, guest.invalidErr)
+		if !rs.matchesCurrentListeners(guest, *desired) {
+			desired.Balancer.Listeners = nil
+			rs.invalidGuests.losePorts = true
+		}
+	}
+}
+
+// matchesCurrentListeners reports whether desired reproduces the Service's listeners without allowing more clients.
+func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired tree.Desired) bool {
+	if !guest.certain.Members || checkAccessNotWidened(guest, &rs.balancer, desired) != nil {
+		return false
+	}
+	actual := guest.actual
+	actual.Balancer = new(*rs.old)
+	actual.Balancer.Listeners, desired.Balancer.Listeners = withoutMembersAndStatus(rs.old.Listeners), withoutMembersAndStatus(desired.Balancer.Listeners)
+	return plan.Lacks(desired, actual) == ""
+}
+
+// withoutMembersAndStatus prepares listeners for comparing their settings. Members change with the nodes, and a failed
+// member update leaves the status in ERROR.
+func withoutMembersAndStatus(listeners []tree.Listener) []tree.Listener {
+	return lists.Map(listeners, func(l tree.Listener) tree.Listener {
+		if l.Provisioning = tree.Active; l.Pool != nil {
+			l.Pool = new(*l.Pool)
+			l.Pool.Members, l.Pool.Provisioning = nil, tree.Active
+		}
+		return l
+	})
+}
+
+// blockingError returns an error if replacing the load balancer must wait until the invalid Services on it are corrected.
+func (g invalidGuests) blockingError(requested, servesNobody bool) error {
+	if servesNobody || !requested && !g.losePorts {
+		return nil
+	}
+	return g.err
+}

@@ -1,0 +1,194 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+const (
+	// createSuccessTTL is how long a successful create counts as proof that Octavia can create similar load balancers.
+	createSuccessTTL = 5 * time.Minute
+	// reservationTTL is how long the limiter reserves a turn to create a load balancer, or a freed VIP, for a Service.
+	reservationTTL = time.Minute
+	// waiterTTL is how long a Service counts as waiting for the limiter or for quota. A Service that still waits retries
+	// within this time.
+	waiterTTL = 90 * time.Second
+	// pendingTTL is how long the limiter remembers when a replacement entered PENDING_CREATE.
+	pendingTTL = 24 * time.Hour
+)
+
+// balancerKind holds the settings that determine whether Octavia can start a load balancer. A failure to create one kind
+// says nothing about other kinds.
+type balancerKind struct{ provider, flavor, zone, subnet string }
+
+func kindOf(b *tree.Balancer) balancerKind {
+	kind := balancerKind{provider: b.Provider, flavor: b.FlavorID, zone: b.AvailabilityZone, subnet: b.VIP.SubnetID}
+	if tree.IsAmphora(b.Provider) {
+		// Treat all aliases of the amphora provider like an unset provider, because it is the usual default.
+		kind.provider = ""
+	}
+	return kind
+}
+
+// createLimiter limits the concurrent creation of replacement load balancers. For each balancerKind, Services proceed one
+// at a time in order of arrival. Once a replacement of that kind has become ACTIVE, they may all proceed. Services are
+// identified by namespace/name. It is safe for concurrent use.
+type createLimiter struct {
+	// wake is called for a waiting Service when it should call allow again.
+	wake func(service string)
+
+	mu sync.Mutex
+	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
+	lastSuccess map[balancerKind]time.Time
+	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
+	pending          map[string]time.Time
+	waiting, granted map[string]createTicket
+	// addressFreedAt records when each Service deleted its load balancer in order to reuse the VIP.
+	addressFreedAt map[string]time.Time
+	// withoutQuota records, by Service, when its repair last failed because a quota was exceeded.
+	withoutQuota map[string]time.Time
+}
+
+// createTicket is a Service's request to create a replacement, with the times of its first and last call to allow.
+type createTicket struct {
+	kind        balancerKind
+	first, last time.Time
+}
+
+func newCreateLimiter(wake func(service string)) *createLimiter {
+	return &createLimiter{
+		wake: wake, lastSuccess: map[balancerKind]time.Time{}, pending: map[string]time.Time{},
+		waiting: map[string]createTicket{}, granted: map[string]createTicket{},
+		addressFreedAt: map[string]time.Time{}, withoutQuota: map[string]time.Time{},
+	}
+}
+
+// allow reports whether the Service may create a load balancer now. pendingIDs are the replacements of this kind that other
+// Services are creating. anyAddress is true if Neutron picks the VIP, and so might pick a reserved address.
+func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expire()
+	ticket := createTicket{kind: kind, first: time.Now(), last: time.Now()}
+	if earlier := cmp.Or(l.waiting[service], l.granted[service]); earlier.kind == kind && !earlier.first.IsZero() {
+		ticket.first = earlier.first
+	}
+	busy := false
+	for _, id := range pendingIDs {
+		busy = time.Since(l.pendingSince(id)) < slowAfter || busy
+	}
+	for other, t := range l.granted {
+		busy = busy || other != service && t.kind == kind
+	}
+	for _, t := range l.waiting {
+		busy = busy || t.kind == kind && t.first.Before(ticket.first)
+	}
+	_, works := l.lastSuccess[kind]
+	mayTakeAddress := anyAddress && hasOtherService(l.addressFreedAt, service)
+	if busy && !works || mayTakeAddress {
+		delete(l.granted, service)
+		l.waiting[service] = ticket
+		return false
+	}
+	delete(l.waiting, service)
+	l.granted[service] = ticket
+	return true
+}
+
+// expire removes the entries that are older than their TTL. The caller must hold l.mu.
+func (l *createLimiter) expire() {
+	dropOlder(l.lastSuccess, createSuccessTTL)
+	dropOlder(l.pending, pendingTTL)
+	dropOlder(l.addressFreedAt, reservationTTL)
+	dropOlder(l.withoutQuota, waiterTTL)
+	maps.DeleteFunc(l.waiting, func(_ string, t createTicket) bool { return time.Since(t.last) > waiterTTL })
+	maps.DeleteFunc(l.granted, func(_ string, t createTicket) bool { return time.Since(t.last) > reservationTTL })
+}
+
+func dropOlder[K comparable](times map[K]time.Time, age time.Duration) {
+	maps.DeleteFunc(times, func(_ K, at time.Time) bool { return time.Since(at) > age })
+}
+
+func hasOtherService(services map[string]time.Time, service string) bool {
+	_, own := services[service]
+	return len(services) > 1 || len(services) == 1 && !own
+}
+
+func (l *createLimiter) pendingSince(id string) time.Time {
+	if l.pending[id].IsZero() {
+		l.pending[id] = time.Now()
+	}
+	return l.pending[id]
+}
+
+func (l *createLimiter) recordPending(id string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pendingSince(id)
+}
+
+func (l *createLimiter) recordSuccess(kind balancerKind) {
+	l.updateAndWake(func() bool { l.lastSuccess[kind] = time.Now(); return true })
+}
+
+func (l *createLimiter) recordFailure(service string, kind balancerKind) {
+	l.updateAndWake(func() bool {
+		delete(l.lastSuccess, kind)
+		delete(l.granted, service)
+		return true
+	})
+}
+
+func (l *createLimiter) recordQuotaExceeded(service string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.withoutQuota[service] = time.Now()
+}
+
+// pauseAfterFailure returns how long the Service waits after a failed create. The pause is longer if other Services are
+// waiting for quota, so that they can use it first.
+func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expire()
+	if _, waitsToo := l.withoutQuota[service]; !waitsToo && len(l.withoutQuota) > 0 {
+		return waiterTTL
+	}
+	return failurePause
+}
+
+// reserveFreedAddress protects the VIP of a load balancer that the Service is about to recreate. Other Services' creates
+// wait if they could take that VIP.
+func (l *createLimiter) reserveFreedAddress(service string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.addressFreedAt[service] = time.Now()
+}
+
+// recordCreateCall ends the Service's VIP reservation and its wait for quota, once it has sent its create request.
+func (l *createLimiter) recordCreateCall(service string) {
+	l.updateAndWake(func() bool {
+		_, had := l.addressFreedAt[service]
+		delete(l.addressFreedAt, service)
+		delete(l.withoutQuota, service)
+		return had && len(l.addressFreedAt) == 0
+	})
+}
+
+// updateAndWake calls change with the lock held, and wakes the waiting Services if change returns true.
+func (l *createLimiter) updateAndWake(change func() bool) {
+	var waiting []string
+	l.mu.Lock()
+	if l.expire(); change() {
+		waiting = slices.Sorted(maps.Keys(l.waiting))
+	}
+	l.mu.Unlock()
+	for _, service := range waiting {
+		l.wake(service)
+	}
+}

@@ -1,0 +1,221 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// repairReasonTexts holds the text that follows "because" in the message for each reason.
+var repairReasonTexts = map[repair.Reason]string{
+	repair.NothingToDo:       "this Service is not allowed to replace it",
+	repair.HasTraffic:        "it accepts connections",
+	repair.MayHaveTraffic:    "it may still accept connections",
+	repair.AddressCannotMove: "it may still have clients, and its address cannot move to another load balancer",
+	repair.ReplacementUnsafe: "it cannot be replaced safely",
+	repair.TurnedOff:         "cloud.conf has disable-auto-replace=true",
+	repair.CreateFailed:      "it has never started",
+	repair.UserRequest:       "the Service requests a replacement",
+	repair.RestoreAddress:    "it has a temporary private address",
+	repair.NoMembersLeft:     "none of its members exists any longer",
+	repair.NoTraffic:         "its statistics show no traffic",
+	repair.NeedsChange:       "a Service needs an update that it cannot accept",
+	repair.MayBeDown:         "it may be down",
+}
+
+func (a *assessment) reasonText() string {
+	if a.assessErr != nil {
+		return cloud.Text(a.assessErr)
+	}
+	return repairReasonTexts[a.Reason]
+}
+
+// describeAction returns a sentence that tells the user what the controller does with the load balancer, and why.
+func (a *assessment) describeAction() string {
+	switch {
+	case a.Action == repair.Keep:
+		return "Underlay keeps it, because " + a.reasonText()
+	case a.Action == repair.FailOver:
+		return "Underlay requests a failover"
+	case a.evidence.State == repair.NeverStarted:
+		return "Underlay deletes and recreates it, because " + a.reasonText()
+	default:
+		return "Underlay builds a replacement, because " + a.reasonText()
+	}
+}
+
+// createReason tells the user why a new load balancer is created, and which settings change.
+func (a *assessment) createReason() string {
+	old, next := a.replacement.old, &a.replacement.balancer
+	parts := []string{"replaces " + old.ID + ", because " + a.reasonText()}
+	add := func(name, from, to string) {
+		if from != to {
+			parts = append(parts, fmt.Sprintf("%s changes from %s to %s", name, text.Short(cmp.Or(from, "the default")), text.Short(cmp.Or(to, "the default"))))
+		}
+	}
+	if !sameProvider(next.Provider, old.Provider) {
+		add("the provider", old.Provider, next.Provider)
+	}
+	add("the flavor", old.FlavorID, next.FlavorID)
+	add("the zone", old.AvailabilityZone, next.AvailabilityZone)
+	return strings.Join(parts, "; ")
+}
+
+// describeBrokenState returns the phrase that tells the user in which way the load balancer is broken.
+func (observed *observation) describeBrokenState() string {
+	if observed.health.Unresponsive {
+		return "does not accept updates"
+	}
+	return "is in ERROR"
+}
+
+// explainRepair adds a message to observed that tells the user whether the load balancer is being repaired, and why.
+func (observed *observation) explainRepair(history *replacementHistory) {
+	a, b := &observed.repair, observed.actual.Balancer
+	notReplaced := func(advice bool, format string, args ...any) {
+		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
+	}
+	if request := a.deferredRequest; request != nil {
+		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, request.deferralReason())
+	}
+	switch {
+	case observed.health.Broken && (observed.managedByCluster() || observed.health.Unresponsive):
+		observed.brokenErr = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.describeBrokenState(), a.describeAction(), a.adviceForBroken(observed.references.explain(history.err)))
+	case !observed.actual.Owned && observed.kube.Request() != "":
+		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
+	case a.assessErr != nil:
+		notReplaced(!observed.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.reasonText())
+	case a.leadsReplacement && a.Reason == repair.ReplacementUnsafe:
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.unsafeErr, a.adviceSuffix())
+	case a.leadsReplacement && a.hasTooManySpares():
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManySparesMessage())
+	case a.leadsReplacement && a.Action != repair.Keep && history.err != nil:
+		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.describeAction(), describeFailedAttempt(observed.references.explain(history.err)), a.adviceSuffix())
+	case a.leadsReplacement && a.oldBalancerBlocksVIP(history):
+		old := a.balancerWithOriginalVIP()
+		notReplaced(true, "load balancer %s works, but cannot get the private address %s back while the unused load balancer %s is %s. If this persists, ask your OpenStack administrator to delete it",
+			b.ID, old.VIP.Address, old.ID, old.Provisioning)
+	case a.leadsReplacement && a.Action != repair.Keep:
+		observed.replacementProgress = fmt.Sprintf("load balancer %s is being replaced, because %s", b.ID, a.reasonText())
+	}
+}
+
+// deferralReason explains why a user-requested replacement is not being carried out yet.
+func (a *assessment) deferralReason() string {
+	switch {
+	case a.assessErr != nil:
+		return cloud.Text(a.assessErr)
+	case a.replacement.unsafeErr != nil:
+		return a.replacement.unsafeErr.Error()
+	default:
+		return "no load balancer with the new settings has started yet"
+	}
+}
+
+func (a *assessment) tooManySparesMessage() string {
+	ids := lists.Map(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) string { return b.ID })
+	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
+}
+
+// oldBalancerBlocksVIP reports whether the replaced load balancer still holds the original VIP after several minutes.
+func (a *assessment) oldBalancerBlocksVIP(history *replacementHistory) bool {
+	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.balancerWithOriginalVIP() != nil
+	return held && time.Since(history.changed) > 3*time.Minute
+}
+
+func (a *assessment) adviceSuffix() string {
+	if a.evidence.Requested {
+		return ", or remove the annotation " + spec.Replace
+	}
+	return ", so that it gets the address " + a.replacement.old.Origin().Restores + " back"
+}
+
+func describeFailedAttempt(err error) string {
+	advice := "Check the settings, and ask your OpenStack administrator for the cause"
+	if errors.Is(err, cloud.ErrQuota) {
+		advice = "Raise the quota to make room for a second load balancer"
+	}
+	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), advice)
+}
+
+// adviceForBroken returns the end of the message about a broken load balancer: what happens next, and what the user can
+// do.
+func (a *assessment) adviceForBroken(lastFailure error) string {
+	const askOperators = ". Ask your OpenStack administrator to repair it"
+	rs := a.replacement
+	switch {
+	case rs == nil:
+		return askOperators
+	case a.hasTooManySpares():
+		return ". " + a.tooManySparesMessage()
+	case a.Action != repair.Keep && lastFailure != nil:
+		return ". " + describeFailedAttempt(lastFailure)
+	case a.Action != repair.Keep:
+		return ""
+	case rs.unsafeErr != nil:
+		return askOperators + ". Do not delete it: " + rs.unsafeErr.Error()
+	}
+	next := askOperators
+	if a.Reason != repair.TurnedOff && a.evidence.Traffic != repair.NotReported {
+		next = fmt.Sprintf(". It is replaced if its statistics show no traffic for %.0f minutes", health.GracePeriod.Minutes()) + next
+	}
+	if a.evidence.Traffic == repair.Unreadable {
+		next = ". Its statistics cannot be read; add the access rule GET /v2.0/lbaas/loadbalancers/*/stats to the credential" + askOperators
+	}
+	switch command := string(a.kubectlReplaceCommand()); {
+	case command == "":
+		return next
+	case a.evidence.AddressMovable:
+		return next + ", or replace it now: " + command
+	case rs.slaacAddress != "":
+		return next + ", or accept the downtime and a new IPv6 address, and recreate it now: " + command
+	default:
+		return next + ", or accept the downtime and recreate it now: " + command
+	}
+}
+
+// kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
+func (a *assessment) kubectlReplaceCommand() text.Command {
+	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
+		return ""
+	}
+	if a.replacement.slaacAddress != "" && a.evidence.WorksAsDesired() {
+		return ""
+	}
+	s := a.replacement.services[0].kube.Service
+	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID)
+}
+
+// warnOfFailedReplacement queues a Warning event for err, unless the step was only postponed.
+func (observed *observation) warnOfFailedReplacement(err error) {
+	if !errors.Is(err, plan.ErrPostponed) {
+		observed.notices = append(observed.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "the replacement of the load balancer is incomplete: " + cloud.Text(err)})
+	}
+}
+
+// servesDespiteError reports whether a broken load balancer has the configuration that the Service needs, and shows no
+// sign of being down.
+func (observed *observation) servesDespiteError() bool {
+	a, b := &observed.repair, observed.actual.Balancer
+	if a.evidence.State != repair.Broken || a.evidence.Requested || observed.isOutdatedFor(observed) {
+		return false
+	}
+	// A failed update of the load balancer puts all its listeners into ERROR, but the amphora keeps running with its
+	// previous configuration.
+	updateFailed := observed.health.Unresponsive || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.Failed })
+	presumed := a.evidence.Traffic == repair.NotReported || a.evidence.Traffic == repair.Unknown && updateFailed
+	return a.evidence.Traffic == repair.Flowing || presumed && !a.evidence.Offline
+}

@@ -1,0 +1,290 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/cloud"
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/inventory"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// replacementSpec describes the load balancer that would replace another.
+type replacementSpec struct {
+	// old is the load balancer to replace. inEffect is its last successfully applied configuration (see health.Status).
+	old, inEffect *tree.Balancer
+	services      sharingServices
+	// userVIPPortID is the ID of the old load balancer's VIP port if a user created that port, and otherwise "".
+	userVIPPortID string
+	// balancer is the new load balancer with its final addresses and without listeners. desired[i] is the desired state of
+	// services[i] on it.
+	balancer tree.Balancer
+	desired  []tree.Desired
+	// request is a digest of the replace annotation, to be stored on the new load balancer. requested is true if that
+	// annotation caused this replacement, and false for an automatic repair.
+	request   string
+	requested bool
+	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
+	unsafeErr error
+	// slaacAddress is an IPv6 VIP of the old load balancer that cannot move because SLAAC assigned it, or "".
+	slaacAddress  string
+	invalidGuests invalidGuests
+}
+
+var errNotManagedByCluster = errors.New("it was not created for a Service of this cluster")
+
+// newReplacementSpec describes the replacement of the Services' load balancer. It uses the Services' current settings if
+// the user requested the replacement, and otherwise copies the old load balancer's settings.
+func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices, inEffect *tree.Balancer, requested bool) (*replacementSpec, error) {
+	leader := all[0]
+	old := leader.actual.Balancer
+	rs := &replacementSpec{
+		old: old, inEffect: inEffect, services: all, balancer: all.baseBalancer(), desired: lists.Map(all, desiredOnReplacement),
+		request: leader.intent.FulfilledRequest(old), requested: requested,
+	}
+	ports, err := c.inventory.Ports(ctx, inventory.AnyAge, []string{old.VIP.PortID}, nil)
+	if err != nil && !cloud.Forbidden(err) {
+		return nil, err
+	}
+	// The VIP port's name shows whether Octavia or a user created it, but only with the amphora and ovn providers.
+	knownNames := tree.IsAmphora(old.Provider) || old.Provider == tree.OVN
+	if rs.balancer.VIP.PortID == old.VIP.PortID || knownNames && slices.ContainsFunc(ports, tree.OutlivesBalancer) {
+		rs.userVIPPortID = old.VIP.PortID
+	}
+	rs.balancer.VIP.PortID = rs.userVIPPortID
+	if rs.userVIPPortID == "" {
+		if rs.slaacAddress, err = c.findSLAACAddress(ctx, old); err != nil && requested {
+			return nil, err
+		}
+	}
+	rs.planListenersOfInvalidServices()
+	if rs.unsafeErr = rs.checkSafety(); requested {
+		rs.request = leader.kube.Request()
+	}
+	if requested && rs.unsafeErr == nil {
+		rs.unsafeErr = c.useCurrentSettings(ctx, rs)
+	}
+	return rs, nil
+}
+
+// baseBalancer returns the replacement load balancer without listeners, tagged for the Services that will use it.
+func (all sharingServices) baseBalancer() tree.Balancer {
+	leader := all[0]
+	b, old, cluster := leader.desired.Balancer, leader.actual.Balancer, leader.kube.Cluster
+	b.Listeners, b.VIPQoSPolicyID = nil, old.VIPQoSPolicyID
+	if !plan.Alone(leader.desired, leader.actual) && strings.HasPrefix(old.Name, owner.ServicePrefix) {
+		// Keep the name, because the other Services find the shared load balancer by it.
+		b.Name = old.Name
+	}
+	if !leader.actual.Owned {
+		b.Description, b.VIPSecurityGroupIDs = old.Description, old.VIPSecurityGroupIDs
+	}
+	if old.Tags == nil {
+		return b
+	}
+	b.Tags = lists.Filter(old.Tags, func(tag string) bool {
+		reserved := strings.HasPrefix(tag, owner.ServicePrefix) || strings.HasPrefix(tag, "underlay_")
+		return !reserved && !slices.Contains(leader.desired.ObsoleteTags, tag)
+	})
+	if leader.actual.Owned {
+		b.Tags = append(b.Tags, leader.desired.Balancer.Tags...)
+	}
+	b.Tags = lists.Unique(slices.Concat(b.Tags, all.serviceTags(), []string{cluster.Tag()}))
+	return b
+}
+
+// serviceTags returns the tag that identifies each of the Services on the load balancer.
+func (all sharingServices) serviceTags() []string {
+	return lists.Map(all, func(one *observation) string { return one.desired.BalancerName })
+}
+
+// desiredOnReplacement returns the Service's desired state on a new load balancer, without ports that other Services
+// occupy. Empty TLS settings are dropped, because a new listener needs no reset to the defaults.
+func desiredOnReplacement(observed *observation) tree.Desired {
+	desired := observed.desired
+	desired.Balancer.Listeners = plan.AvailableListeners(observed.desired, observed.actual)
+	for _, l := range lists.Pointers(desired.Balancer.Listeners) {
+		if len(l.Settings.TLSVersions) == 0 {
+			l.Settings.TLSVersions = nil
+		}
+		if len(l.Settings.ALPNProtocols) == 0 {
+			l.Settings.ALPNProtocols = nil
+		}
+		if ptr.Deref(l.Settings.TLSCiphers, "") == "" {
+			l.Settings.TLSCiphers = nil
+		}
+	}
+	return desired
+}
+
+// checkSafety returns an error if replacing the load balancer could break a Service, affect another cluster, or lose
+// configuration such as L7 policies.
+func (rs *replacementSpec) checkSafety() error {
+	leader := rs.services[0]
+	ofAService := leader.managedByCluster() && strings.HasPrefix(rs.old.Name, owner.ServicePrefix)
+	if !leader.actual.Owned && !ofAService {
+		return errNotManagedByCluster
+	}
+	if unknown := leader.unknownServiceOn(rs.old); unknown != "" {
+		return fmt.Errorf("it also serves %s, which is not a Service of this cluster", unknown)
+	}
+	for i, current := range rs.services {
+		if rs.isInvalidSharingService(i) {
+			continue
+		}
+		if current.invalidErr != nil {
+			return wouldNotWorkError(current, current.invalidErr)
+		}
+		if err := checkAccessNotWidened(current, &rs.balancer, rs.desired[i]); err != nil {
+			return err
+		}
+	}
+	for _, l := range lists.Pointers(rs.old.Listeners) {
+		switch {
+		case l.L7Policies > 0:
+			return fmt.Errorf("the L7 policies of port %s would be lost", l.Key())
+		case len(owner.ServicesOfPart(l.Tags, l.Name)) == 0 && rs.desired[0].Balancer.Listener(l.Key()) == nil:
+			return fmt.Errorf("port %s, which no Service owns, would be lost", l.Key())
+		}
+	}
+	return nil
+}
+
+func wouldNotWorkError(current *observation, why error) error {
+	return fmt.Errorf("the Service %s would not work on a new load balancer: %s", keyOf(current.kube.Service), cloud.Text(why))
+}
+
+// checkAccessNotWidened returns an error if the replacement would allow clients that the Service's current load balancer
+// blocks.
+func checkAccessNotWidened(current *observation, next *tree.Balancer, desired tree.Desired) error {
+	checked := *next
+	checked.Listeners = desired.Balancer.Listeners
+	allowsAll := func(rule tree.RuleMatch) bool { return tree.ParseRange(rule.RemotePrefix).Bits() == 0 }
+	if group := desired.SecurityGroup; next.Provider == tree.OVN && group != nil && !slices.ContainsFunc(group.Rules, allowsAll) {
+		// With ovn, the security group enforces the source ranges instead of the listeners.
+		checked.Listeners = current.desired.Balancer.Listeners
+	}
+	if what := plan.Opens(current.desired, current.actual, &checked); what != "" {
+		return fmt.Errorf("a new load balancer would allow more clients: %s, and Service %s does not specify this restriction", what, keyOf(current.kube.Service))
+	}
+	return nil
+}
+
+// reachedOnlyByFloatingIP reports whether clients reach the Services only through a floating IP, which can be moved to a
+// replacement.
+func (rs *replacementSpec) reachedOnlyByFloatingIP() bool {
+	leader := rs.services[0]
+	public := leader.desired.FloatingIP != nil && slices.ContainsFunc(leader.actual.FloatingIPs, rs.old.Behind)
+	usesVIP := rs.userVIPPortID != "" || len(rs.old.AdditionalVIPs) > 0 || rs.services.anyHasAddressInStatus(rs.old.VIP.Address)
+	return public && !usesVIP
+}
+
+// desiredWithOldVIPs describes the new load balancer with all Services' listeners and the old load balancer's VIPs.
+func (rs *replacementSpec) desiredWithOldVIPs() tree.Desired {
+	desired := rs.desired[0]
+	desired.Balancer = rs.balancer
+	b := &desired.Balancer
+	for i := range rs.desired {
+		b.Listeners = append(b.Listeners, rs.desired[i].Balancer.Listeners...)
+	}
+	slices.SortFunc(b.Listeners, func(x, y tree.Listener) int { return x.Key().Compare(y.Key()) })
+	setOrigin(&desired, rs.newOrigin(rs.old.Origin().Restores))
+	return desired
+}
+
+// desiredWithTemporaryVIP lets Neutron choose the new load balancer's VIP, so that it can coexist with the old one.
+func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
+	desired := rs.desiredWithOldVIPs()
+	b, private := &desired.Balancer, rs.old.Public().Address
+	origin := rs.newOrigin("")
+	if b.HasVIP(private) {
+		origin.Restores = cmp.Or(rs.old.Origin().Restores, private)
+	}
+	if b.VIP.PortID != "" {
+		b.VIP = rs.old.VIP
+	}
+	anyAddress := func(vip tree.VIP) tree.VIP { return tree.VIP{NetworkID: vip.NetworkID, SubnetID: vip.SubnetID} }
+	b.VIP, b.AdditionalVIPs = anyAddress(b.VIP), lists.Map(b.AdditionalVIPs, anyAddress)
+	if !rs.reachedOnlyByFloatingIP() {
+		b.Name = owner.TrialName(b.Name)
+		b.Tags = slices.DeleteFunc(b.Tags, func(tag string) bool { return strings.HasPrefix(tag, owner.ServicePrefix) })
+	}
+	setOrigin(&desired, origin)
+	return desired
+}
+
+// desiredWithOriginalVIP describes the second new load balancer of a replacement. The first had a temporary VIP; this one
+// gets the original VIP back.
+func (rs *replacementSpec) desiredWithOriginalVIP() tree.Desired {
+	desired := rs.desiredWithOldVIPs()
+	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
+	setOrigin(&desired, rs.newOrigin(""))
+	return desired
+}
+
+// newOrigin returns the history to store on the new load balancer: its predecessors' IDs and the replace annotations
+// already handled. restores is the private VIP to get back later, or "".
+func (rs *replacementSpec) newOrigin(restores string) owner.Origin {
+	origin := rs.services[0].replacementOrigin(rs.old.Origin(), rs.old.ID)
+	origin.Restores = restores
+	return origin.Fulfilling(rs.request, rs.services[0].intent.FulfilledRequests(rs.old))
+}
+
+// matches reports whether the existing load balancer b can be used as the replacement that rs describes.
+func (rs *replacementSpec) matches(b *tree.Balancer) bool {
+	want, origin := &rs.balancer, b.Origin()
+	fits := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
+	samePurpose := origin.Replaces == rs.old.ID && origin.Request == rs.request && owner.IsTrialName(b.Name) != rs.reachedOnlyByFloatingIP()
+	samePlace := fits(want.AvailabilityZone, b.AvailabilityZone) && fits(want.VIP.SubnetID, b.VIP.SubnetID)
+	sameKind := sameProvider(want.Provider, b.Provider) && fits(want.FlavorID, b.FlavorID) && samePlace
+	hasDepartedService := slices.ContainsFunc(slices.Concat(append(b.ServicesOfParts(), b.Tags)...), func(name string) bool {
+		return strings.HasPrefix(name, owner.ServicePrefix) && !rs.services.has(rs.services[0].serviceNamed(name))
+	})
+	return samePurpose && sameKind && !hasDepartedService
+}
+
+// sameProvider reports whether the actual provider is the wanted one or an alias of it. An empty wanted matches any
+// provider.
+func sameProvider(wanted, actual string) bool {
+	aliases := tree.IsAmphora(wanted) && tree.IsAmphora(actual)
+	return wanted == "" || wanted == actual || aliases
+}
+
+func setOrigin(desired *tree.Desired, origin owner.Origin) {
+	b := &desired.Balancer
+	b.Tags, b.Description = origin.Write(desired.Cluster, b.Tags, b.Description)
+}
+
+// trialBalancer returns the temporary load balancer that tested creation before the real one was deleted. It preserves the
+// deleted load balancer's settings and address across a restart. The result is nil while a real one exists.
+func (observed *observation) trialBalancer() *tree.Balancer {
+	if observed.actual.Balancer != nil {
+		return nil
+	}
+	return lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return owner.IsTrialName(b.Name) && b.Provisioning == tree.Active })
+}
+
+// inheritFromDeletedBalancer records in a new load balancer's desired state which load balancers preceded it, and marks the
+// replace annotation as handled. If a temporary test load balancer exists, it supplies that history, the private VIP and
+// the QoS policy.
+func (observed *observation) inheritFromDeletedBalancer() {
+	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
+	if trial := observed.trialBalancer(); trial != nil {
+		origin = trial.Origin()
+		deleted := tree.Balancer{VIP: trial.Public()}
+		deleted.VIP.Address, origin.Restores = origin.Restores, ""
+		deleted.AdditionalVIPs = []tree.VIP{deleted.VIP}
+		observed.desired.Balancer = plan.AtAddressesOf(observed.desired.Balancer, &deleted)
+		observed.desired.Balancer.VIPQoSPolicyID = trial.VIPQoSPolicyID
+	}
+	setOrigin(&observed.desired, origin)
+}

@@ -1,0 +1,185 @@
+package loadbalancer
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	cloudprovider "k8s.io/cloud-provider"
+	"k8s.io/cloud-provider/service/helpers"
+
+	"underlay/internal/cloud"
+	"underlay/internal/owner"
+	"underlay/internal/poll"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
+)
+
+var (
+	// errStopping ends all waits when the process stops.
+	errStopping = errors.New("the controller manager is stopping; the next leader will continue")
+	// errStillInProgress means that a call stopped waiting for its result, to free a service controller worker.
+	errStillInProgress = errors.New("OpenStack is still processing the change")
+	// errNeededAgain means that the Service changed back to type LoadBalancer during its cleanup.
+	errNeededAgain = errors.New("the Service needs its load balancer again")
+)
+
+// EnsureLoadBalancer reconciles the Service and waits for the result. The error describes the settings that could not
+// be applied. If there is no result yet, it returns ImplementedElsewhere, so that the service controller reports
+// nothing. The Controller then writes the Service's status later.
+func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (_ *v1.LoadBalancerStatus, err error) {
+	if service.Spec.LoadBalancerClass != nil {
+		return nil, cloudprovider.ImplementedElsewhere
+	}
+	defer signals.Measure("loadbalancer_ensure")(&err)
+	c.serviceWorkers.markBusy()
+	defer c.serviceWorkers.markFree()
+	result := c.enqueueAndWait(ctx, service, request{priority: c.priorityOf(service), hasFinalizer: true}, c.serviceWorkers.allBusy)
+	switch {
+	case errors.Is(result.err, errStillInProgress):
+		return nil, cloudprovider.ImplementedElsewhere
+	case result.err != nil:
+		return nil, cloud.ForEvent(result.err)
+	case result.status == nil || result.service.UID != service.UID:
+		return nil, cloudprovider.ImplementedElsewhere // the Service waits for the first nodes, or was deleted meanwhile
+	}
+	return result.status, nil
+}
+
+// UpdateLoadBalancer waits until the members match the nodes. This blocks the service controller's only node worker, so
+// NodeHandler enqueues later node changes itself.
+func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
+	if service.Spec.LoadBalancerClass != nil {
+		return cloudprovider.ImplementedElsewhere
+	}
+	defer signals.Measure("loadbalancer_update")(&err)
+	// Delay the first calls of a burst to batch node changes, as NodeHandler does.
+	if last := c.lastUpdate.Load(); last == nil || time.Since(*last) > debounce {
+		if err := poll.Sleep(ctx, debounce); err != nil {
+			return err
+		}
+	}
+	result := c.enqueueAndWait(ctx, service, request{priority: priorityBackground}, nil)
+	c.lastUpdate.Store(new(time.Now()))
+	switch {
+	case result.alreadyReported:
+		return cloudprovider.ImplementedElsewhere
+	case result.err != nil:
+		return cloud.ForEvent(result.err)
+	}
+	return nil
+}
+
+// EnsureLoadBalancerDeleted deletes the Service's cloud resources, except those that it is configured to retain, and
+// waits for the result. It deletes nothing unless the controller has observed that the Service was deleted or no longer
+// needs a load balancer.
+func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, service *v1.Service) (err error) {
+	if service.Spec.LoadBalancerClass != nil && !c.mayHaveBalancer(service) {
+		return cloudprovider.ImplementedElsewhere
+	}
+	defer signals.Measure("loadbalancer_delete")(&err)
+	c.serviceWorkers.markBusy()
+	defer c.serviceWorkers.markFree()
+	result := c.enqueueAndWait(ctx, service, request{priority: priorityService, serviceToCleanUp: service}, c.serviceWorkers.allBusy)
+	switch {
+	case result.err != nil && !result.needsBalancer:
+		return cloud.ForEvent(result.err)
+	case !assign.Wants(service) && c.services.current().needsBalancer(service):
+		return errNeededAgain // on nil, the service controller would remove the finalizer and clear the status
+	}
+	return nil
+}
+
+// GetLoadBalancer reports whether the Service may have cloud resources. It makes no API call: the service controller
+// only uses it to decide whether to call EnsureLoadBalancerDeleted, which does read the cloud.
+func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
+	if !c.mayHaveBalancer(service) {
+		return nil, false, nil
+	}
+	return service.Status.LoadBalancer.DeepCopy(), true, nil
+}
+
+// mayHaveBalancer reports whether this controller may have created resources for the Service. Other controllers use the
+// same finalizer, but only this one writes the load-balancer-settings annotation.
+func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
+	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
+		return true
+	}
+	return service.Spec.LoadBalancerClass == nil && (helpers.HasLBFinalizer(service) || assign.Served(service))
+}
+
+// GetLoadBalancerName returns kube_service_<cluster>_<namespace>_<name>.
+func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, service *v1.Service) string {
+	return owner.Cluster{Name: clusterName}.BalancerName(spec.ServiceOf(service))
+}
+
+// priorityOf returns normal priority for a new or edited Service, and background priority for an unchanged Service,
+// such as one that is synced after a restart.
+func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
+	known := c.states.summary(keyOf(service)).service
+	edited := known != nil && spec.Differs(known, service)
+	if edited || len(service.Status.LoadBalancer.Ingress) == 0 {
+		return priorityService
+	}
+	return priorityBackground
+}
+
+// minResultWait is how long a call from the service controller waits for its result even if all workers are busy.
+const minResultWait = 30 * time.Second
+
+// enqueueAndWait enqueues the Service and waits for the result. To free a worker, it returns errStillInProgress if allBusy
+// fires after minResultWait; the reconcile then finishes in the background. allBusy may be nil.
+func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
+	c.startedAt.CompareAndSwap(nil, new(time.Now()))
+	done := c.queue.submit(ctx, keyOf(service), r)
+	defer c.queue.removeWaiter(keyOf(service), done)
+	minWaitOver := time.After(minResultWait)
+	var yield <-chan struct{}
+	for {
+		select {
+		case result := <-done:
+			return result
+		case <-minWaitOver:
+			yield = allBusy
+		case <-yield:
+			return taskResult{err: errStillInProgress}
+		case <-c.queue.stopped:
+			return taskResult{err: errStopping}
+		case <-ctx.Done():
+			return taskResult{err: context.Cause(ctx)}
+		}
+	}
+}
+
+// workerCounter counts the service controller's workers that are not blocked waiting for a result. A new Service needs
+// a free worker to get its finalizer.
+type workerCounter struct {
+	// allBusy holds a value while no worker is free.
+	allBusy chan struct{}
+
+	mu   sync.Mutex
+	free int
+}
+
+func newWorkerCounter(workers int) *workerCounter {
+	return &workerCounter{allBusy: make(chan struct{}, 1), free: workers}
+}
+
+func (c *workerCounter) markBusy() { c.addFree(-1) }
+func (c *workerCounter) markFree() { c.addFree(1) }
+
+func (c *workerCounter) addFree(n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.free += n
+	select {
+	case <-c.allBusy:
+	default:
+	}
+	if c.free <= 0 {
+		c.allBusy <- struct{}{}
+	}
+}

@@ -1,0 +1,79 @@
+package loadbalancer
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/pkg/loadbalancer/assign"
+)
+
+func keyOf(service *v1.Service) string { return service.Namespace + "/" + service.Name }
+
+// serviceList is an immutable snapshot of the Services in the informer's cache.
+type serviceList struct {
+	all   []*v1.Service
+	byKey map[string]*v1.Service
+	has   map[*v1.Service]bool
+}
+
+// serviceLister returns the same snapshot until a Service changes, so that results derived from it can be cached. It
+// never returns an older snapshot than before.
+type serviceLister struct {
+	list func() []*v1.Service
+
+	mu       sync.Mutex
+	last     serviceList
+	listedAt time.Time
+}
+
+// current returns an up-to-date snapshot. Its cost is linear in the number of Services.
+func (l *serviceLister) current() serviceList { return l.snapshot(0) }
+
+// recent returns a snapshot that is up to a second old. This is cheaper for checks that all Services make at once.
+func (l *serviceLister) recent() serviceList { return l.snapshot(time.Second) }
+
+func (l *serviceLister) snapshot(maxAge time.Duration) serviceList {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.listedAt) < maxAge {
+		return l.last
+	}
+	l.listedAt = time.Now()
+	all := l.list()
+	isNew := func(s *v1.Service) bool { return !l.last.has[s] }
+	if len(all) != len(l.last.all) || slices.ContainsFunc(all, isNew) {
+		l.last = newServiceList(all)
+	}
+	return l.last
+}
+
+func newServiceList(all []*v1.Service) serviceList {
+	list := serviceList{
+		all:   slices.Clone(all),
+		byKey: make(map[string]*v1.Service, len(all)),
+		has:   make(map[*v1.Service]bool, len(all)),
+	}
+	for _, s := range all {
+		list.byKey[keyOf(s)] = s
+		list.has[s] = true
+	}
+	return list
+}
+
+// versionOf returns the snapshot's version of a Service, or nil if the Service was deleted or recreated with another UID.
+func (l serviceList) versionOf(service *v1.Service) *v1.Service {
+	listed := l.byKey[keyOf(service)]
+	if listed == nil || listed.UID != service.UID {
+		return nil
+	}
+	return listed
+}
+
+// needsBalancer reports whether the Service still exists and needs a load balancer.
+func (l serviceList) needsBalancer(service *v1.Service) bool {
+	listed := l.versionOf(service)
+	return listed != nil && assign.Wants(listed)
+}

@@ -1,0 +1,194 @@
+package loadbalancer
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// serviceState is the in-memory state of a Service between reconciles. Only that Service's reconcile accesses it.
+type serviceState struct {
+	// service is the last version of the Service that needed a load balancer. It is kept for the cleanup. listed is the
+	// same version as the informer delivered it, without this controller's later patches.
+	service, listed *v1.Service
+	// settings is a copy of the load-balancer-settings annotation, in case someone removes or reverts the annotation.
+	settings string
+	// settingsUnsaved makes savePreexistingSettings retry a failed write of the load-balancer-settings annotation. For an
+	// invalid Service, no other code would write it.
+	settingsUnsaved bool
+	retries         retry.Memory
+	certificates    certificates.Set
+	tls             tlsRollback
+	securityGroup   securityGroupTracker
+	replacements    replacementHistory
+	amphora         amphoraWait
+	// edited is true if the Service has changed since this process first observed it.
+	edited   bool
+	reported reportedState
+}
+
+// reportedState remembers the events, logs and metrics that were emitted for a Service, to avoid repeating them.
+type reportedState struct {
+	// failed is true if the last reconcile failed. serviceControllerError is the error message for which the service
+	// controller has recorded an event, or "".
+	failed                 bool
+	serviceControllerError string
+	// conditionOutdated is true if the Service was edited after its LoadBalancerReady condition was set.
+	conditionOutdated bool
+	// notReadyReason is the Service's reason label in the not-ready gauge, or "".
+	notReadyReason string
+	// warnings lists the reasons of the last reconcile's Warning events.
+	warnings           []string
+	loggedBalancerName string
+	operating          tree.Operating
+	expiries           map[string]bool
+}
+
+// serviceSummary is the part of a Service's in-memory state that other goroutines may read.
+type serviceSummary struct {
+	service    *v1.Service
+	balancerID string
+	// certificates lists the certificates from Secrets that the load balancer uses.
+	certificates []tree.Certificate
+	// poolPorts has the port of each listener on the load balancer, by the ID of its pool.
+	poolPorts map[string]int
+}
+
+// stateStore holds the in-memory state of each Service that this process reconciles or cleans up, by namespace/name.
+type stateStore struct {
+	mu           sync.Mutex
+	byKey        map[string]*serviceState
+	summaryByKey map[string]serviceSummary
+	// removals has an entry for each tracked Service that has been removed from the informer's cache.
+	removals map[string]cacheRemoval
+}
+
+// cacheRemoval records why a Service was removed from the informer's cache. deleted is false if the Service vanished
+// without being deleted, as after an etcd restore.
+type cacheRemoval struct {
+	uid     types.UID
+	deleted bool
+}
+
+// recordCacheRemoval records whether a Service that left the informer's cache was deleted. It ignores untracked Services.
+func (store *stateStore) recordCacheRemoval(service *v1.Service, deleted bool) {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	if known := store.summaryByKey[keyOf(service)].service; known != nil && known.UID == service.UID {
+		store.removals[keyOf(service)] = cacheRemoval{uid: service.UID, deleted: deleted}
+	}
+}
+
+// wasDeleted returns the value stored by recordCacheRemoval. known is false if none was stored for this Service.
+func (store *stateStore) wasDeleted(service *v1.Service) (deleted, known bool) {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	e, known := store.removals[keyOf(service)]
+	return e.deleted, known && e.uid == service.UID
+}
+
+func (store *stateStore) get(key string) *serviceState {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	return store.byKey[key]
+}
+
+func (store *stateStore) put(state *serviceState, s serviceSummary) {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	store.byKey[keyOf(s.service)] = state
+	store.summaryByKey[keyOf(s.service)] = s
+}
+
+// add starts tracking a Service, or updates its state. It keeps the known load balancer ID, certificates and pools.
+func (store *stateStore) add(state *serviceState) {
+	known := store.summary(keyOf(state.service))
+	known.service = state.service
+	store.put(state, known)
+}
+
+func (store *stateStore) forget(key string) {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	delete(store.byKey, key)
+	delete(store.summaryByKey, key)
+	delete(store.removals, key)
+}
+
+// summary returns the summary of the Service with this key, or the zero value if the Service is not tracked.
+func (store *stateStore) summary(key string) serviceSummary {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	return store.summaryByKey[key]
+}
+
+func (store *stateStore) summaries() []serviceSummary {
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	return slices.Collect(maps.Values(store.summaryByKey))
+}
+
+func (c *Controller) newServiceState(service *v1.Service) *serviceState {
+	state := &serviceState{service: service, listed: service}
+	state.certificates = certificates.Set{
+		Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.certificateCensus, Service: spec.ServiceOf(service), Memory: &state.retries,
+		DefaultRef: c.options.Config.DefaultTLSContainerRef, ExternalStore: c.options.Config.ContainerStore == "external",
+	}
+	return state
+}
+
+// updateService stores the informer's version of the Service, and reports whether its load balancer settings changed. A
+// change clears all backoffs, unless only the load-balancer-id annotation differs.
+func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
+	if listed == state.listed {
+		return false
+	}
+	changed = spec.Differs(state.service, listed)
+	if changed {
+		state.reported.conditionOutdated = true
+	}
+	if changed && differsIgnoringBalancerID(state.service, listed) {
+		state.edited = true
+		state.replacements.forgetFailures()
+		state.replacements.edited = true
+		state.retries.Release(func(error) bool { return true })
+	}
+	state.service = listed
+	state.listed = listed
+	return changed
+}
+
+// newEditDetector returns a function that reports whether the Service was edited or deleted since this call.
+func (state *serviceState) newEditDetector() func(serviceList) bool {
+	service, known := state.service, state.listed
+	return func(services serviceList) bool {
+		listed := services.versionOf(service)
+		if listed == nil {
+			return true
+		}
+		return listed != known && spec.Differs(service, listed)
+	}
+}
+
+// checkTLSChanges detects certificates and recent TLS changes that may have put the load balancer into ERROR.
+func (state *serviceState) checkTLSChanges(observed *observation) {
+	b := observed.actual.Balancer
+	if b != nil && b.Provisioning == tree.Failed {
+		state.certificates.Forget() // the ERROR may mean that someone deleted a certificate from Barbican
+	}
+	state.tls.prepareIfChangeFailed(observed, &state.certificates, &state.retries)
+}
+
+func (c *Controller) forgetService(state *serviceState) {
+	state.setNotReadyMetric("")
+	c.gates.Synced(state.service.Namespace, state.service.Name, nil)
+	c.states.forget(keyOf(state.service))
+}

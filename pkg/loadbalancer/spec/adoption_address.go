@@ -1,0 +1,84 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// KeepingAddress returns a copy of the intent that ignores spec.loadBalancerIP if the previous controller ignored it.
+// cloud-provider-openstack does so once the VIP has a floating IP, and applying the field now would change the address
+// that clients use. It takes effect again when its value changes or the Service loses its floating IP.
+func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
+	requested, current := intent.floating.address, intent.currentFloatingIP(actual)
+	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.value
+	if differs && intent.addressRequestPredatesAdoption(actual, current) {
+		intent.floating.address = setting[string]{}
+		intent.applied.IgnoredAddress.Set(requested.value)
+		intent.notices = slices.Clone(intent.notices)
+		intent.warn(SettingIsFixed, "%s requests %s, but the Service was migrated with %s, and keeps that address; remove the field, or move the Service with: %s",
+			requested.key, requested.value, current.Address, text.Commandf("kubectl annotate service --overwrite -n %s %s %s", intent.service.Namespace, intent.service.Name, Prefix+balancerIP+"="+requested.value))
+	} else if !differs && intent.lastApplied.IgnoredAddress.HasValue() {
+		intent.lastApplied.IgnoredAddress.Remove()
+	}
+	return intent
+}
+
+// requestsAddressInSpec reports whether the Service requests its floating IP in spec.loadBalancerIP rather than in the
+// load-balancer-ip annotation.
+func (intent *Intent) requestsAddressInSpec() bool {
+	return intent.floating.address.value != "" && intent.floating.address.key != Prefix+balancerIP
+}
+
+// addressRequestWasIgnored reports whether the last reconcile ignored the current value of spec.loadBalancerIP.
+func (intent *Intent) addressRequestWasIgnored() bool {
+	return intent.requestsAddressInSpec() && intent.lastApplied.IgnoredAddress.Is(intent.floating.address.value)
+}
+
+// addressRequestPredatesAdoption reports whether spec.loadBalancerIP is unchanged since another controller managed the
+// Service. If no earlier value is recorded, it assumes so for any floating IP or load balancer that another controller
+// created.
+func (intent *Intent) addressRequestPredatesAdoption(actual tree.Actual, current *tree.FloatingIP) bool {
+	if intent.lastApplied.Exists() {
+		return intent.addressRequestWasIgnored()
+	}
+	unmarkedAddress := strings.HasPrefix(current.Description, owner.FloatingIPPrefix) && !owner.HasClusterMark(current.Description)
+	return unmarkedAddress || intent.Adopted(actual.Balancer, !actual.Owned)
+}
+
+// currentFloatingIP returns the floating IP that clients use for the Service, or nil.
+func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
+	if !intent.hasIngress && !actual.Owned {
+		return nil
+	}
+	isPublished := func(f tree.FloatingIP) bool { return f.Address == intent.publishedAddresses[v1.IPv4Protocol] }
+	attached := lists.Filter(actual.FloatingIPs, func(f tree.FloatingIP) bool { return actual.Balancer != nil && actual.Balancer.Behind(f) })
+	if len(attached) > 0 {
+		return cmp.Or(lists.First(attached, isPublished), &attached[0])
+	}
+	return lists.First(actual.FloatingIPs, func(f tree.FloatingIP) bool { return isPublished(f) && f.PortID == "" })
+}
+
+// StaysPrivate returns a warning if an external Service must keep its private address, and nil otherwise.
+// cloud-provider-openstack gave no floating IP to a Service that prefers IPv6, even with an IPv4 VIP. Such a Service
+// gets none after the migration either.
+func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
+	b := actual.Balancer
+	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.Has(stored.WithoutFloatingIP)
+	if !adoptedWithoutFloatingIP || intent.floating.address.key == Prefix+balancerIP {
+		return nil
+	}
+	if !b.HasVIP(intent.publishedAddresses[v1.IPv4Protocol]) || slices.ContainsFunc(actual.FloatingIPs, b.Behind) {
+		return nil
+	}
+	return &Notice{Reason: SettingIsFixed, Advice: true, Message: "the Service prefers IPv6, and was adopted without a floating IP, so it keeps the address " +
+		b.Public().Address + "; make the Service internal, or attach a floating IP to port " + b.Public().PortID}
+}

@@ -1,0 +1,56 @@
+package spec
+
+import (
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Checks selects cloud state that Resolve uses to validate a Service, besides subnets and external networks. The caller
+// may omit whatever it cannot read.
+type Checks struct {
+	UsableNetworks, Ports bool
+	// Filters is true if security group rules determine which clients can reach the Service.
+	Filters bool
+	// GroupAPI is true if Resolve needs to know whether Neutron has the security group API.
+	GroupAPI bool
+}
+
+// Checks returns which optional cloud state the caller should read for this Service. f must already contain the
+// required state (see Needs), and the subnets if they can be read.
+func (intent Intent) Checks(f Facts) Checks {
+	r := intent.newResolver(f)
+	r.resolveBalancer()
+	ovn := r.caps.Provider == tree.OVN
+	global := r.needsIPv6Restriction() || len(findLegacyIPv6Restriction(r)) > 0
+	restricted := r.ranges.blocksSomeClients(r.vipFamilies...)
+	mayBeInternalOnly := r.internal && f.UsableNetworks != nil
+	byManagedGroup := r.managedGroupEnforcesRanges() && (restricted || mayBeInternalOnly)
+	byAnyGroup := global && (ovn || r.hasVIPSecurityGroups())
+	filters := byManagedGroup || byAnyGroup
+	limitsClients := restricted || global || mayBeInternalOnly
+	return Checks{
+		UsableNetworks: global,
+		Ports:          filters || r.needsPortsForMemberSubnets(),
+		Filters:        filters,
+		GroupAPI:       tree.IsAmphora(r.caps.Provider) && limitsClients,
+	}
+}
+
+// needsPortsForMemberSubnets reports whether the configured member subnet may be wrong for some nodes, so that their
+// Neutron ports are needed to find the right subnet. See memberSubnet and isWrongMemberSubnet.
+func (r *resolver) needsPortsForMemberSubnets() bool {
+	public := r.facts.isExternalSubnet(r.configuredMemberSubnet()) || r.facts.isSharedPublicSubnet(r.configuredMemberSubnet())
+	chosen := r.facts.subnet(r.configuredMemberSubnet())
+	if chosen == nil {
+		return public
+	}
+	outside := func(n node) bool { return !slices.ContainsFunc(n.addresses, chosen.Contains) }
+	matters := public || r.caps.Provider == tree.OVN
+	if matters && slices.ContainsFunc(r.nodes, outside) {
+		return true
+	}
+	return slices.ContainsFunc(r.families, func(family v1.IPFamily) bool { return family != familyOfSubnet(chosen) })
+}

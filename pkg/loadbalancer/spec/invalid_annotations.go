@@ -1,0 +1,239 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/telemetry"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// An invalid annotation normally affects only its own setting. The Service is parsed again without the annotation, and
+// the setting keeps its current value in the cloud until the user corrects it. The lists below are the exceptions.
+
+// SettingHeldBack is the event reason for a setting that is left unchanged because its annotation is invalid.
+var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack",
+	Meaning: "An annotation has an invalid value, so its setting is not changed. A new port gets the value of the other ports, and a new load balancer gets the default. Other changes are applied, unless the annotation controls access.",
+	Advice:  "Correct or remove the annotation. The new value takes effect immediately, so check that the pods expect it, especially for `proxy-protocol`."})
+
+const addressField = "spec.loadBalancerIP"
+
+var (
+	// exposureSettings control who can connect and whether traffic is encrypted. An invalid value makes the whole
+	// Service invalid.
+	exposureSettings = []string{internalLB, sourceRanges, vipGroups, class, balancerID, protocol, tlsContainer, sniContainers, tlsSecrets}
+	// addressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
+	addressSettings = []string{addressField, balancerIP, floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}
+	// placementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
+	// load balancer, because a wrong guess could not be undone, or would send clients to the wrong nodes.
+	placementSettings = []string{subnetID, networkID, additionalSubnetID, portID, memberSubnetID, provider, flavorID, zone, nodeSelector}
+	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a new port, unless the port can
+	// copy the setting from an existing port.
+	tlsSecuritySettings = []string{tlsVersions, tlsCiphers, tlsToMembers}
+)
+
+// invalidAnnotations maps the keys of invalid annotations to their problems. These settings keep their current values
+// while the rest of the Service is applied.
+type invalidAnnotations map[string]Problem
+
+// HeldBack returns an error that joins a Problem for each setting that is left unchanged because its value is invalid.
+// It returns nil if there is none.
+func (intent Intent) HeldBack() error {
+	all := problems(slices.Collect(maps.Values(intent.annotations.invalid)))
+	return all.join()
+}
+
+// has reports whether an annotation is invalid. name is the name of a Service-wide annotation, or a full key.
+func (d invalidAnnotations) has(name string) bool {
+	return d[Prefix+name].Key != "" || d[name].Key != ""
+}
+
+func (d invalidAnnotations) problemsFor(names []string) []Problem {
+	return lists.Map(lists.Filter(names, d.has), func(name string) Problem { return cmp.Or(d[Prefix+name], d[name]) })
+}
+
+// removeFrom returns a copy of the Service without the invalid values. If the load-balancer-ip annotation is invalid,
+// it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
+func (d invalidAnnotations) removeFrom(original *v1.Service) *v1.Service {
+	service := original.DeepCopy()
+	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return d.has(key) })
+	if d.has(addressField) || d.has(balancerIP) {
+		service.Spec.LoadBalancerIP = ""
+	}
+	if d.has(nodeSelector) {
+		service.Annotations[Prefix+nodeSelector] = "" // selects all nodes; skipNewNodesIfSelectorInvalid filters them
+	}
+	return service
+}
+
+// invalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. A valid per-port
+// annotation hides an invalid Service-wide one.
+func (s annotationScope) invalidKey(name string) string {
+	if len(s.invalid) == 0 {
+		return ""
+	}
+	for _, portRef := range s.portRefs {
+		key := portPrefix + portRef + "." + name
+		if s.invalid.has(key) {
+			return key
+		}
+		if s.isSet(annotationsByName[name], key) {
+			return ""
+		}
+	}
+	return s.invalid[Prefix+name].Key
+}
+
+// canSkipInvalidValue reports whether an invalid value at the key can be skipped while the rest of the Service is
+// applied.
+func (r *reader) canSkipInvalidValue(in Input, key string) bool {
+	_, annotated := in.Service.Annotations[key]
+	name := cmp.Or(annotationName(key), key)
+	switch {
+	case !annotated && key != addressField, slices.Contains(r.blockingKeys, key):
+		return false
+	case name == internalLB:
+		return in.Config.InternalLB // internal-lb in cloud.conf overrides the annotation
+	case name == sourceRanges:
+		return len(in.Service.Spec.LoadBalancerSourceRanges) > 0 // the field overrides the annotation
+	case name == subnetID, name == memberSubnetID:
+		return r.hasIngress && !slices.ContainsFunc(in.Nodes, hasAmbiguousAddress)
+	case slices.Contains(slices.Concat(addressSettings, placementSettings, tlsSecuritySettings), name):
+		return r.hasIngress
+	default:
+		return !slices.Contains(exposureSettings, name)
+	}
+}
+
+// keepValuesOfInvalidAnnotations warns about each invalid annotation, and gives its setting the previous value. It
+// handles Service-wide settings; listenerBuilder does the same for ports.
+func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations) {
+	preserved := map[stored.AnnotationKey]string{}
+	for key, p := range invalid {
+		intent.warn(SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
+		if value, found := intent.lastApplied.Annotation(storedKey(key)); found {
+			preserved[storedKey(key)] = value
+		}
+	}
+	intent.applied.AddAnnotations(preserved)
+	if invalid.has(keepFloatingIP) {
+		intent.keepFloatingIP = true
+	}
+	if invalid.has(tags) {
+		intent.creation.tags = nil // no tag is added, and obsoleteTags removes none
+	}
+	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
+		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
+	}
+	if invalid.has(memberSubnetID) {
+		intent.vip.memberSubnetSetting.value = intent.lastApplied.MemberSubnetID.Value()
+		intent.vip.memberSubnet = cmp.Or(intent.lastApplied.MemberSubnetID.Value(), intent.vip.memberSubnet)
+	}
+	if invalid.has(subnetID) {
+		intent.vip.subnet.value = cmp.Or(intent.lastApplied.SubnetID.Value(), intent.vip.subnet.value)
+	}
+	derived := intent.config.EnableIngressHostname && strings.HasSuffix(intent.publishedIngress.Hostname, intent.config.IngressHostnameSuffix)
+	if invalid.has(hostname) && !derived {
+		intent.hostname = intent.publishedIngress.Hostname
+	}
+	if invalid.has(ipMode) {
+		intent.ipMode = intent.publishedIPMode()
+	}
+}
+
+func describeEffectOfInvalidValue(key string) string {
+	switch key {
+	case Prefix + keepFloatingIP:
+		return "the floating IP is kept, even if the Service is deleted"
+	case Prefix + nodeSelector:
+		return "no more nodes are added as members"
+	default:
+		return "the setting is not changed"
+	}
+}
+
+// publishedIPMode returns the IP mode in the Service's status, spelled as in the ip-mode annotation, or "".
+func (intent *Intent) publishedIPMode() string {
+	return strings.ToLower(string(ptr.Deref(intent.publishedIngress.IPMode, "")))
+}
+
+// blockCreationIfPlacementInvalid prevents the creation of a load balancer or floating IP while an annotation that
+// selects its address or placement is invalid.
+func (r *resolver) blockCreationIfPlacementInvalid() {
+	invalid, b := r.annotations.invalid, r.facts.Balancer
+	addressProblems := invalid.problemsFor(addressSettings)
+	switch {
+	case b == nil || b.Provisioning == tree.PendingDelete:
+		r.problems = slices.Concat(r.problems, addressProblems, invalid.problemsFor(placementSettings))
+	case b.Provisioning == tree.Failed: // the new load balancer copies the other settings from the failed one
+		r.problems = append(r.problems, invalid.problemsFor([]string{portID})...)
+	}
+	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
+		ip.BlockedReason = addressProblems[0].Error()
+	}
+}
+
+// skipNewNodesIfSelectorInvalid drops the backends that are not yet members if the node-selector annotation is invalid.
+func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
+	if !builder.annotations.invalid.has(nodeSelector) {
+		return
+	}
+	members := sets.New[string]()
+	for _, l := range builder.existing {
+		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
+			members.Insert(m.Address)
+		}
+	}
+	builder.backends = lists.Filter(builder.backends, func(b backend) bool { return members.Has(b.address) })
+}
+
+// whitespaceSensitiveKeys are the on/off annotations that kubernetes/cloud-provider-openstack ignores if their value
+// has leading or trailing white space.
+var whitespaceSensitiveKeys = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
+
+// isIgnoredForWhitespace reports whether an annotation has never taken effect because of white space, as in "true ".
+// cloud-provider-openstack ignores such values. Applying one after a migration would change the Service's protocol or
+// remove its public address.
+func isIgnoredForWhitespace(in Input, key string) bool {
+	text := in.Service.Annotations[key]
+	trimmed := strings.TrimSpace(text)
+	padded := text != trimmed && trimmed != "" && slices.Contains(whitespaceSensitiveKeys, key)
+	if !padded || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
+		return false
+	}
+	if key == internalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
+		return false
+	}
+	return in.lastApplied().NeverAppliedPadded(key, storedKey(key))
+}
+
+func isPublicIP(text string) bool {
+	address, err := netip.ParseAddr(text)
+	return err == nil && !address.IsPrivate()
+}
+
+// invalidInternalAnnotationWarning tells the user if the Service is still public because the annotation that should
+// make it internal is invalid.
+func (intent *Intent) invalidInternalAnnotationWarning(actual tree.Actual) []Notice {
+	invalid := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
+	if invalid == nil || actual.Balancer == nil {
+		return nil
+	}
+	floating := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
+	vips := lists.Map(actual.Balancer.VIPs(), func(vip tree.VIP) string { return vip.Address })
+	address := cmp.Or(append(floating, lists.Filter(vips, isPublicIP)...)...)
+	if address == "" {
+		return nil
+	}
+	return []Notice{{Reason: SettingHeldBack, Message: fmt.Sprintf("%v. The Service is currently public at %s, and new ports are not added until this is fixed", *invalid, address)}}
+}

@@ -1,0 +1,119 @@
+package spec
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"underlay/pkg/loadbalancer/internal/stored"
+)
+
+func (intent *Intent) loadManualSettings() {
+	intent.manualSettings = intent.lastApplied.Notes(intent.namespacedName())
+	intent.dropObsoleteManualSettings()
+}
+
+func (intent *Intent) namespacedName() string {
+	return intent.service.Namespace + "/" + intent.service.Name
+}
+
+// dropObsoleteManualSettings stops preserving a value that was set directly in Octavia, for example once an annotation
+// overrides it or its port is removed.
+func (intent *Intent) dropObsoleteManualSettings() {
+	if len(intent.manualSettings) == 0 {
+		return
+	}
+	ports := map[string]*portIntent{}
+	for i := range intent.ports {
+		ports[intent.ports[i].key.String()] = &intent.ports[i]
+	}
+	maps.DeleteFunc(intent.manualSettings, func(key stored.ManualSettingKey, _ string) bool {
+		if key.Port == "" {
+			return !intent.upstreamBehaviorStillApplies(key.Name)
+		}
+		return ports[key.Port] == nil || intent.isExplicitlySet(ports[key.Port], key.Name)
+	})
+}
+
+// upstreamBehaviorStillApplies reports whether the Service still needs a behavior that it kept from
+// cloud-provider-openstack. See captureUpstreamBehavior.
+func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
+	switch name {
+	case stored.UnwatchedPorts:
+		return slices.ContainsFunc(intent.ports, func(p portIntent) bool {
+			return p.healthCheckNodePort != 0 && !intent.isExplicitlySet(&p, enableMonitor)
+		})
+	case ipMode:
+		return intent.ipMode == ""
+	case stored.WithoutFloatingIP:
+		return !intent.internal
+	case stored.OnlyNamedSources:
+		return intent.hasSourceRanges
+	case stored.PaddedKeys:
+		return len(intent.whitespaceIgnoredKeys) > 0
+	default:
+		return false
+	}
+}
+
+// controllingSettings returns the names of all settings that can determine the value of the given setting.
+func controllingSettings(name string) []string {
+	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
+	switch name {
+	case tlsContainer:
+		return choosesProtocol
+	case protocol:
+		return append(choosesProtocol, forwardedFor, forwardedPort, forwardedProto)
+	case sniContainers:
+		return []string{sniContainers, tlsSecrets}
+	case monitorProtocol, stored.CheckedPort:
+		return httpCheckAnnotations
+	case enableMonitor:
+		return append([]string{enableMonitor}, httpCheckAnnotations...)
+	case sourceRangesSetting:
+		return []string{sourceRangesSetting, vipGroups}
+	default:
+		return []string{name}
+	}
+}
+
+// isExplicitlySet reports whether the Service or cloud.conf explicitly determines a setting of the port.
+func (intent *Intent) isExplicitlySet(p *portIntent, name string) bool {
+	return slices.ContainsFunc(controllingSettings(name), func(name string) bool {
+		return p.annotations.annotation(name).key != "" || intent.isSetByConfigOrSpec(name)
+	})
+}
+
+// annotation returns the annotation that specifies a setting. The key of the result is "" if the annotation is unset,
+// or is an enum with an empty value.
+func (s annotationScope) annotation(name string) setting[string] {
+	found := s.text(name, "")
+	if found.value == "" && annotationsByName[name].Kind == Enum {
+		return setting[string]{}
+	}
+	return found
+}
+
+// isSetByConfigOrSpec reports whether cloud.conf, the class or the Service's spec specifies a setting for all ports.
+func (intent *Intent) isSetByConfigOrSpec(name string) bool {
+	switch conf := &intent.config; name {
+	case method:
+		return intent.class.LBMethod != "" || conf.Names("lb-method")
+	case monitorDelay, monitorTimeout, monitorRetries, monitorRetriesDown:
+		return conf.Names(strings.TrimPrefix(name, "health-"))
+	case enableMonitor:
+		return conf.CreateMonitor
+	case useAppProtocol:
+		return conf.UseAppProtocol
+	case tlsContainer:
+		return conf.DefaultTLSContainerRef != ""
+	case sourceRangesSetting:
+		return intent.hasSourceRanges
+	case affinitySetting:
+		return intent.affinitySeconds > 0
+	case affinityTimeoutSetting:
+		return intent.affinitySeconds > 0 && intent.affinitySeconds != defaultAffinitySeconds
+	default:
+		return false
+	}
+}

@@ -1,0 +1,77 @@
+package spec
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// Values that were set directly in Octavia are saved in the load-balancer-settings annotation, where anyone who may
+// edit the Service can forge them. They are therefore validated like user input, unless the load balancer already uses
+// them.
+
+// isValidManualValue reports whether the annotation of that name would accept the value.
+func (intent *Intent) isValidManualValue(name, value string) bool {
+	switch name {
+	case tlsContainer, sniContainers:
+		return isValidCertificateRef(value, intent.config.ContainerStore)
+	case protocol:
+		return tree.Protocol(value).Transport() == tree.TCP
+	case tlsCiphers:
+		return cipherListPattern.MatchString(value) && !noCipherPattern.MatchString(value)
+	case monitorPath:
+		return monitorPathPattern.MatchString(value)
+	case monitorCodes:
+		_, advice := parseCheckCodes(value)
+		return advice == ""
+	}
+	isPortSetting := slices.ContainsFunc(portSettings(), func(row portSetting) bool { return row.name == name })
+	if a := annotationsByName[name]; !isPortSetting || a.Kind == Bool {
+		return true // these settings have few valid values, and Octavia validates them
+	}
+	r := &reader{rawValues: map[string]string{Prefix + name: value}}
+	r.serviceScope().canonicalText(name)
+	return len(r.problems) == 0
+}
+
+func (intent *Intent) invalidValues(name, value string) []settingValue {
+	if value == "" || value == stored.InCloud {
+		return nil
+	}
+	return lists.Filter(normalizedValues(name, value), func(v settingValue) bool { return !intent.isValidManualValue(name, v.Value) })
+}
+
+func (intent *Intent) invalidManualValues() (all []settingValue) {
+	for _, group := range intent.manualSettings.Grouped() {
+		all = append(all, intent.invalidValues(group.Name, group.Value)...)
+	}
+	return all
+}
+
+// checkManualSettings drops invalid values from the load-balancer-settings annotation, with a warning. Values that the
+// load balancer already uses are accepted. An invalid default certificate is an error instead, because dropping it
+// would turn off TLS.
+func (r *resolver) checkManualSettings() {
+	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.ManualSettingGroup) bool {
+		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))
+	})
+	if len(groups) > 0 {
+		r.manualSettings = maps.Clone(r.manualSettings)
+	}
+	for _, group := range groups {
+		if group.Name == tlsContainer {
+			r.reject(LoadBalancerSettings, group.Value, "is not the reference of a Barbican container or secret", "specify a Secret with tls-secrets")
+			continue
+		}
+		for _, port := range group.Ports {
+			delete(r.manualSettings, stored.ManualSettingKey{Name: group.Name, Port: port})
+		}
+		r.addAdvice(SettingNotSupported, "%s: the value %q of %s is invalid, and has no effect on port %s; set the annotation %s",
+			LoadBalancerSettings, text.Short(group.Value), group.Name, strings.Join(lists.Abridged(group.Ports, 5), ", "), Prefix+group.Name)
+	}
+}

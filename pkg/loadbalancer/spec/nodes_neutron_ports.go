@@ -1,0 +1,46 @@
+package spec
+
+import (
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+type portAndSubnet struct {
+	port   *tree.Port
+	subnet string
+}
+
+// portOf returns the Neutron port of the node's server that has the address. If the server is unknown, it returns a
+// port only if exactly one server port has the address.
+func (f *Facts) portOf(n node, address string) portAndSubnet {
+	server := n.identity.Server(f.PortIndex.HasDevice)
+	var found portAndSubnet
+	for _, port := range f.PortIndex.WithAddress(address) {
+		switch {
+		case server == "" && !port.OfServer(), server != "" && port.DeviceID != server:
+		case found.port == nil, server != "" && port.ID < found.port.ID:
+			found = portAndSubnet{port, lists.First(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.Address == address }).SubnetID}
+		case server == "":
+			return portAndSubnet{}
+		}
+	}
+	return found
+}
+
+// NodeSubnets maps each node address to its subnet IDs. It omits addresses whose Neutron port is not in ports.
+func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
+	nodes := lists.Map(all, newNode)
+	facts := Facts{PortIndex: neutron.IndexPorts(ports)}
+	subnetsByAddress := map[string][]string{}
+	for _, n := range nodes {
+		for _, address := range n.addresses {
+			if found := facts.portOf(n, address); found.port != nil {
+				subnetsByAddress[address] = append(subnetsByAddress[address], found.subnet)
+			}
+		}
+	}
+	return subnetsByAddress
+}

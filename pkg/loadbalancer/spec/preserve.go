@@ -1,0 +1,186 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// listenerBuilder builds the desired listeners with their pools and monitors. It copies the settings that must not
+// change into the desired state, so that they also survive when a child resource is recreated:
+//
+//	setting              existing port         new port
+//	invalid annotation   its current value     the value of a similar port
+//	set in Octavia       the saved value       the default (for allowed CIDRs, see manualRanges)
+//	any other            the requested value   the requested value
+type listenerBuilder struct {
+	*resolver
+	adopted bool
+	// existing lists the Service's current listeners. A listener's pool is omitted if it does not belong to the
+	// Service. existingByKey indexes the list.
+	existing      []*tree.Listener
+	existingByKey map[tree.Key]*tree.Listener
+	portsByKey    map[tree.Key]*portIntent
+	// unattachedPools holds the Service's pools that have no listener, by the port number of their members.
+	unattachedPools map[int][]*tree.Pool
+}
+
+func (r *resolver) newListenerBuilder() *listenerBuilder {
+	builder := &listenerBuilder{
+		resolver: r, adopted: r.Adopted(r.facts.Balancer, r.facts.Shared),
+		existingByKey: map[tree.Key]*tree.Listener{}, portsByKey: map[tree.Key]*portIntent{}, unattachedPools: map[int][]*tree.Pool{},
+	}
+	if r.facts.Balancer == nil {
+		return builder
+	}
+	for _, p := range lists.Pointers(r.ports) {
+		builder.portsByKey[p.key] = p
+	}
+	for _, pool := range lists.Pointers(r.facts.Balancer.Pools) {
+		if len(pool.Members) > 0 && r.isOwnBalancerName(owner.BalancerOfPartName(pool.Name)) {
+			port := pool.Members[0].Port
+			builder.unattachedPools[port] = append(builder.unattachedPools[port], pool)
+		}
+	}
+	for _, l := range r.facts.Balancer.Listeners {
+		if !r.ownsChildResource(l.Tags, l.Name, l.Pool) {
+			continue
+		}
+		if l.Pool != nil && !r.ownsChildResource(l.Pool.Tags, l.Pool.Name, l.Pool) {
+			l.Pool = nil
+		}
+		builder.existing = append(builder.existing, &l)
+		builder.existingByKey[l.Key()] = &l
+	}
+	return builder
+}
+
+// setAdoptedDescription notes in the load balancer's description that another controller created it. This is needed
+// only if Octavia lacks tags, because the controller then overwrites the original description to identify its cluster.
+func (builder *listenerBuilder) setAdoptedDescription() {
+	if builder.adopted && !builder.caps.Has(tree.Tags) {
+		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
+	}
+}
+
+func (p *portIntent) hasInvalidAnnotation(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.invalidKey(name) != "" })
+}
+
+// fallbackListener returns the listener to copy a setting from while its annotation is invalid, and nil otherwise. That
+// is the port's existing listener or, for a new port, a similar one.
+func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
+	switch actual := builder.existingByKey[p.key]; {
+	case !p.hasInvalidAnnotation(name):
+		return nil
+	case actual == nil:
+		return builder.similarListener(p, name)
+	default:
+		return actual
+	}
+}
+
+// fallbackPool returns the pool to copy a setting from while its annotation is invalid, and nil otherwise.
+func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.Pool {
+	from := builder.fallbackListener(p, name)
+	if from != nil && from.Pool == nil {
+		from = builder.similarListener(p, name)
+	}
+	return ptr.Deref(from, tree.Listener{}).Pool
+}
+
+// preserveSettings copies the values that must not change into a desired listener, its pool and its monitor. See
+// preservedValue.
+func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener) {
+	if len(builder.manualSettings) == 0 && len(builder.annotations.invalid) == 0 {
+		return
+	}
+	for _, row := range lists.Pointers(portSettings()) {
+		text, preserved := builder.preservedValue(p, row)
+		if preserved && row.appliesTo(l, builder.caps) && builder.isCompatible(p, l, row.name, text) {
+			row.set(l, text)
+		}
+	}
+}
+
+// preservedValue returns the value that a setting keeps although the Service does not request it. That is the current
+// value if the annotation is invalid, or else a saved value that was set directly in Octavia.
+func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) (text string, preserved bool) {
+	if from := builder.fallbackListener(p, row.name); from != nil && (isTerminatedHTTPS(from) || !row.onlyTLS) {
+		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: builder.fallbackPool(p, row.name)}); ok {
+			return text, true
+		}
+	}
+	return builder.manualSettings.Of(p.key, row.name)
+}
+
+// isCompatible reports whether a preserved value works with the other settings of the desired listener.
+func (builder *listenerBuilder) isCompatible(p *portIntent, l *tree.Listener, name, text string) bool {
+	switch name {
+	case monitorCodes:
+		return p.healthCheckNodePort == 0 || strings.Contains(text, "200") // kube-proxy answers any request with 200
+	case affinitySetting:
+		return text == sourceIP || parsesHTTP(l.Protocol) || hasCookiePersistence(builder.existingPool(p), l.Pool.Protocol)
+	case affinityTimeoutSetting, affinityGranularity:
+		return l.Pool.Settings.Persistence.Type == sourceIP
+	default:
+		return true
+	}
+}
+
+func hasCookiePersistence(pool *tree.Pool, protocol tree.Protocol) bool {
+	if pool == nil || pool.Protocol != protocol {
+		return false
+	}
+	return strings.HasSuffix(ptr.Deref(pool.Settings.Persistence, tree.Persistence{}).Type, "COOKIE")
+}
+
+// existingPool returns the pool of the port's listener, or nil. While the listener is being recreated, it returns the
+// unattached pool whose members use the port's NodePort.
+func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
+	if l := builder.existingByKey[p.key]; l != nil {
+		return l.Pool
+	}
+	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
+}
+
+// similarListener returns an existing listener from which the new port p can copy a setting, or nil. The same invalid
+// annotation must apply to both, and the same protocol is preferred. Listeners of removed ports qualify, because p may
+// be a renumbered port.
+func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
+	key := p.annotations.invalidKey(name)
+	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
+		if l.Pool == nil || l.Key().Transport != p.key.Transport {
+			return false
+		}
+		other := builder.portsByKey[l.Key()]
+		return other == nil || other.annotations.invalidKey(name) == key
+	})
+	return cmp.Or(lists.Find(similar, func(l *tree.Listener) bool { return l.Protocol == p.listenerProtocol }), cmp.Or(similar...))
+}
+
+// withEffectiveProtocols returns a copy of the intent with the protocols and IP mode that are really used. The
+// Service's status depends on these, and they can differ from the annotations.
+func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Actual) Intent {
+	intent = intent.withManualSettingsFromActual(actual)
+	intent.ports = slices.Clone(intent.ports)
+	needsProxy := false
+	for _, p := range lists.Pointers(intent.ports) {
+		l := desired.Balancer.Listener(p.key)
+		if l != nil && l.Pool != nil && len(p.secrets) == 0 {
+			p.listenerProtocol = l.Protocol
+			p.poolProtocol = l.Pool.Protocol
+		}
+		needsProxy = needsProxy || isProxy(p.poolProtocol) || len(p.secrets) > 0
+	}
+	if intent.manualSettings.Has(ipMode) && !needsProxy {
+		intent.ipMode = "vip"
+	}
+	return intent
+}

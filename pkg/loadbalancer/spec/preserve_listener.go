@@ -1,0 +1,199 @@
+package spec
+
+import (
+	"net/netip"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func isProxy(p tree.Protocol) bool { return p == tree.Proxy || p == tree.ProxyV2 }
+
+func parsesHTTP(p tree.Protocol) bool { return p == tree.HTTP || p == tree.TerminatedHTTPS }
+
+// defaultPoolProtocol returns the pool protocol for a listener protocol if the PROXY protocol is not used.
+func defaultPoolProtocol(listener tree.Protocol) tree.Protocol {
+	if parsesHTTP(listener) {
+		return tree.HTTP
+	}
+	return listener
+}
+
+// preserveProtocols keeps the listener and pool protocols of a TCP port if they were set directly in Octavia or their
+// annotation is invalid. It modifies p, so the caller must pass a copy.
+func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
+	if p.key.Transport != tree.TCP {
+		return
+	}
+	from := builder.protocolSource(p)
+	if from != nil && from.Protocol != p.listenerProtocol && from.Protocol != tree.Prometheus {
+		p.copyProtocolFrom(from)
+	}
+	if manual, found := builder.manualSettings.Of(p.key, proxyProtocol); found {
+		p.poolProtocol = tree.Protocol(manual)
+	}
+	switch pool := builder.fallbackPool(p, proxyProtocol); {
+	case pool == nil:
+	case isProxy(pool.Protocol):
+		p.poolProtocol = pool.Protocol
+	default:
+		p.poolProtocol = defaultPoolProtocol(p.listenerProtocol)
+	}
+	builder.resolveTLSToMembers(p)
+	builder.checkInvalidTLSAnnotations(p)
+}
+
+// resolveTLSToMembers applies tls-to-members, which requires an HTTP pool. The pool protocol must be final. If an
+// invalid annotation leaves it in doubt, a new port is rejected rather than sending unencrypted traffic.
+func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
+	requested := p.annotations.text(tlsToMembers, "").value == "true"
+	if p.poolProtocol == tree.HTTP {
+		p.tlsToMembers = &requested
+		return
+	}
+	p.tlsToMembers = nil
+	for _, name := range []string{useAppProtocol, forwardedFor, forwardedPort, forwardedProto} {
+		if requested && p.hasInvalidAnnotation(name) && builder.existingByKey[p.key] == nil {
+			builder.failOnInvalidAnnotation(p, name)
+		}
+	}
+}
+
+// failOnInvalidAnnotation turns the port's invalid annotation, which would otherwise only be skipped, into an error of
+// Resolve.
+func (builder *listenerBuilder) failOnInvalidAnnotation(p *portIntent, name string) {
+	builder.problems = append(builder.problems, builder.annotations.invalid[p.annotations.invalidKey(name)])
+}
+
+// protocolSource returns a listener whose protocol the port must keep, or nil. A protocol is kept if it was set
+// directly in Octavia or its annotation is invalid. An invalid annotation never turns TLS termination on or off.
+func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
+	actual, from := builder.existingByKey[p.key], builder.manualProtocolListener(p)
+	switch {
+	case p.hasExplicitProtocol || p.listenerProtocol == tree.TerminatedHTTPS:
+		return nil
+	case isTerminatedHTTPS(from):
+		return from
+	case isTerminatedHTTPS(actual):
+		return nil
+	case p.hasInvalidAnnotation(useAppProtocol):
+		return actual
+	}
+	for _, h := range headerAnnotations {
+		if p.hasInvalidAnnotation(h.name) {
+			from = builder.fallbackListener(p, h.name)
+		} else if p.settings.InsertHeaders[h.header] != "" {
+			return nil
+		}
+	}
+	if isTerminatedHTTPS(from) {
+		return nil
+	}
+	return from
+}
+
+// manualProtocolListener returns a stub listener with the port's protocol and certificate if these were set directly in
+// Octavia, or nil.
+func (builder *listenerBuilder) manualProtocolListener(p *portIntent) *tree.Listener {
+	if ref, found := builder.manualSettings.Of(p.key, tlsContainer); found {
+		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
+	}
+	if manual, found := builder.manualSettings.Of(p.key, protocol); found {
+		return &tree.Listener{Protocol: tree.Protocol(manual)}
+	}
+	return nil
+}
+
+func isTerminatedHTTPS(l *tree.Listener) bool { return l != nil && l.Protocol == tree.TerminatedHTTPS }
+
+// copyProtocolFrom gives the port the protocol of l and, if l terminates TLS, its default certificate and HSTS
+// settings.
+func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
+	p.listenerProtocol = l.Protocol
+	if !isProxy(p.poolProtocol) {
+		p.poolProtocol = defaultPoolProtocol(l.Protocol)
+	}
+	if !parsesHTTP(l.Protocol) {
+		p.settings.InsertHeaders = nil
+	} else if p.settings.InsertHeaders == nil {
+		p.settings.InsertHeaders = map[string]string{}
+	}
+	if isTerminatedHTTPS(l) {
+		p.settings.DefaultTLSContainerRef = l.Settings.DefaultTLSContainerRef
+		p.settings.HSTS = l.Settings.HSTS
+	}
+}
+
+// checkInvalidTLSAnnotations rejects an invalid TLS annotation if the port is about to start or stop using TLS. There
+// is then no current value to keep, and the port might be less secure than the Service requests.
+func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
+	for _, name := range tlsSecuritySettings {
+		if !p.hasInvalidAnnotation(name) {
+			continue
+		}
+		from := builder.fallbackListener(p, name)
+		had, wants := isTerminatedHTTPS(from), p.listenerProtocol == tree.TerminatedHTTPS
+		if name == tlsToMembers {
+			had = from != nil && from.Pool != nil && from.Pool.Protocol == tree.HTTP
+			wants = p.poolProtocol == tree.HTTP
+		}
+		if had != wants {
+			builder.failOnInvalidAnnotation(p, name)
+		}
+	}
+}
+
+// preserveAllowedCIDRs keeps a listener's allowed CIDRs if an operator set them in Octavia, or release 0.3.0 set them
+// to block the IPv6 internet. It rejects the port if the provider cannot enforce the operator's list.
+func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
+	text, isManual := builder.manualSettings.Of(p.key, sourceRangesSetting)
+	if builder.hasVIPSecurityGroups() {
+		return
+	}
+	manual := splitCommas(text)
+	restrictIPv6 := func(ranges rangesIntent) {
+		l.Settings.AllowedCIDRs = lists.Map(builder.restrictIPv6Ranges(ranges).forFamilies(builder.vipFamilies...), netip.Prefix.String)
+	}
+	switch {
+	case !isManual && builder.listenersCanRestrictClients() && builder.legacyRestriction.covers(p.key):
+		restrictIPv6(builder.ranges)
+	case !isManual, builder.internalBehindFloatingIP:
+		builder.preserveEmptyAllowedCIDRs(p, l)
+	case !builder.caps.Has(tree.AllowedCIDRs):
+		builder.reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+builder.describeOctavia()+" cannot enforce",
+			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
+	case builder.restrictsIPv6() && parseRanges(manual).allowsIPv6Internet():
+		restrictIPv6(parseRanges(manual))
+	default:
+		l.Settings.AllowedCIDRs = manual
+	}
+}
+
+// preserveEmptyAllowedCIDRs keeps a listener's empty list of allowed CIDRs if the Service allows all clients. This
+// avoids an update that would have no effect.
+func (builder *listenerBuilder) preserveEmptyAllowedCIDRs(p *portIntent, l *tree.Listener) {
+	actual := builder.existingByKey[p.key]
+	if actual == nil || actual.Settings.AllowedCIDRs == nil || l.Settings.AllowedCIDRs == nil {
+		return
+	}
+	if len(actual.Settings.AllowedCIDRs) == 0 && !builder.ranges.blocksSomeClients(builder.vipFamilies...) {
+		l.Settings.AllowedCIDRs = []string{}
+	}
+}
+
+// preservedMetricsListeners returns the existing Prometheus listener while the prometheus-port annotation is invalid.
+// It omits the listener if a port of the Service needs the same port number.
+func (builder *listenerBuilder) preservedMetricsListeners() (preserved []tree.Listener) {
+	if !builder.annotations.invalid.has(promPort) {
+		return nil
+	}
+	for _, l := range builder.existing {
+		if l.Protocol == tree.Prometheus && builder.portsByKey[l.Key()] == nil {
+			preserved = append(preserved, tree.Listener{
+				Name: l.Name, Tags: l.Tags, Protocol: l.Protocol, Port: l.Port,
+				Settings: tree.ListenerSettings{AllowedCIDRs: l.Settings.AllowedCIDRs},
+			})
+		}
+	}
+	return preserved
+}

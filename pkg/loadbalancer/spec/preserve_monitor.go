@@ -1,0 +1,141 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// httpCheckAnnotations are the annotations that select the type of the health monitor and implicitly enable it.
+var httpCheckAnnotations = []string{monitorProtocol, monitorPath, monitorCodes, monitorMethod}
+
+// chooseMonitor returns the port's desired health monitor, or nil. If the members must keep their monitor_port,
+// memberPort is that port. It modifies p, so the caller must pass a copy.
+func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
+	if pool := builder.fallbackPool(p, enableMonitor); pool != nil {
+		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.invalidKey(enableMonitor)}
+	}
+	requested := p.monitor.enabled
+	if !requested.value && requested.key != "" {
+		return nil, nil
+	}
+	if from := builder.fallbackMonitorPool(p); from != nil && from.Monitor != nil {
+		return p.monitorLike(from.Monitor), monitorPortOf(from)
+	}
+	onlyKubeProxy := builder.mustProbeKubeProxy(p)
+	if _, isManual := builder.manualSettings.Of(p.key, enableMonitor); isManual {
+		p.monitor.enabled.value = true
+	}
+	if p.monitor.enabled.value || builder.getsMonitorByDefault(p) {
+		monitor = p.healthMonitor(builder.caps)
+	}
+	if monitor == nil || onlyKubeProxy {
+		return monitor, nil
+	}
+	return builder.applyManualMonitorSettings(p, monitor)
+}
+
+// mustProbeKubeProxy reports whether the port's monitor must check kube-proxy's healthCheckNodePort, whatever it checks
+// now. It is false with provider-requires-serial-api-calls, because cloud-provider-openstack then checks the NodePorts.
+func (builder *listenerBuilder) mustProbeKubeProxy(p *portIntent) bool {
+	return p.healthCheckNodePort != 0 && p.monitor.enabled.value && !builder.config.ProviderRequiresSerialAPICalls
+}
+
+// applyManualMonitorSettings overrides the requested monitor's type if one was set directly in Octavia. memberPort is
+// the members' monitor_port if it was set that way, or nil.
+func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, requested *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
+	monitor = requested
+	if kind, isManual := builder.manualSettings.Of(p.key, monitorProtocol); isManual {
+		monitor = p.newMonitor(kind)
+		if kind == "HTTP" || kind == "HTTPS" {
+			monitor.HTTPMethod, monitor.URLPath, monitor.ExpectedCodes = new("GET"), new("/"), new("200")
+		}
+	}
+	if port, isManual := builder.manualSettings.Of(p.key, stored.CheckedPort); isManual {
+		memberPort = new(atoiOrZero(port))
+	}
+	return monitor, memberPort
+}
+
+// fallbackMonitorPool returns the pool to copy the monitor type from while an HTTP health check annotation is invalid,
+// or nil.
+func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
+	decided := p.healthCheckNodePort != 0 || p.annotations.annotation(monitorProtocol).key != ""
+	if decided || builder.probesStaleHealthCheckPort(p, builder.existingPool(p)) {
+		return nil
+	}
+	return cmp.Or(lists.Map(httpCheckAnnotations, func(name string) *tree.Pool { return builder.fallbackPool(p, name) })...)
+}
+
+func monitorPortOf(pool *tree.Pool) *int {
+	if len(pool.Members) == 0 {
+		return nil
+	}
+	return pool.Members[0].MonitorPort
+}
+
+func probesKubeProxyPath(pool *tree.Pool) bool {
+	return pool != nil && pool.Monitor != nil && ptr.Deref(pool.Monitor.URLPath, "") == kubeProxyPath
+}
+
+// probedPort returns the members' monitor port if the pool has an HTTP monitor. It returns 0 if the pool is nil, has no
+// such monitor, or checks its members at their protocol port.
+func probedPort(pool *tree.Pool) int {
+	if pool == nil || pool.Monitor == nil || len(pool.Members) == 0 {
+		return 0
+	}
+	if pool.Monitor.Type != "HTTP" {
+		return 0
+	}
+	return ptr.Deref(pool.Members[0].MonitorPort, 0)
+}
+
+// probesStaleHealthCheckPort reports whether a pool checks a healthCheckNodePort that the Service no longer has, so
+// that every member would fail.
+func (builder *listenerBuilder) probesStaleHealthCheckPort(p *portIntent, pool *tree.Pool) bool {
+	if probesKubeProxyPath(pool) && len(pool.Members) == 0 { // without members, the monitor port is unknown
+		return p.healthCheckNodePort == 0 && builder.lastApplied.HealthCheckNodePort.HasValue()
+	}
+	port := probedPort(pool)
+	if port == 0 || port == p.healthCheckNodePort {
+		return false
+	}
+	byController := strings.HasPrefix(pool.Monitor.Name, "monitor_")
+	return byController || builder.lastApplied.HealthCheckNodePort.Is(stored.NumberOf(port))
+}
+
+// getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor without requesting one.
+// An existing monitor is kept. None is added where it might fail every member:
+//   - Another controller created the load balancer without monitors, so only the NodePorts may be open on the nodes.
+//   - Third-party drivers, such as VMware NSX and A10, ignore the members' monitor port.
+func (builder *listenerBuilder) getsMonitorByDefault(p *portIntent) bool {
+	actual := builder.existingPool(p)
+	switch {
+	case p.healthCheckNodePort == 0:
+		return false
+	case probedPort(actual) != 0, probesKubeProxyPath(actual) && len(actual.Members) == 0:
+		return true
+	case builder.caps.ThirdParty():
+		return false
+	case !builder.manualSettings.Has(stored.UnwatchedPorts):
+		return true
+	}
+	return builder.existingByKey[p.key] == nil && slices.ContainsFunc(builder.existing, func(l *tree.Listener) bool { return probedPort(l.Pool) == p.healthCheckNodePort })
+}
+
+// monitorLike returns a monitor for the port with the type of other. It also copies the HTTP method, path and expected
+// codes, unless annotations configure the HTTP check.
+func (p *portIntent) monitorLike(other *tree.Monitor) *tree.Monitor {
+	m := p.newMonitor(other.Type)
+	m.HTTPMethod, m.URLPath, m.ExpectedCodes = other.HTTPMethod, other.URLPath, other.ExpectedCodes
+	if check := p.monitor.http; check != nil && other.URLPath != nil {
+		m.HTTPMethod, m.URLPath, m.ExpectedCodes = &check.method, &check.path, &check.codes
+	}
+	return m
+}

@@ -1,0 +1,86 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// preserveMethod keeps the port's load balancing algorithm if it was set directly in Octavia or its annotation is
+// invalid. The value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
+func (builder *listenerBuilder) preserveMethod(p *portIntent) {
+	value, preserved := builder.manualSettings.Of(p.key, method)
+	if pool := builder.fallbackPool(p, method); pool != nil && pool.Settings.Method != nil {
+		value, preserved = *pool.Settings.Method, true
+	}
+	if preserved {
+		p.method = setting[string]{value: value, key: Prefix + method}
+	}
+}
+
+// reuseAdoptedPool matches the desired pool to the existing one by ID, if another controller created the load balancer.
+// Otherwise a pool that an operator renamed or created would be replaced.
+func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Pool) {
+	if actual := builder.existingPool(p); builder.adopted && actual != nil && len(actual.ListenerIDs) == 1 {
+		desired.ID = actual.ID
+	}
+}
+
+// preserveMemberSettings copies settings that a Service cannot specify, such as weights, from the existing members to
+// the desired members. A disabled member always stays disabled. Members are matched by address, so that the settings
+// survive a NodePort change. monitorPort is the monitor port to preserve, or nil.
+func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []tree.Member, monitorPort *int) {
+	existing := ptr.Deref(builder.existingPool(p), tree.Pool{}).Members
+	_, tuned := builder.manualSettings.Of(p.key, stored.TunedMembers)
+	for _, m := range lists.Pointers(members) {
+		i, found := slices.BinarySearchFunc(existing, m.Address, func(actual tree.Member, address string) int { return cmp.Compare(actual.Address, address) })
+		actual := &tree.Member{}
+		if found {
+			actual = &existing[i]
+		}
+		m.Disabled = actual.Disabled
+		if p.usesPodMembers {
+			continue
+		}
+		if m.MonitorPort != nil && monitorPort != nil {
+			m.MonitorPort = monitorPort
+		}
+		if builder.adopted {
+			m.Name = cmp.Or(actual.Name, m.Name)
+			setWeight(m, 1)
+		}
+		if tuned {
+			m.Backup = actual.Backup
+			m.MonitorAddress = actual.MonitorAddress
+			setWeight(m, builder.undrainedWeight(actual))
+		}
+		if tuned && m.MonitorPort != nil && monitorPort != nil {
+			m.MonitorPort = cmp.Or(actual.MonitorPort, monitorPort)
+		}
+	}
+}
+
+// setWeight sets a member's weight. A draining member keeps weight 0 and gets the value in DrainedFrom. This shows that
+// the controller set the 0, not an operator, even if the load-balancer-settings annotation is lost.
+func setWeight(m *tree.Member, weight int) {
+	if *m.Weight > 0 {
+		m.Weight = &weight
+	} else {
+		m.DrainedFrom = weight
+	}
+}
+
+// undrainedWeight returns the weight of an existing member or, if it is draining, the weight that it had before.
+func (builder *listenerBuilder) undrainedWeight(m *tree.Member) int {
+	weight := cmp.Or(ptr.Deref(m.Weight, 1), m.DrainedFrom)
+	drainedByOlderRelease := weight == 0 && builder.lastApplied.PredatesAdoptedEntry()
+	if drainedByOlderRelease {
+		return 1
+	}
+	return weight
+}

@@ -1,0 +1,39 @@
+package spec
+
+import (
+	"net/netip"
+	"slices"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// desiredAllowedCIDRs returns the allowed CIDRs for the Service's listeners. It returns nil if Octavia does not support
+// them; checkRanges reports that case to the user.
+func (r *resolver) desiredAllowedCIDRs() []string {
+	switch {
+	case r.hasVIPSecurityGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
+		return []string{}
+	case r.caps.Has(tree.AllowedCIDRs):
+		ranges := r.ranges.forFamilies(r.vipFamilies...)
+		if len(ranges) == 0 {
+			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
+		}
+		return lists.Map(ranges, netip.Prefix.String)
+	}
+	return nil
+}
+
+// needsEmptyAllowedCIDRs reports whether "allow all" must be written as an empty list rather than 0.0.0.0/0 and ::/0.
+// Some Octavia versions reject a list that mixes IP families. An existing listener with a mixed list proves that this
+// one does not.
+func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
+	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
+	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.blocksSomeClients(r.vipFamilies...) {
+		return false
+	}
+	return r.facts.Balancer == nil || !slices.ContainsFunc(r.facts.Balancer.Listeners, func(l tree.Listener) bool {
+		prefixes, _ := parsePrefixes(l.Settings.AllowedCIDRs) // Octavia has validated them
+		return len(lists.Unique(lists.Map(prefixes, func(p netip.Prefix) int { return p.Addr().BitLen() }))) > 1
+	})
+}

@@ -1,0 +1,272 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/internal/owner"
+	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// accessLeak describes how clients that the Service does not allow can still reach it. The zero value means no leak.
+type accessLeak struct {
+	cause string
+	// certain is false if the leak is only possible, for example because a security group is not visible to the
+	// project. An uncertain leak never causes a Service to be rejected.
+	certain bool
+	// public is true if clients outside private networks can get through. Only then is a Service rejected for
+	// unenforced source ranges.
+	public bool
+}
+
+// worseLeak returns the more severe of two leaks: public outranks private, and certain outranks possible. In a tie, it
+// returns the first non-zero leak.
+func worseLeak(a, b accessLeak) accessLeak {
+	if b.public && !a.public || b.certain && !a.certain {
+		return b
+	}
+	return cmp.Or(a, b)
+}
+
+const causeNoSecurityGroups = "the cloud has no security groups"
+
+// managedGroupEnforcesRanges reports whether the source ranges are enforced by the Service's managed security group on
+// the nodes. This works with ovn, which preserves client addresses. Other security groups on the nodes may still allow
+// more clients; see findLeakInNodeSecurityGroups.
+func (r *resolver) managedGroupEnforcesRanges() bool {
+	return r.caps.Provider == tree.OVN && r.config.ManageSecurityGroups
+}
+
+func (r *resolver) ownListeners() []*tree.Listener {
+	if r.facts.Balancer == nil {
+		return nil
+	}
+	return lists.Filter(lists.Pointers(r.facts.Balancer.Listeners), func(l *tree.Listener) bool {
+		return r.ownsChildResource(l.Tags, l.Name, l.Pool)
+	})
+}
+
+// recordRangeEnforcement saves where clients are filtered: on the listeners or in the nodes' security groups. A later
+// reconcile uses this to tell whether a recreated load balancer would let in more clients.
+func (r *resolver) recordRangeEnforcement(applied *stored.Settings) {
+	switch {
+	case !r.caps.Has(tree.AllowedCIDRs) && r.internal:
+		applied.LimitedBy.Set(stored.ByNodesInternal)
+	case !r.caps.Has(tree.AllowedCIDRs):
+		applied.LimitedBy.Set(stored.ByNodes)
+	case r.hasSourceRanges || r.needsIPv6Restriction():
+		applied.LimitedBy.Set(stored.ByListeners)
+	}
+}
+
+// allowsNoNewClients reports whether the desired load balancer lets in only clients that the Service's current or
+// previous load balancer let in too.
+func (r *resolver) allowsNoNewClients() bool {
+	previous := r.lastApplied.LimitedBy
+	onOwnBalancer := r.facts.Balancer != nil && r.hasIngress && !r.facts.Shared
+	switch {
+	case previous.Is(stored.ByNodesInternal) && !r.internal:
+		return false
+	case onOwnBalancer, len(r.ownListeners()) > 0:
+		return true
+	case r.lastApplied.MayPredateLimitedBy():
+		return r.hasIngress && r.managedGroupEnforcesRanges()
+	default:
+		return r.hasIngress && !previous.Is(stored.ByListeners)
+	}
+}
+
+// toleratesUnenforcedRanges reports whether the Service is accepted even though public clients outside its source
+// ranges can reach it.
+func (r *resolver) toleratesUnenforcedRanges() bool {
+	return r.allowsNoNewClients() || r.config.AllowUnenforcedRanges
+}
+
+const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
+
+// checkRanges checks whether the cloud enforces the source ranges, and warns if it does not. It rejects the Service
+// only if the Service would become newly reachable by public clients.
+func (r *resolver) checkRanges() {
+	key := r.ranges.key
+	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
+		return
+	}
+	reason, advice := SourceRangesNotEnforced, "open the NodePorts only in the managed security groups, or use another provider with lb-provider"
+	if !r.caps.Has(tree.AllowedCIDRs) && !r.managedGroupEnforcesRanges() {
+		reason, advice = SettingNotSupported, "remove it, or choose another provider with lb-provider"
+	}
+	if r.caps.Provider == tree.OVN && !r.managedGroupEnforcesRanges() {
+		advice = "set manage-security-groups=true in cloud.conf, or choose another provider with lb-provider"
+	}
+	switch found := r.findSourceRangeLeak(); {
+	case found.cause == "":
+		r.warnIfFamilyHasNoRanges()
+	case !found.certain:
+		r.addAdvice(reason, "%s may not be enforced: %s", key, found.cause)
+	case !found.public || r.toleratesUnenforcedRanges():
+		r.warn(reason, "%s is not enforced: %s; %s", key, found.cause, advice)
+	default:
+		r.reject(key, "", "cannot be enforced: "+found.cause, advice+adviceAllowUnenforced)
+	}
+}
+
+// findSourceRangeLeak returns the most severe leak through which clients outside the source ranges can reach the
+// Service.
+func (r *resolver) findSourceRangeLeak() (found accessLeak) {
+	if r.caps.Has(tree.AllowedCIDRs) {
+		return r.findAmphoraAccessLeak()
+	}
+	for _, family := range r.vipFamilies {
+		if r.ranges.blocksSomeClients(family) {
+			found = worseLeak(found, r.adjustLeakSeverity(r.findSourceRangeLeakForFamily(family), family))
+		}
+	}
+	return found
+}
+
+// findSourceRangeLeakForFamily returns how clients of one IP family can bypass the source ranges, on a load balancer
+// that does not support allowed CIDRs.
+func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
+	switch {
+	case r.caps.Provider != tree.OVN:
+		return accessLeak{cause: "it needs Octavia 2.12, but this is " + r.describeOctavia(), certain: true, public: true}
+	case !r.managedGroupEnforcesRanges():
+		return accessLeak{cause: "the provider ovn cannot restrict clients, and manage-security-groups is disabled", certain: true, public: true}
+	}
+	clusterAddrs, clients := r.clusterAddresses(), r.ranges.forFamilies(family)
+	public := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool {
+		return neutron.Unrouted(remote) || clusterAddrs.Covers(remote, clients)
+	})
+	public.public = public.certain
+	private := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool { return clusterAddrs.MayCover(remote, clients) })
+	guessed := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool { return clusterAddrs.Covers(remote, clients) })
+	if guessed.certain {
+		guessed = accessLeak{cause: guessed.cause + ", which may include clients other than pods; set --cluster-cidr so that Underlay can check this"}
+	}
+	return worseLeak(worseLeak(public, private), guessed)
+}
+
+// adjustLeakSeverity downgrades a gap in the enforcement of source ranges if it matters little:
+//   - public is cleared if the load balancer's address is private.
+//   - certain is cleared if the ranges suggest that the user accepts these clients anyway.
+func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
+	if !r.isPubliclyReachable(family) {
+		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.forFamilies(family)) })
+		return accessLeak{cause: found.cause, certain: found.certain && !allPrivate && !r.allowsAllInOtherFamily(family)}
+	}
+	if r.allowsAllInOtherFamily(family) {
+		return accessLeak{cause: found.cause}
+	}
+	return found
+}
+
+func (r *resolver) allowsAllInOtherFamily(family v1.IPFamily) bool {
+	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(otherFamily(family))
+	return !r.internal && len(r.ranges.forFamilies(family)) == 0 && otherIsOpen
+}
+
+// isPubliclyReachable reports whether the load balancer has a public address of the IP family.
+func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
+	if family == v1.IPv6Protocol {
+		return r.hasGlobalVIP()
+	}
+	routed := func(vip tree.VIP) bool {
+		subnet := r.facts.subnet(vip.SubnetID)
+		return subnet != nil && !subnet.IPv6 && !neutron.Unrouted(tree.ParseRange(subnet.CIDR))
+	}
+	return !r.internal || r.internalBehindFloatingIP || slices.ContainsFunc(r.desired.Balancer.VIPs(), routed)
+}
+
+// findAmphoraAccessLeak returns a leak if the provider is amphora and Neutron has no security groups. Allowed CIDRs
+// then have no effect, because amphora implements them as security group rules.
+func (r *resolver) findAmphoraAccessLeak() accessLeak {
+	if r.facts.NoSecurityGroups && tree.IsAmphora(r.caps.Provider) {
+		return accessLeak{cause: causeNoSecurityGroups}
+	}
+	return accessLeak{}
+}
+
+// warnIfFamilyHasNoRanges warns if a dual-stack Service has no source range of one IP family, so that no client can
+// connect to its address of that family.
+func (r *resolver) warnIfFamilyHasNoRanges() {
+	for _, family := range r.families {
+		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
+		if published && len(r.ranges.forFamilies(family)) == 0 {
+			r.warn(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, anyAddressPrefix[family])
+		}
+	}
+}
+
+// findLeakInNodeSecurityGroups checks whether any security group on the nodes opens the NodePorts to unwanted clients.
+// isAllowed says which sources are wanted. Rules with a remote group are ignored, because they allow only that group's
+// servers.
+func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed func(netip.Prefix) bool) (found accessLeak) {
+	if r.facts.NoSecurityGroups {
+		return accessLeak{cause: causeNoSecurityGroups, certain: true}
+	}
+	checked := sets.New[*neutron.Filter]()
+	for _, m := range r.backends {
+		switch {
+		case m.family != family || m.weight == 0 || m.port == nil:
+		case !m.port.PortSecurity:
+			return accessLeak{cause: fmt.Sprintf("port %s of node %s has no port security", m.port.ID, m.name), certain: true}
+		case r.facts.Filters != nil:
+			filter := r.facts.Filters.OfPort(m.port)
+			if checked.Has(filter) {
+				continue
+			}
+			checked.Insert(filter)
+			for _, p := range lists.Pointers(r.ports) {
+				for _, number := range r.targetPorts(p) {
+					flow := neutron.FlowTo(string(p.key.Transport), number, anyAddressPrefix[family])
+					found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
+				}
+			}
+		}
+	}
+	return found
+}
+
+func (r *resolver) findLeakInRules(filter *neutron.Filter, flow neutron.Flow, isAllowed func(netip.Prefix) bool) accessLeak {
+	decision, rule := filter.Unwanted(flow, func(rule *neutron.Rule) bool { return isAllowed(rule.Remote) || r.isManagedRule(rule) })
+	if decision == neutron.Refused {
+		return accessLeak{}
+	}
+	if rule == nil {
+		return accessLeak{cause: "a security group that is not visible to the project may allow " + flow.String()}
+	}
+	where := fmt.Sprintf("rule %s of security group %s", rule.ID, text.Short(cmp.Or(r.facts.Filters.Group(rule.GroupID).Name, rule.GroupID)))
+	if decision == neutron.Unseen && rule.RemoteAddressGroupID == "" {
+		return accessLeak{cause: fmt.Sprintf("%s has protocol %s, which on some clouds allows %s to reach %s", where, rule.Protocol, rule.Remote, flow)}
+	}
+	if decision == neutron.Unseen {
+		return accessLeak{cause: fmt.Sprintf("%s allows address group %s to reach %s", where, rule.RemoteAddressGroupID, flow)}
+	}
+	return accessLeak{cause: fmt.Sprintf("%s allows %s to reach %s", where, rule.Remote, flow), certain: true}
+}
+
+// isManagedRule reports whether the controller manages the rule for a Service of this cluster. The reconcile of that
+// Service deletes the rule if it is not needed.
+func (r *resolver) isManagedRule(rule *neutron.Rule) bool {
+	group := r.facts.Filters.Group(rule.GroupID)
+	managed := slices.ContainsFunc(group.Rules, func(listed tree.Rule) bool { return listed.ID == rule.ID && group.Manages(r.cluster, &listed) })
+	if !managed || !r.config.ManageSecurityGroups {
+		return false
+	}
+	if slices.ContainsFunc(r.facts.Groups, func(own tree.SecurityGroup) bool { return own.ID == group.ID }) {
+		return true
+	}
+	return strings.HasPrefix(group.Name, owner.SecurityGroupPrefix) && slices.ContainsFunc(r.facts.Services, func(s *v1.Service) bool {
+		return s.Spec.Type == v1.ServiceTypeLoadBalancer && group.Name == owner.SecurityGroupName(ServiceOf(s))
+	})
+}

@@ -1,0 +1,157 @@
+package spec
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// resolveSecurityGroup sets the desired managed security group, which lets the load balancer reach the NodePorts or the
+// pods on the nodes.
+//
+// A proxying provider such as amphora connects from its own address in the member subnet, so the group allows that
+// subnet. ovn preserves the client's address, so the group allows the source ranges, the cluster's pods, and the member
+// subnet, from which health checks come.
+func (r *resolver) resolveSecurityGroup() {
+	if !r.config.ManageSecurityGroups || r.facts.NoSecurityGroups {
+		return
+	}
+	desired := &tree.DesiredSecurityGroup{Name: owner.SecurityGroupName(r.service), Description: r.cluster.SecurityGroupDescription(r.service)}
+	r.desired.SecurityGroup = desired
+	var families []v1.IPFamily // the IP families of the members of all pools
+	for i := range r.ports {
+		families = lists.Unique(append(families, r.memberFamilies(&r.ports[i])...))
+	}
+	for _, family := range families {
+		if r.oversized {
+			break // the rules of an oversized Service are not updated
+		}
+		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
+			for _, source := range sources {
+				desired.Rules = append(desired.Rules, tree.RuleMatch{
+					Direction: "ingress", EtherType: string(family), Protocol: strings.ToLower(string(transport)),
+					PortMin: port, PortMax: port, RemotePrefix: source.String(),
+				})
+			}
+		}
+		subnets := r.memberCIDRs(family)
+		sources := subnets
+		if r.caps.Provider == tree.OVN {
+			sources = r.clientCIDRs(family, subnets)
+		}
+		for i, p := range r.ports {
+			for _, port := range r.targetPorts(&r.ports[i]) {
+				allow(p.key.Transport, port, sources)
+			}
+			if p.healthCheckNodePort != 0 {
+				allow(tree.TCP, p.healthCheckNodePort, subnets)
+			}
+		}
+	}
+	slices.SortFunc(desired.Rules, tree.RuleMatch.Compare)
+	desired.Rules = slices.Compact(desired.Rules)
+	for _, port := range r.memberPorts(families) {
+		if port != nil && port.PortSecurity {
+			desired.PortIDs = append(desired.PortIDs, port.ID)
+		}
+	}
+	desired.PortIDs = lists.Unique(desired.PortIDs)
+}
+
+// memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a warning
+// reports such nodes. If pods are members, the ports of all nodes are included, because a pod may run on any node.
+func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
+	if r.hasPodMembers() {
+		for _, n := range r.allNodes {
+			for _, address := range n.addresses {
+				if slices.Contains(families, familyOfAddress(address)) {
+					ports = append(ports, r.facts.portOf(n, address).port)
+				}
+			}
+		}
+	}
+	var unknown []string
+	for _, m := range r.backends {
+		if slices.Contains(families, m.family) {
+			ports = append(ports, m.port)
+			if m.port == nil && m.initialized && !m.drainingOrDown {
+				unknown = append(unknown, m.name)
+			}
+		}
+	}
+	if unknown = lists.Unique(unknown); len(unknown) > 0 {
+		r.addAdvice(NodesShutOut, "the managed security group cannot be added to %d of %d nodes, because their addresses do not match exactly one port: %s, …",
+			len(unknown), len(r.nodes), unknown[0])
+	}
+	return ports
+}
+
+// memberSubnets returns the subnet IDs of the desired members, which may differ from the subnets of the nodes. Pod
+// members have no subnet ID. For them it returns the VIP's subnet or, while that is unknown, the nodes' subnets.
+func (r *resolver) memberSubnets(family v1.IPFamily) []string {
+	ids, vipSubnetID, pods := sets.New[string](), r.vipSubnet(family), r.hasPodMembers()
+	for _, l := range r.desired.Balancer.Listeners {
+		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
+			if id := cmp.Or(ptr.Deref(m.SubnetID, ""), vipSubnetID); !ids.Has(id) && (m.SubnetID != nil || !pods) && familyOfAddress(m.Address) == family {
+				ids.Insert(id)
+			}
+		}
+	}
+	if pods && vipSubnetID != "" {
+		ids.Insert(vipSubnetID)
+	}
+	for _, m := range r.backends {
+		if pods && vipSubnetID == "" && m.family == family && m.subnet != "" {
+			ids.Insert(m.subnet)
+		}
+	}
+	return sets.List(ids)
+}
+
+// memberCIDRs returns the CIDRs of the subnets from which the load balancer connects to the members.
+func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
+	var all []netip.Prefix
+	for _, id := range r.memberSubnets(family) {
+		if s := r.facts.subnet(id); s == nil {
+			r.reject(memberSubnetID, id, "is not a subnet visible to the project, so security groups cannot be managed for it", "correct the ID, or set manage-security-groups=false")
+		} else if prefix, err := netip.ParsePrefix(s.CIDR); err == nil {
+			all = append(all, prefix.Masked())
+		}
+	}
+	return sortPrefixes(all)
+}
+
+// clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
+func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []netip.Prefix {
+	all := r.ranges.forFamilies(family)
+	if !r.ranges.blocksSomeClients(family) {
+		return all
+	}
+	monitored := slices.ContainsFunc(r.desired.Balancer.Listeners, func(l tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor != nil })
+	if monitored {
+		all = append(all, subnets...)
+	}
+	cluster := append(prefixesOfFamily(r.clusterRanges(), family), subnets...)
+	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAllowImplicitSource)...))
+}
+
+// mayAllowImplicitSource reports whether the Service's security group may allow a source outside the source ranges,
+// such as the pod CIDR. If another controller created the group from source ranges, no such rule is added, but existing
+// ones stay.
+func (r *resolver) mayAllowImplicitSource(source netip.Prefix) bool {
+	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
+	if adopted == nil || !r.manualSettings.Has(stored.OnlyNamedSources) {
+		return true
+	}
+	return slices.ContainsFunc(adopted.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })
+}

@@ -1,0 +1,167 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// After each reconcile, the controller records the settings that it applied in the load-balancer-settings annotation.
+// This distinguishes them from values that were set directly in Octavia: a recorded setting is reset once the Service
+// stops requesting it, whereas other values are kept. Nothing is reset if the annotation is missing, so it is written
+// even if it is empty. Package stored defines its format.
+
+// lastApplied parses the load-balancer-settings annotation. The value that the controller last wrote is merged over it,
+// in case a user has since applied a manifest with a missing or outdated annotation.
+func (in Input) lastApplied() stored.Settings {
+	annotated := in.Service.Annotations[LoadBalancerSettings]
+	if in.Settings == "" || in.Settings == annotated {
+		return stored.Parse(annotated)
+	}
+	return stored.Parse(annotated).Merge(stored.Parse(in.Settings))
+}
+
+// storedKey converts an annotation key to the key under which the load-balancer-settings annotation records its value.
+func storedKey(key string) stored.AnnotationKey {
+	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
+}
+
+// wasApplied reports whether the last reconcile applied the annotation, so that its absence resets the setting.
+func (s annotationScope) wasApplied(name string) bool {
+	return s.isInLastApplied(name) && s.invalidKey(name) == ""
+}
+
+func (s annotationScope) isInLastApplied(name string) bool {
+	has := func(portRef string) bool {
+		_, found := s.lastApplied.Annotation(stored.AnnotationKey{Port: portRef, Name: name})
+		return found
+	}
+	return has("") || slices.ContainsFunc(s.portRefs, has)
+}
+
+// settingsToRecord returns the entries of the load-balancer-settings annotation that do not depend on the cloud's
+// state.
+func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
+	resettable := map[stored.AnnotationKey]string{}
+	for key, text := range annotations {
+		if resetsOnRemoval(annotationName(key)) && text != "" {
+			resettable[storedKey(key)] = text
+		}
+	}
+	all.AddAnnotations(resettable)
+	if len(intent.creation.tags) > 0 {
+		all.Tags.Set(stored.ListOf(intent.creation.tags))
+	}
+	intent.addedTags.record(&all)
+	if intent.vip.memberSubnetSetting.value != "" {
+		all.MemberSubnetID.Set(intent.vip.memberSubnetSetting.value)
+	}
+	if intent.config.ManageSecurityGroups {
+		all.ManageSecurityGroups.Set(stored.On)
+	}
+	return all
+}
+
+const manageGroupsKey = "manage-security-groups"
+
+// warnAboutLeftoverSecurityGroup warns that the Service's security group remains on the nodes, if
+// manage-security-groups was turned off since the last reconcile.
+func (intent *Intent) warnAboutLeftoverSecurityGroup() {
+	if intent.lastApplied.ManageSecurityGroups.Is(stored.On) && !intent.config.ManageSecurityGroups {
+		intent.warn(SecurityGroupStays, "%s was turned off: security group %s stays on the nodes that have it until the Service is deleted, and new nodes do not get it; "+
+			"to remove it earlier, allow the load balancer in the nodes' own groups, then remove the group from their ports and delete it", manageGroupsKey, owner.SecurityGroupName(intent.service))
+	}
+}
+
+// memberSubnetChanged reports whether member-subnet-id is known to have changed since the last reconcile.
+func (intent *Intent) memberSubnetChanged() bool {
+	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.value)
+}
+
+// Recording returns a copy of the intent that also saves the following in the load-balancer-settings annotation:
+//   - the values that were set directly in Octavia
+//   - how access to the load balancer is restricted
+//   - whether a floating IP is requested, and from which network
+func (intent Intent) Recording(f Facts) Intent {
+	if f.Balancer == nil {
+		return intent
+	}
+	intent = intent.withManualSettings(f)
+	r := intent.newResolver(f)
+	r.resolveBalancer()
+	r.recordRangeEnforcement(&intent.applied)
+	r.recordGlobalIPv6(&intent.applied)
+	r.recordFloatingIPRequest(&intent.applied)
+	return intent
+}
+
+// Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. If the reconcile was
+// not complete, the previous entries are kept, because their settings may still have to be reset.
+func (intent Intent) Settings(actual tree.Actual, complete bool) string {
+	intent = intent.withManualSettingsFromActual(actual)
+	all := intent.applied
+	if !complete {
+		all = all.Merge(intent.lastApplied)
+	}
+	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) { // the VIP is published even after an incomplete reconcile
+		all.FloatingIPRequest.Set(stored.NoFloatingIP)
+	}
+	if intent.Adopted(actual.Balancer, !actual.Owned) {
+		all.Adopted.Set(actual.Balancer.ID)
+	} else if len(intent.manualSettings) == 0 {
+		intent.manualSettings = nil
+	}
+	all.SetNotes(intent.namespacedName(), intent.manualSettings)
+	intent.recordNodePorts(&all)
+	all.SharedWith.Remove()
+	switch {
+	case actual.Balancer == nil:
+	case actual.Owned:
+		intent.recordBalancerOrigin(&all, actual)
+	default:
+		all.SharedWith.Set(actual.Balancer.Label())
+		if f := lists.First(actual.FloatingIPs, actual.Balancer.Behind); f != nil && intent.cluster.CreatedFloatingIP(intent.service, f.Description) {
+			all.SharedPortID.Set(f.PortID)
+		}
+	}
+	return all.String()
+}
+
+// recordBalancerOrigin saves why and with which immutable settings the Service's own load balancer was created.
+func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree.Actual) {
+	if last := &intent.lastApplied; last.Replaces.HasValue() {
+		applied.Replaces = last.Replaces
+	} else if actual.MissingID != "" && last.SharedWith.HasValue() {
+		applied.Replaces.Set(actual.MissingID)
+	}
+	if digest := intent.FulfilledRequest(actual.Balancer); digest != "" {
+		applied.FulfilledRequest.Set(digest)
+	}
+	origin := owner.Origin{}.Fulfilling(applied.FulfilledRequest.Value(), intent.FulfilledRequests(actual.Balancer))
+	if origin.EarlierRequests != "" {
+		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
+	}
+	for _, p := range intent.immutableSettings(actual) {
+		if p.actual != "" && (p.requested.value == p.actual || intent.wasRequested(p)) {
+			p.storedEntry(applied).Set(p.actual)
+		}
+	}
+}
+
+// SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer that another
+// controller created, or "" if no write is needed. Writing first prevents two mistakes:
+//   - A value that this controller applies could later be taken for one that an operator set in Octavia.
+//   - Allowed CIDRs that an operator set would be lost when their listener is deleted.
+func (intent Intent) SettingsAhead(actual tree.Actual) string {
+	if intent = intent.withManualSettingsFromActual(actual); intent.adopting {
+		return intent.Settings(actual, false)
+	}
+	if next := intent.lastAppliedWithRanges(); !next.Equal(intent.lastApplied) {
+		return next.String()
+	}
+	return ""
+}

@@ -1,0 +1,193 @@
+package loadbalancer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/cloud-provider/service/helpers"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/step"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// servicePatch is a strategic merge patch of a Service; a nil annotation is removed.
+type servicePatch struct {
+	Metadata struct {
+		UID             types.UID          `json:"uid"`
+		ResourceVersion string             `json:"resourceVersion,omitempty"`
+		Annotations     map[string]*string `json:"annotations,omitempty"`
+	} `json:"metadata"`
+	Status struct {
+		LoadBalancer *ingressPatch    `json:"loadBalancer,omitempty"`
+		Conditions   []conditionPatch `json:"conditions,omitempty"`
+	} `json:"status,omitzero"`
+}
+
+type ingressPatch struct {
+	Ingress []v1.LoadBalancerIngress `json:"ingress"`
+}
+
+// conditionPatch sets or deletes the condition of one type, and leaves other conditions unchanged.
+type conditionPatch struct {
+	*metav1.Condition
+	Type      string `json:"type"`
+	Directive string `json:"$patch,omitempty"`
+}
+
+func (p *servicePatch) isEmpty() bool {
+	return p.Status.LoadBalancer == nil && len(p.Metadata.Annotations)+len(p.Status.Conditions) == 0
+}
+
+// changesAddressOrID reports whether the patch changes the Service's published address or load balancer ID.
+func (p *servicePatch) changesAddressOrID() bool {
+	_, id := p.Metadata.Annotations[spec.LoadBalancerID]
+	_, address := p.Metadata.Annotations[spec.LoadBalancerAddress]
+	return id || address || p.Status.LoadBalancer != nil
+}
+
+// annotate sets an annotation in the patch, unless the Service already has that value. A nil value removes the annotation.
+func (p *servicePatch) annotate(service *v1.Service, key string, value *string) {
+	current, exists := service.Annotations[key]
+	removed := value == nil && !exists
+	same := value != nil && exists && current == *value
+	if removed || same {
+		return
+	}
+	if p.Metadata.Annotations == nil {
+		p.Metadata.Annotations = map[string]*string{}
+	}
+	p.Metadata.Annotations[key] = value
+}
+
+// storeCondition adds want to the patch, unless conditions already has it with the same message. If want is nil, the
+// patch removes the condition.
+func (p *servicePatch) storeCondition(conditions []metav1.Condition, conditionType string, want *metav1.Condition) {
+	switch have := meta.FindStatusCondition(conditions, conditionType); {
+	case want == nil && have != nil:
+		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: conditionType, Directive: "delete"})
+	case want != nil && (have == nil || have.Message != want.Message):
+		want.LastTransitionTime = metav1.Now()
+		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: conditionType, Condition: want})
+	}
+}
+
+// setStatusAndAnnotations adds changes of the load balancer status and annotations to the patch, and returns the new
+// status. failure is the reconcile's error, if any.
+func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *observation, failure error) *v1.LoadBalancerStatus {
+	service := state.service
+	status, address := observed.statusToPublish(service, failure)
+	if !helpers.LoadBalancerStatusEqual(status, &service.Status.LoadBalancer) {
+		p.Status.LoadBalancer = &ingressPatch{Ingress: status.Ingress}
+	}
+	if b := observed.actual.Balancer; b != nil && address != "" {
+		p.annotate(service, spec.LoadBalancerAddress, &address) // even if the status shows a host name
+		if observed.assigned.Refused == nil {
+			p.setBalancerID(service, observed)
+		}
+		if observed.invalidErr == nil {
+			stale := len(observed.actual.Certificates) > len(certificates.Served(observed.actual.Certificates, b))
+			state.settings = observed.intent.Settings(observed.actual, failure == nil && !stale)
+			p.annotate(service, spec.LoadBalancerSettings, &state.settings)
+		}
+	}
+	observed.dropMisleadingAnnotations(p, service, status)
+	return status
+}
+
+// errMoving means that the Service still has child resources on its previous load balancer.
+var errMoving = errors.New("the Service is leaving another load balancer")
+
+// patchStatusEarly updates the Service's status and annotations before the API calls run, if afterwards would be too late.
+func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
+	var patch servicePatch
+	switch b := observed.actual.Balancer; {
+	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
+		patch.setStatusAndAnnotations(state, observed, errMoving) // the old address is about to stop working
+	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
+		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused) // otherwise its annotations would later seem copied from another Service
+	}
+	c.tryPatchService(ctx, state, &patch)
+}
+
+// removeConditionsAndAnnotations removes this controller's conditions and annotations from a Service after its cleanup.
+// A stale ID would later be mistaken for a request to share a load balancer. observed may be nil.
+func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *serviceState, observed *observation) error {
+	listed := c.services.current().versionOf(state.service)
+	if listed == nil {
+		return nil
+	}
+	// After failures, the service controller backs off for minutes before it removes the finalizer. Patching the deleted
+	// Service makes it retry immediately.
+	awaited, _ := c.queue.hasWaiters(keyOf(listed))
+	deleted, inBackoff := listed.DeletionTimestamp != nil, state.reported.failed && !awaited
+	if deleted && !inBackoff {
+		return nil
+	}
+	var patch servicePatch
+	if readyConditionOf(listed) != nil || readyConditionOf(state.service) != nil {
+		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
+	}
+	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced} {
+		patch.storeCondition(slices.Concat(listed.Status.Conditions, state.service.Status.Conditions), conditionType, nil)
+	}
+	if !deleted && observed != nil && assign.Served(state.service) {
+		patch.annotate(state.service, spec.LoadBalancerAddress, nil)
+		patch.annotate(state.service, spec.LoadBalancerSettings, nil)
+		if observed.controllerWroteIDAnnotation() {
+			patch.annotate(state.service, spec.LoadBalancerID, nil)
+		}
+	}
+	return c.patchService(ctx, state, &patch)
+}
+
+// tryPatchService patches the Service and leaves failures to the next reconcile. It requeues the Service after a
+// conflict, and logs other errors.
+func (c *Controller) tryPatchService(ctx context.Context, state *serviceState, p *servicePatch) {
+	switch err := c.patchService(ctx, state, p); {
+	case apierrors.IsConflict(err):
+		c.queue.add(keyOf(state.service), priorityService, debounce)
+	case err != nil && ctx.Err() == nil:
+		klog.FromContext(ctx).Error(err, "Cannot write the state of the load balancer to the Service; will retry")
+	}
+}
+
+// patchService patches the Service, unless it was deleted or recreated. It uses the status subresource even for
+// annotations, as the service controller does for its finalizer, because the service account may write nothing else.
+func (c *Controller) patchService(ctx context.Context, state *serviceState, p *servicePatch) error {
+	if p.isEmpty() {
+		return nil
+	}
+	service := state.service
+	c.warnOfOverwrittenAnnotations(service, p)
+	p.Metadata.UID = service.UID
+	body, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	services := c.kubernetes.CoreV1().Services(service.Namespace)
+	patched, err := services.Patch(ctx, service.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{}, "status")
+	recreated := apierrors.IsInvalid(err) && strings.Contains(err.Error(), "metadata.uid")
+	switch {
+	case apierrors.IsNotFound(err), recreated:
+	case err != nil:
+		return fmt.Errorf("write Service %s: %w", keyOf(service), err)
+	case !p.changesAddressOrID() && spec.Differs(service, patched): // the user edited the Service; let the informer deliver that version
+	case assign.Wants(patched):
+		state.service = patched
+	}
+	return nil
+}
