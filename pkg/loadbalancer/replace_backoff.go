@@ -77,7 +77,7 @@ func (h *replacementHistory) failAttempt(err error, requested, notCreated bool) 
 	h.failed, h.requested, h.edited = time.Now(), requested, false
 }
 
-// timeUntilNextAttempt returns the time until the next attempt, which begins at least pause after a failure.
+// timeUntilNextAttempt returns the time until the next attempt. pause is the minimum delay after a failure.
 func (h *replacementHistory) timeUntilNextAttempt(schedule retry.Schedule, pause time.Duration) time.Duration {
 	if h.edited {
 		return 0

@@ -71,8 +71,8 @@ type stateStore struct {
 	removals map[string]cacheRemoval
 }
 
-// cacheRemoval records why a Service was removed from the informer's cache. deleted is false if the Service vanished
-// without being deleted, as after an etcd restore.
+// cacheRemoval records why a Service was removed from the informer's cache. deleted is false if nobody deleted the
+// Service, for example because an etcd restore removed it.
 type cacheRemoval struct {
 	uid     types.UID
 	deleted bool

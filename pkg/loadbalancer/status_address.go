@@ -27,8 +27,7 @@ func (observed *observation) statusToPublish(service *v1.Service, failure error)
 	return published, ""
 }
 
-// canPublishDespiteFailure reports whether the load balancer works well enough to publish its address although the
-// reconcile failed.
+// canPublishDespiteFailure reports whether the address can be written to the Service's status after a failed reconcile.
 func (observed *observation) canPublishDespiteFailure(service *v1.Service, address string) bool {
 	if address == "" || observed.assigned.Role != assign.Member || !plan.Serves(observed.desired, observed.actual) {
 		return false

@@ -18,8 +18,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Both the controller and users write the annotation load-balancer-id. A user's value stays when the load balancer is
-// replaced, because Helm or an operator would restore it. spec.BalancerID then finds the current ID in the Service's status.
+// Both the controller and users write the annotation load-balancer-id. The controller does not overwrite a user's value after
+// it replaces the load balancer, because Helm or an operator would write the old ID back. It stores the new ID in a
+// condition instead, where spec.BalancerID finds it.
 
 // annotatedID returns the ID in the load-balancer-id annotation, or "" if there is no valid ID.
 func annotatedID(service *v1.Service) string {

@@ -40,7 +40,7 @@ type Input struct {
 	Services []*v1.Service
 	Nodes    []*v1.Node
 	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to.
-	// Trees holds the result of Candidates by ID, with listeners, pools and members filled in.
+	// Trees has the load balancers that may belong to the Service (see Candidates) by ID, with their listeners, pools and members.
 	Balancers []*tree.Balancer
 	Trees     map[string]*tree.Balancer
 	// FloatingIPs are all floating IPs of the project.

@@ -71,8 +71,8 @@ type Job struct {
 	Steps                 []step.Step
 }
 
-// Kept describes a resource that may belong to the cluster but is not removed. Left is true if that makes the cleanup
-// incomplete.
+// Kept describes a resource that may belong to the cluster but is not removed. The field Left is true if the cleanup
+// is incomplete because of this resource.
 type Kept struct {
 	What, Why string
 	Left      bool

@@ -52,9 +52,9 @@ func NewTargets(actual *tree.Actual) Targets {
 	return t
 }
 
-// Of returns the ID of the load balancer that a step belongs to ("" if it does not exist yet), and whether the step calls
-// Octavia. Releasing an attached floating IP belongs to the load balancer that has it. All other Neutron and Barbican
-// steps belong to the Service's current load balancer.
+// Of returns the ID of the load balancer that a step affects ("" if it does not exist yet), and whether the step calls
+// Octavia. A step that releases a floating IP affects the load balancer that the IP is attached to. All other Neutron and
+// Barbican steps affect the Service's current load balancer.
 func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	if pool, ok := PoolOf(s); ok {
 		return cmp.Or(t.parents[pool.ID], t.current), true

@@ -72,7 +72,7 @@ type Options struct {
 	Events  *telemetry.DedupRecorder
 }
 
-// Gates is the controller that opens the readiness gate of pods, by setting their condition. Run and Synced do nothing on
+// Gates is the controller that sets the condition of a pod's readiness gate to True. Run and Synced do nothing on
 // a nil *Gates.
 type Gates struct {
 	options     Options

@@ -15,8 +15,8 @@ import (
 )
 
 // KeepingAddress returns a copy of the intent that ignores spec.loadBalancerIP if the previous controller ignored it.
-// cloud-provider-openstack does so once the VIP has a floating IP, and applying the field now would change the address
-// that clients use. It takes effect again when its value changes or the Service loses its floating IP.
+// cloud-provider-openstack ignores the field once the VIP has a floating IP, and applying it now would change the address
+// that clients use. The field takes effect again when its value changes or the Service loses its floating IP.
 func (intent Intent) KeepingAddress(actual tree.Actual) Intent {
 	requested, current := intent.floating.address, intent.currentFloatingIP(actual)
 	differs := intent.requestsAddressInSpec() && current != nil && current.Address != requested.value

@@ -82,7 +82,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 	intent.checkTLSUsed(r)
 }
 
-// portIndex has the names and numbers of a Service's ports, as annotations spell them.
+// portIndex has the names and numbers of a Service's ports, to validate PORT in annotations of the form port.PORT.NAME.
 type portIndex struct {
 	names, numbers, tcpNumbers sets.Set[string]
 	// advice returns a hint for error messages that lists valid port names and numbers.
