@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
@@ -23,6 +25,11 @@ import (
 
 // patience bounds every wait.
 const patience = 15 * time.Minute
+
+// maxNodes is the number of pod CIDRs in clusterCIDR.
+const maxNodes = 2048
+
+var clusterCIDR = netip.MustParsePrefix("10.240.0.0/13")
 
 // cluster is one on a cloud without limits.
 type cluster struct {
@@ -40,7 +47,7 @@ func (c *cluster) say(what string) {
 	fmt.Fprintf(os.Stderr, "%4ds  %s\n", int(time.Since(c.began).Seconds()), what)
 }
 
-// open starts a cluster with all its nodes routed.
+// open starts a cluster whose nodes are registered, and wait for a controller manager.
 func open(ctx context.Context, s settings, dir string) (*cluster, error) {
 	binaries, err := kube.Build(ctx, kube.LogProgress(os.Stderr))
 	if err != nil {
@@ -54,7 +61,8 @@ func open(ctx context.Context, s settings, dir string) (*cluster, error) {
 	}
 	p, err := sandbox.OpenCloud(ctx, sandbox.Options{
 		Dir: dir, Binaries: binaries, Controller: controller, Heartbeat: 20 * time.Second, NodeGrace: 2 * time.Minute,
-		Cloud: simulator.Options{MaxRoutes: 500}, Subnets: []string{"10.42.0.0/16"}, ExternalSubnet: "198.18.0.0/16",
+		Cloud: simulator.Options{MaxRoutes: maxNodes}, Subnets: []string{"10.42.0.0/16"}, ExternalSubnet: "198.18.0.0/16",
+		ClusterCIDRs: []netip.Prefix{clusterCIDR},
 	})
 	if err != nil {
 		return nil, err
@@ -84,14 +92,14 @@ func (c *cluster) start(ctx context.Context) error {
 	if err := c.administrate(); err != nil {
 		return err
 	}
+	c.say(fmt.Sprintf("%d nodes register", c.settings.nodes))
+	return c.add(ctx, c.settings.nodes)
+}
+
+// initialize starts the first controller manager, and waits until all nodes have their routes.
+func (c *cluster) initialize(ctx context.Context) error {
 	if err := c.lead(ctx); err != nil {
 		return err
-	}
-	c.say(fmt.Sprintf("%d nodes join", c.settings.nodes))
-	for range c.settings.nodes {
-		if err := c.add(ctx); err != nil {
-			return err
-		}
 	}
 	return c.settle(ctx)
 }
@@ -134,16 +142,21 @@ func (c *cluster) lead(ctx context.Context) error {
 	return err
 }
 
-func (c *cluster) add(ctx context.Context) error {
-	c.joined++
-	_, err := c.Join(ctx, fmt.Sprintf("node-%d", c.joined))
-	return err
+func (c *cluster) add(ctx context.Context, nodes int) error {
+	for range nodes {
+		c.joined++
+		if _, err := c.Join(ctx, fmt.Sprintf("node-%d", c.joined)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *cluster) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return c.Settle(ctx, nil)
+	// Each observation lists all nodes and ports, and competes with the controller manager for the CPU.
+	return c.Settle(ctx, func(sandbox.Observation) { time.Sleep(time.Second) })
 }
 
 // until polls a condition twice a second.
@@ -159,7 +172,7 @@ func (c *cluster) serveAll(ctx context.Context) error {
 	services := c.Client.CoreV1().Services(metav1.NamespaceDefault)
 	for i := range c.settings.services {
 		s := &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("web-%03d", i)},
+			ObjectMeta: metav1.ObjectMeta{Name: serviceName(i)},
 			Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": "web"}},
 		}
 		for p := range c.settings.ports {
@@ -183,6 +196,22 @@ func (c *cluster) serveAll(ctx context.Context) error {
 	})
 }
 
+func serviceName(i int) string { return fmt.Sprintf("web-%03d", i) }
+
+func (c *cluster) deleteService(ctx context.Context) error {
+	services := c.Client.CoreV1().Services(metav1.NamespaceDefault)
+	if err := services.Delete(ctx, serviceName(0), metav1.DeleteOptions{}); err != nil {
+		return fmt.Errorf("delete Service: %w", err)
+	}
+	return until(ctx, "the Service is gone", func(ctx context.Context) (bool, error) {
+		_, err := services.Get(ctx, serviceName(0), metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			return true, nil
+		}
+		return false, err
+	})
+}
+
 func (c *cluster) rest(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -193,16 +222,18 @@ func (c *cluster) rest(ctx context.Context) error {
 }
 
 func (c *cluster) join(ctx context.Context) error {
-	if err := c.add(ctx); err != nil {
+	if err := c.add(ctx, c.settings.joining); err != nil {
 		return err
 	}
 	return c.members(ctx)
 }
 
 func (c *cluster) leave(ctx context.Context) error {
-	c.left++
-	if err := c.Leave(ctx, fmt.Sprintf("node-%d", c.left)); err != nil {
-		return err
+	for range c.settings.joining {
+		c.left++
+		if err := c.Leave(ctx, fmt.Sprintf("node-%d", c.left)); err != nil {
+			return err
+		}
 	}
 	return c.members(ctx)
 }

@@ -20,12 +20,12 @@ import (
 
 // settings are the flags.
 type settings struct {
-	services, nodes, ports      int
-	others                      cloudtest.Crowd
-	groups, monitors            bool
-	rest, create, update, quiet time.Duration
-	controller, profiles        string
-	json                        bool
+	services, nodes, ports, joining int
+	others                          cloudtest.Crowd
+	groups, monitors                bool
+	rest, create, update, quiet     time.Duration
+	controller, profiles            string
+	json                            bool
 }
 
 func main() {
@@ -42,6 +42,7 @@ func run(ctx context.Context) error {
 	var s settings
 	flag.IntVar(&s.services, "services", 500, "How many Services of type LoadBalancer.")
 	flag.IntVar(&s.nodes, "nodes", 50, "How many nodes.")
+	flag.IntVar(&s.joining, "join", 1, "How many nodes join later, and how many then leave.")
 	flag.IntVar(&s.ports, "ports", 2, "How many ports a Service has.")
 	flag.BoolVar(&s.groups, "security-groups", false, "Turn manage-security-groups on.")
 	flag.BoolVar(&s.monitors, "monitors", false, "Turn create-monitor on.")
@@ -57,8 +58,8 @@ func run(ctx context.Context) error {
 	flag.StringVar(&s.profiles, "profiles", "", "A folder for a profile of the memory after each phase, and of the CPU in its first 30 seconds.")
 	flag.BoolVar(&s.json, "json", false, "Write the figures as JSON instead of a table.")
 	flag.Parse()
-	if s.services < 1 || s.nodes < 2 || s.nodes > 200 || s.ports < 1 || s.services*s.ports > 2500 || flag.NArg() > 0 {
-		return errors.New("there must be a Service, two nodes and a port or more, at most 200 nodes and 2500 ports in all, and no arguments")
+	if s.services < 1 || s.nodes < 2 || s.joining < 1 || s.nodes+s.joining > maxNodes || s.ports < 1 || s.services*s.ports > 2500 || flag.NArg() > 0 {
+		return fmt.Errorf("there must be a Service, a port, two nodes and a joining node or more, at most %d nodes and 2500 ports in all, and no arguments", maxNodes)
 	}
 	dir, err := os.MkdirTemp("", "underlay-scale-")
 	if err != nil {
@@ -87,15 +88,21 @@ func bench(ctx context.Context, s settings, dir string) (phases []phase, err err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close(ctx)) }()
+	join, leave := "a node joins", "a node leaves"
+	if s.joining > 1 {
+		join, leave = fmt.Sprintf("%d nodes join", s.joining), fmt.Sprintf("%d nodes leave", s.joining)
+	}
 	for _, part := range []struct {
 		name string
 		run  func(context.Context) error
 	}{
+		{fmt.Sprintf("%d nodes start", s.nodes), w.initialize},
 		{fmt.Sprintf("%d Services are made", s.services), w.serveAll},
-		{"a node joins", w.join},
-		{"a node leaves", w.leave},
+		{join, w.join},
+		{leave, w.leave},
 		{"the process restarts", w.restart},
 		{fmt.Sprintf("%s at rest", s.rest), w.rest},
+		{"a Service is deleted", w.deleteService},
 	} {
 		done, err := w.measure(ctx, part.name, part.run)
 		if err != nil {

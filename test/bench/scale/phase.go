@@ -46,25 +46,27 @@ type counts struct {
 func (c *cluster) measure(ctx context.Context, name string, run func(context.Context) error) (phase, error) {
 	c.say(name)
 	c.Cloud.ResetCalls()
-	before, err := process.Usage(c.ccm.PID())
+	before, err := c.usage()
 	if err != nil {
 		return phase{}, err
 	}
-	pid, began := c.ccm.PID(), time.Now()
+	ccm, began := c.ccm, time.Now()
 	var profiling sync.WaitGroup
 	defer profiling.Wait()
-	profiling.Go(func() { _ = c.profile(ctx, name, "profile", ".cpu") }) // a restart ends it
+	if ccm != nil {
+		profiling.Go(func() { _ = c.profile(ctx, name, "profile", ".cpu") }) // a restart ends it
+	}
 	if err := run(ctx); err != nil {
 		return phase{}, err
 	}
 	if err := c.awaitQuiet(ctx, began); err != nil {
 		return phase{}, err
 	}
-	after, err := process.Usage(c.ccm.PID())
+	after, err := c.usage()
 	if err != nil {
 		return phase{}, err
 	}
-	if c.ccm.PID() != pid {
+	if c.ccm != ccm {
 		before = process.Use{}
 	}
 	calls := c.Cloud.Calls()
@@ -74,6 +76,14 @@ func (c *cluster) measure(ctx context.Context, name string, run func(context.Con
 	}
 	c.say(fmt.Sprintf("%.0f s, CPU %.1f s, %.0f MiB own, %.0f resident, %+v", done.Seconds, done.CPU, done.Own, done.Memory, done.counts))
 	return done, c.profile(ctx, name, "heap", ".heap")
+}
+
+// usage returns what the controller manager has used, or zero before its first start.
+func (c *cluster) usage() (process.Use, error) {
+	if c.ccm == nil {
+		return process.Use{}, nil
+	}
+	return process.Usage(c.ccm.PID())
 }
 
 // profile keeps one of the controller's profiles, if profiles are asked for.
