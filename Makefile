@@ -53,7 +53,7 @@ WITH_L3AGENT  = $(if $(UNDERLAY_OPENSTACK_HOSTS),,$(TESTBED) -with l3agent run)
 WITH_AMPHORAE = $(if $(UNDERLAY_OPENSTACK_AMPHORAE),,$(TESTBED) -with ovn,octavia,barbican,amphora run)
 
 # UNIT are the packages that no lab runs.
-UNIT = $(shell go list ./... | grep -vE '^underlay/test/(conformance|contract|e2e|guests|install|nodeconfig|nodes|oidc|openstack|servers|internal/helm|internal/cmd/nodesctl)')
+UNIT = $(shell go list ./... | grep -vE '^underlay/test/(alerts|conformance|contract|e2e|guests|install|nodeconfig|nodes|oidc|openstack|servers|internal/helm|internal/cmd/nodesctl)')
 
 # QUICK_TEST runs no labs but those on the Kubernetes of the demo. The slowest of QUICK_PACKAGES start first.
 # test/week has only a slow test, so it is not even linked.
@@ -185,7 +185,7 @@ clean: ## Remove what was built here, but not the Kubernetes cache
 # test-unit plays the explorer's fixed histories. With TIME, it also searches for new ones.
 PARTS := test-on-amphorae test-cilium test-l3agent test-verify test-dns test-handover test-onlink test-on-ml2 test-on-ceph test-on-ovn \
 	| test-disks test-sanity test-guides test-simulator test-kubernetes test-install test-e2e test-storage test-release test-zed test-oidc \
-	test test-slow test-plain test-darwin test-unit test-race test-guests test-node-config \
+	test test-short test-plain test-darwin test-unit test-race test-guests test-node-config \
 	$(if $(TIME),| explore) \
 	test-servers
 
@@ -217,8 +217,8 @@ test-unit: ## All tests of packages; fails below 80 % coverage
 
 cover: test-unit ## The same as test-unit
 
-test-short: test-slow ## What make test leaves to CI: slow tests, the race detector
-	@$(MAKE) --no-print-directory test-race SHORT=1
+test-short: ## What make test leaves to CI: slow tests, the race detector
+	@SHORT=1 hack/parts test-slow test-race
 
 # SLOW packages have short tests that make test skips. Those of the RACED packages run in test-race.
 SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' cmd hack internal pkg sandbox test | sed 's|/[^/]*$$||; s|^|underlay/|'))
@@ -262,10 +262,10 @@ test-simulator: ## The simulator with the openstack command, and in a browser
 test-guides: ## The commands of the tutorial and the everyday guides
 	$(NO_CLOUD) $(LAB) ./test/e2e/guides
 
-INSTALL_ALL   := ./test/install/... ./test/internal/helm
-INSTALL_SHORT := ./test/install/upgrade ./test/install/charts ./test/install/manifests
+INSTALL_ALL   := ./test/install/... ./test/internal/helm ./test/alerts
+INSTALL_SHORT := ./test/install/upgrade ./test/install/charts ./test/install/manifests ./test/alerts
 
-test-install: ## Charts, manifests, upgrades (SHORT=1: only these), releases
+test-install: ## Charts, alerts, upgrades (SHORT=1: only these), releases
 	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles $(if $(SHORT),$(INSTALL_SHORT),$(INSTALL_ALL))
 
 test-kubernetes: ## Older Kubernetes (needs micromamba; VERSIONS=1.30)

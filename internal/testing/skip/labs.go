@@ -43,6 +43,7 @@ var packageFolder, _ = os.Getwd()
 
 // targets are the make targets of the labs in and below a folder.
 var targets = map[string]string{
+	"test/alerts":                   "test-install",
 	"test/conformance/kubernetes":   "test-storage test-services",
 	"test/conformance/sanity":       "test-sanity",
 	"test/contract":                 "test-on-ovn test-on-ceph",
