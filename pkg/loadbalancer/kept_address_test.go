@@ -254,3 +254,23 @@ func answer(r *http.Request, status int, body string) *http.Response {
 		Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body)),
 	}
 }
+
+func TestKeptVIP_BesideAutomaticSubnet(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 0)
+		w.automatic(1)
+		defer w.start().end()
+		for _, name := range []string{"api", "web"} {
+			w.service(name, internal)
+			w.settle(time.Minute)
+		}
+		w.delete("api") // frees a lower address, which Neutron would choose
+		w.settle(time.Minute)
+		before := w.balancer("web")
+		w.cloud.DeleteLoadBalancer(before.ID)
+		pass(3 * time.Minute)
+		if got := w.balancer("web").VIPAddress; got != before.VIPAddress {
+			t.Errorf("the load balancer has %s, want %s as before", got, before.VIPAddress)
+		}
+	})
+}

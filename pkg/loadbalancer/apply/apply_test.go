@@ -114,6 +114,22 @@ func TestRun_Stops(t *testing.T) {
 		"before a port's group goes": func(w *fixture) steps { return steps{rename(w), plan.SetPortGroups{}} },
 		"before another balancer":    func(w *fixture) steps { return steps{rename(w), plan.UpdateLoadBalancer{ID: "former"}} },
 		"after certificates":         func(w *fixture) steps { return steps{plan.StoreCertificate{}, rename(w)} },
+		"before the balancer's tags": func(w *fixture) steps { return steps{rename(w), plan.UpdateLoadBalancer{ID: w.lb}} },
+		"before another balancer is deleted": func(w *fixture) steps {
+			return steps{plan.DeleteListener{ID: w.listener}, plan.DeleteLoadBalancer{ID: "former"}}
+		},
+		"before a floating IP of a new ovn balancer": func(w *fixture) steps {
+			create := w.create()
+			create.Desired.Provider, create.Desired.Listeners, w.actual.Balancer = tree.OVN, nil, nil
+			return steps{create, w.floatingIP()}
+		},
+		"before a floating IP of a pending ovn balancer": func(w *fixture) steps {
+			w.actual.Balancer.Provider, w.actual.Balancer.Provisioning = tree.OVN, tree.PendingUpdate
+			return steps{plan.DeleteCertificate{}, w.floatingIP()}
+		},
+		"after TLS settings": func(w *fixture) steps {
+			return steps{plan.UpdateListener{ID: w.listener, Settings: tree.ListenerSettings{TLSVersions: []string{"TLSv1.3"}}}, rename(w)}
+		},
 		"after ERROR": func(w *fixture) steps {
 			w.cloud.FailLoadBalancerChange(w.lb)
 			return steps{plan.UpdateLoadBalancer{ID: w.lb, Name: new("new")}, rename(w)}
@@ -335,4 +351,65 @@ func TestCleanUp(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRun_KeepsResources(t *testing.T) {
+	withFixture(t, "members that cannot be listed", func(t *testing.T, w *fixture) {
+		w.cloud.AddFault(simulator.Fault{Match: "GET */members", Status: 503})
+		w.cloud.SetLoadBalancerQuota("", "member", 2)
+		err := w.run(plan.SetMembers{Pool: w.pool, Members: members(3, 4, 1, 2)}).Err
+		if got := w.memberPorts(); err == nil || !slices.Equal(got, []int{1, 2}) {
+			t.Errorf("got the members %v and %v, want 1 and 2 and an error", got, err)
+		}
+	})
+	withFixture(t, "members of an edited Service", func(t *testing.T, w *fixture) {
+		w.Serial = true
+		w.Run(t.Context(), apply.Job{Actual: &w.actual, Steps: steps{plan.SetMembers{Pool: w.pool, Members: members(3)}}, Obsolete: func() bool { return true }})
+		if got := w.memberPorts(); !slices.Equal(got, []int{1, 2, 3}) {
+			t.Errorf("got the members %v, want 1, 2 and 3", got)
+		}
+	})
+	withFixture(t, "listener whose replacement cannot be checked", func(t *testing.T, w *fixture) {
+		w.cloud.AddFault(simulator.Fault{Match: "POST */listeners", Status: 409, Message: "Load Balancer " + w.lb + " is immutable and cannot be updated."})
+		err := w.run(plan.DeleteListener{ID: w.listener, For: &plan.CreateListener{Desired: tree.Listener{Protocol: tree.HTTP, Port: 80}}}).Err
+		if left := w.cloud.LoadBalancer(w.lb).Listeners; !errors.Is(err, cloud.ErrBusy) || len(left) != 1 {
+			t.Errorf("got %v and %d listeners", err, len(left))
+		}
+	})
+	withFixture(t, "floating IP without a new VIP", func(t *testing.T, w *fixture) {
+		w.must(w.floatingIP())
+		w.actual.Balancer = nil
+		err := w.run(plan.AttachFloatingIP{ID: w.cloud.FloatingIPs()[0].ID}).Err
+		if got := w.cloud.FloatingIPs()[0]; !apply.Stale(err) || got.PortID == "" {
+			t.Errorf("got %v and %+v, want it still attached", err, got)
+		}
+	})
+	withFixture(t, "floating IP that was attached meanwhile", func(t *testing.T, w *fixture) {
+		id := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID}).ID
+		if _, err := w.Inventory.FloatingIPs.Since(t.Context(), time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		port, user := w.cloud.Boot("server").PortIDs[0], cloudtest.Client(t, w.cloud, openstack.New, openstack.Options{})
+		if _, err := user.UpdateFloatingIP(t.Context(), id, &tree.VIP{PortID: port}, nil); err != nil {
+			t.Fatal(err)
+		}
+		allow := func(_ context.Context, _ step.Step, call func() error) error { return call() }
+		err := w.Run(t.Context(), apply.Job{Actual: &w.actual, Steps: steps{plan.AttachFloatingIP{ID: id}}, Guard: allow}).Err
+		if got := w.cloud.FloatingIPs()[0]; err == nil || got.PortID != port {
+			t.Errorf("got %v and %+v, want it on port %s", err, got, port)
+		}
+	})
+	withFixture(t, "security group after a failed addition", func(t *testing.T, w *fixture) {
+		change := func(name string) plan.SetPortGroups {
+			port := w.cloud.Port(w.cloud.Boot(name).PortIDs[0])
+			return plan.SetPortGroups{PortID: port.ID, Revision: port.Revision, GroupIDs: port.SecurityGroups}
+		}
+		first, second, removal := change("first"), change("second"), change("old")
+		first.Add, second.Add, removal.Remove = &plan.GroupRef{}, &plan.GroupRef{}, removal.GroupIDs
+		w.cloud.AddFault(simulator.Fault{Match: "PUT */ports/" + second.PortID, Status: 400})
+		err := w.run(plan.CreateSecurityGroup{Name: "web"}, first, second, removal).Err
+		if got := w.cloud.Port(removal.PortID).SecurityGroups; err == nil || len(got) == 0 {
+			t.Errorf("got %v and the groups %v, want an error and no removal", err, got)
+		}
+	})
 }

@@ -43,3 +43,30 @@ func TestRun_OVNMembers(t *testing.T) {
 		})
 	}
 }
+
+func TestRun_MembersAreNotRemovedEarly(t *testing.T) {
+	withFixture(t, "amphora", func(t *testing.T, w *fixture) {
+		w.must(plan.SetMembers{Pool: w.pool, Members: members(1)})
+		if n := w.cloud.Count("DELETE *"); n > 0 {
+			t.Errorf("got %d deletions, want only a batch update", n)
+		}
+	})
+	withFixture(t, "later step for the same ovn pool", func(t *testing.T, w *fixture) {
+		w.actual.Balancer.Provider = tree.OVN
+		w.cloud.SetLoadBalancerQuota("", "member", 0)
+		w.run(plan.SetMembers{Pool: w.pool, Members: members(1, 2, 3)}, plan.SetMembers{Pool: w.pool, Members: members(1)})
+		if got := w.memberPorts(); !slices.Equal(got, []int{1, 2}) {
+			t.Errorf("got the members %v, want 1 and 2", got)
+		}
+	})
+	withFixture(t, "all members of another ovn pool change", func(t *testing.T, w *fixture) {
+		w.must(plan.CreatePool{Desired: newPool()}, plan.SetMembers{Members: members(5, 6)})
+		w.observe()
+		w.actual.Balancer.Provider = tree.OVN
+		second := plan.PoolRef{ID: w.actual.Balancer.Pools[0].ID}
+		w.run(plan.SetMembers{Pool: second, Members: members(5)}, plan.SetMembers{Pool: w.pool, Members: members(70000)})
+		if got := w.memberPorts(); !slices.Equal(got, []int{1, 2}) {
+			t.Errorf("got the members %v, want 1 and 2", got)
+		}
+	})
+}

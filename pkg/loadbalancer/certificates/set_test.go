@@ -181,3 +181,31 @@ func TestSet_CheckForeignWithUnreachableBarbican(t *testing.T) {
 		}
 	})
 }
+
+func TestSet_FallsBackToServedCertificateOfSameSecret(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		time.Sleep(time.Minute)
+		if err := s.renew(); err != nil {
+			t.Fatal(err)
+		}
+		s.secret = nil
+		b := &tree.Balancer{Listeners: []tree.Listener{{Settings: tree.ListenerSettings{DefaultTLSContainerRef: &s.first}}}}
+		if got := s.Choose(t.Context(), blue, []string{"tls", "other"}, b, nil); got["tls"].Ref != s.first || got["other"].Ref != "" {
+			t.Errorf("got %+v, want the first certificate for tls and none for other", got)
+		}
+	})
+}
+
+func TestSet_CheckForeignWithOwnCertificate(t *testing.T) {
+	withShop(t, func(t *testing.T, s *shop) {
+		s.Service.Namespace = "other"
+		s.Forget()
+		if err := s.renew(); err != nil {
+			t.Fatal(err)
+		}
+		listeners := []tree.Listener{{Settings: tree.ListenerSettings{SNIContainerRefs: []string{s.first}}}}
+		if s.CheckForeign(t.Context(), listeners, nil) == nil {
+			t.Error("another namespace may use the certificate")
+		}
+	})
+}

@@ -115,3 +115,29 @@ func TestTracker_Failovers(t *testing.T) {
 		}
 	})
 }
+
+func TestTraffic_UnknownBetweenHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tracker Tracker
+		for range 2 {
+			got := tracker.Traffic(balancer(tree.Failed, tree.Active), true, func() (tree.Statistics, error) { return tree.Statistics{}, nil })
+			if got != repair.Unknown {
+				t.Errorf("got %v, want %v", got, repair.Unknown)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+func TestTracker_SlowIsNotBroken(t *testing.T) {
+	ovn := balancer(tree.Active, tree.Failed)
+	ovn.Provider = tree.OVN
+	for name, b := range map[string]*tree.Balancer{"nothing has failed": balancer(tree.PendingUpdate, tree.PendingUpdate), "ovn has no amphora": ovn} {
+		var tracker Tracker
+		tracker.RestoreUnresponsive(b)
+		tracker.RecordPending(b.ID, 10*time.Minute)
+		if got := tracker.Observe(b); got.Broken {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

@@ -8,7 +8,7 @@ import (
 
 // allEvidence yields every value of Evidence. A new field needs no change here unless it is an enumeration.
 func allEvidence(t *testing.T) iter.Seq[Evidence] {
-	sizes := map[string]int{"bool": 2, "State": int(NeverStarted) + 1, "Traffic": int(NotReported) + 1, "Progress": int(Ready) + 1}
+	sizes := map[string]int{"bool": 2, "State": int(NeverStarted) + 1, "Traffic": int(NotReported) + 1, "ReplacementState": int(Ready) + 1}
 	return func(yield func(Evidence) bool) {
 		for n := 0; ; n++ {
 			var e Evidence
@@ -70,5 +70,17 @@ func TestDecide_AllEvidence(t *testing.T) {
 	}
 	if len(reasons) != int(MayBeDown)+1 {
 		t.Errorf("got only the reasons %v", reasons)
+	}
+}
+
+func TestEvidence_BrokenBalancer(t *testing.T) {
+	for traffic := range NotReported + 1 {
+		e := Evidence{State: Broken, Traffic: traffic}
+		if got, want := e.ServesNobody(), traffic == Silent; got != want {
+			t.Errorf("ServesNobody with traffic %d: got %t, want %t", traffic, got, want)
+		}
+		if got, want := e.WorksAsDesired(), traffic == Flowing; got != want {
+			t.Errorf("WorksAsDesired with traffic %d: got %t, want %t", traffic, got, want)
+		}
 	}
 }

@@ -1,0 +1,534 @@
+package loadbalancer
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/cloud"
+	"underlay/internal/owner"
+	"underlay/internal/step"
+	"underlay/internal/testing/cloudtest"
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/health"
+	"underlay/pkg/loadbalancer/internal/repair"
+	"underlay/pkg/loadbalancer/plan"
+	"underlay/pkg/loadbalancer/retry"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+	simulator "underlay/sandbox/openstack"
+)
+
+func newTestReplacer(f *sharedFixture) *replacer {
+	p := &replacer{limiter: newCreateLimiter(func(string) {})}
+	p.limiter.recordSuccess(kindOf(f.old))
+	return p
+}
+
+// Neutron could give the VIP of a deleted load balancer to another Service's replacement.
+func TestReplacer_ReservesFreedVIP(t *testing.T) {
+	for name, free := range map[string]func(*replacer, *sharedFixture){
+		"load balancer is recreated": func(p *replacer, f *sharedFixture) {
+			f.repair.Action, f.repair.candidate = repair.Recreate, f.next
+			p.nextJob(f.reconcile, f.owner, nil)
+		},
+		"holder of the original VIP is deleted": func(p *replacer, f *sharedFixture) {
+			writeOrigin(f.old, owner.Origin{Restores: f.next.VIP.Address})
+			p.recordCompletedStep(f.reconcile, &job{observed: f.owner.withBalancer(f.next)}, deleteUnusedBalancerStep(f.next))
+		},
+		"several VIPs are free": func(p *replacer, _ *sharedFixture) {
+			p.limiter.reserveFreedAddress("shop/web")
+			p.limiter.reserveFreedAddress("shop/api")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, other := newSharedFixture(), newSharedFixture()
+			other.owner.kube.Service.Name, other.repair.Action = "db", repair.PrepareReplacement
+			p := newTestReplacer(f)
+			if !p.mayCreate(other.reconcile, other.owner) {
+				t.Fatal("another Service has to wait although no VIP is free")
+			}
+			free(p, f)
+			if p.mayCreate(other.reconcile, other.owner) {
+				t.Error("another Service may create a load balancer while the VIP is free")
+			}
+		})
+	}
+}
+
+func TestReplacer_MayCreateAtOriginalVIP(t *testing.T) {
+	sharedCases[bool]{
+		"VIP is free":         {nil, true},
+		"VIP is still in use": {func(f *sharedFixture) { f.next.VIP.Address = "10.0.0.4" }, false},
+	}.run(t, func(f *sharedFixture) bool {
+		writeOrigin(f.old, owner.Origin{Restores: "10.0.0.4"})
+		f.repair.Decision = repair.Decision{Action: repair.PrepareReplacement, Reason: repair.RestoreAddress}
+		// The create must not queue behind that of another Service.
+		p := &replacer{limiter: newCreateLimiter(nil)}
+		p.limiter.allow("shop/db", kindOf(f.old), nil, true)
+		return p.mayCreate(f.reconcile, f.owner)
+	})
+}
+
+func TestReplacer_NextJobDeletesBalancer(t *testing.T) {
+	recreate := func(f *sharedFixture) { f.repair.Action, f.repair.candidate = repair.Recreate, f.next }
+	sharedCases[bool]{
+		"unused load balancer":                   {nil, true},
+		"unused load balancer has a floating IP": {func(f *sharedFixture) { f.owner.actual.FloatingIPs[0].PortID = f.next.VIP.PortID }, false},
+		"recreation":                             {recreate, true},
+		"another Service leads the recreation":   {func(f *sharedFixture) { recreate(f); f.repair.leadsReplacement = false }, false},
+		"create is backing off": {func(f *sharedFixture) {
+			recreate(f)
+			steps := f.repair.recreateSteps()
+			f.reconcile.state.retries.Hold(retry.Key(steps[len(steps)-1]), errTest, retry.Invalid)
+		}, false},
+	}.run(t, func(f *sharedFixture) bool {
+		job := newTestReplacer(f).nextJob(f.reconcile, f.owner, nil)
+		return job != nil && hasStep[plan.DeleteLoadBalancer](job.steps)
+	})
+}
+
+func TestReplacer_GivesUpOriginalVIP(t *testing.T) {
+	fail := func(times int, reason repair.Reason, err error) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			f.repair.Reason = reason
+			for range times {
+				newTestReplacer(f).recordCreateFailure(f.reconcile, f.repair, err)
+			}
+		}
+	}
+	sharedCases[bool]{
+		"rejected once":               {fail(1, repair.RestoreAddress, cloud.ErrInvalid), false},
+		"rejected repeatedly":         {fail(maxAddressRejections, repair.RestoreAddress, cloud.ErrInvalid), true},
+		"Octavia is unavailable":      {fail(maxAddressRejections, repair.RestoreAddress, cloud.ErrUnavailable), false},
+		"other creates were rejected": {fail(maxAddressRejections, repair.UserRequest, cloud.ErrInvalid), false},
+		"temporary VIP is published":  {func(f *sharedFixture) { setIngress(f.guest, testVIP) }, true},
+	}.run(t, func(f *sharedFixture) bool {
+		f.repair.evidence.HasTemporaryVIP = true
+		return f.repair.shouldKeepTemporaryVIP(f.history)
+	})
+}
+
+func TestSparesToDelete_Guest(t *testing.T) {
+	sharedCases[int]{
+		"invalid":                     {func(f *sharedFixture) { f.guest.invalidErr = errTest }, 0},
+		"only Service":                {func(f *sharedFixture) { f.guest.kube.services = nil }, 0},
+		"leaves before the owner":     {func(f *sharedFixture) { f.guest.kube.cleaningUp = true }, 0},
+		"leaves last":                 {func(f *sharedFixture) { f.guest.kube.cleaningUp, f.guest.kube.services = true, nil }, 1},
+		"recreates the load balancer": {func(f *sharedFixture) { f.guest.actual = tree.Actual{} }, 0},
+		"cannot recreate it":          {func(f *sharedFixture) { f.guest.actual.Balancer, f.guest.invalidErr = nil, errTest }, 1},
+		"waits for the owner to recreate it": {func(f *sharedFixture) {
+			f.guest.actual.Balancer, f.guest.invalidErr, f.guest.assigned.Role = nil, errTest, assign.Follower
+		}, 0},
+	}.run(t, func(f *sharedFixture) int { return len(f.guest.sparesToDelete()) })
+}
+
+func TestPlanListenersOfInvalidServices(t *testing.T) {
+	sharedCases[int]{
+		"listener is unaffected": {nil, 1},
+		"new port": {func(f *sharedFixture) {
+			f.rs.desired[1].Balancer.Listeners = append(f.rs.desired[1].Balancer.Listeners, newTestListener("api", 82))
+		}, 1},
+		"unknown members":      {func(f *sharedFixture) { f.guest.certain.Members = false }, 0},
+		"other protocol":       {func(f *sharedFixture) { f.rs.desired[1].Balancer.Listeners[0].Protocol = tree.HTTP }, 0},
+		"manual source ranges": {func(f *sharedFixture) { f.old.Listeners[1].Settings.AllowedCIDRs = []string{"192.0.2.0/24"} }, 0},
+		"client certificates":  {func(f *sharedFixture) { f.old.Listeners[1].RequiresClientCertificate = true }, 0},
+	}.run(t, func(f *sharedFixture) int {
+		f.guest.invalidErr = errTest
+		f.rs.planListenersOfInvalidServices()
+		return len(f.rs.desired[1].Balancer.Listeners)
+	})
+}
+
+func TestCheckClientImpact_Passes(t *testing.T) {
+	sharedCases[bool]{
+		"repair with an invalid guest":    {func(f *sharedFixture) { f.rs.invalidGuests.err = errTest }, true},
+		"request with an invalid guest":   {func(f *sharedFixture) { f.rs.invalidGuests.err, f.repair.evidence.Requested = errTest, true }, false},
+		"invalid guest loses its ports":   {func(f *sharedFixture) { f.rs.invalidGuests = invalidGuests{err: errTest, losePorts: true} }, false},
+		"departing guest has the address": {func(f *sharedFixture) { f.rs.services = f.rs.services[:1] }, false},
+		"request changes a SLAAC address": {func(f *sharedFixture) { f.rs.slaacAddress, f.repair.evidence.Requested = "2001:db8::5", true }, false},
+	}.run(t, func(f *sharedFixture) bool { return f.repair.checkClientImpact() == nil })
+}
+
+func TestCheckSafety_Passes(t *testing.T) {
+	// The Service has source ranges, and only the nodes' security group could enforce them.
+	groupOnly := func(provider, allowed string) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			f.owner.desired.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{"192.0.2.0/24"}
+			f.rs.balancer.Provider = provider
+			f.rs.desired[0].SecurityGroup = &tree.DesiredSecurityGroup{Rules: []tree.RuleMatch{{RemotePrefix: allowed}}}
+		}
+	}
+	sharedCases[bool]{
+		"same settings":                 {nil, true},
+		"led by a guest":                {func(f *sharedFixture) { f.owner.actual.Owned = false }, true},
+		"no cluster tag":                {func(f *sharedFixture) { f.owner.actual.Owned, f.old.Tags = false, nil }, false},
+		"renamed by a user":             {func(f *sharedFixture) { f.owner.actual.Owned, f.old.Name = false, "mine" }, false},
+		"invalid owner":                 {func(f *sharedFixture) { f.owner.invalidErr = errTest }, false},
+		"L7 policy":                     {func(f *sharedFixture) { f.old.Listeners[0].L7Policies = 1 }, false},
+		"manual listener":               {func(f *sharedFixture) { f.old.Listeners[1].Tags = nil }, false},
+		"listener of another cluster":   {func(f *sharedFixture) { f.old.Listeners[1].Tags = []string{"kube_service_red_shop_api"} }, false},
+		"listener of a deleted Service": {func(f *sharedFixture) { f.old.Listeners[1] = newTestListener("db", 82) }, true},
+		"listener of another cluster with the same name": {func(f *sharedFixture) {
+			f.old.Listeners[1] = newTestListener("db", 82)
+			f.old.Listeners[1].Pool.Members[0].Address = "10.9.0.1"
+		}, false},
+		"ovn with a restrictive group":     {groupOnly(tree.OVN, "192.0.2.0/24"), true},
+		"ovn with an open group":           {groupOnly(tree.OVN, "0.0.0.0/0"), false},
+		"amphora with a restrictive group": {groupOnly("amphora", "10.0.0.0/16"), false},
+	}.run(t, func(f *sharedFixture) bool { return f.rs.checkSafety() == nil })
+}
+
+func TestCheckAddresses_Passes(t *testing.T) {
+	sharedCases[bool]{
+		"same addresses":                {nil, true},
+		"other port":                    {func(f *sharedFixture) { f.rs.balancer.VIP.PortID = "other" }, false},
+		"other VIP":                     {func(f *sharedFixture) { f.rs.balancer.VIP.Address = "10.0.0.9" }, false},
+		"unpublished VIP is dropped":    {func(f *sharedFixture) { f.rs.balancer.VIP.Address = "" }, true},
+		"published VIP is dropped":      {func(f *sharedFixture) { setIngress(f.guest, testVIP); f.rs.balancer.VIP.Address = "" }, false},
+		"published VIP changes subnet":  {func(f *sharedFixture) { setIngress(f.guest, testVIP); f.rs.balancer.VIP.SubnetID = "other" }, false},
+		"published VIP changes network": {func(f *sharedFixture) { setIngress(f.guest, testVIP); f.rs.balancer.VIP.NetworkID = "other" }, false},
+		"no floating IP":                {func(f *sharedFixture) { f.owner.desired.FloatingIP = nil }, false},
+		"unusable floating IP":          {func(f *sharedFixture) { f.owner.desired.FloatingIP.Unusable = true }, false},
+		"unreachable floating IP":       {func(f *sharedFixture) { f.owner.desired.FloatingIP.Unreachable = []string{"public"} }, false},
+	}.run(t, func(f *sharedFixture) bool {
+		return f.rs.checkAddresses(&f.rs.balancer, f.owner.desired.FloatingIP) == nil
+	})
+}
+
+func TestCheckRegression(t *testing.T) {
+	listener := func(observed *observation) *tree.Listener { return &observed.desired.Balancer.Listeners[0] }
+	notice := func(n spec.Notice) func(_, next *observation) {
+		return func(_, next *observation) { next.notices = []spec.Notice{n} }
+	}
+	for name, regress := range map[string]func(current, next *observation){
+		"unsupported setting":      notice(spec.Notice{Reason: spec.SettingNotSupported}),
+		"unenforced source ranges": notice(spec.Notice{Reason: spec.SourceRangesNotEnforced, Advice: true}),
+		"open global address":      notice(spec.Notice{Reason: spec.OpenAtGlobalAddress, Advice: true}),
+		"advice becomes a failure": func(current, next *observation) {
+			current.notices = []spec.Notice{{Reason: spec.SourceRangesNotEnforced, Advice: true}}
+			next.notices = []spec.Notice{{Reason: spec.SourceRangesNotEnforced}}
+		},
+		"missing port":      func(_, next *observation) { listener(next).Port++ },
+		"listener protocol": func(current, _ *observation) { listener(current).Protocol = tree.TerminatedHTTPS },
+		"pool protocol":     func(current, _ *observation) { listener(current).Pool.Protocol = tree.Proxy },
+		"no members":        func(_, next *observation) { listener(next).Pool.Members = nil },
+		"no monitor with policy Local": func(current, _ *observation) {
+			current.kube.Service.Spec.ExternalTrafficPolicy = v1.ServiceExternalTrafficPolicyLocal
+			listener(current).Pool.Monitor = &tree.Monitor{}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			current, next := newSharedFixture().owner, newSharedFixture().owner
+			if err := checkRegression(current, next); err != nil {
+				t.Fatalf("without a change: %v", err)
+			}
+			regress(current, next)
+			if checkRegression(current, next) == nil {
+				t.Error("got no error")
+			}
+		})
+	}
+}
+
+func TestReachedOnlyByFloatingIP(t *testing.T) {
+	sharedCases[bool]{
+		"public":                  {nil, true},
+		"became internal":         {func(f *sharedFixture) { f.owner.desired.FloatingIP = nil }, false},
+		"detached floating IP":    {func(f *sharedFixture) { f.owner.actual.FloatingIPs[0].PortID = "" }, false},
+		"user's VIP port":         {func(f *sharedFixture) { f.rs.userVIPPortID = "port" }, false},
+		"additional VIP":          {func(f *sharedFixture) { f.old.AdditionalVIPs = []tree.VIP{{Address: "2001:db8::5"}} }, false},
+		"guest publishes the VIP": {func(f *sharedFixture) { setIngress(f.guest, testVIP) }, false},
+	}.run(t, func(f *sharedFixture) bool { return f.rs.reachedOnlyByFloatingIP() })
+}
+
+func TestBaseBalancer_GuestKeepsVIPSecurityGroups(t *testing.T) {
+	f := newSharedFixture()
+	f.old.VIPSecurityGroupIDs = []string{"office"}
+	if got := (sharingServices{f.guest}).baseBalancer().VIPSecurityGroupIDs; !slices.Equal(got, f.old.VIPSecurityGroupIDs) {
+		t.Errorf("got %v, want %v", got, f.old.VIPSecurityGroupIDs)
+	}
+}
+
+func TestUsesBalancer(t *testing.T) {
+	sharedCases[bool]{
+		"listener": {nil, true},
+		"tag": {func(f *sharedFixture) {
+			f.old.Listeners, f.guest.actual.Aliases = nil, map[string][]string{f.old.ID: {f.guest.desired.BalancerName}}
+		}, true},
+		"neither": {func(f *sharedFixture) { f.old.Listeners = nil }, false},
+	}.run(t, func(f *sharedFixture) bool { return f.guest.usesBalancer() })
+}
+
+func TestRequestsReplacement(t *testing.T) {
+	sharedCases[bool]{
+		"owner":             {nil, true},
+		"guest":             {func(f *sharedFixture) { f.owner.actual.Owned = false }, false},
+		"during a handover": {func(f *sharedFixture) { f.old.Tags = []string{testCluster.Arrival().Tag()} }, false},
+	}.run(t, func(f *sharedFixture) bool {
+		f.owner.kube.Service.Annotations[spec.Replace] = "1"
+		f.owner.intent, _ = spec.Read(f.owner.kube.Input)
+		return f.owner.requestsReplacement()
+	})
+}
+
+func TestIsOutdatedFor(t *testing.T) {
+	sharedCases[bool]{
+		"valid guest":   {nil, true},
+		"invalid guest": {func(f *sharedFixture) { f.guest.invalidErr = errTest }, false},
+	}.run(t, func(f *sharedFixture) bool {
+		f.guest.desired.Balancer.Listeners[0].Port++
+		return f.owner.isOutdatedFor(f.guest)
+	})
+}
+
+// A load balancer that never started is deleted without waiting for a replacement.
+func TestBalancerNeverStarted(t *testing.T) {
+	state := func(provisioning tree.Provisioning, operating tree.Operating, guestIngress ...string) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			f.old.Provisioning, f.old.Operating = provisioning, operating
+			setIngress(f.owner)
+			setIngress(f.guest, guestIngress...)
+		}
+	}
+	sharedCases[bool]{
+		"offline and unpublished": {state(tree.Failed, tree.Offline), true},
+		"not in ERROR":            {state(tree.Active, tree.Offline), false},
+		"online":                  {state(tree.Failed, tree.Online), false},
+		"published by a guest":    {state(tree.Failed, tree.Offline, testVIP), false},
+	}.run(t, func(f *sharedFixture) bool { return f.rs.services.balancerNeverStarted() })
+}
+
+func TestHaveOnlyStaleMembers(t *testing.T) {
+	const stalePod, pod = "10.244.0.2", "10.244.0.3"
+	withMember := func(address string) *tree.Balancer {
+		if address == "" {
+			return &tree.Balancer{}
+		}
+		member := tree.Member{Target: tree.Target{Address: address}, Provisioning: tree.Active}
+		return &tree.Balancer{Pools: []tree.Pool{{Members: []tree.Member{member}}}}
+	}
+	for name, tt := range map[string]struct {
+		desired, actual, inEffect string
+		want                      bool
+	}{
+		"pod is gone":               {pod, stalePod, stalePod, true},
+		"no member is desired":      {"", stalePod, stalePod, false},
+		"node still exists":         {pod, testNodeIP, testNodeIP, false},
+		"pod was added later":       {pod, pod, stalePod, false},
+		"amphora still has the pod": {pod, stalePod, pod, false},
+	} {
+		observed := newTestObservation(withMember(tt.actual), "web", 80)
+		observed.desired.Balancer = *withMember(tt.desired)
+		if got := (sharingServices{observed}).haveOnlyStaleMembers(withMember(tt.inEffect)); got != tt.want {
+			t.Errorf("%s: got %t, want %t", name, got, tt.want)
+		}
+	}
+}
+
+func TestReplacementProgress(t *testing.T) {
+	monitored := func(id string, since time.Time) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			f.next.Pools = []tree.Pool{{Monitor: &tree.Monitor{}}}
+			f.history.candidate, f.history.completeSince = id, since
+		}
+	}
+	sharedCases[repair.ReplacementState]{
+		"complete":                {nil, repair.Ready},
+		"in ERROR":                {func(f *sharedFixture) { f.next.Provisioning = tree.Failed }, repair.Absent},
+		"failed earlier":          {func(f *sharedFixture) { f.history.failedIDs = []string{f.next.ID} }, repair.Absent},
+		"not at the original VIP": {func(f *sharedFixture) { f.next.VIP.Address = "10.0.0.7" }, repair.Absent},
+		"replaces another":        {func(f *sharedFixture) { writeOrigin(f.next, owner.Origin{Replaces: "other"}) }, repair.Absent},
+		"only a trial":            {func(f *sharedFixture) { f.next.Name = owner.TrialName(f.next.Name) }, repair.Absent},
+		"other subnet":            {func(f *sharedFixture) { f.next.VIP.SubnetID = "other" }, repair.Absent},
+		"other provider":          {func(f *sharedFixture) { f.next.Provider = tree.OVN }, repair.Absent},
+		"has a departed guest":    {func(f *sharedFixture) { f.rs.services = f.rs.services[:1] }, repair.Absent},
+		"pending":                 {func(f *sharedFixture) { f.next.Provisioning = tree.PendingUpdate }, repair.Preparing},
+		"pending listener":        {func(f *sharedFixture) { f.next.Listeners[0].Provisioning = tree.PendingUpdate }, repair.Preparing},
+		"lacks the guest's port":  {func(f *sharedFixture) { f.next.Listeners = f.next.Listeners[:1] }, repair.Preparing},
+		"neither has a port":      {func(f *sharedFixture) { f.old.Listeners, f.next.Listeners = nil, nil }, repair.Preparing},
+		"lacks a TLS port": {func(f *sharedFixture) {
+			l := newTestListener("web", 443)
+			l.Protocol = tree.TerminatedHTTPS
+			f.old.Listeners = append(f.old.Listeners, l)
+			f.rs.desired[0].Balancer.Listeners = append(f.rs.desired[0].Balancer.Listeners, l)
+		}, repair.Preparing},
+		"members fail":           {func(f *sharedFixture) { f.repair.failingPort = &tree.Key{} }, repair.Preparing},
+		"monitor has run":        {monitored("next", time.Now().Add(-time.Hour)), repair.Ready},
+		"monitor has not run":    {monitored("next", time.Time{}), repair.Preparing},
+		"monitor ran on another": {monitored("other", time.Now().Add(-time.Hour)), repair.Preparing},
+	}.run(t, func(f *sharedFixture) repair.ReplacementState {
+		writeOrigin(f.old, owner.Origin{Restores: "10.0.0.6"})
+		f.repair.findCandidate(f.owner, f.history)
+		return f.repair.replacementProgress(f.history)
+	})
+}
+
+func TestFindCandidate_GuestTimedOut(t *testing.T) {
+	waited := func(id string, d time.Duration, listeners int) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			f.history.candidate, f.history.changed = id, time.Now().Add(-d)
+			f.next.Listeners = f.next.Listeners[:listeners]
+		}
+	}
+	sharedCases[bool]{
+		"guest is overdue":             {waited("next", time.Hour, 1), true},
+		"guest has time left":          {waited("next", 0, 1), false},
+		"owner is overdue":             {waited("next", time.Hour, 0), false},
+		"waited for another candidate": {waited("other", time.Hour, 1), false},
+	}.run(t, func(f *sharedFixture) bool {
+		f.owner.health.Broken = true
+		f.repair.findCandidate(f.owner, f.history)
+		return f.repair.guestTimedOut
+	})
+}
+
+func TestFindRegressedPort(t *testing.T) {
+	port80, port81 := tree.Key{Transport: tree.TCP, Port: 80}, tree.Key{Transport: tree.TCP, Port: 81}
+	sharedCases[bool]{
+		"has traffic":                          {func(f *sharedFixture) { f.repair.evidence.Traffic = repair.Flowing }, true},
+		"no traffic, another Service recovers": {func(f *sharedFixture) { f.repair.evidence.Traffic = repair.Silent }, false},
+		"no traffic, one Service has both ports": {func(f *sharedFixture) {
+			f.repair.evidence.Traffic, f.rs.desired = repair.Silent, []tree.Desired{{Balancer: *f.old}}
+		}, true},
+		"stale members, no Service recovers": {func(f *sharedFixture) {
+			f.repair.evidence.OnlyStaleMembers, f.rs.desired = true, f.rs.desired[1:]
+		}, true},
+	}.run(t, func(f *sharedFixture) bool {
+		return f.repair.findRegressedPort(healthByPort{port80: somePass, port81: somePass}, healthByPort{port80: somePass, port81: allFail}) != nil
+	})
+}
+
+func TestReclaimQuotaJob_DeletesTrial(t *testing.T) {
+	sharedCases[bool]{
+		"create is planned":    {nil, true},
+		"no create is planned": {func(f *sharedFixture) { f.owner.desired.Gone = true }, false},
+	}.run(t, func(f *sharedFixture) bool {
+		f.owner.actual, f.next.Name = tree.Actual{}, owner.TrialName(f.next.Name)
+		return newTestReplacer(f).reclaimQuotaJob(f.reconcile, f.owner, cloud.ErrQuota) != nil
+	})
+}
+
+func TestAssessRepair_OnlyForThisCluster(t *testing.T) {
+	sharedCases[repair.Action]{
+		"cluster tag":    {nil, repair.FailOver},
+		"no cluster tag": {func(f *sharedFixture) { f.old.Tags = nil }, repair.Keep},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) repair.Action {
+		f.old.Provisioning, f.old.Operating = tree.Failed, tree.Offline
+		f.guest.health, f.guest.kube.services, f.guest.assigned.Standby = c.health.Observe(f.old), nil, nil
+		c.assessRepair(t.Context(), f.reconcile.state, f.guest)
+		return f.guest.repair.Action
+	})
+}
+
+func TestDecideRepair_ReplacementLacksGuest(t *testing.T) {
+	loseMembers := func(f *sharedFixture) {
+		for _, pool := range f.old.AllPools() {
+			pool.Members[0].Address = "10.9.0.1"
+		}
+	}
+	sharedCases[repair.Action]{
+		"no clients, guest is overdue":       {loseMembers, repair.MoveFloatingIP},
+		"no clients, guest has time left":    {func(f *sharedFixture) { loseMembers(f); f.history.changed = time.Now() }, repair.PrepareReplacement},
+		"may have clients, guest is overdue": {nil, repair.PrepareReplacement},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) repair.Action {
+		f.owner.health.Broken, f.old.Operating = true, tree.Offline
+		f.history.candidate, f.next.Listeners = f.next.ID, f.next.Listeners[:1]
+		a, err := c.decideRepair(t.Context(), f.reconcile.state, f.owner, f.rs.services, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a.Action
+	})
+}
+
+// Clients may have returned since the statistics were last read.
+func TestDecideRepair_ConfirmsSilenceBeforeSwitch(t *testing.T) {
+	sharedCases[repair.Traffic]{
+		"replacement is incomplete": {func(f *sharedFixture) { f.next.Listeners = nil }, repair.Silent},
+		"replacement is complete":   {nil, repair.Unreadable},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) repair.Traffic {
+		for range 2 {
+			time.Sleep(health.GracePeriod)
+			c.health.Traffic(f.old, true, func() (tree.Statistics, error) { return tree.Statistics{}, nil })
+		}
+		f.owner.health.Broken = true
+		a, err := c.decideRepair(t.Context(), f.reconcile.state, f.owner, f.rs.services, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a.evidence.Traffic
+	})
+}
+
+func TestNewReplacementSpec_KeepsVIPPort(t *testing.T) {
+	named := func(name string) func(*sharedFixture) {
+		return func(f *sharedFixture) {
+			f.old.VIP.PortID = f.cloud.AddPort(simulator.PortSpec{Name: name, NetworkID: f.cloud.Nodes.ID})
+		}
+	}
+	sharedCases[bool]{
+		"created by Octavia": {named("octavia-lb-" + testBalancerID), false},
+		"created by a user":  {named("mine"), true},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) bool {
+		rs, err := c.newReplacementSpec(t.Context(), f.rs.services, f.old, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return rs.balancer.VIP.PortID == f.old.VIP.PortID
+	})
+}
+
+// The ports and subnets show whether the replacement can keep the addresses.
+func TestNewReplacementSpec_FailsWithoutNeutron(t *testing.T) {
+	sharedCases[bool]{
+		"ports":   {func(f *sharedFixture) { f.cloud.AddFault(simulator.Fault{Match: "GET */ports", Status: 503}) }, true},
+		"subnets": {func(f *sharedFixture) { f.cloud.AddFault(simulator.Fault{Match: "GET */subnets", Status: 503}) }, true},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) bool {
+		f.old.AdditionalVIPs, f.owner.assigned.Actual = []tree.VIP{{Address: "2001:db8::5"}}, f.owner.actual
+		_, err := c.newReplacementSpec(t.Context(), f.rs.services, f.old, true)
+		return errors.Is(err, cloud.ErrUnavailable)
+	})
+}
+
+func TestRecordProbeResult_FailureMeansUnresponsive(t *testing.T) {
+	sharedCases[bool]{
+		"no certificate": {nil, true},
+		"user's certificate may be the cause": {func(f *sharedFixture) {
+			f.old.Listeners[0].Settings.DefaultTLSContainerRef = new("manual")
+			f.owner.actual.Certificates = []tree.Certificate{{Ref: "stored"}}
+		}, false},
+	}.run(t, func(f *sharedFixture) bool {
+		f.old.Listeners[0].Provisioning = tree.Failed
+		probe := plan.UpdateListener{ID: f.old.Listeners[0].ID}
+		f.reconcile.attempts.probeKey, f.reconcile.attempts.done = retry.Key(probe), []step.Step{probe}
+		new(Controller).recordProbeResult(f.reconcile, f.owner)
+		return f.owner.health.Unresponsive
+	})
+}
+
+func TestUseCurrentSettings_RefusesWiderAccess(t *testing.T) {
+	sharedCases[bool]{
+		"open listener": {nil, false},
+		"restriction that the settings do not reproduce": {func(f *sharedFixture) {
+			f.owner.desired.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{"192.0.2.0/24"}
+		}, true},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) bool {
+		f.owner.kube.Nodes = []*v1.Node{kubetest.Node(f.cloud.Boot("node"))}
+		f.owner.kube.Config = cloudtest.Config(t, f.cloud).LoadBalancer
+		f.owner.actual.FloatingIPs, f.owner.assigned.Input = nil, &assign.Input{Cluster: testCluster}
+		f.owner.assigned.Actual, f.rs.services = f.owner.actual, f.rs.services[:1]
+		setIngress(f.owner)
+		f.owner.intent, _ = spec.Read(f.owner.kube.Input)
+		err := c.useCurrentSettings(t.Context(), f.rs)
+		if err != nil && !strings.Contains(err.Error(), "would allow more clients") {
+			t.Fatal(err)
+		}
+		return err != nil
+	})
+}
