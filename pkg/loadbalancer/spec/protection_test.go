@@ -1,0 +1,227 @@
+package spec_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func (e *exposure) publishVIP() {
+	e.Service.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: "10.0.0.5"}}
+}
+
+func TestRanges_RefusesNewExposure(t *testing.T) {
+	type edits = []exposureEdit
+	published, managed := (*exposure).publishVIP, (*exposure).managed
+	limitedBy := func(by string) exposureEdit {
+		return func(e *exposure) { e.Settings = fmt.Sprintf(`{"clients-limited-by":%q}`, by) }
+	}
+	wasAmphora := func(e *exposure) {
+		old := newExposure((*exposure).existing, (*exposure).ranges)
+		intent, desired, _ := resolve(t, old.Input, old.facts)
+		e.Settings = intent.Recording(old.facts).Settings(*made(desired), true)
+	}
+	foreignListener := func(e *exposure) {
+		e.existing()
+		e.facts.Balancer.Listeners = []tree.Listener{{Protocol: tree.TCP, Port: 22, Pool: &tree.Pool{Members: []tree.Member{{Target: tree.Target{Address: "10.0.0.99", Port: 22}}}}}}
+	}
+	open := func(e *exposure) { e.managed(); e.nodeGroup("0.0.0.0/0") }
+	groupOfService := func(e *exposure) {
+		e.managed()
+		other := web()
+		other.Name = "api"
+		e.facts.Services = []*v1.Service{other}
+		e.nodeGroup("0.0.0.0/0").Name = owner.SecurityGroupName(spec.ServiceOf(other))
+	}
+	for name, tc := range map[string]struct {
+		edits   edits
+		refused bool
+	}{
+		"recreated, was as open":                {edits{published, limitedBy("nodes")}, false},
+		"recreated, listeners enforced ranges":  {edits{published, open, wasAmphora}, true},
+		"recreated, was internal":               {edits{published, limitedBy("nodes, internal")}, true},
+		"recreated, no record":                  {edits{published}, true},
+		"copied manifest":                       {edits{limitedBy("nodes")}, true},
+		"load balancer has never served it":     {edits{foreignListener}, true},
+		"joins a shared load balancer":          {edits{published, foreignListener, func(e *exposure) { e.facts.Shared = true }}, true},
+		"internal, private VIP":                 {edits{(*exposure).internal}, false},
+		"internal, public VIP":                  {edits{(*exposure).internal, func(e *exposure) { e.Config.SubnetID = publicV4 }}, true},
+		"internal, global IPv6 VIP":             {edits{(*exposure).internal, (*exposure).dual, func(e *exposure) { e.Service.Spec.LoadBalancerSourceRanges = []string{"0.0.0.0/0"} }}, true},
+		"no port security":                      {edits{managed, func(e *exposure) { e.facts.Ports[0].PortSecurity = false }}, true},
+		"open group beside the managed one":     {edits{open, func(e *exposure) { e.facts.Groups = []tree.SecurityGroup{{ID: "own"}} }}, true},
+		"rule that another Service will delete": {edits{groupOfService}, false},
+		"rule of a ClusterIP Service":           {edits{groupOfService, func(e *exposure) { e.facts.Services[0].Spec.Type = v1.ServiceTypeClusterIP }}, true},
+		"rule of a deleted Service":             {edits{groupOfService, func(e *exposure) { e.facts.Services[0] = web() }}, true},
+		"user's rule in a managed group":        {edits{groupOfService, func(e *exposure) { e.facts.Filters.Group(id("7")).Rules[0].Description = "mine" }}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := newExposure(append(edits{(*exposure).ovn, (*exposure).ranges}, tc.edits...)...).outcome(t)
+			if (got == "refused") != tc.refused {
+				t.Errorf("got %s, want refused: %t", got, tc.refused)
+			}
+		})
+	}
+}
+
+func TestConfined_AdmitsNoExternalClient(t *testing.T) {
+	clusterCIDR := func(cidr string) exposureEdit {
+		return func(e *exposure) { e.ClusterCIDRs = []netip.Prefix{netip.MustParsePrefix(cidr)} }
+	}
+	for name, tc := range map[string]struct {
+		edit exposureEdit
+		want string // empty if the restriction cannot be enforced
+	}{
+		"VIP security groups":                      {func(e *exposure) { e.Service.Annotations[spec.Prefix+"vip-security-group-ids"] = id("9") }, ""},
+		"no security groups":                       {func(e *exposure) { e.facts.NoSecurityGroups = true }, ""},
+		"amphora without allowed CIDRs":            {func(e *exposure) { e.managed(); e.facts.Version.Minor = 11 }, ""},
+		"cluster CIDR overlaps an external subnet": {clusterCIDR("203.0.0.0/16"), "[10.0.0.0/24 10.9.0.0/24]"},
+		"cluster CIDR is the internet": {func(e *exposure) {
+			clusterCIDR("0.0.0.0/0")(e)
+			e.facts.Subnets = slices.Delete(e.facts.Subnets, 2, 3)
+		}, "[10.0.0.0/24 10.9.0.0/24]"},
+		"external subnet has private addresses": {func(e *exposure) {
+			e.facts.Subnets[2].CIDR, e.Service.Spec.LoadBalancerSourceRanges = "10.0.1.0/24", []string{"10.0.0.0/16"}
+		}, "[10.0.0.0/24]"},
+		"pod CIDR is the internet": {func(e *exposure) {
+			e.PodRoutes, e.ClusterCIDRs, e.Nodes[0].Spec.PodCIDRs = true, nil, []string{"0.0.0.0/0"}
+		}, "[10.0.0.0/24 10.9.0.0/24]"},
+		"source range is narrower than a subnet": {func(e *exposure) { e.ranges(); e.facts.Subnets[3].CIDR = "192.0.0.0/16" }, "[192.0.2.0/24]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newExposure((*exposure).internal, tc.edit)
+			intent, err := spec.Read(e.Input)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var got string
+			if confined, ok := intent.Confined(e.facts); ok {
+				desired, _, err := confined.Resolve(e.facts)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got = fmt.Sprint(desired.Balancer.Listeners[0].Settings.AllowedCIDRs)
+			}
+			if got != tc.want {
+				t.Errorf("got allowed CIDRs %q, want %q", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestRanges_StayOnOldDualStackOctavia(t *testing.T) {
+	e := newExposure((*exposure).dual, (*exposure).existing, (*exposure).publishVIP, (*exposure).ranges)
+	e.facts.Version.Minor = 26
+	_, desired, _ := resolve(t, e.Input, e.facts)
+	if got, want := desired.Balancer.Listeners[0].Settings.AllowedCIDRs, e.Service.Spec.LoadBalancerSourceRanges; !slices.Equal(got, want) {
+		t.Errorf("got allowed CIDRs %v, want %v", got, want)
+	}
+}
+
+func TestResolve_RejectsInvalidValueWithoutSafeFallback(t *testing.T) {
+	for name, edit := range map[string]exposureEdit{
+		"source ranges": func(e *exposure) { e.Service.Spec.LoadBalancerSourceRanges = []string{"192.0.2.0/33"} },
+		"member subnet, nodes with several addresses": func(e *exposure) {
+			e.Service.Annotations[spec.Prefix+"member-subnet-id"], e.Nodes[0] = "typo", worker("n1", "10.0.0.11", "10.9.0.11")
+		},
+		"subnet, load balancer has to be recreated": func(e *exposure) {
+			e.Service.Annotations[spec.Prefix+"subnet-id"], e.facts.Balancer.Provisioning = "typo", tree.PendingDelete
+		},
+	} {
+		e := newExposure((*exposure).existing, (*exposure).publishVIP, edit)
+		if got := complaints(e.Input, e.facts); len(got) != 1 {
+			t.Errorf("%s: got problems %q, want one", name, got)
+		}
+	}
+}
+
+func TestManualRanges_FollowPortChanges(t *testing.T) {
+	const office, vpn = "192.0.2.0/24", "198.51.100.0/24"
+	for name, tc := range map[string]struct {
+		first string
+		edit  func(*living)
+	}{
+		"changed in Octavia": {vpn, func(*living) {}},
+		"renumbered":         {vpn, func(l *living) { l.in.Service.Spec.Ports[1].Port = 8443 }},
+		"replaced":           {vpn, func(l *living) { l.in.Service.Spec.Ports = l.in.Service.Spec.Ports[:1]; l.addPort() }},
+		"added":              {office, (*living).addPort},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLiving(t, nil)
+			l.reconcile()
+			l.disown()
+			l.actual.Balancer.ID = "lb"
+			listeners := l.actual.Balancer.Listeners
+			listeners[0].Settings.AllowedCIDRs, listeners[1].Settings.AllowedCIDRs = []string{tc.first}, []string{vpn}
+			intent, _, _ := resolve(t, l.in, l.facts())
+			l.in.Settings = intent.Recording(l.facts()).Settings(l.actual, true)
+			listeners[1].Settings.AllowedCIDRs = []string{office}
+			tc.edit(l)
+			listeners = l.reconcile().Balancer.Listeners
+			if got := listeners[len(listeners)-1].Settings.AllowedCIDRs; !slices.Equal(got, []string{office}) {
+				t.Errorf("got allowed CIDRs %v on the last port, want %s", got, office)
+			}
+		})
+	}
+}
+
+func TestKeepingAddress_AfterMigration(t *testing.T) {
+	const requested = "203.0.113.7"
+	for name, tc := range map[string]struct{ balancer, floatingIP, want string }{
+		"not migrated":           {want: requested},
+		"migrated load balancer": {balancer: "Kubernetes external service shop/web from cluster blue"},
+		"migrated floating IP":   {floatingIP: owner.FloatingIPPrefix + "shop/web from cluster blue"},
+	} {
+		e := newExposure((*exposure).existing)
+		b := e.facts.Balancer
+		e.Service.Spec.LoadBalancerIP, b.VIP.PortID, b.Description = requested, "vip", tc.balancer
+		intent, _, _ := resolve(t, e.Input, e.facts)
+		actual := tree.Actual{Owned: true, Balancer: b, FloatingIPs: []tree.FloatingIP{{Address: "203.0.113.9", PortID: "vip", Description: tc.floatingIP}}}
+		if desired, _, err := intent.KeepingAddress(actual).Resolve(e.facts); err != nil || desired.FloatingIP.Address != tc.want {
+			t.Errorf("%s: got %+v, %v, want address %q", name, desired.FloatingIP, err, tc.want)
+		}
+	}
+}
+
+func TestMembers_DrainingNodeServesIfNoOtherIsReady(t *testing.T) {
+	draining, notReady := worker("n1", "10.0.0.11"), worker("n2", "10.0.0.12")
+	draining.Spec.Taints = []v1.Taint{{Key: "ToBeDeletedByClusterAutoscaler", Effect: v1.TaintEffectNoSchedule}}
+	notReady.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionFalse}}
+	_, desired, _ := resolve(t, input(web(), draining, notReady), cloud(draining, notReady))
+	if m := desired.Balancer.Listeners[0].Pool.Members[0]; m.Name != "n1" || at(m.Weight) != "1" {
+		t.Errorf("got member %s with weight %s, want n1 with weight 1", m.Name, at(m.Weight))
+	}
+}
+
+func TestResolve_NoFloatingIPForIPv6(t *testing.T) {
+	e := newExposure((*exposure).ipv6)
+	if _, desired, _ := resolve(t, e.Input, e.facts); desired.FloatingIP != nil {
+		t.Errorf("got floating IP %+v, want none", desired.FloatingIP)
+	}
+}
+
+func TestGlobalIPv6_InternalServiceStaysClosed(t *testing.T) {
+	const confined = "[2001:db8::/64 fc00::/7]"
+	for name, tc := range map[string]struct {
+		edit exposureEdit
+		want string
+	}{
+		"cluster CIDR is the internet": {func(e *exposure) { e.ClusterCIDRs[1] = netip.MustParsePrefix("2000::/3") }, confined},
+		"ovn, cluster CIDR is the internet": {func(e *exposure) {
+			e.ovn()
+			e.managed()
+			e.ClusterCIDRs[1], e.Service.Spec.LoadBalancerSourceRanges = netip.MustParsePrefix("2000::/3"), []string{"2001:db8::/64"}
+		}, "[2001:db8::/64]"},
+		"open group is no longer managed": {func(e *exposure) { e.ovn(); e.facts.Groups = []tree.SecurityGroup{*e.nodeGroup("::/0")} }, "refused"},
+	} {
+		if got := newExposure((*exposure).internal, (*exposure).ipv6, tc.edit).outcome(t); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
