@@ -27,9 +27,11 @@ func (o *job) skipOtherRouters(found []routes.Leftovers, project leftovers.Proje
 		return o.errWhichRouter(candidates, project, owners)
 	}
 	work.onlyOthersRoutes = true
-	work.retained = append(work.retained, retained{
-		What: "routes on " + step.Count(len(found), "router"), Why: "they are inside --cluster-cidr, but belong to other clusters",
-	})
+	why := "they are inside --cluster-cidr, but belong to other clusters"
+	if slices.ContainsFunc(found, func(r routes.Leftovers) bool { return !isUsed(r, project.Servers) }) {
+		why += ", according to the routers' tags. Some lead to deleted servers. If this cluster reused the router of an earlier one, add --router"
+	}
+	work.retained = append(work.retained, retained{What: "routes on " + step.Count(len(found), "router"), Why: why})
 	return nil
 }
 

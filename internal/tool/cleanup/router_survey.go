@@ -17,6 +17,9 @@ import (
 
 var allAddresses = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 
+// minNodeCIDRBits is the shortest prefix that is suggested as the pod CIDR of a node.
+const minNodeCIDRBits = 17
+
 // taggedRouter is a router that has the tag of a cluster, with all its routes.
 type taggedRouter struct {
 	routes.Leftovers
@@ -52,13 +55,13 @@ func taggedIDs(router routes.Router) []string {
 	return lists.Unique(lists.Map(owner.RouterTags(router.Tags), func(tag owner.RouterTag) string { return tag.Cluster }))
 }
 
-// staleRoutes returns the routes whose next hop is unused. It omits those whose destination, as a value of
-// --cluster-cidr, would be invalid or would also select a route that is in use.
+// staleRoutes returns the routes whose next hop is unused. It omits those whose destination is too wide for one node,
+// or as a value of --cluster-cidr would also select a route that is in use.
 func staleRoutes(all []routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) []routes.LeftoverRoute {
 	inUse := lists.Filter(all, func(r routes.LeftoverRoute) bool { return !isUnusedAddress(r.NextHop, interfaces, project) })
 	return lists.Filter(all, func(r routes.LeftoverRoute) bool {
 		selected := func(other routes.LeftoverRoute) bool { return neutron.Within(destinationOf(other), destinationOf(r)) }
-		return destinationOf(r).Bits() > 0 && !slices.ContainsFunc(inUse, selected)
+		return destinationOf(r).Bits() >= minNodeCIDRBits && !slices.ContainsFunc(inUse, selected)
 	})
 }
 

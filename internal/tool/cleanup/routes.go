@@ -53,7 +53,7 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 		}
 	}
 	onRouter, onPorts := routeTasks(client, found, project.Servers)
-	if len(found.Routes) == 0 && slices.ContainsFunc(surveyed, func(r taggedRouter) bool { return len(r.stale) > 0 }) {
+	if len(found.Routes) == 0 && o.Router == "" && slices.ContainsFunc(surveyed, func(r taggedRouter) bool { return len(r.stale) > 0 }) {
 		tagged = nil // the CIDR may be wrong, and without its tag the cluster would no longer be listed
 	}
 	untag := o.tagRemovals(client, tagged, found, project)
