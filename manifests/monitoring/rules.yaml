@@ -145,7 +145,7 @@ groups:
           summary: "The certificate that the load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} serves from Secret {{ $labels.secret }} has less than a day left."
           runbook: docs/how-to/load-balancers-do-not-work.md#a-certificate-is-not-used
 
-  # Both programs. Each chart restricts these rules to its own program.
+  # Both programs.
   - name: underlay-openstack
     rules:
       # A standby does not call OpenStack, and exports 0. A recent response means that only some services are down.
@@ -208,12 +208,15 @@ groups:
           runbook: docs/how-to/monitor.md#a-controller-is-down
       # The first metric names the object, and its five minutes bridge a restart. The counters add the calls that fail
       # before the object is known. They leave out the codes of a copy in progress and of a deletion that has to wait.
+      # The last term covers a full quota while no object fails for long, as when a backup job tries one PVC after another.
       - alert: UnderlayVolumesNeedSomebody
         expr: |-
           count by (cluster, namespace, job, rpc, object) (time() - max_over_time(underlay_csi_last_failure_timestamp_seconds[5m]) < 600)
             or on (cluster, namespace, job, rpc) sum by (cluster, namespace, job, rpc) (
               increase(underlay_csi_call_duration_seconds_count{code!~"OK|Aborted|Canceled|DeadlineExceeded|Unimplemented", rpc!~"Delete.*|NodeGet.*"}[10m])
                 or increase(underlay_csi_call_duration_seconds_count{code="DeadlineExceeded", rpc=~"Controller(Publish|Unpublish|Expand)Volume"}[10m])) > 0
+            or sum by (cluster, namespace, job, rpc) (increase(underlay_csi_call_duration_seconds_count{code=~"FailedPrecondition|ResourceExhausted", rpc=~"Create.*"}[10m])) > 0
+              unless on (cluster, namespace, job, rpc) underlay_csi_last_failure_timestamp_seconds - underlay_csi_last_failure_timestamp_seconds offset 15m > 600
         for: 20m
         labels: {severity: warning}
         annotations:

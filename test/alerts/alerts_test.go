@@ -53,6 +53,15 @@ func TestChartAlone(t *testing.T) {
 	}
 }
 
+func TestChartAlone_CoversCredentialOfOtherProgram(t *testing.T) {
+	needPromtool(t)
+	for chart, name := range map[string]string{manager: "driver rejected", driver: "manager rejected"} {
+		s := scenarios[name]
+		s.want = []string{"UnderlayCredentialsRefused{}"}
+		s.verify(t, chartRules(t, chart, ""), "", append(healthy(t, "", s.job), pod{"", s.job, record(t, name)})...)
+	}
+}
+
 // TestHealthyDay includes a restart of each program, and a rolling update to new pods.
 func TestHealthyDay(t *testing.T) {
 	needPromtool(t)

@@ -199,6 +199,18 @@ var scenarios = map[string]scenario{
 		go c.createVolume("data")
 		return func() { c.cloud.SetVolumeQuota(c.cloud.ProjectID(), "volumes", -1) }
 	}},
+	"snapshot quota, changing objects": {job: driver, want: stuck("CreateSnapshot", ""), cause: func(c *cluster) func() {
+		id := c.createVolume("data")
+		c.cloud.SetVolumeQuota(c.cloud.ProjectID(), "snapshots", 0)
+		for minute := range duration {
+			name := fmt.Sprint("nightly-", minute/5)
+			call(c.driver.CreateSnapshot, &csi.CreateSnapshotRequest{Name: name, SourceVolumeId: id, Parameters: map[string]string{
+				"csi.storage.k8s.io/volumesnapshot/namespace": "shop", "csi.storage.k8s.io/volumesnapshot/name": name,
+			}})
+			sleep(1)
+		}
+		return nil
+	}},
 	"creation stuck": {job: driver, want: stuck("CreateVolume", dataClaim), cause: func(c *cluster) func() {
 		c.cloud.SetVolumePace(simulator.VolumePace{Create: duration * time.Minute})
 		c.createVolume("data")

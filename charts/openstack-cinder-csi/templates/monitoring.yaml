@@ -44,10 +44,10 @@ spec:
         {{- range $group := ($.Files.Get "files/rules.yaml" | fromYaml).groups }}
         {{- if ne $group.name "underlay" }}
         {{- range $group.rules }}
-        {{- /* The chart of the cloud controller manager has the same rules for its own job. */}}
+        {{- /* The chart of the cloud controller manager has the same rules. If it is installed, it raises the alert. */}}
         {{- if eq $group.name "underlay-openstack" }}
-          {{- $_ := set . "expr" (printf "(%s)\nand on (cluster, namespace, job) last_over_time(underlay_csi_panics_total[10m])" .expr) }}
-          {{- $_ = set .labels "component" "controllerplugin" }}
+          {{- $_ := set . "expr" (printf "(%s)\nunless on (cluster, namespace, job) ALERTS{alertname=%q, chart!=%q}" .expr .alert $.Chart.Name) }}
+          {{- $_ = set .labels "chart" $.Chart.Name }}
         {{- end }}
         {{- /* Here the driver is known to be installed, even if it has never been scraped. */}}
         {{- if eq .alert "UnderlayCSIControllerDown" }}

@@ -51,11 +51,6 @@ spec:
         {{- range $group := ($.Files.Get "files/rules.yaml" | fromYaml).groups }}
         {{- if ne $group.name "underlay-volumes" }}
         {{- range $group.rules }}
-        {{- /* The chart of the CSI driver has the same rules for its own job. */}}
-        {{- if eq $group.name "underlay-openstack" }}
-          {{- $_ := set . "expr" (printf "(%s)\nunless on (cluster, namespace, job) last_over_time(underlay_csi_panics_total[10m])" .expr) }}
-          {{- $_ = set .labels "component" "controllermanager" }}
-        {{- end }}
         {{- if $manual }}
           {{- $page := .annotations.runbook | trimPrefix "docs/" | replace ".md" ".html" }}
           {{- $_ := set .annotations "runbook_url" (printf "%s/%s" (trimSuffix "/" $manual) $page) }}
