@@ -80,18 +80,23 @@ func (f *serviceFacts) wayHop(m *backends) Hop {
 	}
 	h := inParallel(hops)
 	if h.State == OK {
-		h.Evidence = "pods are reachable on " + step.Count(len(distinct(hosts)), "node")
-		switch {
-		case f.config.Route.UsesOnLink():
-			h.Evidence += ", if the nodes have their on-link routes"
-		case !f.config.Route.Present || f.config.Route.AddressPairsOnly:
-			h.Evidence += ", if the network plugin works"
-		}
-		if !f.served() && ptr.Deref(f.service.Spec.InternalTrafficPolicy, "") == v1.ServiceInternalTrafficPolicyLocal {
-			h.Evidence += "; with internalTrafficPolicy Local, only for clients on those nodes"
-		}
+		h.Evidence = f.describeReachablePods(len(distinct(hosts)))
 	}
 	return h
+}
+
+func (f *serviceFacts) describeReachablePods(nodes int) string {
+	evidence := "pods are reachable on " + step.Count(nodes, "node")
+	switch {
+	case f.config.Route.UsesOnLink():
+		evidence += ", if the nodes have their on-link routes"
+	case !f.config.Route.Present || f.config.Route.AddressPairsOnly:
+		evidence += ", if the network plugin works"
+	}
+	if !f.served() && ptr.Deref(f.service.Spec.InternalTrafficPolicy, "") == v1.ServiceInternalTrafficPolicyLocal {
+		evidence += "; with internalTrafficPolicy Local, only for clients on those nodes"
+	}
+	return evidence
 }
 
 // families returns the address families of a port's members, each as the prefix of all its addresses.

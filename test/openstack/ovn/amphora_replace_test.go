@@ -43,7 +43,7 @@ func replaceOnRequest(l *lab) {
 			for address := range now.Difference(known) {
 				l.t.Logf("the nodes have a stale ARP entry for %s", address)
 				for _, node := range l.nodes {
-					node.Host.IP(l.t, "neigh replace "+address+" lladdr fa:16:3e:00:00:01 nud stale dev eth0")
+					node.IP(l.t, "neigh replace "+address+" lladdr fa:16:3e:00:00:01 nud stale dev eth0")
 				}
 			}
 			known = now
@@ -76,7 +76,9 @@ func replaceWithoutAgent(l *lab) {
 }
 
 func replaceWithOVN(l *lab) {
-	l.replaceUnderLoad("migrated", func() { l.edit("migrated", annotated("lb-provider", "ovn", "enable-health-monitor", "false", "replace", "1")) })
+	l.replaceUnderLoad("migrated", func() {
+		l.edit("migrated", annotated("lb-provider", "ovn", "enable-health-monitor", "false", "replace", "1"))
+	})
 	if got := l.onlyBalancer(l.t).Provider; got != "ovn" {
 		l.t.Errorf("got the provider %s, want ovn", got)
 	}
