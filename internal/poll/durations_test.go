@@ -45,7 +45,8 @@ func TestDurations_FirstRead(t *testing.T) {
 		{"work that takes no time", build, times(0, 2), []string{"700ms"}},
 		{"work of no kind", "", times(2*time.Second, 2), []string{"700ms", "1.4s", "2.1s"}},
 		{"work that ended otherwise", "removal", times(2*time.Second, 2), []string{"700ms", "1.4s", "2.1s"}},
-		{"after one slow operation", build, []time.Duration{2 * time.Minute, time.Second}, []string{"8s"}},
+		{"after one slow operation", build, []time.Duration{2 * time.Minute, time.Second}, []string{"30s"}},
+		{"after one slow queued operation", update, []time.Duration{2 * time.Minute, time.Second}, []string{"8s"}},
 		{"the shortest counts", build, []time.Duration{time.Second, 10 * time.Second, 3 * time.Second}, []string{"1.26s", "1.96s", "2.66s", "3.36s"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -63,7 +64,7 @@ func TestDurations_OldSamplesDropped(t *testing.T) {
 		const long = 10 * time.Second
 		first := learned(t, build, 0, long, long, long, long, long, long, long, long)
 		then := learned(t, build, 0, long, long, long, long, long, long, long, long, long)
-		if len(first) < 5 || len(then) > 3 {
+		if len(first) < 5 || len(then) > 2 {
 			t.Errorf("read at %v while a short time is remembered and at %v after it, want several and few", first, then)
 		}
 	})

@@ -24,6 +24,8 @@ const (
 const (
 	// backOffMax bounds the time between two polls that fail.
 	backOffMax = 30 * time.Second
+	// earlyInterval is the time between two polls for work that is not expected to be done yet.
+	earlyInterval = 30 * time.Second
 	// busyThreshold is the number of waits from which queued work is expected to be slow.
 	busyThreshold = 3
 	// busyInterval is the least time between two polls then: waits that began one after the other would each ask for one.
@@ -62,7 +64,7 @@ type Source[T any] struct {
 }
 
 // Poller polls one kind of object for all waiters, with one goroutine that runs while there are any. The interval grows
-// with the age of the youngest wait. If the typical duration of the work is known, the interval is MaxInterval until it is
+// with the age of the youngest wait. If the typical duration of the work is known, polls are rare until it is
 // about to end.
 type Poller[T any] struct {
 	source Source[T]
@@ -221,7 +223,11 @@ func (p *Poller[T]) next(x *wait[T], now time.Time) time.Time {
 	elapsed, expected := now.Sub(x.began), p.durations.expected(x.kind)
 	if elapsed < expected {
 		// The expectation may come from a single slow operation, such as a write to an unreachable amphora.
-		return now.Add(min(max(expected-elapsed, MinInterval), MaxInterval))
+		longest := earlyInterval
+		if p.isQueued(x) {
+			longest = MaxInterval
+		}
+		return now.Add(min(max(expected-elapsed, MinInterval), longest))
 	}
 	gap := (elapsed - expected) / time.Duration(cmp.Or(p.source.AgeDivisor, 3))
 	if p.isQueued(x) && len(p.waits) >= busyThreshold {

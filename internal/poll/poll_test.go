@@ -19,7 +19,7 @@ import (
 	_ "underlay/internal/testing/seeded"
 )
 
-const build poll.OperationKind = "build"
+const build, update poll.OperationKind = "build", "update"
 
 // site is a service whose objects are ready at a time, and gone at another.
 type site struct {
@@ -70,8 +70,9 @@ func (s *site) at() []string {
 func (s *site) open() *poll.Poller[bool] {
 	s.began = time.Now()
 	return poll.New(poll.Source[bool]{
-		Name: "thing",
-		Read: s.read,
+		Name:   "thing",
+		Read:   s.read,
+		Queued: update,
 		Retried: func(_ context.Context, err error) {
 			s.retried = append(s.retried, err.Error())
 		},
