@@ -24,6 +24,7 @@ import (
 
 // kindsOfOthers configure programs whose definitions the tests do not have.
 var kindsOfOthers = []schema.GroupKind{
+	{Group: "gateway.networking.k8s.io", Kind: "Gateway"},
 	{Group: "operator.tigera.io", Kind: "Installation"},
 }
 
