@@ -77,7 +77,13 @@ func TestCaptureSettings(t *testing.T) {
 		w.recreateShared()
 	}
 	if release.AtLeast(releases.V050) {
-		w.requestReplacement()
+		w.requestReplacement("1")
+	}
+	if release.AtLeast(releases.V060) {
+		w.requestReplacement("2")
+		public := w.Cloud.AddNetwork(simulator.NetworkSpec{Name: "provider", Shared: true, ProjectID: "admin", Subnets: []string{"203.0.113.0/24"}})
+		w.Serve("public-vip", prefixed(map[string]string{"subnet-id": public.SubnetIDs[0], "member-subnet-id": w.SubnetIDs[0]}), shared.TCP(80))
+		w.Address("public-vip")
 	}
 	w.calm()
 	if err := os.WriteFile(filepath.Join(settingsTestdata, release.ShortCommit()+".txt"), []byte(captured()), 0o644); err != nil {
@@ -242,10 +248,11 @@ func (w *cluster) recreateShared() {
 	w.untilOtherBalancer("guest", lost)
 }
 
-func (w *cluster) requestReplacement() {
+func (w *cluster) requestReplacement(request string) {
 	w.t.Helper()
+	w.calm()
 	original := w.balancerOf("plain")
-	w.annotate("plain", map[string]string{"replace": "1"})
+	w.annotate("plain", map[string]string{"replace": request})
 	w.untilOtherBalancer("plain", original)
 }
 
