@@ -70,6 +70,8 @@ func TestCaptureSettings(t *testing.T) {
 
 	captured := w.watchSettings()
 	w.leaveForAdoption()
+	// The controller manager caches the subnets, so this one must exist before it starts.
+	public := w.Cloud.AddNetwork(simulator.NetworkSpec{Name: "provider", Shared: true, ProjectID: "admin", Subnets: []string{"203.0.113.0/24"}})
 	w.lead(old)
 	w.serveEachKind()
 	w.replaceListener()
@@ -81,7 +83,6 @@ func TestCaptureSettings(t *testing.T) {
 	}
 	if release.AtLeast(releases.V060) {
 		w.requestReplacement("2")
-		public := w.Cloud.AddNetwork(simulator.NetworkSpec{Name: "provider", Shared: true, ProjectID: "admin", Subnets: []string{"203.0.113.0/24"}})
 		w.Serve("public-vip", prefixed(map[string]string{"subnet-id": public.SubnetIDs[0], "member-subnet-id": w.SubnetIDs[0]}), shared.TCP(80))
 		w.Address("public-vip")
 	}
