@@ -16,7 +16,7 @@ import (
 	shared "underlay/test/internal/testcluster"
 )
 
-// These tests run the rows for 0.3.0 below "Go back" in docs/how-to/upgrade-notes.md.
+// These tests run the steps for a rollback to 0.3.0 in CHANGELOG.md.
 
 // tunedLimit is a connection limit that somebody has set in the cloud.
 const tunedLimit = 77
@@ -43,14 +43,14 @@ func TestGoBack_NotedSettings(t *testing.T) {
 	w.calm()
 
 	w.takeOver(old)
-	w.untilLimit("replaced", -1)
 	w.calm()
+	w.untilLimit("replaced", tunedLimit) // its description marks it as adopted
 	w.untilLimit("adopted", tunedLimit)
 	w.untilLimit("named", tunedLimit)
 
 	w.takeOver(current)
 	w.calm()
-	w.untilLimit("replaced", -1) // the note is forgotten
+	w.untilLimit("replaced", tunedLimit)
 	w.untilLimit("adopted", tunedLimit)
 }
 
