@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
 	simulator "underlay/sandbox/openstack"
 )
@@ -119,6 +120,27 @@ func TestGuard_NoReleaseAfterChangeByHand(t *testing.T) {
 		w.settle(time.Minute)
 		if got := w.cloud.FloatingIPs(); len(got) != 1 || got[0].PortID != port {
 			t.Errorf("got %+v, want the floating IP on port %s", got, port)
+		}
+	})
+}
+
+// The manifest was exported from a cluster whose load balancer has since been deleted.
+func TestGuard_CopiedAnnotationClaimsNoAddress(t *testing.T) {
+	life(t, 1, nil, nil, func(t *testing.T, w *fixture, _ *process) {
+		other := owner.Cluster{Name: "blue", UID: "c3a1d2e4-1111-4222-8333-444455556666"}
+		foreign := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{
+			NetworkID: w.cloud.External.ID, Description: other.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "api"}),
+		})
+		pass(2 * time.Minute)
+		w.service("api", annotate("load-balancer-address", foreign.Address))
+		w.settle(3 * time.Minute)
+		if got := w.floatingIP("api").Address; got == foreign.Address || got != w.shows("api") {
+			t.Errorf("api has %s and shows %s, want a new address", got, w.shows("api"))
+		}
+		w.delete("api")
+		w.settle(3 * time.Minute)
+		if writes := strings.Join(w.writes(), "\n"); strings.Contains(writes, foreign.ID) || len(w.cloud.FloatingIPs()) != 2 {
+			t.Errorf("got floating IPs %+v, want web's and the other cluster's, unchanged:\n%s", w.cloud.FloatingIPs(), writes)
 		}
 	})
 }
