@@ -74,6 +74,7 @@ func TestCleanup_WhenClusterIsGone(t *testing.T) {
 		"slow login, servers stopped":               {cluster: slowLogin, ownServers: true, stopped: true},
 		"slow login":                                {cluster: slowLogin},
 		"slow login, servers live":                  {cluster: slowLogin, ownServers: true},
+		"slow login, then refused":                  {cluster: unreadCluster{login: 7 * time.Second, dial: refused.dial}, ownServers: true, removed: true},
 		"slow API server":                           {cluster: unreadCluster{dial: dialHangs}, otherServers: true},
 		"expired login":                             {cluster: expired, otherServers: true},
 		"expired login, no server":                  {cluster: expired, removed: true},

@@ -233,3 +233,22 @@ func TestExecute_JSONNeedsYes(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherUser_NamesForeignServer(t *testing.T) {
+	selection := dataSelection{Servers: map[string]string{"server": "worker"}}
+	if got := selection.OtherUser(volumeCluster{Servers: sets.New("server")}); !strings.Contains(got, "worker") {
+		t.Errorf("got %q, want the server that has the volumes", got)
+	}
+}
+
+func TestIdentifyCluster_UnknownErrorIsNoSignOfDeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, err := unreadCluster{dial: func(context.Context, string, string) (net.Conn, error) { return nil, http.ErrSchemeMismatch }}.client("")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := identifyCluster(t.Context(), client); err == nil || isUnreachable(err) {
+			t.Errorf("got %v, want an error that does not count as unreachable", err)
+		}
+	})
+}

@@ -218,6 +218,7 @@ func TestClusterUID_IgnoresBalancersOfOthers(t *testing.T) {
 		"own":         {nil, blue.UID},
 		"shared":      {changes{ofTwin, lbNamedAfterDB}, ""},
 		"handed over": {changes{lbHandedOver}, ""},
+		"renamed":     {changes{ofTwin, func(s *scene) { s.lb.Name, s.lb.Description = "mine", twin.BalancerDescription(who(s.web)) }}, ""},
 	})
 }
 
@@ -360,5 +361,27 @@ func TestOf_GuestAfterSharedBalancerIsDeleted(t *testing.T) {
 	expect(t, nil, func(s *scene) assign.Role { return s.grant(s.db).Role }, expectations[assign.Role]{
 		"does not return to the one that it left":             {changes{leftItsOwn, dbShares, lbGone}, assign.Follower},
 		"does not wait for a guest that would make it public": {changes{allPrivate, apiShares, dbShares, dbInternal, lbGone, webGone}, assign.Member},
+	})
+}
+
+func replacedBy(id string, status tree.Provisioning) func(*scene) {
+	return func(s *scene) {
+		b := s.create(id, s.web)
+		b.Tags, _ = owner.Origin{Replaces: lbID}.Write(blue, b.Tags, "")
+		b.Provisioning, s.web.Annotations[spec.LoadBalancerID] = status, lbID
+	}
+}
+
+func TestOf_FormerIDSkipsDeletedReplacement(t *testing.T) {
+	expect(t, changes{apiNames}, func(s *scene) bool { b := s.grant(s.api).Balancer; return b != nil && b.ID == "second" }, expectations[bool]{
+		"one replacement":        {changes{replacedBy("second", tree.Active), lbGone}, true},
+		"first is being deleted": {changes{replacedBy("first", tree.PendingDelete), replacedBy("second", tree.Active), lbGone}, true},
+	})
+}
+
+func TestOf_ReplacementIsNoOrphan(t *testing.T) {
+	expect(t, changes{apiNames}, func(s *scene) int { return len(s.grant(s.api).Standby) }, expectations[int]{
+		"Service may not share the old one": {changes{replacedBy(otherID, tree.Active), apiInternal}, 0},
+		"it has taken over":                 {changes{replacedBy(otherID, tree.PendingDelete), lbGone}, 0},
 	})
 }

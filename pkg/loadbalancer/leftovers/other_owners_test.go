@@ -180,3 +180,13 @@ func TestStrayPorts_OnlyVIPPorts(t *testing.T) {
 		t.Errorf("got %v, want none", got)
 	}
 }
+
+// Without a cluster ID, nothing shows that the second tag is from an earlier name of the same cluster.
+func TestFind_KeepsAddressOfSameNamedGuest(t *testing.T) {
+	p := inhabited()
+	made(p, upstream, "web", true)
+	p.Balancers[0].Tags = append(p.Balancers[0].Tags, "kube_service_red_shop_web")
+	if got := removedIDs(leftovers.Find(*p, leftovers.Selector{Name: "blue"})); strings.Contains(got, "fip0") {
+		t.Errorf("got %q removed, want the floating IP to stay", got)
+	}
+}

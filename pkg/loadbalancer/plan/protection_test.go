@@ -305,3 +305,37 @@ func TestRunnable_BlocksUnsafeStep(t *testing.T) {
 		}
 	}
 }
+
+func TestPlan_DeletesUnusedPoolOfTakenPort(t *testing.T) {
+	in := newPlanInput((*planInput).portTaken)
+	in.lb.Pools, in.have.Pool = []tree.Pool{*in.have.Pool}, nil
+	if got := stepTypes(plan.Plan(in.desired, in.actual)); got != "DeletePool" {
+		t.Errorf("got steps %q, want DeletePool", got)
+	}
+}
+
+func TestPlan_SwapsSecurityGroupsInOneUpdate(t *testing.T) {
+	in := newPlanInput(func(in *planInput) {
+		in.actual.Ports = []tree.Port{{ID: "node", PortSecurity: true, SecurityGroupIDs: []string{in.group().ID}}}
+		in.desired.SecurityGroup = &tree.DesiredSecurityGroup{Stateless: new(true), PortIDs: []string{"node"}}
+	})
+	if got := lists.Filter(plan.Plan(in.desired, in.actual), step.Is[plan.SetPortGroups]); len(got) != 1 {
+		t.Errorf("got %v, want one update of the port", got)
+	}
+}
+
+func TestEssentials_NoMembersForExposedBalancer(t *testing.T) {
+	in := newPlanInput(func(in *planInput) { in.floatingIP(in.previous()) })
+	in.actual.Former[0].Listeners[0].Pool.Members[0].Address = "10.0.0.2"
+	if _, members := plan.Essentials(in.desired, in.actual, plan.Certain{Members: true}); len(members) > 0 {
+		t.Errorf("got %v, want no steps", members)
+	}
+}
+
+func TestPlan_DetachesNothingBeforeRecreation(t *testing.T) {
+	in := newPlanInput(func(in *planInput) { in.floatingIP(in.lb) })
+	in.lb.Provisioning, in.desired.Recreate, in.actual.FloatingIPs[0].FixedIP = tree.Failed, true, "10.0.0.10"
+	if got := stepTypes(plan.Plan(in.desired, in.actual)); !strings.HasPrefix(got, "DeleteLoadBalancer CreateLoadBalancer") {
+		t.Errorf("got steps %q, want the recreation first", got)
+	}
+}

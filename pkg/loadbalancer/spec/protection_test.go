@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -223,5 +224,77 @@ func TestGlobalIPv6_InternalServiceStaysClosed(t *testing.T) {
 		if got := newExposure((*exposure).internal, (*exposure).ipv6, tc.edit).outcome(t); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)
 		}
+	}
+}
+
+func TestConfined_RefusesPublicClientsOutsideRanges(t *testing.T) {
+	e := newExposure((*exposure).internal, (*exposure).ovn, (*exposure).managed, (*exposure).ranges)
+	e.facts.Subnets[3].CIDR = "198.51.100.0/24"
+	e.nodeGroup("198.51.100.0/24")
+	intent, _, _ := resolve(t, e.Input, e.facts)
+	confined, _ := intent.Confined(e.facts)
+	if _, _, err := confined.Resolve(e.facts); err == nil {
+		t.Error("the Service was accepted")
+	}
+}
+
+func TestRanges_CloseUnrestrictedListener(t *testing.T) {
+	e := newExposure((*exposure).ranges, (*exposure).existing)
+	e.facts.Balancer.Listeners[0].Settings.AllowedCIDRs = []string{}
+	_, desired, _ := resolve(t, e.Input, e.facts)
+	if got := desired.Balancer.Listeners[0].Settings.AllowedCIDRs; !slices.Contains(got, "192.0.2.0/24") {
+		t.Errorf("got allowed CIDRs %v, want the source range", got)
+	}
+}
+
+func TestManualRanges_ExposeNothing(t *testing.T) {
+	const office = "192.0.2.0/24"
+	l := newLiving(t, nil)
+	l.in.Config.InternalLB = true
+	l.reconcile()
+	l.disown()
+	l.actual.Balancer.ID, l.actual.Balancer.Listeners[0].Settings.AllowedCIDRs = "lb", []string{office}
+	intent, _, _ := resolve(t, l.in, l.facts())
+	l.in.Settings = intent.Recording(l.facts()).Settings(l.actual, true)
+
+	confined, _ := intent.Confined(l.facts())
+	desired, _, err := confined.Resolve(l.facts())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := desired.Balancer.Listeners[0].Settings.AllowedCIDRs; slices.Contains(got, office) {
+		t.Errorf("behind a floating IP: got allowed CIDRs %v, want only internal clients", got)
+	}
+	l.actual.Balancer, l.in.Config.LBProvider = nil, "ovn"
+	if got := fmt.Sprint(complaints(l.in, l.facts())); !strings.Contains(got, office) {
+		t.Errorf("recreated with ovn: got problems %s, want one about the allowed CIDRs", got)
+	}
+}
+
+func TestVIP_ReturnsToPreviousSubnet(t *testing.T) {
+	recorded := withSettings(fmt.Sprintf(`{"subnet-id":%q}`, otherV4))
+	for name, tc := range map[string]struct {
+		edit exposureEdit
+		want string
+	}{
+		"recorded":     {func(*exposure) {}, otherV4},
+		"not recorded": {withSettings(""), nodesV4},
+		"restricted":   {func(e *exposure) { e.Config.Restrict = []string{"cloud-ids"} }, nodesV4},
+		"has a node":   {func(e *exposure) { e.Settings, e.Nodes = "", append(e.Nodes, worker("n2", "10.9.0.12")) }, otherV4},
+		"was a guest":  {withSettings(fmt.Sprintf(`{"subnet-id":%q,"shared-with":"kube_service_blue_shop_api"}`, otherV4)), nodesV4},
+		"external":     {func(e *exposure) { e.facts.ExternalNetworks[0].SubnetIDs = []string{otherV4} }, nodesV4},
+	} {
+		e := newExposure((*exposure).internal, withStatus("10.9.0.5"), recorded, tc.edit)
+		if _, desired, _ := resolve(t, e.Input, e.facts); desired.Balancer.VIP.SubnetID != tc.want {
+			t.Errorf("%s: got VIP %+v, want subnet %s", name, desired.Balancer.VIP, tc.want)
+		}
+	}
+}
+
+func TestVIP_RejectsAddressOutsideSubnets(t *testing.T) {
+	e := newExposure((*exposure).internal)
+	e.Service.Spec.LoadBalancerIP = "203.0.113.7"
+	if got := complaints(e.Input, e.facts); len(got) != 1 {
+		t.Errorf("got problems %q, want one", got)
 	}
 }
