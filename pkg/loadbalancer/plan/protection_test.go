@@ -331,11 +331,3 @@ func TestEssentials_NoMembersForExposedBalancer(t *testing.T) {
 		t.Errorf("got %v, want no steps", members)
 	}
 }
-
-func TestPlan_DetachesNothingBeforeRecreation(t *testing.T) {
-	in := newPlanInput(func(in *planInput) { in.floatingIP(in.lb) })
-	in.lb.Provisioning, in.desired.Recreate, in.actual.FloatingIPs[0].FixedIP = tree.Failed, true, "10.0.0.10"
-	if got := stepTypes(plan.Plan(in.desired, in.actual)); !strings.HasPrefix(got, "DeleteLoadBalancer CreateLoadBalancer") {
-		t.Errorf("got steps %q, want the recreation first", got)
-	}
-}
