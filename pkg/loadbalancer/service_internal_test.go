@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/cloud-provider/service/helpers"
 
+	"underlay/internal/testing/kubetest"
 	"underlay/pkg/loadbalancer/spec"
 )
 
@@ -41,5 +42,27 @@ func TestSetStatusAndAnnotations_RecordsOnlyWhatApplies(t *testing.T) {
 		patch.setStatusAndAnnotations(f.reconcile.state, f.owner, nil)
 		annotations := patch.Metadata.Annotations
 		return written{annotations[spec.LoadBalancerID] != nil, annotations[spec.LoadBalancerSettings] != nil}
+	})
+}
+
+func TestRemoveConditionsAndAnnotations_KeepsID(t *testing.T) {
+	sharedCases[bool]{
+		"owner":                             {nil, false},
+		"guest":                             {func(f *sharedFixture) { f.owner.actual.Owned = false }, true},
+		"recreated, and the cache is stale": {func(f *sharedFixture) { f.owner.kube.Service.UID = "previous" }, true},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) bool {
+		f.owner.kube.Service.Annotations = map[string]string{spec.LoadBalancerID: testBalancerID, spec.LoadBalancerAddress: testFloatingIP}
+		current := f.owner.kube.Service.DeepCopy()
+		current.UID = "web"
+		c.kubernetes = kubetest.NewAPI(current)
+		c.queue.entries["shop/web"] = &queueEntry{current: &request{}}
+		if err := c.removeConditionsAndAnnotations(t.Context(), f.reconcile.state, f.owner); err != nil {
+			t.Fatal(err)
+		}
+		current, err := c.kubernetes.CoreV1().Services("shop").Get(t.Context(), "web", metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return current.Annotations[spec.LoadBalancerID] != ""
 	})
 }
