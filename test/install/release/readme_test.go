@@ -195,8 +195,9 @@ func (w workstation) try(commands ...string) (string, error) {
 func (w workstation) run(commands ...string) string {
 	w.t.Helper()
 	const firstApply = "Warning: resource secrets/cloud-config is missing the kubectl.kubernetes.io/last-applied-configuration"
+	const canceledWatch = "Warning: watch ended with error" // client-go sometimes logs this when Helm 4 stops waiting
 	out, err := w.try(commands...)
-	if err != nil || strings.Contains(strings.ReplaceAll(out, firstApply, ""), "Warning") {
+	if err != nil || strings.Contains(strings.NewReplacer(firstApply, "", canceledWatch, "").Replace(out), "Warning") {
 		w.t.Fatalf("%q: %v\n%s", commands, err, out)
 	}
 	return out
