@@ -1,15 +1,23 @@
 package loadbalancer
 
 import (
+	"cmp"
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/testing/cloudtest"
 	"underlay/pkg/loadbalancer/apply"
+	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/openstack"
 )
 
 var cipherUpdate = plan.UpdateListener{Key: tree.Key{Transport: tree.TCP, Port: 80}, Settings: tree.ListenerSettings{TLSCiphers: new("HIGH")}}
@@ -110,6 +118,7 @@ func TestRecordDone_DelaysRemovalOfSecurityGroup(t *testing.T) {
 	}{
 		"member removed from one pool": {[]step.Step{removal, plan.SetMembers{}, leave}, true},
 		"no member removed":            {[]step.Step{plan.SetMembers{}, leave}, false},
+		"step changes no group":        {[]step.Step{removal, plan.SetMembers{}}, false},
 		"group is added":               {[]step.Step{removal, plan.SetPortGroups{Add: &plan.GroupRef{ID: "group"}}}, false},
 	} {
 		tried, last := &newSharedFixture().reconcile.attempts, len(tt.steps)-1
@@ -117,5 +126,104 @@ func TestRecordDone_DelaysRemovalOfSecurityGroup(t *testing.T) {
 		if err := tried.memory.StepHeld(tt.steps[last]); (err != nil) != tt.want {
 			t.Errorf("%s: got %v, want delayed: %t", name, err, tt.want)
 		}
+	}
+}
+
+func TestHandleStepFailure_ChoosesBackoff(t *testing.T) {
+	create := plan.CreateLoadBalancer{}
+	for name, tt := range map[string]struct {
+		step    step.Step
+		err     error
+		waits   bool
+		backoff time.Duration
+	}{
+		"creation is invalid":              {create, cloud.ErrInvalid, false, urgentCreateBackoff.First},
+		"creation failed after a refusal":  {create, errors.Join(cloud.ErrInvalid, apply.ErrAfterRefusal), false, createBackoff.First},
+		"address is taken":                 {create, cloudapi.ErrAddressTaken, false, createBackoff.First},
+		"creation may still be running":    {create, cloud.ErrAmbiguous, true, 0},
+		"certificate was not deleted":      {plan.DeleteCertificate{}, errTest, false, retry.Lacking.First},
+		"certificate can never be deleted": {plan.DeleteCertificate{}, certificates.ErrNotDeletable, false, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newSharedFixture()
+			c, _ := f.newController(t)
+			waits := c.handleStepFailure(t.Context(), f.reconcile, f.owner, tt.step, tt.err).wait != nil
+			if backoff := f.reconcile.state.retries.End(true); waits != tt.waits || backoff != tt.backoff {
+				t.Errorf("%s: got waits: %t, backoff %v, want %t, %v", name, waits, backoff, tt.waits, tt.backoff)
+			}
+		})
+	}
+}
+
+// After the cleanup, nothing would delete the private key.
+func TestHandleStepFailure_PostponesCertificateDeletion(t *testing.T) {
+	sharedCases[bool]{
+		"Service exists": {nil, true},
+		"cleanup":        {func(f *sharedFixture) { f.owner.kube.cleaningUp = true }, false},
+	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) bool {
+		c.handleStepFailure(t.Context(), f.reconcile, f.owner, plan.DeleteCertificate{}, errTest)
+		return errors.Is(f.reconcile.state.retries.StepHeld(plan.DeleteCertificate{}), plan.ErrPostponed)
+	})
+}
+
+func TestTLSRollback_DelaysRejectedSettings(t *testing.T) {
+	sharedCases[bool]{
+		"on a standby": {func(f *sharedFixture) {
+			f.owner.actual.Balancer, f.owner.assigned.Standby = f.next, []*tree.Balancer{f.old}
+		}, true},
+		"settings did not change": {func(f *sharedFixture) { f.reconcile.state.tls.before = f.old }, false},
+	}.run(t, func(f *sharedFixture) bool {
+		f.old.Listeners[0].Provisioning = tree.Failed
+		state := f.reconcile.state
+		state.tls = tlsRollback{unverified: cipherUpdate, before: cmp.Or(state.tls.before, &tree.Balancer{ID: f.old.ID})}
+		state.checkTLSChanges(f.owner)
+		return state.retries.StepHeld(cipherUpdate) != nil
+	})
+}
+
+func TestTLSRollback_StaysPendingUntilSent(t *testing.T) {
+	state := serviceState{tls: tlsRollback{undo: cipherUpdate}}
+	if state.checkTLSChanges(newSharedFixture().owner); state.tls.undo == nil {
+		t.Error("the rollback was dropped")
+	}
+}
+
+// If the certificate is at fault, the listener can still be updated with the previous one.
+func TestRejectedUpdate_DelaysCertificateOrStep(t *testing.T) {
+	for name, tt := range map[string]struct {
+		err               error // nil if Octavia accepts the update, and the listener then goes to ERROR
+		blamesCertificate bool
+	}{
+		"rejected by HAProxy": {nil, true},
+		"rejected by Octavia": {cloud.ErrInvalid, true},
+		"quota exceeded":      {cloud.ErrQuota, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newSharedFixture()
+			c, sim := f.newController(t)
+			c.options.Certificates = cloudtest.Client(t, sim, openstack.New, openstack.Options{})
+			state, update := c.newServiceState(f.owner.kube.Service), cipherUpdate
+			for _, digest := range []string{"previous", "renewed"} {
+				certificate := tree.Certificate{Name: owner.CertificateName(f.owner.desired.Service), Owner: testCluster.Tag(), Secret: "tls", Digest: digest}
+				ref, err := c.options.Certificates.StoreCertificate(t.Context(), certificate, []byte(digest))
+				if err != nil {
+					t.Fatal(err)
+				}
+				update.Settings.DefaultTLSContainerRef = &ref
+			}
+			if all, err := state.certificates.Stored(t.Context(), testCluster, true); len(all) != 2 {
+				t.Fatalf("got certificates %v, %v, want two", all, err)
+			}
+			if tt.err == nil {
+				f.old.Listeners[0].Provisioning, state.tls.unverified = tree.Failed, update
+				state.checkTLSChanges(f.owner)
+			} else {
+				c.handleStepFailure(t.Context(), newReconcile(state, request{}), f.owner, update, tt.err)
+			}
+			certificateDelayed, stepDelayed := state.retries.Held("renewed") != nil, state.retries.StepHeld(update) != nil
+			if certificateDelayed != tt.blamesCertificate || stepDelayed == tt.blamesCertificate {
+				t.Errorf("%s: got certificate delayed: %t, step delayed: %t", name, certificateDelayed, stepDelayed)
+			}
+		})
 	}
 }

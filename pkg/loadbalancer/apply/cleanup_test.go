@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"underlay/internal/cloud"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/plan"
@@ -38,6 +39,30 @@ func TestCleanUp_FailsWhileBalancerRemains(t *testing.T) {
 		err := w.CleanUp(ctx, w.lb, func(*tree.Balancer) (step.Step, error) { return plan.DeleteLoadBalancer{ID: w.lb, Cascade: true}, nil })
 		if err == nil {
 			t.Error("got no error")
+		}
+	})
+}
+
+func TestCleanUp_RetriesOnlyTransientErrors(t *testing.T) {
+	for cause, want := range map[error]int{cloud.ErrAmbiguous: 10, cloud.ErrInvalid: 1} {
+		withFixture(t, cause.Error(), func(t *testing.T, w *fixture) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			attempts := 0
+			err := w.CleanUp(ctx, "", func(*tree.Balancer) (step.Step, error) { attempts++; return nil, cause })
+			if !errors.Is(err, cause) || attempts != want {
+				t.Errorf("got %v after %d attempts, want %v after %d", err, attempts, cause, want)
+			}
+		})
+	}
+}
+
+func TestCleanUp_SucceedsWithoutDeletion(t *testing.T) {
+	withFixture(t, "shared load balancer", func(t *testing.T, w *fixture) {
+		for _, s := range []step.Step{nil, plan.UpdateLoadBalancer{ID: w.lb, Name: new("renamed")}} {
+			if err := w.CleanUp(t.Context(), w.lb, func(*tree.Balancer) (step.Step, error) { return s, nil }); err != nil {
+				t.Errorf("step %v: %v", s, err)
+			}
 		}
 	})
 }

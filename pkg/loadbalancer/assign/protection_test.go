@@ -58,6 +58,12 @@ func TestOf_RecoversOnlyOwnAddress(t *testing.T) {
 		"attached to a server": {changes{ipOnServer}, false},
 		"internal Service":     {changes{webInternal}, false},
 		"another Service's":    {changes{func(s *scene) { s.ip.Description = blue.FloatingIPDescription(who(s.db)) }}, false},
+		"a user's":             {changes{ipOfUser}, false},
+		"released":             {changes{ipGone}, false},
+		"status has the VIP":   {changes{func(s *scene) { show(s.web, private); s.web.Annotations[spec.LoadBalancerAddress] = public }}, false},
+		"created for a deleted Service": {changes{func(s *scene) {
+			s.ip.Description = blue.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "old"})
+		}}, true},
 		"retained for a deleted Service": {changes{func(s *scene) {
 			s.ip.Description = blue.KeptFloatingIPDescription(owner.Service{Namespace: "shop", Name: "old"})
 		}}, false},
@@ -383,5 +389,21 @@ func TestOf_ReplacementIsNoOrphan(t *testing.T) {
 	expect(t, changes{apiNames}, func(s *scene) int { return len(s.grant(s.api).Standby) }, expectations[int]{
 		"Service may not share the old one": {changes{replacedBy(otherID, tree.Active), apiInternal}, 0},
 		"it has taken over":                 {changes{replacedBy(otherID, tree.PendingDelete), lbGone}, 0},
+	})
+}
+
+func TestOf_OrphanedReplacementNeedsClusterTag(t *testing.T) {
+	replacedAgain := func(s *scene) {
+		b := s.create("third", s.db)
+		b.Tags, _ = owner.Origin{Replaces: otherID}.Write(blue, b.Tags, "")
+		s.ip.PortID = b.VIP.PortID
+	}
+	trial := func(s *scene) { s.Balancers[1].Name = owner.TrialName(s.lb.Name) }
+	untagged := func(s *scene) {
+		s.Balancers[1].Tags, s.Balancers[1].Description = slices.DeleteFunc(s.Balancers[1].Tags, blue.IsTag), ""
+	}
+	expect(t, changes{replacedBy(otherID, tree.Active), trial, replacedAgain}, func(s *scene) int { return len(s.grant(s.web).Standby) }, expectations[int]{
+		"tagged":   {changes{lbGone}, 1},
+		"untagged": {changes{untagged, lbGone}, 0},
 	})
 }

@@ -331,3 +331,17 @@ func TestEssentials_NoMembersForExposedBalancer(t *testing.T) {
 		t.Errorf("got %v, want no steps", members)
 	}
 }
+
+func TestPlan_DetachesFromUserPortOnlyForDeletedService(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		in := newPlanInput(func(in *planInput) {
+			in.floatingIP(in.lb)
+			in.actual.Ports, in.desired.Balancer.VIP.PortID = []tree.Port{{ID: in.lb.VIP.PortID, Name: "mine"}}, ""
+			in.lb.Provisioning, in.desired.Recreate, in.desired.Gone = tree.Failed, true, deleted
+		})
+		steps := plan.Plan(in.desired, in.actual)
+		if slices.ContainsFunc(steps, step.Is[plan.DetachFloatingIP]) != deleted || !slices.ContainsFunc(steps, step.Is[plan.DeleteFloatingIP]) {
+			t.Errorf("got steps %q, want the address released, and detached first: %t", stepTypes(steps), deleted)
+		}
+	}
+}

@@ -298,3 +298,185 @@ func TestVIP_RejectsAddressOutsideSubnets(t *testing.T) {
 		t.Errorf("got problems %q, want one", got)
 	}
 }
+
+func TestVIP_RequestsPublishedAddress(t *testing.T) {
+	for name, tc := range map[string]struct {
+		internal                bool
+		subnet, published, want string
+	}{
+		"internal, subnet is not visible":   {true, id("8"), "10.8.0.5", "10.8.0.5"},
+		"external, published its VIP":       {false, nodesV4, "10.0.0.5", "10.0.0.5"},
+		"external, published a floating IP": {false, nodesV4, "203.0.113.5", ""},
+	} {
+		e := newExposure(withStatus(tc.published))
+		e.Config.InternalLB, e.Config.SubnetID = tc.internal, tc.subnet
+		if _, desired, _ := resolve(t, e.Input, e.facts); desired.Balancer.VIP.Address != tc.want {
+			t.Errorf("%s: got VIP %+v, want address %q", name, desired.Balancer.VIP, tc.want)
+		}
+	}
+}
+
+func TestVIP_InternalServiceOverridesNetworkOfClass(t *testing.T) {
+	l := newLiving(t, map[string]string{"class": "gold", "network-id": nodesNet})
+	l.in.Config.InternalLB, l.in.Classes["gold"].NetworkID = true, publicNet
+	if vip := l.reconcile().Balancer.VIP; vip.NetworkID != nodesNet {
+		t.Errorf("got VIP %+v, want network %s", vip, nodesNet)
+	}
+}
+
+func TestMembers_OnlyEligibleNodes(t *testing.T) {
+	for name, edit := range map[string]func(*spec.Input){
+		"selector without a value": func(in *spec.Input) { in.Service.Annotations[spec.Prefix+"node-selector"] = "role" },
+		"excluded node, another port has pod members": func(in *spec.Input) {
+			in.PodRoutes, in.Service.Spec.Ports[1].NodePort = true, 0
+			in.Nodes[1].Labels[v1.LabelNodeExcludeBalancers] = ""
+		},
+	} {
+		l := newLiving(t, nil)
+		edit(&l.in)
+		if got := l.reconcile().Balancer.Listeners[0].Pool.Members; len(got) != 1 || got[0].Name != "n1" {
+			t.Errorf("%s: got members %+v, want only n1", name, got)
+		}
+	}
+}
+
+func TestMembers_StayDisabledOnlyInOwnPool(t *testing.T) {
+	const other = "kube_service_blue_shop_api"
+	detach := func(b *tree.Balancer) { b.Pools, b.Listeners = []tree.Pool{*b.Listeners[0].Pool}, b.Listeners[1:] }
+	for name, tc := range map[string]struct {
+		edit func(*tree.Balancer)
+		want bool
+	}{
+		"own listener":               {func(*tree.Balancer) {}, true},
+		"own unattached pool":        {detach, true},
+		"another Service's listener": {func(b *tree.Balancer) { b.Listeners[0].Tags = []string{other} }, false},
+		"another Service's unattached pool": {func(b *tree.Balancer) {
+			detach(b)
+			b.Pools[0].Name, b.Pools[0].Tags = "pool_0_"+other, []string{other}
+		}, false},
+	} {
+		l := newLiving(t, nil)
+		l.reconcile()
+		l.actual.Balancer.Listeners[0].Pool.Members[1].Disabled = true
+		tc.edit(l.actual.Balancer)
+		if got := l.reconcile().Balancer.Listeners[0].Pool.Members; got[0].Disabled || got[1].Disabled != tc.want {
+			t.Errorf("%s: got disabled %t and %t, want false and %t", name, got[0].Disabled, got[1].Disabled, tc.want)
+		}
+	}
+}
+
+func TestMembers_AdoptedWithWeightZero(t *testing.T) {
+	for name, tc := range map[string]struct{ settings, want string }{
+		"set by an operator":          {"", "0"},
+		"drained by an older release": {`{"tags":"a"}`, "1"},
+	} {
+		l := newLiving(t, nil)
+		l.reconcile()
+		l.disown()
+		l.in.Settings = tc.settings
+		members := l.actual.Balancer.Listeners[0].Pool.Members
+		members[0].Weight, members[1].Weight = new(0), new(5)
+		if got := at(l.reconcile().Balancer.Listeners[0].Pool.Members[0].Weight); got != tc.want {
+			t.Errorf("%s: got weight %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+func TestPool_ReusedOnlyIfAdoptedAndNotShared(t *testing.T) {
+	for name, tc := range map[string]struct {
+		adopted   bool
+		listeners []string
+		want      string
+	}{
+		"adopted":       {true, []string{"a"}, "pool"},
+		"two listeners": {true, []string{"a", "b"}, ""},
+		"not adopted":   {false, []string{"a"}, ""},
+	} {
+		l := newLiving(t, nil)
+		l.reconcile()
+		if tc.adopted {
+			l.disown()
+		}
+		pool := l.actual.Balancer.Listeners[0].Pool
+		pool.ID, pool.ListenerIDs = "pool", tc.listeners
+		if got := l.reconcile().Balancer.Listeners[0].Pool.ID; got != tc.want {
+			t.Errorf("%s: got pool ID %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestInvalidAnnotation_DoesNotDecideTLS(t *testing.T) {
+	type annotations = map[string]string
+	const ref = "default-tls-container-ref"
+	for name, tc := range map[string]struct {
+		before, after annotations
+		port          int32
+		want          tree.Protocol
+	}{
+		"certificate added":              {nil, annotations{ref: cert, "x-forwarded-for": "typo"}, 443, tree.TerminatedHTTPS},
+		"certificate removed":            {annotations{ref: cert}, annotations{"use-app-protocol": "typo"}, 443, tree.TCP},
+		"new port without a certificate": {annotations{ref: cert}, annotations{"port.http." + ref: cert, "x-forwarded-for": "typo"}, 444, tree.TCP},
+	} {
+		l := newLiving(t, tc.before)
+		l.reconcile()
+		l.in.Service.Annotations, l.in.Service.Spec.Ports[1].Port = annotated(tc.after).Annotations, tc.port
+		if got := l.reconcile().Balancer.Listeners[1].Protocol; got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+func TestMetricsListener_KeptOnlyWhileAnnotationIsInvalid(t *testing.T) {
+	for name, tc := range map[string]struct {
+		edit func(*v1.Service)
+		want []string
+	}{
+		"annotation removed":     {func(s *v1.Service) { clear(s.Annotations) }, []string{"TCP 80", "TCP 443"}},
+		"Service port removed":   {func(s *v1.Service) { s.Spec.Ports = s.Spec.Ports[:1] }, []string{"TCP 80", "PROMETHEUS 9100"}},
+		"Service needs the port": {func(s *v1.Service) { s.Spec.Ports[1].Port = 9100 }, []string{"TCP 80", "TCP 9100"}},
+	} {
+		l := newLiving(t, map[string]string{"prometheus-port": "9100", "prometheus-source-ranges": "10.0.0.0/8"})
+		l.reconcile()
+		l.in.Service.Annotations[spec.Prefix+"prometheus-port"] = "typo"
+		tc.edit(l.in.Service)
+		var got []string
+		for _, listener := range l.reconcile().Balancer.Listeners {
+			got = append(got, fmt.Sprintf("%s %d", listener.Protocol, listener.Port))
+		}
+		if !slices.Equal(got, tc.want) {
+			t.Errorf("%s: got listeners %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+// Every member would fail a check of a healthCheckNodePort that the Service no longer has.
+func TestMonitor_LeavesReleasedHealthCheckNodePort(t *testing.T) {
+	l := newLiving(t, map[string]string{"enable-health-monitor": "true"})
+	s := local(l.in.Service)
+	l.reconcile()
+	s.Spec.ExternalTrafficPolicy, s.Spec.HealthCheckNodePort = v1.ServiceExternalTrafficPolicyCluster, 0
+	s.Annotations[spec.Prefix+"health-monitor-http-path"] = "not a path"
+	if pool := l.reconcile().Balancer.Listeners[0].Pool; pool.Monitor.Type != "TCP" || at(pool.Members[0].MonitorPort) != "0" {
+		t.Errorf("got a monitor of type %s at port %s, want TCP at the NodePort", pool.Monitor.Type, at(pool.Members[0].MonitorPort))
+	}
+}
+
+func TestMonitor_NoDefaultWithThirdPartyProvider(t *testing.T) {
+	for provider, want := range map[string]bool{"amphora": true, "vmwareedge": false} {
+		l := newLiving(t, map[string]string{"lb-provider": provider})
+		local(l.in.Service)
+		if got := l.reconcile().Balancer.Listeners[0].Pool.Monitor != nil; got != want {
+			t.Errorf("%s: got a monitor: %t, want %t", provider, got, want)
+		}
+	}
+}
+
+// Octavia rejects allowed CIDRs on a load balancer that has VIP security groups.
+func TestManualRanges_OmittedWithVIPSecurityGroups(t *testing.T) {
+	e := newExposure((*exposure).existing, (*exposure).publishVIP, withSettings(`{"noted":"shop/web","manual.source-ranges@TCP/80":"192.0.2.0/24"}`))
+	e.facts.Balancer.Listeners, e.facts.Balancer.VIPSecurityGroupIDs = nil, []string{id("9")}
+	_, desired, _ := resolve(t, e.Input, e.facts)
+	if got := desired.Balancer.Listeners[0].Settings.AllowedCIDRs; len(got) > 0 {
+		t.Errorf("got allowed CIDRs %v, want none", got)
+	}
+}
