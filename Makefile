@@ -247,11 +247,17 @@ flakes: ## make test, repeated and shuffled under load (TIME=20m)
 	@$(QUICK) $(GO) run ./hack/controlplane
 	@$(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) hack/flakes $(or $(TIME),20m) $(or $(PACKAGES),$(QUICK_PACKAGES))
 
-# pkg/loadbalancer takes longest, so it starts first. The low priority lets labs that run at the same time meet their deadlines.
+# The low priority lets labs that run at the same time meet their deadlines.
+RACE_TEST = $(NO_CLOUD) $(if $(SHORT),UNDERLAY_WITHOUT=all) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- \
+	$(call test_flags,300) -timeout 60m -short $(RACE)
+
+# pkg/loadbalancer takes longer than all other packages together, so two processes share its tests.
+FIRST_HALF := '^Test[A-N]'
+
 test-race: ## The race detector on packages that import sync (SHORT=1)
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
-	@$(NO_CLOUD) $(if $(SHORT),UNDERLAY_WITHOUT=all) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) \
-		-timeout 60m -short $(RACE) underlay/pkg/loadbalancer $(if $(SHORT),$(RACED),$(CONCURRENT))
+	@$(RACE_TEST) $(filter-out underlay/pkg/loadbalancer,$(if $(SHORT),$(RACED),$(CONCURRENT)))
+	@printf '%s\n' -run -skip | xargs -P 2 -I FILTER $(RACE_TEST) FILTER $(FIRST_HALF) ./pkg/loadbalancer
 
 test-e2e: ## End to end on a real API server (SHORT=1: fewer cases)
 	$(NO_CLOUD) CGO_ENABLED=1 $(TEST) -race $(if $(SHORT),-skip FixEndsOutage) ./test/e2e
