@@ -530,3 +530,21 @@ func TestFromReferencesToSecrets(t *testing.T) {
 		p.end()
 	})
 }
+
+// The controller restarts during an outage of Barbican, and no annotation shows that the Service had certificates.
+func TestCertificates_DeletedAfterLongOutage(t *testing.T) {
+	tlsLife(t, func(t *testing.T, w *fixture, p *process) {
+		w.cloud.AddFault(simulator.Fault{Match: "* /v1/secrets*", Status: 503})
+		p.end()
+		w.change("shop", func(s *v1.Service) { s.Annotations = map[string]string{} })
+		defer w.start().end()
+		pass(8 * time.Minute)
+		w.cloud.ClearFaults()
+		pass(10 * time.Minute)
+		w.delete("shop")
+		pass(5 * time.Minute)
+		if left := w.stored(); len(left) > 0 {
+			t.Errorf("got %d private keys in Barbican, want none", len(left))
+		}
+	})
+}

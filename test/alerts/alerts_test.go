@@ -73,6 +73,13 @@ func TestHealthyDay(t *testing.T) {
 	scenario{lasts: 24*60 - begins - recovery}.verify(t, manifestRules(t), "", pods...)
 }
 
+func TestUnusedBarbicanRaisesNoAlert(t *testing.T) {
+	needPromtool(t)
+	for _, name := range []string{"unused Barbican down", "unused Barbican hangs"} {
+		t.Run(name, func(t *testing.T) { scenarios[name].verify(t, manifestRules(t), "", pod{"", manager, record(t, name)}) })
+	}
+}
+
 // TestRestartDuringIncident: the counters of the new process first appear with failures in them.
 func TestRestartDuringIncident(t *testing.T) {
 	needPromtool(t)

@@ -19,6 +19,8 @@ import (
 type scenario struct {
 	job     string
 	standby bool
+	// fromStart starts before the process, and never ends.
+	fromStart cause
 	// cause starts at the minute begins, and returns what ends it after lasts minutes (default: duration).
 	cause cause
 	lasts int
@@ -35,6 +37,9 @@ func (s scenario) ends() int    { return begins + cmp.Or(s.lasts, duration) }
 func (s scenario) minutes() int { return s.ends() + recovery }
 
 func (s scenario) play(c *cluster) {
+	if s.fromStart != nil {
+		s.fromStart(c)
+	}
 	if s.job == manager {
 		c.startManager(s.standby)
 	} else {
@@ -93,6 +98,8 @@ var scenarios = map[string]scenario{
 		defer c.addTLSService(year)
 		return outage(503, "key-manager")(c)
 	}},
+	"unused Barbican down":  {job: manager, fromStart: outage(503, "key-manager"), cause: func(*cluster) func() { return nil }},
+	"unused Barbican hangs": {job: manager, fromStart: outage(hangs, "key-manager"), cause: func(*cluster) func() { return nil }},
 
 	"node without a server": {job: manager, want: []string{`UnderlayNodeUninitialized{node="node-3"}`}, also: "UnderlayRoutesMissing", cause: func(c *cluster) func() {
 		c.addNode(3)

@@ -175,13 +175,17 @@ groups:
           runbook: docs/how-to/rotate-credentials.md#if-the-old-credential-is-gone-already
       # One kind of request fails and never succeeds. 403 and 404 are normal, except for the lists that every project
       # can read. The request's name gives the service: the last match applies.
+      # Every cluster looks for its certificates in Barbican, even if it has none and cannot reach Barbican. That request
+      # counts only if a Service has a certificate or is not ready.
       - alert: UnderlayOpenStackRequestsFailing
         expr: |-
           sum by (cluster, namespace, job, openstack_service) (
             label_replace(label_replace(label_replace(label_replace(label_replace(label_replace(
               (increase(openstack_api_requests_total{code=~"none|429|5.."}[9m]) > 0
                 or increase(openstack_api_requests_total{code=~"403|404", request=~"(loadbalancer|network|port)_list|volume_probe"}[9m]) > 0)
-              unless ignoring (code) increase(openstack_api_requests_total{code=~"2.."}[9m]) > 0,
+              unless ignoring (code) increase(openstack_api_requests_total{code=~"2.."}[9m]) > 0
+              unless (last_over_time(openstack_api_requests_total{request="secret_list"}[9m])
+                unless on (cluster, job, instance) (underlay_certificate_expiration_timestamp_seconds or underlay_service_not_ready > 0)),
             "openstack_service", "Cinder", "request", "(attachment|availability|backup|block|group|limits|message|snapshot|volume).*"),
             "openstack_service", "Nova", "request", "(compute|region|server|volume_attach|volume_detach).*"),
             "openstack_service", "Neutron", "request", "(extension|extraroute|floating|network|port|router|security|subnet).*"),

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"k8s.io/klog/v2"
 
@@ -13,13 +12,6 @@ import (
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/cloudapi"
 	"underlay/pkg/loadbalancer/tree"
-)
-
-// After Barbican has been unavailable for briefOutage, the Census lists only once per longOutageInterval. Some clusters
-// neither use Barbican nor can reach it, and constant failures would raise an alert there.
-const (
-	briefOutage        = 5 * time.Minute
-	longOutageInterval = 30 * time.Minute
 )
 
 // Census tracks which Services have certificates in Barbican, including certificates stored before a restart or for a
@@ -30,20 +22,18 @@ type Census struct {
 
 	mu     sync.Mutex
 	listed bool
-	// failingSince is zero unless the last listing found Barbican unavailable.
-	failingSince, pausedUntil time.Time
 	// names is the set of Barbican secret names under which the cluster may have certificates.
 	names map[string]bool
 }
 
 // Take lists the cluster's certificates in Barbican and records their names. One listing is enough, so later calls return
-// nil; set again to force a new one. A listing that failed during an outage is repeated by a later call. The result is
+// nil; set again to force a new one. A listing that failed during an outage is repeated by the next call. The result is
 // empty if Barbican is missing or forbidden.
 func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
 	c.mu.Lock()
-	listed, paused := c.listed, time.Now().Before(c.pausedUntil)
+	listed := c.listed
 	c.mu.Unlock()
-	if c.Barbican == nil || paused || listed && !again {
+	if c.Barbican == nil || listed && !again {
 		return nil
 	}
 	all, err := c.Barbican.StoredCertificates(ctx, "")
@@ -57,14 +47,6 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.listed = !errors.Is(err, cloud.ErrUnavailable)
-	switch {
-	case c.listed:
-		c.failingSince = time.Time{}
-	case c.failingSince.IsZero():
-		c.failingSince = time.Now()
-	case time.Since(c.failingSince) >= briefOutage:
-		c.pausedUntil = time.Now().Add(longOutageInterval)
-	}
 	return all
 }
 

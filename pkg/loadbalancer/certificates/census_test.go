@@ -2,7 +2,6 @@ package certificates_test
 
 import (
 	"testing"
-	"time"
 
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/certificates"
@@ -39,26 +38,6 @@ func TestCensus_RepeatsOnlyAfterAnOutage(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestCensus_BacksOffDuringLongOutage(t *testing.T) {
-	withShop(t, func(t *testing.T, s *shop) {
-		census := certificates.Census{Barbican: s.Barbican}
-		s.cloud.AddFault(simulator.Fault{Match: "GET *secrets", Status: 503})
-		for range 10 {
-			s.cloud.ResetCalls()
-			census.Take(t.Context(), blue, false)
-			time.Sleep(time.Minute)
-		}
-		if got := s.cloud.Count("*"); got > 0 {
-			t.Errorf("got %d calls in the tenth minute, want none", got)
-		}
-		s.cloud.ClearFaults()
-		time.Sleep(30 * time.Minute)
-		if got := census.Take(t.Context(), blue, false); len(got) != 1 {
-			t.Errorf("got %d certificates after the outage, want 1", len(got))
-		}
-	})
 }
 
 func TestCensus_ShowsANewSetWhatAnEarlierOneLeft(t *testing.T) {
