@@ -45,7 +45,7 @@ func runHollow(t *testing.T, command string, morePrograms ...string) (string, er
 	for _, name := range slices.Concat(hollowPrograms, morePrograms) {
 		write(name, hollowProgram)
 	}
-	for _, name := range strings.Fields("bash cat cut dirname env find getconf grep make mktemp nice rm sed touch uname") {
+	for _, name := range strings.Fields("bash cat cut dirname env find getconf grep make mktemp nice rm sed touch uname xargs") {
 		program, err := exec.LookPath(name)
 		if err != nil {
 			t.Fatal(err)

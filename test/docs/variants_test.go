@@ -31,7 +31,10 @@ func TestCI_RunsWhatMakeTestLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, want := range []string{"-short -race", "controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "./test/install/upgrade", "./hack/apidiff"} {
+	for _, want := range []string{
+		"-short -race", "-run ^Test[A-N] ./pkg/loadbalancer", "-skip ^Test[A-N] ./pkg/loadbalancer",
+		"controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "./test/install/upgrade", "./hack/apidiff",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
