@@ -98,7 +98,8 @@ func (c *downtimeClient) watchRecreation(balancers []simulator.LoadBalancerState
 		return false
 	}
 	for _, b := range balancers {
-		if b.VIPAddress == c.current.VIPAddress && b.ProvisioningStatus != "ERROR" && b.ProvisioningStatus != "PENDING_DELETE" {
+		successor := b.VIPAddress == c.current.VIPAddress || len(b.AdditionalVIPs) > 0 && slices.Equal(b.AdditionalVIPs, c.current.AdditionalVIPs)
+		if successor && b.ProvisioningStatus != "ERROR" && b.ProvisioningStatus != "PENDING_DELETE" {
 			if creating = true; !slices.Contains(c.creates, b.ID) {
 				c.creates = append(c.creates, b.ID)
 			}

@@ -186,7 +186,8 @@ func (r *downtimeRun) reportedAsTaken(address string) bool {
 		return slices.ContainsFunc(p.FixedIPs, func(ip simulator.FixedIPState) bool { return ip.Address == address })
 	})
 	isVIP := slices.ContainsFunc(r.w.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool { return b.VIPAddress == address })
-	return taken && !isVIP && strings.Contains(strings.Join(r.log, "\n"), address+" cannot be restored")
+	log := strings.Join(r.log, "\n")
+	return taken && !isVIP && (strings.Contains(log, address+" cannot be restored") || strings.Contains(log, address+" is in use"))
 }
 
 func (r *downtimeRun) checkFinalState(c *downtimeClient) {

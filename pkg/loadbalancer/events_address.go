@@ -3,7 +3,6 @@ package loadbalancer
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -37,13 +36,14 @@ func (c *Controller) warnOfChangedVIPs(ctx context.Context, observed *observatio
 	}
 }
 
-// previousVIPs returns the VIPs at which clients reached the Service before its load balancer was recreated.
+// previousVIPs returns the VIPs at which clients could reach the Service before its load balancer was recreated. That
+// includes the private VIP behind a floating IP, which other servers in the network may use.
 func (observed *observation) previousVIPs(done []step.Step) (all []string) {
 	published := spec.ShownAddresses(observed.kube.Service)
 	for _, s := range done {
 		create, _ := s.(plan.CreateLoadBalancer)
 		for _, vip := range create.Desired.VIPs() {
-			usedByClients := observed.desired.FloatingIP == nil || slices.Contains(published, vip.Address) || netutils.IsIPv6String(vip.Address)
+			usedByClients := observed.desired.FloatingIP == nil || len(published) > 0 || netutils.IsIPv6String(vip.Address)
 			if vip.Kept && usedByClients {
 				all = append(all, vip.Address)
 			}

@@ -309,3 +309,21 @@ func TestGlobalIPv6_WarnsOfChangedAddress(t *testing.T) {
 		})
 	}
 }
+
+func TestGlobalIPv6_WarnsOfChangedVIPBehindFloatingIP(t *testing.T) {
+	onGlobalIPv6(t, nil, func(t *testing.T, w *fixture, p *process) {
+		w.service("web", fourAndSix)
+		w.settle(2 * time.Minute)
+		old := w.balancer("web")
+		w.change("web", annotate("replace", "1"))
+		pass(10 * time.Second)
+		w.cloud.AddFault(simulator.Fault{Match: "POST /v2/lbaas/loadbalancers", Kind: simulator.FailBefore, Status: 503})
+		pass(3 * time.Minute)
+		w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID, FixedIPs: []string{old.VIPAddress}})
+		w.cloud.ClearFaults()
+		pass(10 * time.Minute)
+		if got := containing(containing(p.said(), "Warning LoadBalancerAddressChanged"), old.VIPAddress+" is in use"); len(got) != 1 {
+			t.Errorf("got %q, want one warning about %s", got, old.VIPAddress)
+		}
+	})
+}
