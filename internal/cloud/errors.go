@@ -99,6 +99,9 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Class, e.Cause}
 }
 
+// ErrAttemptTimeout is the cause of a request that exceeded request-timeout.
+var ErrAttemptTimeout = errors.New("timed out before the response was complete")
+
 // Unauthenticated reports whether a service rejected the token, or Keystone issued none. It says
 // nothing about the rights of the credentials.
 func Unauthenticated(err error) bool {

@@ -85,7 +85,7 @@ func (u Unread) String() string {
 		}
 	}
 	switch {
-	case TimedOut(u.Err):
+	case TimedOut(u.Err), errors.Is(u.Err, cloud.ErrAttemptTimeout):
 		return string(u.API) + " did not respond in time"
 	case u.forbidden():
 		verdict = "denies access"

@@ -23,9 +23,6 @@ type deadline struct {
 	bodies  bodyReader
 }
 
-// errAttemptTimeout is the cause of an attempt that took too long.
-var errAttemptTimeout = errors.New("timed out before the response was complete")
-
 // sendError is an attempt without a complete response.
 type sendError struct {
 	// sent: the cloud may have got the request, so a write may have happened.
@@ -53,7 +50,7 @@ func (d *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
 	if cloud.IsUninterrupted(whole) {
 		whole = context.WithoutCancel(whole)
 	}
-	ctx, cancel := context.WithTimeoutCause(whole, d.timeout, errAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(whole, d.timeout, cloud.ErrAttemptTimeout)
 	defer cancel()
 	var link connection
 	response, err := d.next.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, link.trace())))
@@ -70,8 +67,8 @@ func (d *deadline) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // explain distinguishes the attempt's own timeout from the end of the caller's context.
 func (d *deadline) explain(ctx context.Context, r *http.Request, err error, sent bool) *sendError {
-	if r.Context().Err() == nil && errors.Is(context.Cause(ctx), errAttemptTimeout) {
-		err = fmt.Errorf("%w (%v)", errAttemptTimeout, d.timeout)
+	if r.Context().Err() == nil && errors.Is(context.Cause(ctx), cloud.ErrAttemptTimeout) {
+		err = fmt.Errorf("%w (%v)", cloud.ErrAttemptTimeout, d.timeout)
 	}
 	return &sendError{sent: sent, text: d.secrets.redact(err.Error()), err: err}
 }
