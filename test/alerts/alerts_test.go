@@ -80,6 +80,16 @@ func TestUnusedBarbicanRaisesNoAlert(t *testing.T) {
 	}
 }
 
+func TestBarbicanDownWhileServiceHasCertificate(t *testing.T) {
+	needPromtool(t)
+	s, r := scenario{job: manager, want: failing("Barbican")}, slices.Clone(record(t, "unused Barbican down"))
+	for minute := begins; minute < s.ends(); minute++ {
+		r[minute] = maps.Clone(r[minute])
+		r[minute][`underlay_certificate_expiration_timestamp_seconds{secret="tls",`] = year.Seconds()
+	}
+	s.verify(t, manifestRules(t), "", pod{"", manager, r})
+}
+
 // TestRestartDuringIncident: the counters of the new process first appear with failures in them.
 func TestRestartDuringIncident(t *testing.T) {
 	needPromtool(t)
