@@ -75,8 +75,8 @@ func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) 
 		}
 	}
 	err := cloud.Join(failures...)
-	// Add a hint, because the quota may not be the real problem: the network may have no router and need no floating IP.
-	// Neutron checks the quota first.
+	// Add a hint, because the quota error can hide the real problem. Neutron checks the quota first, so it reports the
+	// quota even if the VIP's network has no router and needs no floating IP.
 	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) {
 		return fmt.Errorf("%w; if clients reach the load balancer's network without a floating IP, set floating-network-id to %s", err, r.balancer.VIP.NetworkID)
 	}
@@ -92,6 +92,8 @@ func (r *jobRun) recordIfUnreachable(err error, networkID string) error {
 	return err
 }
 
+// updateFloatingIP attaches a floating IP to the VIP to, or detaches it if to is the zero VIP, and sets its
+// description. A nil argument leaves the attachment or the description unchanged.
 func (r *jobRun) updateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) error {
 	var updated tree.FloatingIP
 	api, observed, err := r.floatingIPPrecondition(ctx, id)
@@ -126,9 +128,9 @@ func (r *jobRun) deleteFloatingIP(ctx context.Context, id string) error {
 	return nil
 }
 
-// floatingIPPrecondition returns the cached floating IP for a compare-and-swap write, which fails if the floating IP has
-// changed since Job.Guard checked it. A nil floating IP means that the write has to be unconditional, for example because
-// the floating IP belongs to another project.
+// floatingIPPrecondition returns the client and the cached floating IP for a compare-and-swap write, which fails if the
+// floating IP has changed since Job.Guard checked it. A nil floating IP means that the write has to be unconditional.
+// For example, a floating IP of another project is not in the cache.
 func (r *jobRun) floatingIPPrecondition(ctx context.Context, id string) (cloudapi.ConditionalCloud, *tree.FloatingIP, error) {
 	api, conditional := r.Cloud.(cloudapi.ConditionalCloud)
 	if !conditional || r.Guard == nil {

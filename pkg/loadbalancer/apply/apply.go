@@ -46,8 +46,8 @@ type Certificates interface {
 	Delete(ctx context.Context, ref string) error
 }
 
-// Job is a list of steps, with the state and options needed to apply them. No other job may be running on the load
-// balancer that the first step changes.
+// Job is a list of steps, with the state and options needed to apply them. Steps must not be empty. The caller must
+// ensure that no other job runs at the same time on the load balancer that the first step changes.
 type Job struct {
 	Actual       *tree.Actual
 	Steps        []step.Step
@@ -59,8 +59,9 @@ type Job struct {
 	NoWait bool
 	// Obsolete reports whether the Service has changed since the plan was computed, which ends the job. It may be nil.
 	Obsolete func() bool
-	// Preempted reports whether a node has to be removed from the pools, which is more urgent than adding members. The
-	// job calls it before adding an individual member, and ends if it returns true. It may be nil.
+	// Preempted reports whether the job should end early because a node has to be removed from the pools, which is more
+	// urgent than adding members. The job calls it before it adds or updates a single member of an ovn load balancer.
+	// It may be nil.
 	Preempted func() bool
 	// Guard, if not nil, wraps the API call of each step, and invokes call only if the step is still valid. It is
 	// called concurrently when the security groups of several ports are updated.
@@ -96,8 +97,8 @@ type jobRun struct {
 	// writePending is true until Octavia has finished the last write. lastOperation is the kind of that write.
 	writePending  bool
 	lastOperation inventory.Work
-	// updatesBalancer is true if the last write changed fields of the load balancer itself, which the provider may
-	// store with a delay.
+	// updatesBalancer is true if the last write changed fields of the load balancer itself, such as its tags. The
+	// provider may store those with a delay, so the job waits for the write and then invalidates the cache.
 	updatesBalancer bool
 	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
 	memberChange memberChange
@@ -111,7 +112,8 @@ type jobRun struct {
 	createdPoolIDs      map[tree.Key]string
 	group               *tree.SecurityGroup
 	createdFloatingIPID string
-	wroteRules          bool
+	// wroteRules is true if the job has tried to change security group rules since it last refreshed the cached group.
+	wroteRules bool
 }
 
 // Progress is the handle for running a job with Advance and Await. It is not safe for concurrent use.
@@ -188,8 +190,9 @@ func (p Progress) Await(ctx context.Context) {
 		r.result.Err = err
 	}
 	deleted := r.lastOperation == inventory.Delete && status == tree.Deleted
-	// ACTIVE does not prove success, because Octavia also returns to it after a failed change. If the change was
-	// suspiciously slow, stop the job: the next change would be just as slow.
+	// ACTIVE does not prove success, because Octavia also returns to ACTIVE after a failed change. A very slow change
+	// suggests that Octavia could not reach the amphora. Stop the job then, because the next change would be just as
+	// slow.
 	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.SlowWrite
 	if mayHaveFailed || status != tree.Active && !deleted {
 		r.stopped = true
@@ -229,12 +232,14 @@ func (r *jobRun) needsNewPlan(next step.Step) bool {
 func (r *jobRun) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
 func (r *jobRun) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
 
+// mustWaitForPendingWrite reports whether the next step has to wait until Octavia has finished the last write. A
+// Neutron or Barbican step waits only if that write deleted the load balancer or updated its own fields.
 func (r *jobRun) mustWaitForPendingWrite(nextCallsOctavia bool) bool {
 	return nextCallsOctavia || r.lastOperation == inventory.Delete || r.updatesBalancer
 }
 
-// recordStepResult records the result of a step's API call. No step is added to Result.Done after a failure, so that Done
-// remains a prefix of Steps.
+// recordStepResult records the result of a step's API call. A member update that needs further calls is not done yet.
+// No step is added to Result.Done after a failure, so that Done remains a prefix of Steps.
 func (r *jobRun) recordStepResult(ctx context.Context, s step.Step, err error) {
 	if err == nil && r.memberChange == nil {
 		klog.FromContext(ctx).Info("Applied", "step", s.String())
@@ -262,7 +267,8 @@ func (r *jobRun) applyWithGuard(ctx context.Context, s step.Step, octavia bool) 
 	return r.Guard(ctx, s, func() error { return r.apply(ctx, s, octavia) })
 }
 
-// apply makes the API call of a step, and invalidates cached state that the result shows to be outdated.
+// apply makes the API call of a step, and invalidates cached state that the result shows to be outdated. octavia is
+// true if the step calls Octavia.
 func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 	switch s := s.(type) {
 	case plan.StoreCertificate:

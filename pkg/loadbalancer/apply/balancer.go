@@ -22,7 +22,7 @@ import (
 var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it over")
 
 // ErrAfterRefusal means that Octavia rejected a load balancer with listeners, and the retry without listeners failed
-// too.
+// with an error for which Stale is true. The rejected request may have leaked a VIP port.
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
 
 // applyOctaviaStep makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
@@ -130,6 +130,8 @@ func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) erro
 	}
 	r.Inventory.Created(created)
 	r.balancer, r.targetID, r.addedOrChanged = &created, created.ID, true
+	// If the listeners were left out, the remaining steps may refer to pools that do not exist, so a new plan is
+	// needed.
 	r.stopped = populated && len(desired.Listeners) == 0
 	for i := range created.Listeners {
 		if l := &created.Listeners[i]; l.Pool != nil {

@@ -22,11 +22,12 @@ const (
 	cleanUpPause    = 2 * time.Second
 )
 
-// CleanUp applies one step to a resource that a deleted cluster left behind, and blocks until Octavia has finished it. It
-// is not an error if the resource is already deleted.
+// CleanUp applies one step to a resource that a deleted cluster left behind, and blocks until Octavia has finished it.
+// It is not an error if the resource is already deleted.
 //
-// Each attempt waits until the load balancer balancerID, if set, is no longer PENDING. It then gets the step from the
-// callback current, which receives the load balancer (nil if there is none) and returns nil if nothing is left to do.
+// balancerID is the load balancer that the step changes, or "". Each attempt waits until that load balancer is not
+// PENDING, and then passes it to current (nil if there is none). current returns the step to apply, or nil if nothing
+// is left to do.
 func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
 	for attempt := 1; ; attempt++ {
 		err := a.tryCleanUp(ctx, balancerID, current)

@@ -40,8 +40,8 @@ func (r *jobRun) setMembers(ctx context.Context, pool string, s *plan.SetMembers
 	return err
 }
 
-// beginMemberChange selects how to update the members of a pool. It returns nil if a single API call has already
-// completed the update.
+// beginMemberChange selects how to update the members of a pool. It returns a nil memberChange on an error, or if it
+// has already completed the update with a single API call.
 func (r *jobRun) beginMemberChange(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
 	if r.ovnPools.isSmallChange(s) {
 		return newOVNMemberChange(memberChangeBase{run: r, pool: pool, step: s}), nil
@@ -90,6 +90,8 @@ type memberChangeBase struct {
 	rejection error
 }
 
+// rejectionError returns nil if Octavia rejected no member, a PartialError if it accepted some, and otherwise the
+// rejection itself.
 func (c *memberChangeBase) rejectionError() error {
 	if c.rejection == nil || len(c.accepted) == 0 {
 		return c.rejection
@@ -122,9 +124,9 @@ func isContentRejected(err error) bool {
 	return errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
 }
 
-// batchedMemberChange adds members in smaller and smaller batches until Octavia accepts no more. Octavia checks the quota
-// against the net number of members that a call adds (octavia/api/v2/controllers/member.py, put), so members removed in
-// the same call free quota.
+// batchedMemberChange adds as many members as possible after Octavia has rejected the full list. It tries smaller and
+// smaller batches of new members. Each call also removes the obsolete members, which frees quota for the batch: Octavia
+// checks the quota against the net number of members that a call adds (octavia/api/v2/controllers/member.py, put).
 type batchedMemberChange struct {
 	memberChangeBase
 	batches [][]tree.Member
@@ -194,8 +196,8 @@ func splitInHalf(members []tree.Member) [][]tree.Member {
 	return [][]tree.Member{members[:(len(members)+1)/2], members[(len(members)+1)/2:]}
 }
 
-// serialMemberChange updates a pool with one API call per member. It adds members first, so that the pool is never empty.
-// It removes a member early only to free quota.
+// serialMemberChange updates a pool with one API call per member. It adds the new members before it removes the
+// obsolete ones, so that the pool is never empty. It removes an obsolete member earlier only if the quota is exceeded.
 type serialMemberChange struct {
 	memberChangeBase
 	// existingIDs contains the IDs of the members that the pool had before the change.

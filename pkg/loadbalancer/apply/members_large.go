@@ -34,8 +34,9 @@ type largePoolChange struct {
 	tryBulkRemoval bool
 }
 
-// newLargePoolChange selects how to update a pool whose members do not fit into one request. The ovn provider is slow
-// with batches, because it rewrites all members for each. It gets batches only to repair a member in ERROR.
+// newLargePoolChange selects how to update a pool whose members do not fit into one request: in additive batches if the
+// cloud supports them, and otherwise one member at a time. The ovn provider rewrites all members for each batch, which
+// is slow. Batches are therefore used with ovn only if a member is in ERROR, which only a batch repairs.
 func newLargePoolChange(ctx context.Context, change memberChangeBase, current []tree.Member) (memberChange, error) {
 	serial, provider := newSerialMemberChange(change, current), change.run.balancer.Provider
 	adder, canAdd := change.run.Cloud.(memberAdder)
@@ -111,9 +112,9 @@ func (c *largePoolChange) removeObsoleteMembers(ctx context.Context) error {
 	return s.removeOne(ctx)
 }
 
-// withoutOptionalFields returns an existing member without the fields that a batch update may omit. Octavia preserves
-// an omitted name and subnet, and resets other omitted fields to their defaults (octavia/api/v2/controllers/member.py,
-// put).
+// withoutOptionalFields returns an existing member without the fields that a batch update may omit, to keep the request
+// small. Octavia preserves an omitted name and subnet. It resets other omitted fields to their defaults, so those are
+// omitted only if they have the default value (octavia/api/v2/controllers/member.py, put).
 func withoutOptionalFields(m tree.Member) tree.Member {
 	m.Name, m.DrainedFrom, m.SubnetID = "", 0, nil
 	if ptr.Deref(m.Weight, 1) == 1 {

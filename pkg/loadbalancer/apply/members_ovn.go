@@ -30,7 +30,8 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 }
 
 // isSmallChange reports whether so few members change that individual calls are faster than a batch update. It returns
-// false if a member needs a repair, because only a batch update adds an existing Octavia member to OVN again.
+// false if a member that stays is not ACTIVE. That member may be missing in OVN, and only a batch update adds an
+// existing Octavia member to OVN again.
 func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
 	staying := lists.Filter(current, isAmong(s.Members))
@@ -49,8 +50,8 @@ func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
 type memberRef struct{ pool, id string }
 
 // ovnMemberChange updates a pool of an ovn load balancer one member at a time. Removals come first, because connections
-// fail for as long as a deleted node is a member. For the same reason it also performs the removals that the next steps
-// plan for other pools.
+// fail for as long as a deleted node is a member. For the same reason, it also performs the removals of the SetMembers
+// steps that directly follow, for other pools, before it adds any member.
 type ovnMemberChange struct {
 	memberChangeBase
 	removals []memberRef
@@ -77,6 +78,7 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	done, err = c.write(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
+	// Fall back to a batch update if the cloud denies or rejects calls for single members, except for lack of quota.
 	batchMayWork := denied || isContentRejected(err) && !errors.Is(err, cloud.ErrQuota)
 	if !batchMayWork {
 		return done, err

@@ -38,9 +38,10 @@ func (r *jobRun) mustRereadCloudBetween(last, next step.Step) bool {
 
 // canAttachFloatingIPNow reports whether a floating IP can be attached without reading the load balancer again.
 //
-// Most providers allow that while the load balancer is being created, but with ovn the floating IP would be missing for
-// some ports. The ovn provider creates one OVN load balancer per transport protocol, and copies the floating IP from the
-// first to the next (ovn_octavia_provider/helper.py, _find_ovn_lbs and vip_port_update_handler).
+// Most providers allow attaching it while the load balancer is being created. With ovn, the floating IP would then be
+// missing for some Service ports: the provider creates one OVN load balancer per transport protocol, and copies the
+// floating IP from the first of them when it creates the next (ovn_octavia_provider/helper.py, _find_ovn_lbs and
+// vip_port_update_handler).
 func (r *jobRun) canAttachFloatingIPNow() bool {
 	if r.balancer != nil && r.balancer.Provider == tree.OVN {
 		return !r.wroteOctavia && !r.hasEarlierChangePending()

@@ -46,8 +46,8 @@ func (pl *planner) planFloatingIP() []step.Step {
 		why = "the Service no longer exists"
 	}
 	unattached := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
-		// Deleting a Service does not wait for an old load balancer in PENDING_DELETE, so treat the floating IP of that
-		// load balancer as already detached.
+		// The cleanup of a Service does not wait until a previous load balancer in PENDING_DELETE is gone. Treat the
+		// floating IP of that load balancer as already detached, so that this plan still handles it.
 		cannotWait := pl.desired.Gone && a.PreviousBalancer != nil && a.PreviousBalancer.Provisioning == tree.PendingDelete
 		free := a.PreviousBalancer == nil || cannotWait
 		return a.Attachment != address.Attached && free
@@ -55,11 +55,11 @@ func (pl *planner) planFloatingIP() []step.Step {
 	return slices.Concat(pl.switchFloatingIP(), markFloatingIPsToKeep(unattached), releaseSteps(unattached, why))
 }
 
-// switchFloatingIP returns the steps that replace the floating IP of the VIP, in this order: create the new one, detach
-// the old one, attach the new one, release the old one.
+// switchFloatingIP returns the steps that give the VIP the desired floating IP, or none if the Service is internal. To
+// replace a floating IP, the steps create the new one, detach the old one, attach the new one and release the old one.
 //
 // If the external network changes, attaching comes before detaching. Neutron rejects the new floating IP if the VIP's
-// router is not connected to that network.
+// router is not connected to the new network, and the Service then still has its old floating IP.
 func (pl *planner) switchFloatingIP() []step.Step {
 	want, chosen, old := pl.desired.FloatingIP, pl.floatingIPActions().Chosen(), pl.filterFloatingIPs(mustBeRemovedFromVIP)
 	if want == nil {
@@ -116,8 +116,8 @@ func descriptionUpdateSteps(all []*address.FloatingIPState) (steps []step.Step) 
 	return steps
 }
 
-// markFloatingIPsToKeep returns the steps that protect the floating IPs that the user wants to keep. A marker in their
-// description stops any Service from releasing them later.
+// markFloatingIPsToKeep returns the steps that protect the floating IPs whose action is address.Keep, for example
+// because the user wants to keep them. A marker in their description stops any Service from releasing them later.
 func markFloatingIPsToKeep(all []*address.FloatingIPState) []step.Step {
 	return descriptionUpdateSteps(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
 }
@@ -131,8 +131,9 @@ func (pl *planner) takeOverOrphanedFloatingIPs() []step.Step {
 }
 
 // prepareFloatingIPsForDeletion returns the steps that must run before the load balancer is deleted:
-//   - Write the owning Service into the description of each floating IP.
-//   - Detach obsolete floating IPs from a user-created VIP port, which outlives the load balancer.
+//   - Write the Service into the description of each floating IP that was created for the load balancer. After the
+//     deletion, only the description links the floating IP to the Service.
+//   - Detach the floating IPs that will be released from a user-created VIP port, which outlives the load balancer.
 func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
 	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment == address.Vacated && a.PreviousBalancer == nil && a.Action != address.Keep
@@ -152,8 +153,8 @@ func (pl *planner) cleanUpPreviousFloatingIPs(b *tree.Balancer) []step.Step {
 	return slices.Concat(descriptionUpdateSteps(all), releaseSteps(all, "its load balancer is deleted"))
 }
 
-// mustKeepPreviousBalancer reports whether the Service's old load balancer has to stay because its new one is not ready
-// yet.
+// mustKeepPreviousBalancer reports whether a previous load balancer of the Service has to stay for now. It stays while
+// the current load balancer is being created, or is not ready for the floating IP that previous still has.
 func (pl *planner) mustKeepPreviousBalancer(previous *tree.Balancer) bool {
 	if pl.balancer != nil && pl.balancer.Provisioning == tree.PendingCreate {
 		return true
@@ -172,7 +173,8 @@ func (pl *planner) isUserCreatedPort(id string) bool {
 }
 
 // updatePortDescription returns the step that sets the description of the VIP port. If several Services share the load
-// balancer, only the owner sets it, so that they do not overwrite each other.
+// balancer, only the Service that owns it sets the description, so that the Services do not overwrite each other's
+// text.
 func (pl *planner) updatePortDescription() []step.Step {
 	text := pl.desired.PortDescription
 	mayWrite := pl.actual.Owned || len(pl.otherServices) == 0

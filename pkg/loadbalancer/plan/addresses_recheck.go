@@ -9,8 +9,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// AddressesOf returns the IP addresses and VIP port IDs that a step needs, sorted. guarded is true if the step can race
-// with another Service. The caller must then call StillRight just before it applies the step.
+// AddressesOf returns the IP addresses and VIP port IDs that a step uses, sorted, so that the caller can lock them.
+// guarded is true if another Service could take one of them first, or if the step writes any floating IP. The caller
+// must then call StillRight just before it applies the step.
 func AddressesOf(desired *tree.Desired, s step.Step) (addresses []string, guarded bool) {
 	if create, ok := s.(CreateLoadBalancer); ok {
 		for _, vip := range create.Desired.VIPs() {
@@ -48,8 +49,9 @@ func floatingIPOf(s step.Step) (address string, ok bool) {
 	}
 }
 
-// StillRight reports whether a step is still valid, given that another Service may have taken one of its addresses.
-// planned is the state from which the step was computed, and now is the latest state.
+// StillRight reports whether a step is still valid, given that another Service may have taken one of its addresses
+// since it was planned. planned is the state from which the step was computed, and now is the latest state. Call it
+// only for steps that AddressesOf reports as guarded.
 func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) bool {
 	if step.Is[CreateLoadBalancer](s) {
 		addresses, _ := AddressesOf(&desired, s)

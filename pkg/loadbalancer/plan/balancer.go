@@ -57,9 +57,9 @@ func (pl *planner) creationReason() string {
 	}
 }
 
-// needsSeparateCreate reports whether a listener must be created after the load balancer, in its own call. Some providers
-// require that. It is also safer for TLS settings that may be invalid: one rejected listener would fail the creation of
-// the whole load balancer, and leak a VIP port.
+// needsSeparateCreate reports whether a listener must be created after the load balancer, in its own call. Some
+// providers require that for all listeners. A TLS listener whose certificates or ciphers may be invalid is also created
+// separately: if Octavia rejected it in the same call, the whole load balancer would fail and leak a VIP port.
 func (pl *planner) needsSeparateCreate(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(pl.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
@@ -81,6 +81,7 @@ func (pl *planner) createRemainingChildren() []step.Step {
 			steps = append(steps, CreateMonitor{Pool: PoolRef{Key: l.Key()}, Desired: *l.Pool.Monitor})
 		}
 	}
+	// Plan the remaining listeners as if the load balancer already existed and were empty.
 	created := tree.Actual{Balancer: &tree.Balancer{Name: pl.desired.Balancer.Name, Provisioning: tree.Active}, Owned: true}
 	return append(steps, newPlanner(later, created).ensureListeners()...)
 }
@@ -147,8 +148,9 @@ func (pl *planner) updateBalancer() []step.Step {
 
 // desiredBalancerTags returns the tags that the load balancer should have.
 //
-// If someone has removed this Service's tag, the tags of other Services may be lost too, so they are restored from the
-// listeners. Without its tag, a Service that has moved away could not find and delete its old listeners.
+// If someone has removed this Service's tag, they may have removed the tags of other Services too, so those are copied
+// back from the listeners. A Service that has moved to another load balancer needs its tag on this one to find and
+// delete its old listeners.
 func (pl *planner) desiredBalancerTags() []string {
 	tags := pl.balancer.Tags
 	if !slices.ContainsFunc(tags, pl.isOwnName) && (pl.actual.Owned || len(pl.ownListeners()) > 0) {
@@ -171,8 +173,8 @@ func containsAll(all, some []string) bool {
 }
 
 // deletesBalancerWithService reports whether deleting the Service also deletes the load balancer. The last Service on a
-// load balancer deletes it, provided that it was created for a Service of this cluster. That includes load balancers
-// created by cloud-provider-openstack.
+// load balancer deletes it, provided that this controller or cloud-provider-openstack created the load balancer for a
+// Service of this cluster.
 func (pl *planner) deletesBalancerWithService() bool {
 	if pl.balancer == nil || len(pl.otherServices) > 0 {
 		return false

@@ -31,11 +31,12 @@ func (s DeleteCertificate) String() string {
 }
 
 // withCertificateSteps adds the Barbican steps to a plan: new certificates are stored first, and certificates that no
-// listener uses afterwards are deleted last. A certificate in use is never deleted, because Octavia reads it again at
-// every later change.
+// listener uses afterwards are deleted last. A certificate in use is never deleted, because Octavia reads it from
+// Barbican again whenever the load balancer changes.
 func (pl *planner) withCertificateSteps(steps []step.Step) []step.Step {
 	var written []string
-	// deleted holds the IDs of listeners and load balancers. updates is keyed by listener ID.
+	// deleted has the IDs of the listeners and load balancers that the steps delete. updates has the settings that the
+	// steps write, by listener ID.
 	deleted, updates := sets.New[string](), map[string]tree.ListenerSettings{}
 	for _, s := range steps {
 		written = append(written, Refs(s)...)
@@ -77,9 +78,9 @@ func (pl *planner) withCertificateSteps(steps []step.Step) []step.Step {
 	return slices.Concat(store, steps, drop)
 }
 
-// deletesSupersededCertificate reports whether a step deletes a certificate that is safe to delete even after other steps
-// have failed. This keeps renewals from piling up in Barbican. The oldest certificate of a Secret is never safe to
-// delete, because it may be the last that worked.
+// deletesSupersededCertificate reports whether a step deletes a certificate that is safe to delete even after other
+// steps have failed: no listener uses it, and it is not the oldest certificate of its Secret. The oldest is kept
+// because it may be the last that worked. Deleting the others keeps renewed certificates from piling up in Barbican.
 func deletesSupersededCertificate(s step.Step, actual *tree.Actual, targets Targets) bool {
 	drop, ok := s.(DeleteCertificate)
 	if !ok || targets.certificates.Has(drop.Ref) {

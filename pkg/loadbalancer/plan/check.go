@@ -10,11 +10,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ConflictError means that a port of the Service is already taken by someone else's listener.
+// ConflictError means that a port of the Service is already taken by a listener that does not belong to the Service.
 type ConflictError struct {
 	Key      tree.Key
 	Balancer string
-	// Holders are the Services that own the listener, if any, as kube_service_<cluster>_<namespace>_<name>.
+	// Holders are the Services that own the existing listener, as kube_service_<cluster>_<namespace>_<name>. The list
+	// is empty if no Service owns it.
 	Holders []string
 }
 
@@ -29,8 +30,9 @@ func (e *ConflictError) Error() string {
 // ErrBroken means that a load balancer is in ERROR and cannot be repaired, because this cluster does not manage it.
 var ErrBroken = errors.New("is in ERROR; only its owner can repair it")
 
-// Check explains why Plan cannot reach the desired state, for example because a port is taken. It returns nil if Plan
-// skips no change. The plan is safe to apply despite an error; with ErrBroken it is empty.
+// Check returns an error that explains why Plan cannot reach the desired state, for example because a port is taken. It
+// returns nil if Plan skips no change. The plan is safe to apply even if Check returns an error. If the error is
+// ErrBroken, the plan does not change the load balancer.
 func Check(desired tree.Desired, actual tree.Actual) error {
 	switch pl := newPlanner(desired, actual); {
 	case desired.Gone:

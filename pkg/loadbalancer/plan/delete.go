@@ -10,8 +10,9 @@ import (
 // cleanupSteps returns the steps that delete all cloud resources of the Service. The load balancer is deleted before
 // the floating IP, so that the Service keeps its address if Octavia rejects the deletion.
 func (pl *planner) cleanupSteps() []step.Step {
-	// The Service may also have resources on older load balancers. Start with those that are healthier than the current
-	// one, so that they do not wait for its repair. A dead amphora shows only in child resource statuses.
+	// The Service may also have resources on previous load balancers. Clean up those that are healthier than the
+	// current one first, so that their cleanup does not wait for its repair. Compare the child resources too, because a
+	// load balancer with a dead amphora can be ACTIVE while its child resources are PENDING or in ERROR.
 	cleanUpFirst := func(b *tree.Balancer) bool {
 		if pl.balancer == nil || pl.deletesBalancerWithService() || b.Provisioning == tree.Failed {
 			return false
@@ -24,7 +25,8 @@ func (pl *planner) cleanupSteps() []step.Step {
 }
 
 // removeFromBalancer returns the steps that delete the load balancer or, if it has to stay, only this Service's
-// listeners and pools. The Service's tag is removed last, because it shows that the cleanup is unfinished.
+// listeners and pools. The Service's tag is removed last, because the tag shows that the cleanup is unfinished. why is
+// the reason that the step that deletes the load balancer shows in messages.
 func (pl *planner) removeFromBalancer(why string) []step.Step {
 	switch {
 	case pl.balancer == nil:
@@ -72,8 +74,9 @@ func (pl *planner) failoverIfNeeded() []step.Step {
 	return []step.Step{FailoverLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Why: "it is in ERROR"}}
 }
 
-// removeFromPreviousBalancers returns the steps that remove the Service's resources from its old load balancers, filtered
-// by matches. Only the final cleanup of a Service touches a shared load balancer that is in ERROR.
+// removeFromPreviousBalancers returns the steps that remove the Service's resources from each previous load balancer
+// for which matches returns true. A load balancer that is in ERROR and is not deleted with the Service would need a
+// failover first, so it is skipped until the Service is deleted or no longer needs a load balancer.
 func (pl *planner) removeFromPreviousBalancers(matches func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
 	for i := range pl.actual.Former {

@@ -19,6 +19,7 @@ func (d *differences) empty() bool { return len(d.names) == 0 }
 
 func (d *differences) summary() string { return strings.Join(d.names, ", ") }
 
+// differ reports whether both values are non-nil and differ.
 func differ[T comparable](desired, actual *T) bool {
 	return desired != nil && actual != nil && *desired != *actual
 }

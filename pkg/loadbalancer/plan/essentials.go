@@ -12,11 +12,13 @@ import (
 // the desired members are reliable, and Ranges is true if the allowed source ranges are.
 type Certain struct{ Members, Ranges bool }
 
-// Essentials returns a reduced plan for a Service that has an invalid or rejected setting:
-//   - closing has the steps that restrict access.
+// Essentials returns a reduced plan for a Service whose full plan cannot be applied, for example because a setting is
+// invalid or rejected:
+//   - closing has the steps that restrict access, such as updating source ranges or removing a floating IP.
 //   - members has the steps that keep the pools in sync with the nodes and pods.
 //
-// Both also cover the Service's old load balancers. Apply closing first, and then members even if closing fails.
+// Both lists also cover the Service's previous load balancers. Apply closing first, and then members even if closing
+// fails.
 func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (closing, members []step.Step) {
 	pl := newPlanner(desired, actual)
 	hasNoBalancer := pl.balancer == nil && len(actual.Former) == 0
@@ -77,8 +79,9 @@ func (pl *planner) updateMembersOnly() []step.Step {
 	return slices.Concat(onlyPortGroupUpdates(pl.ensureSecurityGroup()), members, onlyPortGroupUpdates(pl.pruneSecurityGroups()))
 }
 
-// withCurrentMemberSettings returns the desired members with the monitor port, name and subnet of the existing members,
-// so that only the weight of an existing member changes.
+// withCurrentMemberSettings returns the desired members, changed so that only the weight of an existing member is
+// updated. Existing members keep their name and subnet. Every member that specifies a monitor port, including a new
+// one, gets the monitor port that the pool's first member has.
 func withCurrentMemberSettings(want, have []tree.Member) []tree.Member {
 	want = slices.Clone(want)
 	for i := range want {
@@ -102,8 +105,9 @@ func onlyPortGroupUpdates(steps []step.Step) []step.Step {
 
 // restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners.
 //
-// It also deletes an obsolete listener whose members no longer forward to the Service. Other obsolete listeners stay
-// until the listener for the new port works.
+// The listener of a port that the Service no longer has is deleted if none of its members uses a desired member port,
+// because it then no longer forwards to the Service. Otherwise that listener stays until the listener for the new port
+// works, and its allowed CIDRs are updated too.
 func (pl *planner) restrictListeners() []step.Step {
 	targets := map[int]bool{}
 	var ranges []string // All listeners of a Service have the same source ranges.

@@ -10,7 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A step that fails with one of these errors does not block the steps that depend on it.
+// Runnable does not treat these errors as failures that block later steps. The one exception is that a security group
+// is not deleted after a postponed step.
 var (
 	// ErrPartial means that Octavia accepted only some of the members in a step.
 	ErrPartial = errors.New("only some of the members are accepted by Octavia")
@@ -19,7 +20,8 @@ var (
 )
 
 // Runnable returns the steps of a plan that can run although other steps have failed, and the errors of the failed
-// steps. The failure function returns an error for a step that must not be tried now, and nil for any other step.
+// steps. The caller's failure function returns an error for a step that must not be tried now, for example because it
+// failed recently, and nil for any other step. A blocked step counts as failed for the steps after it.
 //
 //	A failure to                            blocks
 //	write the load balancer itself          every later step
@@ -62,17 +64,20 @@ type failureTracker struct {
 	// newListeners contains the ports for which the plan creates a listener.
 	newListeners map[tree.Key]bool
 
+	// blockAll is true if a failure blocks every later step. postponed is true if a step returned ErrPostponed.
+	// failedListeners contains the ports for which a step on the listener, pool, members or monitor has failed.
 	blockAll, anyFailed, postponed        bool
 	failedListeners                       map[tree.Key]bool
 	floatingIPFailed, securityGroupFailed bool
 	rulesFailed                           bool
 	// restrictionFailed is true if a step that restricts access has failed or is blocked.
 	restrictionFailed bool
-	// listenerQuotaHit is true if an Octavia quota was exceeded, and ruleQuotaHit if the quota of security group rules
-	// was. Deletions are then allowed, because they may free quota.
+	// listenerQuotaHit is true if an Octavia quota was exceeded, and ruleQuotaHit is true if the quota of security
+	// group rules was. Obsolete listeners or rules are then deleted despite the failure, because that may free quota.
 	listenerQuotaHit, ruleQuotaHit bool
 }
 
+// recordFailure records that s has failed with err. err is nil if an earlier failure blocks s.
 func (b *failureTracker) recordFailure(s step.Step, err error) {
 	quota := errors.Is(err, cloud.ErrQuota)
 	b.anyFailed = true
@@ -101,6 +106,7 @@ func (b *failureTracker) recordFailure(s step.Step, err error) {
 	}
 }
 
+// blocks reports whether s must not run because of the failures recorded so far. See the table at Runnable.
 func (b *failureTracker) blocks(s step.Step) bool {
 	if b.blockAll || b.blocksPreviousBalancerStep(s) {
 		return true
@@ -121,6 +127,7 @@ func (b *failureTracker) blocks(s step.Step) bool {
 	case CreateRules, SetPortGroups, DeleteRule, DeleteSecurityGroup:
 		return b.blocksSecurityGroupStep(s)
 	case CreateMonitor:
+		// Without the security group rules, health checks may not reach the members, and would mark them all as down.
 		mayMarkAllDown := b.rulesFailed && b.targets.defaultPools[s.Pool.ID]
 		return mayMarkAllDown || b.failedListeners[key]
 	case DeleteCertificate:
@@ -130,8 +137,9 @@ func (b *failureTracker) blocks(s step.Step) bool {
 	}
 }
 
-// blocksPreviousBalancerStep reports whether s must wait because it takes something from the Service's old load balancer.
-// After any failure the new load balancer may be incomplete, so the old one has to keep working.
+// blocksPreviousBalancerStep reports whether s must wait because it changes a previous load balancer of the Service, or
+// takes its floating IP. After any failure the current load balancer may be incomplete, so the previous one has to keep
+// working.
 func (b *failureTracker) blocksPreviousBalancerStep(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
 	takesFromPrevious := attach.Moves || b.targets.Former(s)
@@ -168,11 +176,11 @@ func listenerKeyOf(s step.Step) (key tree.Key, ok bool) {
 	return pool.Key, ok && pool.Key != tree.Key{}
 }
 
-// Undo returns the step that reverts a failed change of a listener's TLS settings. HAProxy has one configuration for all
-// ports, so one rejected setting blocks every other change.
+// Undo returns the step that reverts s, a change of a listener's TLS settings, if s failed. HAProxy has one
+// configuration for all ports, so one rejected setting blocks every other change to the load balancer.
 //
-// before and after are the load balancer before and after the change s. failed is true if s left the listener in ERROR.
-// undo is nil if there is nothing to revert.
+// before and after are the states of the load balancer before and after s. failed is true if s left the listener in
+// ERROR. undo is nil if there is nothing to revert.
 func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
 	key, _ := listenerKeyOf(s)
 	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
@@ -231,10 +239,11 @@ func WritesTLS(s step.Step) bool {
 	}
 }
 
-// Routine reports whether the steps are safe even if they were planned from a cache that is a few seconds old. That is
-// true for:
-//   - updates after a change of nodes or pods;
-//   - the creation of a Service's first load balancer, if any floating IP is acceptable.
+// Routine reports whether all steps are safe to apply even if they were planned from a cache that is a few seconds old.
+// These steps are safe:
+//   - updating members, or the security groups of ports, as after a change of nodes or pods;
+//   - creating a security group or its rules, or storing a certificate;
+//   - creating a load balancer that replaces no other, or a floating IP without a specific address.
 func Routine(steps []step.Step) bool {
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		switch s := s.(type) {

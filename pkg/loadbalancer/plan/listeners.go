@@ -26,10 +26,10 @@ func (pl *planner) ensureListeners() []step.Step {
 	return steps
 }
 
-// splitPoolSteps splits the steps of a pool into those before and after the pool is attached to its listener. Providers
-// other than amphora need the health monitor to be created after:
+// splitPoolSteps splits the steps of a pool into those that run before the pool is attached to its listener, and those
+// that run after. With ovn and third-party providers, the health monitor has to be created after:
 //   - ovn does not bind an existing monitor when a listener switches pools (ovn_octavia_provider/helper.py, _add_lbhc).
-//   - A10's driver fails to create a monitor without a listener.
+//   - A10's driver fails to create a monitor for a pool without a listener.
 func (pl *planner) splitPoolSteps(pool []step.Step) (before, after []step.Step) {
 	capabilities := pl.desired.Capabilities
 	needsListener := capabilities.Provider == tree.OVN || capabilities.ThirdParty()
@@ -68,7 +68,8 @@ func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) [
 	case existing.Protocol != want.Protocol:
 		drop := DeleteListener{ID: existing.ID, Key: existing.Key(), Why: fmt.Sprintf(
 			"its protocol changes from %s to %s, which cannot be updated in place", existing.Protocol, want.Protocol)}
-		// Only Octavia can tell whether the certificates are readable, so test the new listener before the deletion.
+		// Only Octavia can tell whether it can read the certificates. Setting For makes package apply test the request
+		// for the new listener before it deletes the old listener.
 		if want.Protocol == tree.TerminatedHTTPS {
 			drop.For = &create
 		}
@@ -107,8 +108,11 @@ func mergeTags(actual, wanted, obsolete []string) []string {
 }
 
 // tagsOrNameUpdate returns the new tags that mark a listener or pool as this Service's or, if the API has no tags, the
-// new name. Both are nil if nothing has to change. Reordering the ports of a Service causes no rename, although names
-// contain the port's index.
+// new name. name and wanted are the desired name and tags; actualName and actual are the current ones. Both results are
+// nil if nothing has to change.
+//
+// A name that already identifies the Service is kept. Names contain the index of the Service port, so reordering the
+// ports would otherwise cause renames.
 func (pl *planner) tagsOrNameUpdate(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
 	switch {
 	case actual != nil && (!containsAll(actual, wanted) || !containsAll(wanted, actual)):
@@ -122,8 +126,8 @@ func (pl *planner) tagsOrNameUpdate(d *differences, name string, wanted []string
 	}
 }
 
-// NeverCreated describes the Service's listeners, pools and health monitors that Octavia accepted but never finished
-// creating.
+// NeverCreated returns a text for messages, such as "listener TCP/80", for each of the Service's listeners, pools and
+// health monitors that Octavia accepted but never finished creating.
 func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	pl := newPlanner(desired, actual)
 	var names []string
@@ -165,6 +169,8 @@ func (pl *planner) deleteObsoleteChildren() []step.Step {
 	return steps
 }
 
+// usedByL7Policy reports whether an L7 policy may redirect to the pool. It assumes so if a listener on a desired port
+// has L7 policies and uses the pool, but not as its default pool.
 func (pl *planner) usedByL7Policy(p *tree.Pool) bool {
 	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefaultPool(l, p) && pl.isPortDesired(l) })
 }

@@ -10,8 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// setMembers returns the steps that replace the members of a pool if any member differs. A member without a subnet is
-// in the subnet of the VIP.
+// setMembers returns the steps that replace the members of a pool if any member differs. Octavia puts a member without
+// a subnet into the subnet of the VIP, so an empty subnet ID is compared as vipSubnetID.
 // Source: https://docs.openstack.org/api-ref/load-balancer/v2/#create-member
 func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID string) []step.Step {
 	set, have := SetMembers{Pool: ref, Members: want}, pool.Members
@@ -40,8 +40,9 @@ func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID st
 	return append(removeMembersChangingSubnet(ref, want, have, moved), set)
 }
 
-// removeMembersChangingSubnet returns the steps that remove the members whose subnet changes. They have to be recreated,
-// because the subnet of a member is immutable. If that would empty the pool, they move in two halves.
+// removeMembersChangingSubnet returns the steps that remove the members in moved, whose subnet changes. The subnet of a
+// member is immutable, so the member is removed and the following step adds it again. If all members move and there are
+// several, they move in two halves, so that the pool is never empty.
 func removeMembersChangingSubnet(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
 	without := func(removed, movedLater []tree.Target) step.Step {
 		var members []tree.Member

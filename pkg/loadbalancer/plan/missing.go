@@ -12,8 +12,9 @@ import (
 )
 
 // Lacks describes the first requested resource or setting that the load balancer is missing, such as "the listener of
-// port TCP/80", or returns "". Callers use it to decide whether a risky repair is justified. It therefore ignores minor
-// differences: tags, names, draining and extra settings.
+// port TCP/80", or returns "" if nothing is missing. Callers use it to decide whether a risky repair is justified. It
+// therefore ignores minor differences: tags, names, members that are not drained yet, and leftover settings such as an
+// extra header.
 //
 // A listener in ERROR counts as present, because a failed update of the load balancer puts every listener in ERROR.
 func Lacks(desired tree.Desired, actual tree.Actual) string {
@@ -38,6 +39,8 @@ func Lacks(desired tree.Desired, actual tree.Actual) string {
 	return ""
 }
 
+// missingFromListener describes what the load balancer is missing for one desired listener, such as "the protocol", or
+// returns "". See Lacks.
 func (pl *planner) missingFromListener(want *tree.Listener) string {
 	existing := pl.balancer.Listener(want.Key())
 	switch {
@@ -99,6 +102,8 @@ func covers(outer, inner []netip.Prefix) bool {
 	return true
 }
 
+// isListenerSettingMissing reports whether the existing listener lacks a desired setting. Extra headers, extra SNI
+// certificates and HSTS that is no longer desired do not count.
 func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
 	change := listenerChange(&differences{}, want, existing)
 	for header, value := range change.InsertHeaders {
@@ -128,6 +133,7 @@ func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
 	return want.Monitor.Type != existing.Monitor.Type || !d.empty()
 }
 
+// missingFromPool describes what the existing pool is missing, such as "the members", or returns "". See Lacks.
 func missingFromPool(want, existing *tree.Pool) string {
 	if existing == nil || existing.Protocol != want.Protocol || existing.Provisioning == tree.Failed {
 		return "the pool"

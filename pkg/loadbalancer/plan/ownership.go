@@ -22,8 +22,9 @@ func (pl *planner) identifiesService(tags []string, name string) bool {
 // isOwnName reports whether a name or tag, such as kube_service_<cluster>_<namespace>_<name>, refers to this Service.
 func (pl *planner) isOwnName(name string) bool { return slices.Contains(pl.ownNames, name) }
 
-// ownsListener reports whether the listener belongs to this Service. The listener's tags or name decide. If they refer to
-// no Service, its default pool is used as a fallback.
+// ownsListener reports whether the listener belongs to this Service, according to the listener's tags or name. If those
+// refer to no Service, the listener still belongs to this Service if the Service owns the load balancer and the
+// listener's default pool, and no other listener uses that pool.
 func (pl *planner) ownsListener(l *tree.Listener) bool {
 	if pl.identifiesService(l.Tags, l.Name) {
 		return true
@@ -54,7 +55,8 @@ func (pl *planner) ownsPool(p *tree.Pool) bool {
 	return owner.IsLegacyPoolName(p.Name) && slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return isDefaultPool(l, p) && pl.ownsListener(l) })
 }
 
-// usedByOtherListeners reports whether the pool is used by a listener that this Service will not manage.
+// usedByOtherListeners reports whether the pool is used by a listener that this Service neither owns nor is about to
+// take over.
 func (pl *planner) usedByOtherListeners(p *tree.Pool) bool {
 	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool {
 		return !pl.ownsListener(l) && (!pl.isPortDesired(l) || !pl.mayUseListener(l))

@@ -9,7 +9,8 @@ import (
 
 // Plan returns the steps that turn the actual state into the desired state. Their order keeps traffic flowing and never
 // allows access too early:
-//   - A floating IP is removed first and attached last.
+//   - The floating IP of a Service that has become internal is removed first. A floating IP is attached only after the
+//     source ranges are set.
 //   - A new load balancer is requested early, because it takes longest.
 //   - Source ranges and security group rules are set before traffic can flow.
 //   - Members are created before their listeners.
@@ -22,6 +23,8 @@ func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
 	return pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.steps()...))
 }
 
+// steps returns the steps of the plan in the order that Plan describes. Plan adds the steps for certificates and for
+// orphaned floating IPs.
 func (pl *planner) steps() []step.Step {
 	switch {
 	case pl.desired.Gone:
@@ -29,6 +32,8 @@ func (pl *planner) steps() []step.Step {
 	case pl.cannotUseBalancer():
 		return nil
 	}
+	// Clean up a previous load balancer first if it makes an internal Service public. Clean up the others last, so that
+	// they serve traffic until the current load balancer is ready.
 	first := pl.removeFromPreviousBalancers(pl.exposesInternalService)
 	last := pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPreviousBalancer(b) })
 	var removeFloatingIP, attachFloatingIP []step.Step
@@ -62,7 +67,8 @@ func (pl *planner) cannotUseBalancer() bool {
 	return pl.needsExternalRepair()
 }
 
-// needsExternalRepair reports whether the load balancer is in ERROR or unresponsive, and not managed by this cluster.
+// needsExternalRepair reports whether the load balancer is in ERROR or unresponsive, and someone else has to repair it
+// because neither the Service owns it nor this cluster created it.
 func (pl *planner) needsExternalRepair() bool {
 	return pl.needsRepair() && !pl.actual.Owned && !pl.createdByCluster(pl.balancer)
 }

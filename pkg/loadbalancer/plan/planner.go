@@ -17,13 +17,13 @@ import (
 type planner struct {
 	desired tree.Desired
 	actual  tree.Actual
-	// balancer is the Service's load balancer, or nil if there is none or it is being deleted. In the latter case
-	// deleting is set instead, because the VIP port may still exist.
+	// balancer is the Service's load balancer, or nil if there is none or it is being deleted. deleting is the load
+	// balancer that is being deleted, if any. It still matters because its VIP port may still exist.
 	balancer, deleting *tree.Balancer
 	// decision caches the result of floatingIPActions. It is nil before the first call.
 	decision *address.Decision
 	// ownNames are the strings that identify this Service in Octavia tags and names:
-	// kube_service_<cluster>_<namespace>_<name> and its older variants.
+	// kube_service_<cluster>_<namespace>_<name>, the same name with earlier cluster names, and the legacy name.
 	ownNames []string
 	// otherServices are the other Services on the load balancer, as kube_service_<cluster>_<namespace>_<name>, sorted.
 	otherServices []string
@@ -79,7 +79,7 @@ func (pl *planner) sortActual() {
 	a.Former = slices.SortedFunc(slices.Values(a.Former), func(x, y tree.Balancer) int { return cmp.Compare(x.ID, y.ID) })
 }
 
-// collectPools gathers every pool once, and the listeners that use it.
+// collectPools fills in pl.pools and pl.listenersByPool.
 func (pl *planner) collectPools() {
 	b := pl.balancer
 	byID := make(map[string]*tree.Listener, len(b.Listeners))
@@ -106,7 +106,8 @@ func isDefaultPool(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil &
 
 func (pl *planner) needsCreate() bool { return pl.balancer == nil || pl.shouldRecreate() }
 
-// shouldRecreate reports whether a broken load balancer is repaired by deleting and recreating it, not by a failover.
+// shouldRecreate reports whether the plan repairs a broken load balancer by deleting and recreating it instead of by a
+// failover.
 func (pl *planner) shouldRecreate() bool {
 	allowed := pl.desired.Recreate && !pl.desired.Gone
 	alone := pl.actual.Owned && len(pl.otherServices) == 0
@@ -118,8 +119,8 @@ func (pl *planner) needsRepair() bool {
 	return pl.balancer != nil && (pl.balancer.Provisioning == tree.Failed || pl.actual.Unresponsive)
 }
 
-// vipPort returns the port to attach floating IPs to. For a load balancer that does not exist yet, it is the
-// user-created port, or "".
+// vipPort returns the ID of the port to attach floating IPs to. If the load balancer has yet to be created, that is the
+// VIP port that the user created for it, or "" if Octavia will create the port.
 func (pl *planner) vipPort() string {
 	if pl.needsCreate() {
 		return pl.desired.Balancer.VIP.PortID

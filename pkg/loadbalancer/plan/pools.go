@@ -17,7 +17,8 @@ func (pl *planner) ensurePool(want *tree.Listener) ([]step.Step, *PoolRef) {
 		return nil, nil
 	}
 	ref := PoolRef{Key: want.Key()}
-	// The pool itself comes first, because Octavia accepts neither members nor a monitor in a pool in ERROR.
+	// Update the pool before its members and monitor. Octavia rejects those while the pool is in ERROR, and the update
+	// repairs the pool.
 	if existing := pl.assignedPools[ref.Key]; existing != nil {
 		ref.ID = existing.ID
 		return append(pl.updatePool(ref, want.Pool, existing), pl.ensureMembersAndMonitor(ref, want.Pool, existing)...), &ref
@@ -57,8 +58,8 @@ func (pl *planner) ensureMembersAndMonitor(ref PoolRef, want, existing *tree.Poo
 func (pl *planner) updatePool(ref PoolRef, want, existing *tree.Pool) []step.Step {
 	d := differences{}
 	update := UpdatePool{Pool: ref, Settings: poolChange(&d, &want.Settings, &existing.Settings)}
-	// A pool created by openstack-cloud-controller-manager has no tag. It needs none, because its name identifies the
-	// Service.
+	// Add the Service's tag only if nothing else identifies the Service. A pool created by
+	// openstack-cloud-controller-manager has no tag and needs none, because its name identifies the Service.
 	tags := lists.Filter(want.Tags, func(tag string) bool { return tag != pl.desired.BalancerName })
 	if !pl.identifiesService(existing.Tags, existing.Name) {
 		tags = union(tags, pl.desired.BalancerName)
@@ -106,8 +107,9 @@ func withCurrentSubnets(want, have []tree.Member) []tree.Member {
 	return want
 }
 
-// tagObsoletePools returns the steps that tag or rename obsolete pools before they lose their listener. Some pools can be
-// traced to this Service only through the listener, and would leak if the controller crashed before deleting them.
+// tagObsoletePools returns the steps that mark obsolete pools as this Service's, by tag or name, before they lose their
+// listener. A pool with a legacy name can be traced to the Service only through its listener. It would leak if the
+// controller crashed after deleting the listener and before deleting the pool.
 func (pl *planner) tagObsoletePools() []step.Step {
 	var steps []step.Step
 	for _, p := range pl.pools {

@@ -62,7 +62,8 @@ func (pl *planner) allowTrafficToNodes() (steps []step.Step) {
 }
 
 // ReplacementLacks describes what the new load balancer (actual.Balancer) still needs before it can replace old, or
-// returns "". A listener that is missing from both is ignored, so that one rejected port does not block the switch.
+// returns "" if it is ready. A desired listener that neither load balancer has is ignored, so that a port that Octavia
+// always rejects does not block the replacement.
 func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balancer) string {
 	wanted := desired.Balancer.Listeners
 	desired.Balancer.Listeners = lists.Filter(wanted, func(l tree.Listener) bool {
@@ -71,6 +72,8 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 	if len(desired.Balancer.Listeners) == 0 {
 		desired.Balancer.Listeners = wanted
 	}
+	// With the same provider and VIP subnet, traffic reaches the nodes from the same source ranges as before, so a
+	// missing security group rule is no reason to keep the old load balancer.
 	sameSources := actual.Balancer.Provider == old.Provider && actual.Balancer.VIP.SubnetID == old.VIP.SubnetID
 	if !sameSources && len(newPlanner(desired, actual).allowTrafficToNodes()) > 0 {
 		return "the rules of the security group"
@@ -79,8 +82,11 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 }
 
 // MarkFloatingIPs returns the steps that write the owning Service into the descriptions of its floating IPs. Apply them
-// before replacing the load balancer, which is the only link to a floating IP that another controller created.
+// before replacing the load balancer. If another controller created a floating IP, only its attachment to the old load
+// balancer shows that it belongs to the Service.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
+	// Plan as if the load balancer were about to be deleted and recreated. That has an effect only if the Service owns
+	// the load balancer and does not share it (see shouldRecreate).
 	desired.Recreate, actual.Unresponsive = true, true
 	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
 }

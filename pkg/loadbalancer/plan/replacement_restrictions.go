@@ -8,8 +8,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Opens describes an access restriction that would be lost if next replaced the Service's load balancer, such as "port
-// TCP/443 requires a client certificate", or returns "". It ignores restrictions that the Service lifts itself.
+// Opens describes an access restriction that would be lost if the load balancer next replaced the Service's current
+// one, such as "port TCP/443 requires a client certificate". It returns "" if none would be lost. A restriction that
+// the desired state explicitly removes does not count.
 func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string {
 	pl := newPlanner(desired, actual)
 	b := pl.balancer
@@ -29,6 +30,8 @@ func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string
 	return ""
 }
 
+// lostListenerRestriction describes a restriction that the existing listener on the same port has and next lacks, such
+// as "is disabled", or returns "".
 func (pl *planner) lostListenerRestriction(next *tree.Listener) string {
 	existing := pl.balancer.Listener(next.Key())
 	if existing == nil || !pl.mayUseListener(existing) {

@@ -16,6 +16,7 @@ import (
 
 // managedGroups are the security groups of one Service.
 type managedGroups struct {
+	// owned are all existing security groups that belong to the Service, including duplicates.
 	owned []*tree.SecurityGroup
 	// keep is the security group that stays in use. It is nil if none is desired, or no existing group is suitable.
 	keep *tree.SecurityGroup
@@ -48,8 +49,9 @@ func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
 	return group == nil || len(pl.createRules(group)) > 0
 }
 
-// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider these
-// rules enforce the source ranges, so the rules for outdated ranges are deleted immediately.
+// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider, the rules
+// enforce the Service's source ranges, so the steps also delete the rules of removed ranges. Other obsolete rules are
+// deleted later, by pruneSecurityGroups.
 func (pl *planner) updateRules() []step.Step {
 	group := pl.managedGroups().keep
 	if group == nil {
@@ -101,14 +103,15 @@ func (m managedGroups) missingOn(p *tree.Port) bool {
 }
 
 // portHasGroup reports whether the port has the security group. A node's port has one group per Service, so the list
-// can be long. The cloud client sorts it, which lets a binary search succeed before the linear scan.
+// can be long. The cloud client sorts the list, so a binary search comes first; the linear scan covers a list that is
+// not sorted.
 func portHasGroup(p *tree.Port, groupID string) bool {
 	_, found := slices.BinarySearch(p.SecurityGroupIDs, groupID)
 	return found || slices.Contains(p.SecurityGroupIDs, groupID)
 }
 
-// findGroup returns the security group with the ID, or nil. It falls back to a linear scan, because recently written
-// groups are not in sorted order.
+// findGroup returns the security group with the ID, or nil. The list is sorted by ID except for recently written
+// groups, so a linear scan follows if the binary search finds nothing.
 func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
 	if at, found := slices.BinarySearchFunc(all, id, func(g *tree.SecurityGroup, id string) int { return cmp.Compare(g.ID, id) }); found {
 		return all[at]
@@ -187,11 +190,12 @@ func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
 		pl.desired.Cluster.CreatedSecurityGroup(pl.desired.Service, g.Description)
 }
 
-// MatchGroups makes the desired security group (intent) stateful or stateless, like the other groups on the nodes' ports.
-// Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port).
+// MatchGroups makes the desired security group (intent) stateful or stateless, like the other groups on the nodes'
+// ports. Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port).
 //
-// If the ports disagree, the majority wins. The other ports are removed from intent and returned in leftOut. The argument
-// all lists the security groups of the project.
+// If some ports have stateful groups and others stateless ones, it selects the kind that more ports have. It removes
+// the ports of the other kind from intent, and returns their IDs in leftOut. The argument all lists the security groups
+// of the project.
 func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
 	ours := func(id string) bool {
 		return slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return g.ID == id })

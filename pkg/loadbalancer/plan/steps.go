@@ -8,6 +8,9 @@ import (
 
 // Each step is one API call. A step refers to a resource that an earlier step creates through a PoolRef or GroupRef,
 // because the ID is not known yet.
+//
+// Several steps have these fields: Why is the reason for the step, and Label is the name or ID of the load balancer.
+// Both appear in messages. Key is the protocol and port of a listener.
 
 // PoolRef refers to an existing pool by ID. If ID is empty, it refers to the pool that this plan creates for the
 // listener with Key.
@@ -37,8 +40,8 @@ type (
 	}
 	// DeleteLoadBalancer deletes a load balancer, including its child resources if Cascade is true.
 	DeleteLoadBalancer struct {
-		// For is the step that will recreate the load balancer, or nil. It is tested before a load balancer that still
-		// serves traffic is deleted.
+		// For is the step that will recreate the load balancer, or nil. If the load balancer still serves traffic,
+		// package apply first tests whether Octavia accepts that request, and keeps the load balancer if not.
 		For *CreateLoadBalancer
 
 		ID, Label string
@@ -69,7 +72,8 @@ type (
 	}
 	// DeleteListener deletes a listener.
 	DeleteListener struct {
-		// For is the step that will recreate the listener, or nil. It is tested before the listener is deleted.
+		// For is the step that will recreate the listener, or nil. Package apply first tests whether Octavia accepts
+		// that request, and keeps the listener if not.
 		For *CreateListener
 
 		ID  string
@@ -143,7 +147,7 @@ type (
 	DetachFloatingIP struct{ ID, Address, Why string }
 	// DescribeFloatingIP sets the description of a floating IP.
 	DescribeFloatingIP struct{ ID, Address, Description string }
-	// DeleteFloatingIP releases the address.
+	// DeleteFloatingIP deletes a floating IP, which releases its address.
 	DeleteFloatingIP struct{ ID, Address, Why string }
 )
 

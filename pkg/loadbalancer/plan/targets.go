@@ -15,10 +15,13 @@ type Targets struct {
 	// current is the ID of the Service's load balancer, or "" if it has none.
 	current string
 	// parents maps the ID of each listener, pool and floating IP to the ID of its load balancer.
-	parents      map[string]string
+	parents map[string]string
+	// listeners contains all listeners by ID, and defaultPools the IDs of their default pools.
 	listeners    map[string]*tree.Listener
 	defaultPools map[string]bool
-	memberPorts  map[int]bool
+	// memberPorts contains the port numbers that existing members receive traffic on.
+	memberPorts map[int]bool
+	// certificates contains the Barbican references that the listeners use.
 	certificates sets.Set[string]
 }
 
