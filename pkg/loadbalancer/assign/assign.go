@@ -40,11 +40,13 @@ type Input struct {
 	Services []*v1.Service
 	Nodes    []*v1.Node
 	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to.
-	// Trees has the load balancers that may belong to the Service (see Candidates) by ID, with their listeners, pools and members.
+	// Trees maps the ID of each load balancer that Candidates returned to that load balancer with its listeners, pools
+	// and members.
 	Balancers []*tree.Balancer
 	Trees     map[string]*tree.Balancer
 	// FloatingIPs are all floating IPs of the project.
-	// Unlisted are additional floating IPs, possibly of other projects, found by querying the result of DoubtfulPorts.
+	// Unlisted are the floating IPs that the caller found on the ports that DoubtfulPorts returned. They may belong to
+	// other projects, and so be missing from FloatingIPs.
 	FloatingIPs, Unlisted []*tree.FloatingIP
 	Groups                []*tree.SecurityGroup
 	// Ports and Subnets are used to check whether pool members are nodes of this cluster. They are required only if
@@ -65,8 +67,9 @@ type Grant struct {
 	// Refused explains why the Service cannot use the load balancer or VIP port that it specifies. The Service stays on
 	// its current load balancer. If it has none, it is assigned no addresses.
 	Refused error
-	// Standby are the unused load balancers that exist while the Service's load balancer is being replaced: the new one,
-	// later the old one, or a temporary one that tests creation. The name is unrelated to ACTIVE_STANDBY.
+	// Standby are the load balancers that exist only because the Service's load balancer is being replaced, and that no
+	// Service uses: the new one before it takes over, the old one afterwards, or a temporary one that tests whether
+	// creation works. The name is unrelated to the ACTIVE_STANDBY topology.
 	Standby []*tree.Balancer
 	// Unproven are load balancers that are named after the Service, but may belong to another cluster. They are never
 	// changed.
@@ -74,8 +77,8 @@ type Grant struct {
 	// Copied is true if the annotation load-balancer-id was copied from another Service, and is therefore not a request
 	// to share that load balancer.
 	Copied bool
-	// Outside is true if the Service shares a load balancer in violation of restrict=sharing in cloud.conf. It may stay
-	// because it already uses that load balancer.
+	// Outside is true if the Service shares a load balancer that restrict=sharing in cloud.conf would not let it join.
+	// The Service may stay because it already uses that load balancer.
 	Outside bool
 	// Exposed is true if the Service is internal, but its load balancer has a floating IP that the Service may not
 	// remove.
@@ -83,8 +86,8 @@ type Grant struct {
 	// Reserved has the ports on which the Service may not create a listener, because another Service on the load balancer
 	// has priority. Each value is the kube_service_* tag of that Service.
 	Reserved map[tree.Key]string
-	// Known is the address that clients use, or "". It comes from the status of the Service, or else of the Services that
-	// share its load balancer.
+	// Known is the address at which clients reach the Service, or "". It is the address in the Service's status, or
+	// else the floating IP in the status of the Services that share its load balancer.
 	Known string
 	// Lost are the addresses that are still in the Service's status, but no longer belong to the Service.
 	Lost []string
@@ -102,10 +105,11 @@ type Grant struct {
 type Role int
 
 const (
-	// Member is the default role: the Service does not depend on any other Service.
+	// Member is the default role: the Service neither waits for another Service nor acts in its place. The name is
+	// unrelated to pool members.
 	Member Role = iota
-	// Deputy is a Service that reattaches the floating IP of a shared load balancer, because the Service for which the
-	// load balancer was created has left it.
+	// Deputy is a Service that reattaches the floating IP of a shared load balancer in place of the owner, because the
+	// owner no longer uses the load balancer.
 	Deputy
 	// Follower is a Service that waits until another Service has restored the shared load balancer or its floating IP.
 	Follower
@@ -120,13 +124,15 @@ type assigner struct {
 	// generatedName is kube_service_<cluster>_<namespace>_<name>, which is both the name of the Service's load balancer
 	// and the Service's tag. legacyName is the older form, derived from the Service's UID.
 	generatedName, legacyName string
-	cleaningUp                bool
+	// cleaningUp is true if the Service no longer needs a load balancer.
+	cleaningUp bool
 	// usedBalancers are the load balancers that the Service owns, or on which it has a tag or child resources. The
 	// Service's own load balancer comes first.
 	usedBalancers []*tree.Balancer
 	// nodeSubnets returns the subnet IDs for each node address.
 	nodeSubnets func() map[string][]string
-	assigned    Grant
+	// assigned is the result that is being built.
+	assigned Grant
 }
 
 func newAssigner(l *lookup, service *v1.Service) *assigner {
@@ -138,7 +144,8 @@ func newAssigner(l *lookup, service *v1.Service) *assigner {
 	return a
 }
 
-// Wants reports whether a Service needs a load balancer from this controller.
+// Wants reports whether a Service needs a load balancer from this controller: it is of type LoadBalancer, has no
+// loadBalancerClass, and is not being deleted.
 func Wants(service *v1.Service) bool {
 	return service.Spec.Type == v1.ServiceTypeLoadBalancer && service.Spec.LoadBalancerClass == nil && service.DeletionTimestamp == nil
 }
@@ -168,8 +175,8 @@ func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	return sortedByID(append(found, a.orphanedReplacements()...))
 }
 
-// NeedsProof reports whether the caller must fill in Input.Ports and Input.Subnets. They are needed to find the owner of a
-// load balancer that lacks this cluster's tag.
+// NeedsProof reports whether the caller must fill in Input.Ports and Input.Subnets. That is the case if a load balancer
+// in Input.Trees lacks this cluster's tag: its owner is then determined by comparing its pool members with the nodes.
 func NeedsProof(in *Input) bool {
 	for _, b := range in.Trees {
 		if !in.Cluster.Marked(b.Tags, b.Description) {
@@ -179,8 +186,9 @@ func NeedsProof(in *Input) bool {
 	return false
 }
 
-// DoubtfulPorts returns the VIP ports whose floating IP seems to have disappeared. The caller should query each port,
-// because the project's list omits a floating IP that an administrator attached from another project.
+// DoubtfulPorts returns the IDs of the VIP ports that have no floating IP in Input, although a Service on the load
+// balancer seems to have had one. The project's list omits a floating IP that an administrator attached from another
+// project, so the caller should query the floating IPs of each port and put them in Input.Unlisted.
 func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 	l := newLookup(in)
 	self := l.parse(service)
@@ -251,8 +259,9 @@ func (a *assigner) otherServiceByName(name string) *claimant {
 	return lists.Find(a.otherClaimants(keyOfName(name)), func(c *claimant) bool { return c.serviceRef.MatchesBalancerName(name) })
 }
 
-// addSharingServices adds the Services that share a load balancer with this one to Grant.Neighbours. Some may still have
-// the ID of a replaced load balancer in their annotation.
+// addSharingServices adds the Services that share a load balancer with this Service to Grant.Neighbours. It also
+// searches by the IDs of replaced load balancers, because a Service's annotation load-balancer-id may not be updated
+// yet.
 func (a *assigner) addSharingServices() {
 	keys := []key{{byBalancer, a.assigned.MissingID}}
 	for _, b := range a.Trees {
@@ -263,6 +272,7 @@ func (a *assigner) addSharingServices() {
 	a.addRelatedServices(a.otherClaimants(keys...))
 }
 
+// addRelatedServices adds Services to Grant.Neighbours. It skips duplicates and this Service.
 func (a *assigner) addRelatedServices(all []*claimant) {
 	for _, c := range all {
 		if c.serviceRef != a.serviceRef && !slices.Contains(a.assigned.Neighbours, c.service) {

@@ -50,8 +50,8 @@ func (a *assigner) chooseBalancer() {
 	}
 }
 
-// findUsedBalancers sets a.usedBalancers and Grant.Aliases. If the Service still uses the load balancer that was created
-// for it, that becomes Grant.Balancer.
+// findUsedBalancers sets a.usedBalancers and Grant.Aliases. If the Service still uses the load balancer that was
+// created for it, findUsedBalancers also sets Grant.Balancer to that load balancer.
 func (a *assigner) findUsedBalancers() {
 	g := &a.assigned
 	g.Aliases = map[string][]string{}
@@ -72,8 +72,9 @@ func (a *assigner) findUsedBalancers() {
 	}
 }
 
-// balancersByPreference sorts the load balancers so that the best of several duplicates comes first: a working one, and
-// among those the one whose address is in the Service's status.
+// balancersByPreference returns the load balancers in Input.Trees, sorted so that the best of several duplicates comes
+// first. PENDING_CREATE, ERROR and PENDING_DELETE come last, in that order. Among equals, a load balancer whose address
+// is in the Service's status comes first.
 func (a *assigner) balancersByPreference() []*tree.Balancer {
 	order := func(b *tree.Balancer) int {
 		penalty := 2 * slices.Index([]tree.Provisioning{tree.PendingCreate, tree.Failed, tree.PendingDelete}, b.Provisioning)
@@ -127,15 +128,17 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 		g.Copied = !a.wasGuest()
 		return nil
 	case a.cleaningUp && !usesBalancer:
-		// hasCopiedAnnotations can miss a copy here, because the original Service may be being deleted too.
+		// hasCopiedAnnotations compares the Service with the original from which it was copied. It can miss a copy
+		// during cleanup, because the original may be being deleted too.
 		g.Copied = !a.wasGuest() && !a.hasStatus()
 		return nil
 	}
 	return b
 }
 
-// findRecreatedBalancer returns the successor of a deleted shared load balancer, or nil. One of the Services that shared
-// it recreates it, and the others wait and then join it.
+// findRecreatedBalancer returns the load balancer that was created in place of the deleted one that the Service shared,
+// or nil. One of the Services that shared the deleted load balancer recreates it, and the others wait and then join it.
+// If this Service has to wait, or must not create its own load balancer, findRecreatedBalancer sets Grant.Refused.
 func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	g := &a.assigned
 	if g.Balancer != nil {
@@ -160,14 +163,17 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	return nil
 }
 
-// wasGuestOnMissingBalancer reports whether the Service shared the deleted load balancer without owning it. The
-// load-balancer-settings annotation records that. If it was removed, the answer is inferred from the other Services.
+// wasGuestOnMissingBalancer reports whether the Service shared the deleted load balancer without owning it. Normally
+// the annotation load-balancer-settings records this. If that annotation was removed, the answer is inferred from the
+// other Services on the load balancer.
 func (a *assigner) wasGuestOnMissingBalancer() bool {
 	holder := a.winningCompetitorOnSameBalancer()
 	otherRecreates := holder != nil && holder.claim.Valid && !a.serviceRef.MatchesBalancerName(holder.claim.SharedWith)
 	return a.wasGuest() || otherRecreates
 }
 
+// possibleReplacements returns the load balancers that may have been created in place of the deleted one that the
+// Service shared.
 func (a *assigner) possibleReplacements() []*tree.Balancer {
 	keys := []key{keyOfName(a.claim.SharedWith), {byAddress, a.claim.Shown}}
 	if f := a.floatingIP(a.claim.Shown); f != nil {
@@ -176,7 +182,8 @@ func (a *assigner) possibleReplacements() []*tree.Balancer {
 	return lists.Filter(a.balancers.find(keys...), a.mayReplaceShared)
 }
 
-// mayReplaceShared reports whether b could be the successor of the deleted load balancer that the Service shared.
+// mayReplaceShared reports whether b could have been created in place of the deleted load balancer that the Service
+// shared. It is a preliminary check; replacesShared makes the decision.
 func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
 	shared := a.wasGuest() && a.hasStatus()
 	if !shared || !a.hasClusterTag(b) || b.Provisioning == tree.PendingDelete {
@@ -186,8 +193,8 @@ func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
 	return sameAddress || a.hasSameOwner(b)
 }
 
-// replacesShared reports whether b is the successor of the deleted load balancer that the Service shared. An equal VIP
-// alone is no proof, because Neutron may have given the address to an unrelated load balancer.
+// replacesShared reports whether b was created in place of the deleted load balancer that the Service shared. An equal
+// VIP alone does not prove that, because Neutron may have given the address to an unrelated load balancer.
 func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	switch {
 	case !a.mayReplaceShared(b):
@@ -217,8 +224,8 @@ func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 	return service == owner.ServiceOfBalancerName(a.claim.SharedWith)
 }
 
-// otherRecreatingService returns the Service that has to recreate a deleted shared load balancer, preferably its previous
-// owner. It returns nil if that is up to this Service.
+// otherRecreatingService returns the other Service that has to recreate a deleted shared load balancer, preferably the
+// previous owner. It returns nil if no other Service is going to, which leaves the task to this Service.
 func (a *assigner) otherRecreatingService() *claimant {
 	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreateBalancer(previousOwner) {
 		return previousOwner
@@ -226,7 +233,7 @@ func (a *assigner) otherRecreatingService() *claimant {
 	return a.winningCompetitorOnSameBalancer()
 }
 
-// willRecreateBalancer reports whether the owner of the missing load balancer is going to create a new one.
+// willRecreateBalancer reports whether c, the owner of the deleted shared load balancer, is going to create a new one.
 func (a *assigner) willRecreateBalancer(c *claimant) bool {
 	if c.balancerID == "" {
 		return c.claim.Valid
@@ -245,8 +252,9 @@ func (a *assigner) winningCompetitorOnSameBalancer() *claimant {
 	return nil
 }
 
-// hasCopiedAnnotations reports whether the Service refers to b only because its manifest was copied from a Service on b.
-// Such a copy has the original's annotations, and its name or one of its ports, but not its status.
+// hasCopiedAnnotations reports whether the Service refers to b only because its manifest was copied from a Service on
+// b. A copy has the annotations of the original Service, but not its status. It also has the same name as the original,
+// or one of the same ports.
 func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
 	names, hasChildren := a.ownTagsOn(b)
 	joining := len(names) > 0 && !a.assigned.Owned
@@ -258,7 +266,8 @@ func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
 	publishesOtherAddress := a.claim.Shown != "" && !a.hasAddress(b, a.claim.Shown)
 	appliedOverStatus := recordsOriginal && publishesOtherAddress
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
-	// The original Service may have released its address, and the copy may have received it, on request or by chance.
+	// Even if the annotated address is on the Service's own load balancer, the annotation may be a copy: the original
+	// Service may have released the address, and this Service may have received it, on request or by chance.
 	tookFromOriginal := !a.hasStatus() && (a.claim.FloatingIP == recorded || samePort)
 	switch {
 	case a.assigned.Owned && recordsOriginal:

@@ -36,14 +36,22 @@ const (
 	// publishedAndCreated means that the floating IP is in the Service's status and was created for the Service, which
 	// requests no other address.
 	publishedAndCreated claimPriority = iota
+	// publishedAndRequested means that the address is in the Service's status, and the Service requests it.
 	publishedAndRequested
+	// publishedByOwner means that the address is in the status of a Service that had its own load balancer.
 	publishedByOwner
+	// publishedByGuest means that the address is in the status of a Service that shared another Service's load
+	// balancer, or whose floating IP was created for another Service or cluster.
+	// A requestedByService
+	// requestedByService means that the Service requests the address, but does not have it in its status.
 	publishedByGuest
 	// publishedButCannotRestore means that the Service had the address on a shared load balancer, but could not create its
 	// own load balancer with it.
 	publishedButCannotRestore
 	requestedByService
+	// createdForService means that the Service's only right to the floating IP is that it was created for the Service.
 	createdForService
+	// noClaim means that the Service does not compete for the address.
 	noClaim
 )
 
@@ -73,6 +81,7 @@ func (l *lookup) claimants(target claimTarget) []*claimant {
 	return l.claimantsByKey(keys...)
 }
 
+// priorityOf returns the rank of Service c among the Services that compete for target.
 func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
 	published, requested := l.hasInStatus(c, target), c.requestedAddress(target)
 	requestsNoOther := requested == "" || requested == target.name
@@ -105,8 +114,8 @@ func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
 	}
 }
 
-// hasInStatus reports whether the target address is in a Service's status. For a port, it reports whether the port still
-// has the address of the Service's deleted load balancer.
+// hasInStatus reports whether the target address is in the status of Service c, and restrict=addresses lets c use it.
+// If the target is a port, it reports whether the port still has the address of c's deleted load balancer.
 func (l *lookup) hasInStatus(c *claimant, target claimTarget) bool {
 	if !target.isPort {
 		return slices.Contains(spec.ShownAddresses(c.service), target.name) && l.mayUseFloatingIP(c, target.floatingIP)
@@ -152,7 +161,7 @@ func (l *lookup) isJoiningAsGuest(c *claimant) bool {
 	return referenced != nil && !l.isBalancerOf(c, referenced) && !l.hasOwnBalancer(c)
 }
 
-// isBalancerOf reports whether b was created for the Service, judging by its name or, if it was renamed, its description.
+// isBalancerOf reports whether b was created for Service c. It checks b's name, or b's description if b was renamed.
 func (l *lookup) isBalancerOf(c *claimant, b *tree.Balancer) bool {
 	if strings.HasPrefix(b.Name, owner.ServicePrefix) {
 		return c.serviceRef.MatchesBalancerName(b.Name) || b.Name == l.Cluster.BalancerName(c.serviceRef)
@@ -191,8 +200,8 @@ func (l *lookup) isOnIPv6OnlyBalancer(c *claimant) bool {
 	return b != nil && c.hasStatus() && strings.Contains(b.Public().Address, ":")
 }
 
-// reportedInvalid reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike Claim.Valid,
-// this also covers settings that the cloud does not support.
+// reportedInvalid reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike
+// spec.Claim.Valid, the condition also detects settings that are well-formed, but that the cloud does not support.
 func (c *claimant) reportedInvalid() bool {
 	ready := meta.FindStatusCondition(c.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
@@ -224,8 +233,8 @@ func hasServiceDescription(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) || strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
-// competesFor reports whether a Service requests f or waits to get it back. f must then not be deleted, even if the
-// Service cannot attach it now.
+// competesFor reports whether Service c requests f, or had f on a shared load balancer and waits to get it back. If so,
+// f must not be deleted, even if c cannot attach it at the moment.
 func (l *lookup) competesFor(c *claimant, f *tree.FloatingIP) bool {
 	offBalancer := f.PortID == "" || l.balancer(c.balancerID) == nil
 	waits := c.wasGuest() && c.claim.Shown == f.Address && offBalancer

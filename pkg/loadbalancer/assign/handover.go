@@ -12,8 +12,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// useIncomingBalancer points a.balancerID at a load balancer that another cluster is handing over to this Service.
-// Otherwise that load balancer would be deleted as a duplicate.
+// useIncomingBalancer sets a.balancerID to the load balancer that another cluster is handing over to this Service, if
+// there is one. Otherwise the Service would keep its current load balancer, and the incoming one would be deleted as a
+// duplicate.
 func (a *assigner) useIncomingBalancer() {
 	for _, b := range a.matchingBalancers() {
 		forService := a.matchesServiceName(b.Name) || slices.Contains(b.Tags, a.generatedName)
@@ -23,8 +24,9 @@ func (a *assigner) useIncomingBalancer() {
 	}
 }
 
-// recordHandedOver stops all changes for a Service whose load balancer was handed over to another cluster, until the
-// Service is deleted. The load balancer may still use the Service's security group and certificates.
+// recordHandedOver handles a Service whose load balancer b was handed over to another cluster. Unless the Service has
+// another load balancer or is being cleaned up, it gets the role Retired, which stops all changes, because b may still
+// use the Service's security group and certificates. b's certificates are always protected from deletion.
 func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	g := &a.assigned
 	for i := range b.Listeners {
@@ -36,8 +38,9 @@ func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	}
 }
 
-// mayBeHandedAway reports whether b may have been handed over to another cluster. This cluster's UID is unknown here, so
-// b's tags are compared with the cluster's alternative ID, the UID of the Service default/kubernetes.
+// mayBeHandedAway reports whether this cluster may have handed b over to another cluster: b has changed clusters, and
+// nothing shows that this cluster received it. The caller is still looking for this cluster's UID, so b's tags are
+// compared with the cluster's alternative ID, which is the UID of the Service default/kubernetes.
 func (a *assigner) mayBeHandedAway(b *tree.Balancer) bool {
 	return owner.HandedOver(b.Tags) && !slices.ContainsFunc(a.services.find(key{byName, metav1.NamespaceDefault + "/kubernetes"}), func(s *v1.Service) bool {
 		return slices.Contains(b.Tags, owner.Cluster{Alias: string(s.UID)}.Tag())

@@ -42,7 +42,8 @@ func (x *Index) claimantFor(in *Input, service *v1.Service) *claimant {
 	return x.parsedServices[service]
 }
 
-// An index is rebuilt when it holds more than maxVersions*n + indexSlack objects, where n is the length of its list.
+// Outdated versions of objects accumulate in a keyIndex. It is rebuilt when it holds more than maxVersions*n +
+// indexSlack objects, where n is the current length of the indexed list.
 const (
 	maxVersions = 3
 	indexSlack  = 32
@@ -54,7 +55,7 @@ const (
 type indexedList[T any] struct {
 	items []*T
 	index *keyIndex[T]
-	// positions[i] is the position of items[i] in index. listed[p] is true if position p belongs to this snapshot.
+	// positions[i] is the position of items[i] in index.items. listed[p] is true if index.items[p] is in this snapshot.
 	positions []int32
 	listed    []bool
 }

@@ -27,7 +27,8 @@ const (
 	// byName finds a Service and its cloud resources by the Service's namespace/name, and other resources by their own
 	// name.
 	byName
-	// byOwner finds the Services that share another Service's load balancer, usually by that owner's namespace/name.
+	// byOwner finds the Services that share another Service's load balancer. The text is the owner's namespace/name, or
+	// the load balancer's name if that is not a kube_service_* name.
 	byOwner
 	// byReplaced finds a load balancer by the ID of the load balancer that it was created to replace.
 	byReplaced
@@ -84,6 +85,8 @@ func keysOfService(ref owner.Service) []key {
 	return []key{{byName, name}, {byName, name[:namePrefixLength] + "~"}}
 }
 
+// keyOfDescription returns the key of the Service that a resource's description refers to. If the namespace/name in the
+// description was truncated, which "~" marks, the key is the shortened one that keysOfService returns.
 func keyOfDescription(description string) key {
 	service := owner.ServiceOfDescription(description)
 	if strings.IndexByte(service, '~') >= namePrefixLength {

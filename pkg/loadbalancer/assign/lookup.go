@@ -49,6 +49,7 @@ func newLookup(in *Input) *lookup {
 	}
 }
 
+// parse returns the Service together with the resources that it uses or requests. The result is cached.
 func (l *lookup) parse(service *v1.Service) *claimant { return l.index.claimantFor(l.Input, service) }
 
 // claimantsByKey returns the Services that match one of the keys and need a load balancer, oldest first.
@@ -106,6 +107,7 @@ func (l *lookup) findFloatingIPs(keys ...key) []*tree.FloatingIP {
 	return found
 }
 
+// floatingIP returns the floating IP with this address, or nil.
 func (l *lookup) floatingIP(address string) *tree.FloatingIP {
 	return cmp.Or(l.findFloatingIPs(key{byAddress, address})...)
 }

@@ -115,7 +115,8 @@ type orphanSearch struct {
 	deletedServices map[string]bool
 }
 
-// Alive returns the Services that need a load balancer from this controller, or are still being cleaned up.
+// Alive returns the Services whose cloud resources are not orphans: those that need a load balancer from this
+// controller, or are still being cleaned up.
 func Alive(cluster owner.Cluster, services []*v1.Service) owner.Services {
 	return newOrphanSearch(cluster, services).services
 }
@@ -195,8 +196,11 @@ func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
 	return true
 }
 
-// tagsOfDeletedServices returns the tags that deleted Services of this cluster left on b, and whether b is still in use.
-// Cluster names are not unique, so if b lacks this cluster's tag, only the Services in o.deletedServices count.
+// tagsOfDeletedServices returns the tags that deleted Services of this cluster left on b, and whether b is still in
+// use.
+//
+// A tag contains the cluster name, but another cluster may have the same name. If b lacks this cluster's tag, a
+// Service's tag is therefore returned only if that Service is in o.deletedServices.
 func (o *orphanSearch) tagsOfDeletedServices(b *tree.Balancer, hasClusterTag bool) (staleTags []string, used bool) {
 	servicesOfChildren := b.ServicesOfParts()
 	names := []string{o.cluster.Name}

@@ -52,8 +52,9 @@ func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 	}
 }
 
-// hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service. Its name is no
-// proof, because another cluster may have a Service of the same name.
+// hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service. Its name does
+// not prove that, because another cluster may have a Service of the same name. So the function checks the pool members,
+// and the Service's status and annotation load-balancer-id.
 func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	switch {
 	case a.membersAreNodes(b, b.Name):
@@ -67,7 +68,8 @@ func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	case b.Name == a.generatedName:
 		return true
 	default:
-		// b is named after a different cluster name, so load-balancer-id may be only a request to share b.
+		// b's name contains a different cluster name, so b may belong to a Service of the same name in that cluster.
+		// The annotation load-balancer-id would then be only a request to share b.
 		return a.hasAddress(b, a.claim.Shown) && !a.isGuestOfSameNamedService(b)
 	}
 }
@@ -101,7 +103,8 @@ func (a *assigner) matchesServiceName(name string) bool {
 	return name == a.generatedName || a.serviceRef.MatchesBalancerName(name)
 }
 
-// servicesOn returns the kube_service_* tags of all Services on b. A value is true if that Service has a listener or pool.
+// servicesOn returns a map whose keys are the kube_service_* tags of all Services on b. The value is true if that
+// Service has a listener or pool on b, and false if it has only a tag on b itself.
 func servicesOn(b *tree.Balancer) map[string]bool {
 	users := map[string]bool{}
 	for _, name := range owner.ServicesOfPart(b.Tags, "") {
@@ -147,7 +150,11 @@ func (a *assigner) isOwnTagOn(b *tree.Balancer, name string) bool {
 	}
 }
 
-// usesBalancerUnderTag reports whether the listeners and members with the given tag evidently belong to this Service.
+// usesBalancerUnderTag reports whether the listeners and pools with the tag name match this Service. All of these must
+// hold:
+//   - the Service refers to b, and has b's address in its status and its address annotation
+//   - one of the listeners has a port of the Service
+//   - the members include a node of this cluster, unless there are no members or the Service uses pods as members
 func (a *assigner) usesBalancerUnderTag(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	refersAndPublishes := b.ID == a.balancerID && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
@@ -171,10 +178,11 @@ func (a *assigner) isTagFromOtherCluster(b *tree.Balancer, name string) bool {
 	return a.nodeOfPod(members[0]) == nil && len(a.nodesAmong(b, members)) == 0
 }
 
-// statusHasAddressOf reports whether the Service's status has an address of b. That is evidence of ownership, because the
-// status is not copied with a manifest.
+// statusHasAddressOf reports whether the Service's status has an address of b. That suggests that the Service really
+// uses b, because copying a manifest copies the annotations but not the status.
 //
-// A status with only host names matches any b, until the Service has a load balancer with this cluster's tag.
+// A status with only host names cannot be compared. It matches any b, until the Service has a load balancer with this
+// cluster's tag.
 func (a *assigner) statusHasAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
@@ -193,13 +201,14 @@ func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 	return members
 }
 
+// membersAreNodes reports whether the pools with the tag name have members, and all of them are nodes of this cluster.
 func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
 }
 
-// hasMemberInCluster reports whether the pools with the given tag contain a node or pod of this cluster. One is enough,
-// because the others may have been deleted.
+// hasMemberInCluster reports whether the pools with the tag name contain a node or pod of this cluster. One such member
+// is enough, because the nodes or pods of the other members may have been deleted.
 //
 // Clusters in different networks can have the same pod CIDRs, so a pod counts only if its node is in the VIP's subnet.
 func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
@@ -216,6 +225,7 @@ func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
 	return slices.ContainsFunc(a.nodesAmong(b, members), hasNodesName) || slices.ContainsFunc(members, isOurPod)
 }
 
+// nodeOfPod returns the node whose pod CIDRs contain the member's address, or nil.
 func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
 	return lists.Find(a.Nodes, func(node *v1.Node) bool {
 		return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return (&tree.Subnet{CIDR: cidr}).Contains(m.Address) })
@@ -246,11 +256,12 @@ func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 	return len(a.nodesAmong(b, membersOf(b, a.generatedName))) > 0 || a.statusHasAddressOf(b)
 }
 
-// ClusterUID infers the cluster UID from load balancer tags, for a process that may not read it from Kubernetes. It
-// returns the UID on the majority of the Services' tagged load balancers, or "".
+// ClusterUID infers the cluster UID from load balancer tags, for a process that is not allowed to read the UID from
+// Kubernetes. Among the Services' load balancers that have a cluster UID, more than half must have the same one.
+// Otherwise it returns "".
 //
-// A load balancer counts only if its address is in its Service's status. That excludes Services whose manifest was copied
-// from another cluster.
+// A load balancer counts only if its address is in its Service's status. That excludes Services whose manifest was
+// copied from another cluster.
 func ClusterUID(in *Input) string {
 	l := newLookup(in)
 	votes := map[string]int{}

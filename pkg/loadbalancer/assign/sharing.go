@@ -28,7 +28,7 @@ var (
 // checkSharing returns an error if the Service may not share b. Most checks apply only when the Service first joins b.
 func (a *assigner) checkSharing(b *tree.Balancer) error {
 	names, hasChildren := a.ownTagsOn(b)
-	// A deleted Service that has left only its tag behind does not count.
+	// others are the other Services on b. A deleted Service that has no listener left, only its tag, does not count.
 	others := lists.Filter(a.otherServicesOn(b), func(name string) bool {
 		return a.otherServiceByName(name) != nil || len(listenersOf(b, name)) > 0
 	})
@@ -61,8 +61,9 @@ func listenersOf(b *tree.Balancer, name string) []*tree.Listener {
 	return lists.Filter(lists.Pointers(b.Listeners), func(l *tree.Listener) bool { return slices.Contains(owner.ServicesOfPart(l.Tags, l.Name), name) })
 }
 
-// checkPortConflicts returns an error if joining b would leave the Service with no port, or cost it a port that it has
-// now. If canWait is true, a port that another Service is giving up counts as free.
+// checkPortConflicts returns an error if the Service cannot join b because its ports are taken there: either all of
+// them, or one that the Service serves on another load balancer and would lose by moving. If canWait is true, a port
+// counts as free if the Service that has a listener on it no longer needs it.
 func (a *assigner) checkPortConflicts(b *tree.Balancer, canWait bool) error {
 	reserved := a.reservedPorts(b)
 	taken := lists.Filter(a.claim.Keys, func(port tree.Key) bool {
@@ -93,6 +94,8 @@ func (a *assigner) isListenerObsolete(l *tree.Listener) bool {
 	})
 }
 
+// sharingForbidden reports whether restrict=sharing in cloud.conf forbids the Service to join b. That setting allows
+// only load balancers that this cluster created for a Service in the same namespace.
 func (a *assigner) sharingForbidden(b *tree.Balancer) bool {
 	name := b.Name[:max(strings.LastIndex(b.Name, "_"), 0)]
 	ofNamespace := a.hasClusterTag(b) && strings.HasPrefix(name, owner.ServicePrefix) && strings.HasSuffix(name, "_"+a.serviceRef.Namespace)
@@ -133,15 +136,16 @@ func (a *assigner) isPublic(b *tree.Balancer) bool {
 	if c == nil || c.claim.Internal || isIPv6(b.Public().Address) {
 		return false
 	}
-	// If the owner's status has the VIP, b stays private. The exception is a detached floating IP that the owner still has
-	// to reattach.
+	// The owner is not internal, so it is expected to attach a floating IP, unless it has b's VIP in its status. Even
+	// then b becomes public if this Service's status has a detached floating IP that the owner still has to reattach.
 	f := a.floatingIP(a.claim.Shown)
 	reattaches := a.isFloatingIPOf(c.serviceRef, f) && f.PortID == "" && c.claim.PortID == ""
 	return reattaches || !b.HasVIP(spec.ShownAddress(c.service))
 }
 
-// reservedPorts returns the free ports on b that this Service must leave to other Services, each with the other Service's
-// tag. The owner of b has priority, then the Services already on b from oldest to newest.
+// reservedPorts returns the Service's ports that have no listener on b yet, but that another Service on b has priority
+// for. Each value is the tag of that Service. The owner of b comes first, then the Services already on b from oldest to
+// newest.
 func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
 	if a.ownerOf(b) == ownedByService {
 		return nil
@@ -216,8 +220,8 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 
 // reasonToStayPrivate returns why no floating IP may be attached to a shared load balancer yet, or "". The floating IP
 // must not expose other Services:
-//   - If b was internal until now, its internal Services must leave first.
-//   - If b has only lost its floating IP, they must first restrict their allowed CIDRs.
+//   - If b has been internal so far, the internal Services on b must leave it first.
+//   - If b was public and has lost its floating IP, the internal Services must first restrict their allowed CIDRs.
 //   - The listeners of a deleted Service must be removed first, unless an ERROR state prevents that.
 func (a *assigner) reasonToStayPrivate(b *tree.Balancer) string {
 	wasInternal := b.HasVIP(a.claim.Shown)
@@ -254,12 +258,13 @@ func hasErrorState(b *tree.Balancer) bool {
 	return b.Provisioning == tree.Failed || b.HasFailedParts()
 }
 
-// departingServices returns the tags of the Services that are still on b but no longer need it. Normally these are deleted
-// Services that have left only a tag behind.
+// departingServices returns the tags of the Services that are still on b but no longer need it. Normally these are
+// deleted Services that have left only a tag behind.
 //
-// An ERROR state keeps Services from removing their listeners. While this Service is cleaned up in that state, departing
-// Services that still have listeners can therefore count too. A Service that does not own b waits for the owner to be
-// deleted, because the owner may have to keep the address.
+// Services cannot remove their listeners while b or one of its child resources is in ERROR. If this Service is being
+// cleaned up in that state, the result can therefore also include Services that still have listeners. A Service that is
+// itself waiting for cleanup is included only if this Service owns b, or the owner is already deleted, because the
+// owner may have to keep b's address.
 func (a *assigner) departingServices(b *tree.Balancer) []string {
 	hasChildren := servicesOn(b)
 	stuck := a.cleaningUp && b.Provisioning == tree.Failed

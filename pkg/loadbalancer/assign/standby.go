@@ -14,6 +14,7 @@ import (
 // called inactive here: the new one until it gets the floating IP, and the old one from then on. A temporary load balancer
 // that only tests whether creation works is always inactive.
 
+// replacementsOf returns this cluster's load balancers that were created to replace the load balancer with this ID.
 func (l *lookup) replacementsOf(id string) []*tree.Balancer {
 	return sortedByID(lists.Filter(l.balancers.find(key{byReplaced, id}), l.hasClusterTag))
 }
@@ -33,7 +34,8 @@ func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
 			return overtook && other.Origin().Replaces != "" && l.hasFloatingIP(other)
 		})
 	default:
-		// b may have taken over although it has no floating IP, if somebody has detached the floating IP since.
+		// Both load balancers exist, and b has no floating IP. b has still taken over if the old one has none either
+		// and a Service refers to b: somebody may have detached the floating IP after it was moved to b.
 		return !l.hasFloatingIP(old) && l.isReferenced(b.ID)
 	}
 }
@@ -64,7 +66,8 @@ func (a *assigner) resolveReplacedBalancerID() {
 	}
 }
 
-// inactiveBalancersOf returns the load balancer that b has replaced, and unused ones that were created to replace either.
+// inactiveBalancersOf returns the inactive load balancers that are related to b: the old one that b has replaced, and
+// unused new ones that were created to replace b or a predecessor of b.
 func (l *lookup) inactiveBalancersOf(b *tree.Balancer) []*tree.Balancer {
 	found := l.replacementsOf(b.ID)
 	if replaced := b.Origin().Replaces; replaced != "" && l.hasClusterTag(b) {
@@ -87,8 +90,8 @@ func (a *assigner) orphanedReplacements() []*tree.Balancer {
 	})
 }
 
-// hideInactiveBalancers ensures that the Service is not given a load balancer that has been replaced or has not taken over
-// yet. It changes only a copy of Input.Trees.
+// hideInactiveBalancers removes the inactive load balancers from a copy of Input.Trees, so that the Service is not
+// given a load balancer that has been replaced or has not taken over yet.
 func (a *assigner) hideInactiveBalancers() {
 	in := *a.Input
 	in.Trees = maps.Clone(in.Trees)
@@ -96,7 +99,8 @@ func (a *assigner) hideInactiveBalancers() {
 	a.Input = &in
 }
 
-// assignInactiveBalancers sets Grant.Standby, and protects the certificates of those load balancers from deletion.
+// assignInactiveBalancers puts the Service's inactive load balancers in Grant.Standby, and protects their certificates
+// from deletion.
 func (a *assigner) assignInactiveBalancers() {
 	g := &a.assigned
 	found := a.orphanedReplacements()

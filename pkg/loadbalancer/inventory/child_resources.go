@@ -20,28 +20,33 @@ import (
 // it sets a pool's updated_at when the pool's members or health monitor change.
 
 // timestampResolution is the resolution of a load balancer's updated_at. Two writes within this time can get the same
-// value. The cache therefore waits this long after it sees a new updated_at before it reads listeners and pools. Any later
-// write then changes updated_at, regardless of clock skew.
+// value, so a read between them would look current although it misses the second write. After the cache sees a new
+// updated_at, it therefore waits this long before it reads listeners and pools. Any later write then changes
+// updated_at, regardless of clock skew.
 const timestampResolution = time.Second
 
 // minPageSize is the smallest page size to expect if Octavia paginates its lists.
 const minPageSize = 500
 
-// listIntervalPerBalancer limits how often all listeners and pools of the project are listed: with 100 load balancers,
-// once a second. That keeps the load on Octavia independent of the project's size.
+// listIntervalPerBalancer, multiplied by the number of load balancers, is the minimum time between two lists of all
+// listeners and pools of the project: one second for 100 load balancers. Longer lists are read less often, so the load
+// on Octavia does not depend on the project's size.
 const listIntervalPerBalancer = 10 * time.Millisecond
 
 // childResources are the listeners and pools of one load balancer. They are never modified.
 type childResources struct {
 	listeners []tree.Listener
 	pools     map[string]*tree.Pool // keyed by ID, including members and health monitors
-	// balancerUpdatedAt is the load balancer's updated_at before the read. A pool with a later updated_at must be read
-	// again, because a second write within the same second would go unnoticed.
+	// balancerUpdatedAt is the load balancer's updated_at before the read. A pool with a later updated_at changed after
+	// that, and possibly again within the same second, which its updated_at would not show. Such a pool is read again.
 	balancerUpdatedAt string
 }
 
-// recordUpdatedAt stores b's updated_at, and returns false if b is older than the cached state. began is when the read of
-// b began, or zero. It distinguishes an outdated read from an Octavia clock that was set back.
+// recordUpdatedAt stores b's updated_at, and invalidates the cached child resources if the value has changed. It
+// returns false, and stores nothing, if b is older than the cached state.
+//
+// began is when the read of b began, or zero if that is unknown. If a read began after the cached state was recorded
+// and still has an earlier updated_at, Octavia's clock was set back, and the value is accepted.
 func (i *Inventory) recordUpdatedAt(b *tree.Balancer, began time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -54,6 +59,7 @@ func (i *Inventory) recordUpdatedAt(b *tree.Balancer, began time.Time) bool {
 	return b.UpdatedAt == e.updatedAt
 }
 
+// invalidateChildren marks the cached child resources as outdated, and delays the next read by timestampResolution.
 func (e *cacheEntry) invalidateChildren() {
 	e.validFrom = time.Now().Add(timestampResolution)
 	e.valid = false
@@ -91,8 +97,8 @@ func (e *cacheEntry) unchangedInitialMembers(pool *tree.Pool) []tree.Member {
 	return members
 }
 
-// Wrote invalidates the cached listeners and pools of a load balancer after a write. If poolID is not empty, it also
-// invalidates the members and health monitor of that pool.
+// Wrote records that this process has changed a load balancer, and invalidates its cached listeners and pools. If
+// poolID is not empty, it also invalidates the members and health monitor of that pool.
 func (i *Inventory) Wrote(balancerID, poolID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -103,8 +109,9 @@ func (i *Inventory) Wrote(balancerID, poolID string) {
 	}
 }
 
-// WithParts returns a copy of a load balancer with its listeners, pools, members and health monitors, which must not be
-// modified. It calls the API only for resources that have changed, or are in a PENDING or ERROR state.
+// WithParts returns a copy of a load balancer with its child resources: listeners, pools, members and health monitors.
+// The caller must not modify the child resources. WithParts calls the API only for resources that have changed, or are
+// in a PENDING or ERROR state.
 func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Balancer, error) {
 	populated := *b
 	if b.Provisioning == tree.PendingDelete {
@@ -205,8 +212,9 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 	return children, nil
 }
 
-// addReader adds n to the count of concurrent readChildren calls. It reports whether listing the whole project is now
-// cheaper than reading each load balancer separately.
+// addReader adds n, which may be negative or 0, to the count of concurrent readChildren calls with this priority. It
+// reports whether there are so many that listing the whole project takes fewer requests than reading each load
+// balancer.
 func (i *Inventory) addReader(priority cloud.Priority, n int) (manyReaders bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -237,12 +245,15 @@ func (i *Inventory) throttleProjectList(ctx context.Context, since time.Time) {
 
 // readOptions determine whether the child resources of one load balancer are taken from project-wide lists.
 type readOptions struct {
-	since                  time.Time
+	// since is the earliest time at which an acceptable read may have begun.
+	since time.Time
+	// inProject is true if the load balancer belongs to this project, so that the project-wide lists include its child
+	// resources. manyReaders is the result of addReader.
 	inProject, manyReaders bool
 }
 
-// readFromListOrDirectly takes the objects with this key from a project-wide list if that saves API calls. Otherwise it
-// calls readOne.
+// readFromListOrDirectly returns the objects with this key. It takes them from the project-wide list if that list is
+// already cached or many callers need it. Otherwise it calls readOne.
 func readFromListOrDirectly[T any](ctx context.Context, opts readOptions, list *sharedread.Value[map[string][]T], key string, readOne func() ([]T, error)) ([]T, error) {
 	if _, cached := list.Peek(maxAgeSince(opts.since)); !opts.inProject || !cached && !opts.manyReaders {
 		return readOne()
@@ -251,7 +262,8 @@ func readFromListOrDirectly[T any](ctx context.Context, opts readOptions, list *
 	return all[key], err
 }
 
-// readPool reads the health monitor of a pool. It also reads the members, unless the caller passes them in.
+// readPool fills in the health monitor and the members of a pool. If members is not nil, it is used instead of reading
+// the members from Octavia.
 func (i *Inventory) readPool(ctx context.Context, opts readOptions, pool *tree.Pool, members []tree.Member) (err error) {
 	if pool.MonitorID != "" {
 		found, err := readFromListOrDirectly(ctx, opts, i.monitors, pool.MonitorID, func() ([]tree.Monitor, error) {

@@ -23,13 +23,14 @@ const (
 	AnyAge = time.Hour
 	// Recent is the maximum age at which a cached list still counts as fresh.
 	Recent = 5 * time.Second
-	// exposureCheckMaxAge is the maximum cache age of ports and security groups when checking who can reach a load
-	// balancer. If the controller manages security groups, both lists are newer anyway.
+	// exposureCheckMaxAge is the maximum cache age of ports and security groups when checking which clients can reach a
+	// load balancer. If the controller manages security groups, it refreshes both lists more often than this anyway.
 	exposureCheckMaxAge = 10 * time.Minute
 )
 
 // Facts reads the cloud data, such as networks, subnets and ports, that is needed to turn a Service's parsed settings
-// into its desired state. Most of it comes from caches. intent may be nil. b is the Service's load balancer, or nil.
+// (intent) into its desired state. Most of it comes from caches. needs selects the required lists; if intent is nil,
+// Facts skips the gateways and the optional lists. b is the Service's load balancer, or nil.
 func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.Needs, nodes []*v1.Node, b *tree.Balancer) (facts spec.Facts, err error) {
 	facts.Balancer = b
 	if b != nil {
@@ -105,10 +106,12 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 	facts.NoSecurityGroups = i.securityGroupsUnsupported()
 }
 
-// nodePorts lists the ports, so that callers can find each node's subnet. That subnet never changes, so the list is
-// refreshed early only if a node's port or userPortID is missing.
+// nodePorts lists the project's ports, so that callers can find each node's subnet. A port's subnet never changes, so a
+// list up to maxAge old is used, unless it lacks a node's port or userPortID. userPortID is the VIP port that the
+// Service specifies, or "".
 //
-// A port without a device counts as missing: it may have been listed before it was attached to its server or trunk.
+// A node's port without a device counts as missing: it may have been listed before it was attached to its server or
+// trunk.
 func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {

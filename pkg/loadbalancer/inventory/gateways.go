@@ -39,7 +39,8 @@ func (i *Inventory) gatewayCacheFor(subnetID string) *gatewayCache {
 	return g
 }
 
-// Unreachable records that Neutron found no route from the subnet to the external network.
+// Unreachable records that Neutron rejected a floating IP because no router connects the subnet to the external
+// network.
 func (i *Inventory) Unreachable(subnetID, networkID string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -39,8 +39,8 @@ type Inventory struct {
 	FloatingIPs *List[tree.FloatingIP]
 	Groups      *List[tree.SecurityGroup]
 
-	// Once is for a process that reads once and exits. It skips the wait of up to a second that is needed to cache
-	// listeners and pools safely. Set it before the first call.
+	// Once should be true in a process that reads the cloud once and exits. The Inventory then skips the wait of up to
+	// a second that is needed to cache listeners and pools safely. Set it before the first call.
 	Once bool
 
 	cloud     cloudapi.Cloud
@@ -70,8 +70,8 @@ type Inventory struct {
 
 // cacheEntry holds the cached child resources of one load balancer, and the data that decides whether they are current.
 type cacheEntry struct {
-	// used is true if a caller has requested the load balancer, so that every refresh must include it.
-	// otherProject is true if it exists but is missing from the project's list.
+	// used is true if a caller has requested the load balancer, so every refresh of the list must include it.
+	// otherProject is true if the load balancer can be read by ID, but is missing from the project's list.
 	used, otherProject bool
 	// updatedAt is the latest updated_at of the load balancer. Child resources that are read at validFrom or later stay
 	// valid until updatedAt changes.
@@ -80,8 +80,8 @@ type cacheEntry struct {
 	// children are the child resources from the last read. valid is true if they are current as of updatedAt.
 	children *childResources
 	valid    bool
-	// validWhilePending is true if the child resources were read while the load balancer was in a PENDING state. They can
-	// be used until that state ends, because nothing is written before then.
+	// validWhilePending is true if the child resources were read while the load balancer was in a PENDING state. They
+	// can be used until that state ends, because the controller does not write to a PENDING load balancer.
 	validWhilePending bool
 	// changedPools are the IDs of the pools that this process has changed since the last read.
 	changedPools []string
@@ -111,9 +111,9 @@ func New(api cloudapi.Cloud) *Inventory {
 	return i
 }
 
-// Balancers returns the load balancers of the project without their child resources, from a read no older than since. tag
-// is the cluster tag. If referencedID is not empty, that load balancer is included even if it belongs to another cluster
-// or project. The result must not be modified.
+// Balancers returns the load balancers of the project without their child resources, from a read that began no earlier
+// than since. tag is the tag that identifies this cluster's load balancers. If referencedID is not empty, the load
+// balancer with that ID is included even if it belongs to another cluster or project. The result must not be modified.
 func (i *Inventory) Balancers(ctx context.Context, since time.Time, tag, referencedID string) ([]*tree.Balancer, error) {
 	i.mu.Lock()
 	i.clusterTag = tag
@@ -139,8 +139,9 @@ func (i *Inventory) isRefreshedByList(id string) bool {
 	return len(i.untagged) < tagFilterThreshold || i.entry(id).used
 }
 
-// rereadBalancer refreshes one load balancer in the cache. A permission error means that it exists, because Octavia checks
-// existence first (octavia/api/v2/controllers/load_balancer.py, get_one).
+// rereadBalancer refreshes one load balancer in the cache. It returns ErrUnreadable for a permission error. Such an
+// error means that the load balancer exists, because Octavia checks existence before permissions
+// (octavia/api/v2/controllers/load_balancer.py, get_one).
 func (i *Inventory) rereadBalancer(ctx context.Context, id string) error {
 	found, err := i.cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	switch {
@@ -220,7 +221,9 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 	return all, nil
 }
 
-// recordList updates the cache entries from the result of a list, and drops the entries of deleted load balancers.
+// recordList updates the cache entries from the result of readBalancers, and drops the entries of deleted load
+// balancers. listed has the IDs that the list call itself returned, and began is when that call began. fullList is true
+// if the call did not filter by the cluster tag.
 func (i *Inventory) recordList(all []tree.Balancer, listed map[string]bool, began time.Time, fullList bool) {
 	exists := make(map[string]bool, len(all))
 	for j := range all {

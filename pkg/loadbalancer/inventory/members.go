@@ -12,8 +12,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// When one call changes several members, the ovn provider reports the load balancer as ACTIVE after the first member, and
-// then processes the others one at a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses).
+// When one call changes several members, the ovn provider reports the load balancer as ACTIVE after the first member,
+// and then processes the others one at a time (ovn_octavia_provider/helper.py, _get_current_operating_statuses). The
+// code in this file therefore tracks the provisioning status of the members themselves.
 
 const (
 	// stallTimeout is how long AwaitParts keeps waiting while no member leaves its PENDING state.
@@ -51,8 +52,9 @@ func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	}
 }
 
-// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. It polls members until they finish or
-// stall. For other resources it waits one poll interval. began is when the caller started waiting.
+// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. If members are PENDING, it polls until
+// none is, or until none has finished for stallTimeout. Otherwise it waits one poll interval. began is when the caller
+// started waiting.
 func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
 	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
 	for _, pool := range b.AllPools() {
@@ -84,6 +86,7 @@ func countPending(members []tree.Member) int {
 
 // memberProgress estimates when the last pending member finishes.
 type memberProgress struct {
+	// pending and finished count members. began is when the caller started waiting.
 	pending, finished int
 	began             time.Time
 	// measuredFrom is the last time at which all members were still pending. lastFinished is when a poll last found fewer
@@ -101,8 +104,8 @@ func (p *memberProgress) update(pending int, now time.Time) {
 	}
 }
 
-// nextPollDelay returns the time until the next poll. The delay grows as the wait gets longer, but ends shortly before
-// the last member is expected to finish.
+// nextPollDelay returns the time until the next poll. The delay grows as the wait gets longer, but is limited so that a
+// poll happens shortly before the last member is expected to finish.
 func (p *memberProgress) nextPollDelay(now time.Time) time.Duration {
 	age := now.Sub(p.began)
 	if p.finished == 0 {

@@ -26,8 +26,8 @@ type neutronCache struct {
 	filteredGroups []*tree.SecurityGroup
 }
 
-// sameSlice reports whether two slices have the same length and backing array. A cached list remains the same slice until
-// its contents change.
+// sameSlice reports whether two slices have the same length and backing array. This is a cheap way to tell that a
+// cached list is unchanged, because the caches return a new slice whenever the contents change.
 func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 func (n *neutronCache) portIndexFor(ports []tree.Port) *neutron.PortIndex {
@@ -39,6 +39,8 @@ func (n *neutronCache) portIndexFor(ports []tree.Port) *neutron.PortIndex {
 	return n.portIndex
 }
 
+// filtersOf returns the evaluator of security group rules for these lists. It reuses the last one if neither list
+// changed.
 func (n *neutronCache) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup) *tree.Filters {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -67,7 +67,8 @@ func (i *Inventory) AwaitSince(ctx context.Context, id string, kind Work, began 
 	return polled.Provisioning, err
 }
 
-// recordPollResult copies the polled statuses of a load balancer into the cached list.
+// recordPollResult copies the polled provisioning status, operating status and updated_at of a load balancer into the
+// cached list. kind is the operation that the caller waited for.
 func (i *Inventory) recordPollResult(polled *tree.Balancer, kind Work) {
 	if !i.recordUpdatedAt(polled, time.Time{}) {
 		i.balancers.Invalidate() // The poll result is older than the cached list, or Octavia's clock was set back.

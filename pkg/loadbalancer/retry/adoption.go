@@ -6,22 +6,24 @@ import (
 	"time"
 )
 
-// adoptionPause is how long no other load balancer is tagged after one was, or may have been, in ERROR. It exceeds the
-// ten minutes for which Octavia tries to reach an amphora.
+// adoptionPause is how long Pause suspends the tagging of other load balancers. It exceeds the ten minutes for which
+// Octavia tries to reach an amphora.
 const adoptionPause = 15 * time.Minute
 
-// Adoptions lets the controller add the cluster's ownership tag to only one existing load balancer at a time. If amphorae
-// are unreachable, this puts one load balancer into ERROR instead of all. The risk exists because Octavia sends the whole
-// configuration to the amphora even for a tag update (octavia/controller/worker/v2/flows/load_balancer_flows.py,
-// get_update_load_balancer_flow).
+// Adoptions lets the controller add the cluster's ownership tag to only one existing load balancer at a time. Even for
+// a tag update, Octavia sends the whole configuration to the amphora
+// (octavia/controller/worker/v2/flows/load_balancer_flows.py, get_update_load_balancer_flow). If amphorae are
+// unreachable, tagging one at a time therefore puts one load balancer into ERROR instead of all.
 //
 // Services are identified by namespace/name. The zero value is ready to use, and safe for concurrent use.
 type Adoptions struct {
 	mu sync.Mutex
 	// current is the Service that may tag its load balancer now, or "".
 	current string
+	// waiting are the Services that Begin has turned away because another Service was tagging, in the order of their
+	// last calls.
 	waiting []string
-	// pausedBy is the ID of the load balancer passed to Pause. Only it may be tagged before pausedUntil.
+	// pausedBy is the ID of the load balancer passed to Pause. No other load balancer may be tagged before pausedUntil.
 	pausedBy    string
 	pausedUntil time.Time
 }
@@ -54,7 +56,8 @@ func (a *Adoptions) End() (next string) {
 	return next
 }
 
-// Pause suspends the tagging of all other load balancers, because this one is in ERROR or may soon be.
+// Pause suspends the tagging of all other load balancers for adoptionPause. Call it if the load balancer with this ID
+// is in ERROR, or may soon be.
 func (a *Adoptions) Pause(balancerID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -24,13 +24,13 @@ type childResourceWatch struct {
 // Parts summarizes the state of the child resources (listeners, pools, members and health monitors) of an ACTIVE load
 // balancer.
 type Parts struct {
-	// Pending is the longest time for which a child resource has been PENDING, or 0. Resources past childResourceTimeout
-	// are ignored as stuck.
+	// Pending is the longest time for which a child resource has been PENDING, or 0. A resource that has been PENDING
+	// for childResourceTimeout or longer counts as stuck, and is ignored here.
 	Pending time.Duration
 	// NeverCreated are the IDs of the listeners, pools and health monitors that are stuck in PENDING_CREATE.
 	NeverCreated []string
-	// Failed is true if a child resource is in ERROR. Suspect is true if that has lasted so long that the amphora may be
-	// dead; it is never true for the ovn provider.
+	// Failed is true if a child resource is in ERROR. Suspect is true if the ERROR has lasted for childResourceTimeout,
+	// which suggests that the amphora is dead. Suspect is never true for the ovn provider.
 	Failed, Suspect bool
 	// TLSProven is true if TLS cannot be the cause of a failure: it is unused, or the same settings worked before.
 	TLSProven bool
@@ -42,7 +42,8 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 		return p
 	}
 	since, unsettled := map[tree.Part]time.Time{}, b.Unsettled()
-	// Fewer unfinished resources than last time mean that the provider driver is working through its queue.
+	// If fewer resources are PENDING or in ERROR than at the last call, the provider driver is working through its
+	// queue. The PENDING resources are then not stuck, so their timers restart.
 	progress := len(unsettled) < len(m.childResources.since)
 	for _, part := range unsettled {
 		failed := part.Provisioning == tree.Failed

@@ -18,8 +18,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Schedule is an exponential backoff that starts at First and doubles up to Limit. With the zero value, the next
-// reconcile retries.
+// Schedule is an exponential backoff that starts at First and doubles up to Limit. The zero value means no delay: the
+// request is retried in the next reconcile.
 type Schedule struct{ First, Limit time.Duration }
 
 // The schedules, by the cause of the failure.
@@ -27,7 +27,8 @@ var (
 	// Invalid is for requests that the cloud rejects as invalid. They are still retried, because the cause may be a
 	// temporary condition in the cloud.
 	Invalid = Schedule{time.Minute, 30 * time.Minute}
-	// Lacking is for a missing permission, an exceeded quota, or an update that had no effect.
+	// Lacking is for a missing permission, an exceeded quota, an internal error of the provider driver, or an update
+	// that had no effect or only a partial one.
 	Lacking = Schedule{15 * time.Second, 5 * time.Minute}
 	// Harmful is for requests that have put a load balancer's child resources into ERROR.
 	Harmful = Schedule{5 * time.Minute, 6 * time.Hour}
@@ -58,12 +59,13 @@ type Memory struct {
 
 type requestBackoff struct {
 	backoff.Entry
-	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile keeps Memory.End from dropping
-	// the backoff as obsolete.
+	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile is true if this reconcile has
+	// sent the request or checked its backoff. Memory.End drops the backoffs of the other requests as obsolete.
 	failedThisReconcile, neededThisReconcile bool
 }
 
-// Key returns the backoff key of a planned API call. It omits fields whose changes must not reset the backoff: texts for
+// Key returns the key under which the backoff of a planned API call is recorded. The key is a hash of the step, so a
+// changed request starts without backoff. The hash omits fields whose changes must not reset the backoff: messages for
 // users, and the listeners of a new load balancer.
 func Key(s step.Step) string {
 	switch same := s.(type) {
@@ -121,7 +123,7 @@ func (m *Memory) Failures(key string) (int, error) {
 	return 0, nil
 }
 
-// Release clears the backoff of all requests whose last error matches.
+// Release clears the backoff of each request for whose last error matches returns true.
 func (m *Memory) Release(matches func(error) bool) {
 	maps.DeleteFunc(m.backoffs, func(_ string, h *requestBackoff) bool { return matches(h.Err) })
 }

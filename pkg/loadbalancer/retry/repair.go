@@ -22,7 +22,8 @@ const (
 	recentCreate = 2 * time.Minute
 	// maxRecreations is how many load balancers may be recreated concurrently after a recent successful create.
 	maxRecreations = 2
-	// stalledAfter is how long recreating one load balancer can block others while Octavia is known to work.
+	// stalledAfter is the age at which an unfinished recreation stops blocking others, once Octavia has created another
+	// load balancer.
 	stalledAfter = 10 * time.Minute
 	// repairResetAfter is the time without an attempt after which the backoff is reset.
 	repairResetAfter = 6 * time.Hour
@@ -103,8 +104,8 @@ func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 }
 
 // InheritTrial keeps each controller restart from deleting one more load balancer while Octavia cannot create any. Call
-// it on finding a load balancer whose creation failed. AllowRecreate then assumes that a recreation has been running
-// since started, the start time of this process.
+// it on finding a load balancer whose creation failed, and pass the start time of this process as started.
+// AllowRecreate then assumes that a trial recreation from before the restart has been running since that time.
 func (r *Repairs) InheritTrial(started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -121,13 +122,13 @@ func (r *Repairs) recordRecreationStart(m *Memory, at time.Time) {
 	r.recreating[m] = at
 }
 
-// lastRecreationStart panics if no load balancer is being recreated.
+// lastRecreationStart returns when the most recent recreation began. It panics if no load balancer is being recreated.
 func (r *Repairs) lastRecreationStart() time.Time {
 	return slices.MaxFunc(slices.Collect(maps.Values(r.recreating)), time.Time.Compare)
 }
 
-// Attempted records an attempt to repair b, and its error. The first failover that the cloud denies for a provider does
-// not count as an attempt.
+// Attempted records an attempt to repair b, and its error. failoverDenied is true if the attempt was a failover that
+// the cloud forbade. The first such denial for a provider does not count as an attempt.
 func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

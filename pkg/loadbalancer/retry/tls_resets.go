@@ -38,8 +38,8 @@ func (m *Memory) Applied(s step.Step) {
 	m.resets[update.Key] = r
 }
 
-// DropResets keeps TLS settings from being reset to Octavia's defaults twice. In desired, it sets to nil each empty value
-// that was already written.
+// DropResets keeps TLS settings from being reset to Octavia's defaults twice. It modifies desired: each empty TLS
+// setting whose reset was already written becomes nil, which leaves that setting unchanged.
 func (m *Memory) DropResets(desired []tree.Listener) {
 	for i := range desired {
 		r, want := m.resets[desired[i].Key()], &desired[i].Settings

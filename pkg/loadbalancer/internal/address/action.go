@@ -13,7 +13,8 @@ const (
 	Unattached Attachment = iota
 	// Attached means that the address is attached to the Service's load balancer.
 	Attached
-	// Vacated means that the address is attached to a load balancer or port that its last Service is leaving.
+	// Vacated means that the address is attached to a load balancer that is going to be deleted, or to a user-created
+	// load balancer or port that the last Service on it is leaving.
 	Vacated
 	// Elsewhere means that the address is attached to any other port.
 	Elsewhere
@@ -27,7 +28,8 @@ type Facts struct {
 	// Chosen is true if the address is selected for the load balancer. NotReady is true if the load balancer is not ready
 	// for the selected address yet.
 	Chosen, NotReady bool
-	// Needed is true if the Service requests the address, or the load balancer has no other address to use yet.
+	// Needed is true if the address must stay where it is even if it is not selected, for example because the Service
+	// requests it, or the load balancer has no other address to use yet.
 	Needed bool
 	// Contested is true if another Service requests the address, or waits to get it back.
 	Contested bool
@@ -48,7 +50,7 @@ const (
 	// Attach attaches the address to the Service's load balancer. A VIP or port is attached by creating the load balancer
 	// with it.
 	Attach Action = "attach"
-	// Hold leaves the address where it is.
+	// Hold leaves the address where it is for the moment, because this or another Service still needs it.
 	Hold Action = "hold"
 	// Detach detaches the address, and leaves it in the project.
 	Detach Action = "detach"

@@ -23,6 +23,8 @@ type choice struct {
 	notReady bool
 }
 
+// providesFloatingIP reports whether the load balancer keeps or gets a floating IP now, either an existing or a new
+// one.
 func (c choice) providesFloatingIP() bool {
 	attaches := c.chosen != nil && !c.notReady
 	return attaches || c.create
@@ -78,7 +80,8 @@ func (in *Input) chooseInitial(c choice) choice {
 		return in.canAttach(f) && !slices.Contains(desired.Unreachable, f.NetworkID)
 	})
 	published := lists.Find(usable, in.isPublished)
-	// If Neutron has rejected the requested floating IP, prefer the one in the Service's status over trying again.
+	// A requested floating IP is missing from usable if Neutron has rejected its network as unreachable. It is then
+	// tried again only if the Service's status has no usable floating IP.
 	worthTrying := published == nil || slices.Contains(usable, c.requested)
 	switch {
 	case !in.ownsBalancer() && !in.Actual.Claims.Leads:
@@ -101,6 +104,7 @@ func (in *Input) canAttach(f *tree.FloatingIP) bool {
 	return f != nil && ActionFor(Facts{Attachment: in.attachment(f), Denied: in.claim(f).Denied != "", Chosen: true}) == Attach
 }
 
+// canCreate reports whether a new floating IP can be created: its network is known, and nothing blocks the creation.
 func (in *Input) canCreate() bool {
 	return in.Desired.FloatingIP.NetworkID != "" && in.Desired.FloatingIP.BlockedReason == ""
 }
@@ -122,8 +126,8 @@ func (in *Input) reusable(f *tree.FloatingIP) bool {
 	return fits && in.belongsToService(f)
 }
 
-// tooEarlyToMove reports whether a floating IP is attached to a previous load balancer that still works, while the new
-// load balancer is not ready.
+// tooEarlyToMove reports whether f should stay on the Service's previous load balancer for the moment, because that
+// load balancer still works and the new one is not ready. f may be nil.
 func (in *Input) tooEarlyToMove(f *tree.FloatingIP) bool {
 	if f == nil || in.attachment(f) != Vacated {
 		return false
@@ -132,7 +136,8 @@ func (in *Input) tooEarlyToMove(f *tree.FloatingIP) bool {
 	if from == nil || !from.HasListener {
 		return false
 	}
-	// Some providers never report ONLINE, so a load balancer also counts as working if its address is in the status.
+	// Some providers never report ONLINE. The previous load balancer therefore also counts as working if it is not in
+	// ERROR, and f is in the Service's status.
 	inUse := f.Address == in.Desired.KnownAddress && from.Provisioning != tree.Failed
 	works := inUse || from.Serves()
 	ready := to != nil && to.Provisioning == tree.Active && !in.Actual.Unresponsive

@@ -72,9 +72,11 @@ func Decide(in Input) Decision {
 	return d
 }
 
+// facts collects the inputs from which ActionFor selects the action for f.
 func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
 	retained := in.Desired.KeepFloatingIP || in.isPinned(f)
-	// A deleted Service that keeps its floating IP must record that in the description before another Service gets it.
+	// A deleted Service may have to keep a floating IP that another Service is about to get. The floating IP then does
+	// not count as denied, so that its description is first changed to protect it from deletion.
 	mustMarkRetained := in.Desired.Gone && retained && in.createdForService(f)
 	return Facts{
 		Attachment: in.attachment(f),
@@ -96,6 +98,7 @@ func (in *Input) isPinned(f *tree.FloatingIP) bool {
 
 func (in *Input) floatingIPs() []*tree.FloatingIP { return lists.Pointers(in.Actual.FloatingIPs) }
 
+// claim returns what package assign has determined about f: whether the Service may use it, and whether others need it.
 func (in *Input) claim(f *tree.FloatingIP) tree.Claim { return in.Actual.Claims.To[f.Address] }
 
 // balancer returns the Service's load balancer, or nil if there is none or it is going to be deleted.
@@ -139,6 +142,8 @@ func (in *Input) attachedToVIP(f *tree.FloatingIP) bool {
 	}
 }
 
+// isOnVacatedPort reports whether f is attached to a load balancer or port that no Service is going to use. See
+// Vacated.
 func (in *Input) isOnVacatedPort(f *tree.FloatingIP) bool {
 	if onPortOf(in.Actual.Balancer, f) {
 		lastOnUserBalancer := in.Desired.Gone && len(in.OtherServices) == 0 && in.createdForService(f)
@@ -193,8 +198,9 @@ func (in *Input) replacedManually(f *tree.FloatingIP, c choice) bool {
 	return in.attachment(f) == Unattached && in.isPublished(f) && !in.createdForService(c.current)
 }
 
-// replacedByHandover reports whether f is obsolete because the Service is receiving a load balancer from another cluster.
-// The handover protects f from deletion through its description, but the cached description may be outdated.
+// replacedByHandover reports whether the Service is receiving a load balancer from another cluster, and f is not
+// attached to that load balancer. f is then obsolete, but must not be deleted. The handover records that in f's
+// description, but the cached description may be outdated.
 func (in *Input) replacedByHandover(f *tree.FloatingIP) bool {
 	b := in.Actual.Balancer
 	return b != nil && in.Desired.Cluster.Awaits(b.Tags) && !b.Behind(*f)

@@ -25,7 +25,7 @@ func (in *Input) belongsToService(f *tree.FloatingIP) bool {
 	}
 }
 
-// createdForService is like belongsToService, but excludes a floating IP whose description says to keep it.
+// createdForService is like belongsToService, but returns false if the description of f marks it as kept (see Keep).
 func (in *Input) createdForService(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && in.belongsToService(f)
 }
@@ -37,8 +37,9 @@ func (in *Input) isPublished(f *tree.FloatingIP) bool {
 	return f.Address != "" && f.Address == in.Desired.KnownAddress && !foreign
 }
 
-// createdByCluster reports whether this cluster created f for a Service on the load balancer. The description may refer to
-// another Service, or come from cloud-provider-openstack. Then f's port or the Service's status decides.
+// createdByCluster reports whether this cluster created f for a Service on the load balancer, which allows releasing f.
+// The description alone is not enough if it refers to another Service, or was written by cloud-provider-openstack. The
+// result then depends on the port to which f is attached, and on whether f is in the Service's status.
 func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	from := in.abandonedBalancerOf(f)
 	switch {
@@ -60,7 +61,9 @@ func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	}
 }
 
-// mayBelongToCluster reports whether the cluster UID or name in the description of f, if any, fits this cluster.
+// mayBelongToCluster reports whether the description of f is consistent with this cluster having created f. A cluster
+// UID in the description must be this cluster's. Without a UID, a cluster name must be the current one, or the one in
+// the load balancer's name or description.
 func (in *Input) mayBelongToCluster(f *tree.FloatingIP) bool {
 	if uid := owner.DescribedCluster(f.Description); uid != "" {
 		return uid == in.Desired.Cluster.UID
@@ -84,7 +87,8 @@ func (in *Input) mayBelongToCluster(f *tree.FloatingIP) bool {
 func (in *Input) newDescription(a *FloatingIPState) string {
 	cluster, service := in.Desired.Cluster, in.Desired.Service
 	inherits := in.claim(a.FloatingIP).Title == tree.Heir && a.Action != Release
-	// Once the load balancer is deleted, only the description links a floating IP to the Service.
+	// Once its load balancer is deleted, only the description links a floating IP to the Service. So a floating IP that
+	// outlives its load balancer gets the Service's description.
 	releasedFirst := a.PreviousBalancer != nil && a.Action == Release
 	outlivesBalancer := a.Attachment == Vacated && !releasedFirst
 	// A deleted Service may leave its floating IP on a shared load balancer. Unless the description says to keep it, the
