@@ -21,16 +21,17 @@ import (
 // cloud.conf specifies such a value, adoption saves it in the load-balancer-settings annotation, and later reconciles
 // preserve it. The code calls these values manual settings. Allowed CIDRs have their own rules; see manualRanges.
 
-// These settings come from the Service's spec, so they have no annotation to be named after. Release 0.3.0 stored them
-// under these names in the load-balancer-settings annotation.
+// These are the names under which manual settings are saved if they correspond to a field of the Service's spec. Other
+// settings are saved under the name of their annotation. The names must match those that release 0.3.0 wrote to the
+// load-balancer-settings annotation.
 const (
 	sourceRangesSetting    = stored.SourceRanges
 	affinitySetting        = "session-affinity"
 	affinityTimeoutSetting = "session-affinity-timeout"
 )
 
-// withManualSettings returns a copy of the intent that includes the values that were set directly in Octavia. It reads
-// only f.Version, f.Balancer, f.Shared and f.Exposed.
+// withManualSettings returns a copy of the intent whose manualSettings, the values that an operator set directly in
+// Octavia, are up to date with f.Balancer. It reads only f.Version, f.Balancer, f.Shared and f.Exposed.
 func (intent Intent) withManualSettings(f Facts) Intent {
 	adopts := intent.needsAdoption(f.Balancer, f.Shared)
 	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
@@ -63,9 +64,11 @@ func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
 	return intent.withManualSettings(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
 }
 
-// needsAdoption reports whether another controller created b and its settings have yet to be saved. A load balancer
-// that this cluster recreated from the saved settings does not count, although its ID is new. One that is being handed
-// over from another cluster does.
+// needsAdoption reports whether another controller created b, and the values that were set on it directly in Octavia
+// have yet to be saved. shared is true if the Service does not own b.
+//
+// If the saved values belong to a load balancer with another ID, b's values must be saved too, unless this cluster
+// created b as a replacement. A load balancer that another cluster is handing over is not such a replacement.
 func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	switch {
 	case intent.adopting, len(intent.ports) == 0, !intent.Adopted(b, shared):
@@ -77,6 +80,8 @@ func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	return !intent.lastApplied.Adopted.Is(b.ID) && !replacement
 }
 
+// captureManualSettings rebuilds builder.manualSettings from the existing load balancer, so that taking it over from
+// another controller does not change its behavior.
 func (builder *listenerBuilder) captureManualSettings() {
 	builder.manualSettings = stored.ManualSettings{}
 	for _, p := range lists.Pointers(builder.ports) {
@@ -145,6 +150,8 @@ func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desir
 	if has := actual.Settings.Method; has != nil && *has != *desired.Settings.Method {
 		builder.saveManualSetting(p, method, *has)
 	}
+	// Members count as tuned by an operator if one has a custom weight, is a backup, or has its own monitor address or
+	// port.
 	tuned := slices.ContainsFunc(actual.Members, func(m tree.Member) bool {
 		hasOwnMonitorTarget := m.MonitorAddress != "" || !ptr.Equal(m.MonitorPort, monitorPortOf(actual))
 		return builder.undrainedWeight(&m) != 1 || m.Backup || hasOwnMonitorTarget
@@ -181,8 +188,9 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 	}
 }
 
-// captureUpstreamBehavior saves where cloud-provider-openstack treated the Service differently than this controller
-// would, for example in its IP mode. The Service keeps that behavior after the migration.
+// captureUpstreamBehavior saves a Service-wide manual setting for each way in which cloud-provider-openstack treated
+// the Service differently than this controller would, such as its IP mode. The Service then keeps that behavior after
+// the migration.
 func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf := func(condition bool, name, value string) {
 		if condition {
@@ -191,7 +199,8 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 	}
 	unmonitored := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
 	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.UnwatchedPorts, "true")
-	// With IP mode VIP, clients in the cluster bypass the load balancer's TLS termination. They may depend on that.
+	// With IP mode VIP, kube-proxy sends clients in the cluster straight to the pods, without the load balancer's TLS
+	// termination. Those clients may depend on that, so the Service keeps the mode.
 	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
 	bypassed := builder.publishedIPMode() == "vip" && annotatedMode == ""
 	saveIf(bypassed && slices.ContainsFunc(builder.existing, isTerminatedHTTPS), ipMode, "vip")
@@ -201,11 +210,11 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf(true, stored.PaddedKeys, strings.Join(builder.whitespaceIgnoredKeys, ","))
 }
 
-// isRefreshedFromCloud reports whether a listener's current value overrides the value saved in the
+// isRefreshedFromCloud reports whether a listener's current value in Octavia overrides the value saved in the
 // load-balancer-settings annotation. This applies to:
 //   - certificates, which operators renew in Octavia
-//   - settings whose Octavia default looks the same as an operator's choice
-//   - values saved only as the placeholder stored.InCloud
+//   - settings for which Octavia fills in a default, which cannot be told apart from an operator's choice
+//   - values that were too long to save, and for which the annotation has the placeholder stored.InCloud
 func isRefreshedFromCloud(name, value string) bool {
 	isCertificate := name == tlsContainer || name == sniContainers
 	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.InCloud

@@ -44,8 +44,8 @@ func (intent *Intent) addressRequestWasIgnored() bool {
 }
 
 // addressRequestPredatesAdoption reports whether spec.loadBalancerIP is unchanged since another controller managed the
-// Service. If no earlier value is recorded, it assumes so for any floating IP or load balancer that another controller
-// created.
+// Service. current is the floating IP that clients use. Without a load-balancer-settings annotation there is no earlier
+// value to compare with, so the result is true if another controller created the floating IP or the load balancer.
 func (intent *Intent) addressRequestPredatesAdoption(actual tree.Actual, current *tree.FloatingIP) bool {
 	if intent.lastApplied.Exists() {
 		return intent.addressRequestWasIgnored()
@@ -68,8 +68,8 @@ func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
 }
 
 // StaysPrivate returns a warning if an external Service must keep its private address, and nil otherwise.
-// cloud-provider-openstack gave no floating IP to a Service that prefers IPv6, even with an IPv4 VIP. Such a Service
-// gets none after the migration either.
+// cloud-provider-openstack gave no floating IP to a Service whose first IP family is IPv6, even if its VIP is IPv4.
+// Such a Service gets no floating IP after the migration either, unless it sets the load-balancer-ip annotation.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
 	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.Has(stored.WithoutFloatingIP)

@@ -27,13 +27,15 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	})
 }
 
-// isOwnBalancerName reports whether a load balancer's name is the Service's, under any --cluster-name.
+// isOwnBalancerName reports whether name is a load balancer name that is generated for this Service, with any value of
+// --cluster-name or in the legacy format.
 func (intent *Intent) isOwnBalancerName(name string) bool {
 	return intent.service.MatchesBalancerName(name) || name == intent.cluster.BalancerName(intent.service) || name == owner.LegacyBalancerName(intent.service)
 }
 
-// ownsChildResource reports whether a listener or pool belongs to the Service. Its tags or name normally decide.
-// Failing that, the pool must be named as by older controllers, or forward to the Service's NodePorts.
+// ownsChildResource reports whether the listener or pool with the given tags and name belongs to the Service. pool is
+// the listener's pool or the pool itself, and may be nil. If neither tags nor name identify a Service, the pool
+// decides: it must have a name from an old release of cloud-provider-openstack, or forward to the Service's NodePorts.
 func (intent *Intent) ownsChildResource(tags []string, name string, pool *tree.Pool) bool {
 	if services := owner.ServicesOfPart(tags, name); len(services) > 0 {
 		return slices.ContainsFunc(services, intent.isOwnBalancerName)

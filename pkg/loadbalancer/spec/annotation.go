@@ -37,29 +37,29 @@ const (
 	Codes     Kind = "list or range of status codes"
 )
 
-// Annotation declares one annotation of a Service. The reader enforces these declarations, and the reference page is
-// generated from them.
+// Annotation declares one annotation of a Service. Read validates values against these declarations, and the annotation
+// reference in the documentation is generated from them.
 type Annotation struct {
 	// Name is the key without Prefix, or the whole key if FullKey is true.
 	Name    string
 	FullKey bool
 	Kind    Kind
 	// Values are the values that an Enum or List accepts, in canonical spelling. Case is ignored unless Exact is true.
-	// Exact is for annotations that openstack-cloud-controller-manager interprets differently depending on case.
+	// Exact is set if cloud-provider-openstack treats the value as case-sensitive.
 	Values []string
 	Exact  bool
 	// Min and Max are the bounds of an Int. A Max of 0 means no upper bound.
 	Min, Max int
 	// MaxLength is the maximum number of characters that the cloud accepts, or 0 for no limit.
 	MaxLength int
-	// Default documents the value that applies if the annotation is absent. It is either the value itself or its
-	// source, such as "`lb-method`" for that key of cloud.conf.
+	// Default tells readers of the annotation reference what applies if the annotation is absent. It is either the
+	// value itself or its source: "`lb-method`", for example, refers to that key of cloud.conf.
 	Default string
 	Meaning string
 	// Upstream is true if kubernetes/cloud-provider-openstack has the same annotation with the same meaning.
 	Upstream bool
 	// PerPort is true if the annotation can be set for a single port as port.PORT.NAME, which overrides the
-	// Service-wide value. OnlyPort is true if it can only be set that way.
+	// Service-wide value. OnlyPort is true if the annotation has no Service-wide form.
 	PerPort, OnlyPort bool
 	// Written is true if the controller writes the annotation, so that it is not parsed as a user setting.
 	Written bool

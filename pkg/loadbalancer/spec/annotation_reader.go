@@ -32,15 +32,18 @@ const (
 // reader parses the annotations of one Service and collects the validation problems.
 type reader struct {
 	problems
+	// rawValues holds the unparsed annotation values by key.
 	rawValues map[string]string
 	ports     portIndex
 	// lastApplied is the load-balancer-settings annotation as the last reconcile wrote it.
 	lastApplied stored.Settings
 	// hasIngress is true if the Service has a load balancer ingress in its status.
 	hasIngress bool
-	// invalid holds the annotations that failed validation and were removed from rawValues, so that the rest of the
-	// Service can be applied. Annotations in blockingKeys are never skipped that way.
-	invalid      invalidAnnotations
+	// invalid holds the annotations that failed validation in an earlier pass of Read. They are left out of rawValues,
+	// so that the rest of the Service can be applied.
+	invalid invalidAnnotations
+	// blockingKeys lists the annotations that must not be left out if they are invalid. A problem with one of them
+	// makes the whole Service invalid.
 	blockingKeys []string
 	// exemptions are the values that the Service already uses, and may keep despite the restrict option of cloud.conf.
 	exemptions exemptions
@@ -48,8 +51,8 @@ type reader struct {
 	oversized bool
 }
 
-// rejectWholeService records a problem that makes the whole Service invalid. It is for well-formed values that must be
-// neither applied nor ignored.
+// rejectWholeService records a problem that makes the whole Service invalid, instead of only the one setting. It is for
+// well-formed values that must be neither applied nor ignored, such as a value that cloud.conf forbids.
 func (r *reader) rejectWholeService(key, value, message, advice string) {
 	r.reject(key, value, message, advice)
 	r.blockingKeys = append(r.blockingKeys, key)
@@ -65,8 +68,8 @@ func (r *reader) rejectConflictingValue(key, value, message, advice string) {
 }
 
 // annotationScope looks up annotations for one port or for the whole Service. It tries the per-port key for each of
-// portRefs (the port's name, then its number), and then the Service-wide key. Without portRefs it tries only the
-// latter.
+// portRefs (the port's name, then its number), and then the Service-wide key. In the scope of the whole Service,
+// portRefs is empty.
 type annotationScope struct {
 	*reader
 	portRefs []string
@@ -75,16 +78,17 @@ type annotationScope struct {
 // setting is a parsed value together with the annotation that set it.
 type setting[T any] struct {
 	value T
-	// key is the annotation that sets the value, or "" for a default. perPort is true if that is a per-port annotation.
+	// key is the key of the annotation that sets the value, or "" if the value is a default. perPort is true if key is
+	// a per-port key.
 	key     string
 	perPort bool
 }
 
 func (r *reader) serviceScope() annotationScope { return annotationScope{reader: r} }
 
-// sanitizeAnnotations trims the annotation values, and rejects values that are too long or that cloud.conf forbids. It
-// also unsets the rejected annotations, because an invalid Service still gets member updates and they must not affect
-// these.
+// sanitizeAnnotations trims the values in r.rawValues. It rejects values that are too long, that cloud.conf forbids, or
+// that must stay ignored because of white space. Rejected values are also removed from r.rawValues, because an invalid
+// Service still gets member updates, which must not use them.
 func (r *reader) sanitizeAnnotations(in Input) {
 	texts, remainingBytes := make(map[string]string, len(r.rawValues)), maxRecordedBytes
 	for _, key := range slices.Sorted(maps.Keys(r.rawValues)) {
@@ -116,7 +120,8 @@ func (r *reader) isSet(a Annotation, key string) bool {
 	return ok && (text != "" || a.Kind != Bool && a.Kind != Int)
 }
 
-// text returns the unparsed value of an annotation. An empty text value counts as set, and so overrides the default.
+// text returns the unparsed value of the named annotation, or defaultValue if it is unset. An empty value counts as set
+// and overrides the default, unless the annotation is a Bool or an Int.
 func (s annotationScope) text(name, defaultValue string) setting[string] {
 	a := annotationsByName[name]
 	for _, portRef := range s.portRefs {

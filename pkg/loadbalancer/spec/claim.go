@@ -21,18 +21,19 @@ type Claim struct {
 	// Valid is true if Read returns no error for the Service.
 	Valid    bool
 	Internal bool
-	// Keys are the transport protocols and numbers of the Service's ports.
+	// Keys holds the transport protocol and port number of each of the Service's ports.
 	Keys []tree.Key
 	// FloatingIP, VIP and PortID are the requested floating IP address, internal IPv4 address and VIP port. Each is ""
 	// if the Service does not request it.
 	FloatingIP, VIP, PortID string
 	// VIP6 is the requested IPv6 address, or "".
 	VIP6 string
-	// Ignored is true if FloatingIP has no effect, because the Service keeps a different address that its previous
-	// controller assigned.
+	// Ignored is true if the request in FloatingIP has no effect, because the Service keeps a different address that it
+	// got from the controller it was migrated from. See Intent.KeepingAddress.
 	Ignored bool
-	// HadPortID is the VIP port that the Service specified at its last reconcile, or "". If the Service instead owned
-	// the floating IP of a shared load balancer, it is that load balancer's VIP port.
+	// HadPortID is the ID of the VIP port that the Service used at its last reconcile, in two cases: the Service
+	// specified the port in port-id, or it shared another Service's load balancer and owned the floating IP on that
+	// load balancer's VIP port. Otherwise it is "".
 	HadPortID string
 	// Shown is the first address in the Service's status (see ShownAddresses), or "".
 	Shown string
@@ -40,7 +41,8 @@ type Claim struct {
 	Recorded bool
 	// SharedWith is the name of the load balancer that the Service used but did not own at its last reconcile, or "".
 	SharedWith string
-	// Replaces is the ID of a deleted shared load balancer in whose place the Service created its own, or "".
+	// Replaces is set if the Service shared a load balancer that was deleted, and then created its own. It is the ID of
+	// the deleted load balancer.
 	Replaces string
 }
 
@@ -74,8 +76,9 @@ func ClaimOf(in Input) Claim {
 	return c
 }
 
-// Mentions holds the index keys for finding Services that refer to the same address, VIP port or load balancer. It is
-// much cheaper to compute than a Claim, and may include more values.
+// Mentions holds the addresses, VIP port and shared load balancer that a Service refers to. They serve as index keys,
+// to find the Services that may compete for the same resource. Mentions is much cheaper to compute than a Claim, and
+// may include values that the Claim does not.
 type Mentions struct {
 	// Addresses contains the Service's published and requested addresses, and the ID of its requested VIP port.
 	Addresses []string
@@ -97,7 +100,8 @@ func MentionsOf(service *v1.Service) Mentions {
 	return m
 }
 
-// ShownAddresses returns the published addresses of a Service, at most one per IP family and IPv4 first.
+// ShownAddresses returns the addresses that a Service publishes in its status, at most one per IP family and IPv4
+// first. If the status has a hostname instead, the address comes from the LoadBalancerAddress annotation.
 func ShownAddresses(service *v1.Service) []string {
 	known := publishedAddresses(service)
 	return slices.DeleteFunc([]string{known[v1.IPv4Protocol], known[v1.IPv6Protocol]}, func(address string) bool { return address == "" })
@@ -112,8 +116,8 @@ func AskedAddress(service *v1.Service) string {
 	return cmp.Or(strings.TrimSpace(service.Annotations[Prefix+balancerIP]), strings.TrimSpace(service.Spec.LoadBalancerIP))
 }
 
-// PinnedAddress returns the IPv4 address that a Service requests, which the controller therefore does not release. It
-// returns "" if there is none, or if keep-floatingip is explicitly false.
+// PinnedAddress returns the IPv4 address that a Service explicitly requests. The controller does not release a floating
+// IP with that address. It returns "" if the Service requests none, or if keep-floatingip is explicitly false.
 func PinnedAddress(service *v1.Service) string {
 	if DeclinesToKeep(service) {
 		return ""
@@ -122,7 +126,8 @@ func PinnedAddress(service *v1.Service) string {
 	return canonicalIP(cmp.Or(lists.Filter(splitCommas(AskedAddress(service)), isIPv4)...))
 }
 
-// AsksToKeep reports whether keep-floatingip is set, and is not false.
+// AsksToKeep reports whether the Service requests that its floating IP be kept. Any non-empty value of keep-floatingip
+// other than "false" counts, even an invalid one.
 func AsksToKeep(service *v1.Service) bool {
 	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service)
 }
@@ -149,8 +154,9 @@ func BalancerID(service *v1.Service) string {
 	return stored.IDsOf(service).Resolve(cmp.Or(id, text))
 }
 
-// Internal reports whether the Service must not be reachable from outside: its annotation or internal-lb says so. An
-// invalid annotation counts as unset, as in Read.
+// Internal reports whether the Service must not be reachable from outside, because of its
+// openstack-internal-load-balancer annotation or internal-lb in cloud.conf. An invalid annotation counts as unset, as
+// in Read.
 func Internal(service *v1.Service, conf config.LoadBalancer) bool {
 	return Input{Service: service, Config: conf}.isInternal()
 }

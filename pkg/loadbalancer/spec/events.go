@@ -12,8 +12,9 @@ func declareWarning(e telemetry.Event) string {
 	return e.Reason
 }
 
-// NotAsAsked reports whether the warning means that clients are affected or a required feature is missing. It is false
-// for mere advice, for example about a tuning option that has no effect.
+// NotAsAsked reports whether the warning means that the Service does not work as requested: clients are affected, or a
+// required feature is missing. It is false if n.Advice is true, for example for a tuning option that has no effect, and
+// for a few reasons regardless of n.Advice.
 func (n Notice) NotAsAsked() bool {
 	switch n.Reason {
 	case UnknownAnnotation, UnwatchedTraffic, SubnetNotFound, SecurityGroupStays, AddressAdmitsNobody:

@@ -21,10 +21,11 @@ type Facts struct {
 	// Shared is true if the Service uses Balancer but does not own it.
 	Shared bool
 	// Exposed is true if the Service is internal but its load balancer has a floating IP. Intent.Confined then
-	// restricts it to internal clients.
+	// restricts the Service to internal clients.
 	Exposed bool
-	// Intent.Needs says which of the following lists are required. The others may be nil, in which case settings are
-	// not validated against them.
+	// Intent.Needs says which of the following lists are required. A list that is not required may be nil, in which
+	// case settings are not validated against it. UsableNetworks has the IDs of the networks that the project owns,
+	// that are shared with it, or that are external.
 	ExternalNetworks []tree.Network
 	UsableNetworks   []string
 	Subnets          []tree.Subnet
@@ -54,7 +55,7 @@ type Gateways struct {
 	Refused []string
 }
 
-// Needs selects the lists in Facts that are required to resolve an Intent.
+// Needs says which lists in Facts are required to resolve an Intent. Each bool stands for the list of the same name.
 type Needs struct {
 	ExternalNetworks, UsableNetworks, Subnets, Ports bool
 	// Port is the ID of a Neutron port that Facts.Ports must include, or "".
@@ -98,7 +99,8 @@ func (intent Intent) needsVIPSubnetSearch() bool {
 	return len(intent.families) > 1 || byNetwork && intent.families[0] == v1.IPv6Protocol
 }
 
-// needsNodeAddressSelection reports whether the configured member subnet must decide among a node's several addresses.
+// needsNodeAddressSelection reports whether a node has several addresses of the Service's first IP family, and a member
+// subnet is configured. The subnet's CIDR is then needed to choose the member address.
 func (intent Intent) needsNodeAddressSelection() bool {
 	return intent.hasConfiguredMemberSubnet() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
 }
@@ -144,9 +146,9 @@ func (f Facts) floatingNetworks() []string {
 	return append(lists.Unique(visible), lists.Unique(hidden)...)
 }
 
-// reachable returns the networks whose floating IPs can reach the load balancer, best first. It uses the gateways of
-// the subnet's routers if they are known. Otherwise it returns every network that Neutron has not reported as
-// unreachable.
+// reachable returns those of the given external networks whose floating IPs can reach the load balancer, best first. It
+// uses the gateways of the routers on the VIP's subnet if they are known. Otherwise it returns every network that
+// Neutron has not reported as unreachable.
 func (g Gateways) reachable(networks []string) []string {
 	if g.Complete || len(g.NetworkIDs) > 0 {
 		return lists.Filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })

@@ -8,11 +8,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Checks selects cloud state that Resolve uses to validate a Service, besides subnets and external networks. The caller
-// may omit whatever it cannot read.
+// Checks says which optional parts of Facts the caller should read, besides subnets and external networks. Resolve uses
+// them to validate a Service. Unlike with Needs, the caller may omit whatever it cannot read.
 type Checks struct {
+	// UsableNetworks and Ports are true if the list of the same name in Facts should be read.
 	UsableNetworks, Ports bool
-	// Filters is true if security group rules determine which clients can reach the Service.
+	// Filters is true if Facts.Filters should be read, because security group rules determine which clients can reach
+	// the Service.
 	Filters bool
 	// GroupAPI is true if Resolve needs to know whether Neutron has the security group API.
 	GroupAPI bool

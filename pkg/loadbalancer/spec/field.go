@@ -13,9 +13,10 @@ import (
 
 // field reads and writes one setting of a listener, its pool or its health monitor as a string in annotation format.
 type field struct {
-	// get reports false if the listener lacks the value, or the value is not managed.
+	// get returns the value. ok is false if the listener lacks the value, or the controller does not manage it.
 	get func(*tree.Listener) (text string, ok bool)
-	// set writes the value. It replaces pointers instead of writing through them, because listeners may share them.
+	// set writes the value. It replaces a pointer instead of writing through it, because several listeners may point to
+	// the same value.
 	set func(*tree.Listener, string)
 	// clear sets the value to nil, so that the controller does not manage it. Only listenerFieldSettings need clear.
 	clear func(*tree.Listener)
@@ -61,6 +62,8 @@ func listField(locate func(*tree.Listener) *[]string) field {
 	}
 }
 
+// sortedListField returns the accessors for a list whose order does not matter. set sorts the items and removes
+// duplicates.
 func sortedListField(locate func(*tree.Listener) *[]string) field {
 	f := listField(locate)
 	f.set = func(l *tree.Listener, text string) { *locate(l) = lists.Unique(splitCommas(text)) }

@@ -23,8 +23,9 @@ type floatingIntent struct {
 	portDescription  *string
 }
 
-// readFloatingIntent reads the network and subnets of the floating IP. The class takes precedence over the annotations,
-// and these over cloud.conf. All subnet settings come from the first of these sources that has any.
+// readFloatingIntent reads the network and subnets of the floating IP. The order of precedence is the load balancer
+// class, the annotations, and then cloud.conf. The subnet's ID, name pattern and tags are not mixed: all three come
+// from the first source that sets any of them.
 func (s annotationScope) readFloatingIntent(conf config.LoadBalancer, class *config.LoadBalancerClass) floatingIntent {
 	result := floatingIntent{network: s.uuid(floatNetworkID, conf.FloatingNetworkID)}
 	if class.FloatingNetworkID != "" {
@@ -64,6 +65,8 @@ func (r *resolver) isOnRequestedPublicNetwork(subnetID string) bool {
 	})
 }
 
+// ipv4VIPSubnet returns the ID of the subnet that the load balancer's IPv4 VIP is in or will be created in, or "" if it
+// is unknown.
 func (r *resolver) ipv4VIPSubnet() string {
 	if r.facts.Balancer != nil {
 		return r.facts.Balancer.Public().SubnetID
@@ -82,6 +85,7 @@ func (r *resolver) ipv4VIPSubnet() string {
 	return ""
 }
 
+// resolveFloatingIP sets the desired floating IP of an external Service, and warns if the Service cannot get one.
 func (r *resolver) resolveFloatingIP() {
 	if r.internal {
 		return
@@ -129,8 +133,9 @@ func (r *resolver) inVIPNetwork(address string) bool {
 	return vipSubnet != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == vipSubnet.NetworkID && s.Contains(address) })
 }
 
-// floatingNetwork returns the network to allocate the floating IP from. In order of preference, that is the configured
-// network, the network of the requested address or subnet, or the first network that a router connects to the VIP.
+// floatingNetwork returns the ID of the network to allocate the floating IP from, or "". networks lists the external
+// networks to choose from. In order of preference, the result is the configured network, the network of the requested
+// address or subnet, or the first network that a router connects to the VIP.
 func (r *resolver) floatingNetwork(networks []string) string {
 	if r.floating.network.value != "" {
 		return r.floating.network.value
@@ -148,8 +153,9 @@ func (r *resolver) floatingNetwork(networks []string) string {
 	return cmp.Or(reachable...)
 }
 
-// markIfFloatingIPUnusable sets desired.Unusable and returns true if a floating IP cannot work. That is the case if the
-// VIP is itself on the floating network, or on a user-created port with the ovn provider.
+// markIfFloatingIPUnusable sets desired.Unusable and returns true if a floating IP cannot work. There are two cases:
+//   - The VIP is itself on the network that the floating IP would come from.
+//   - The provider is ovn and the VIP port was created by the user. ovn ignores floating IPs on such a port.
 func (r *resolver) markIfFloatingIPUnusable(desired *tree.DesiredFloatingIP) bool {
 	vip := cmp.Or(r.facts.Balancer, &r.desired.Balancer).VIP
 	configured := r.floating.network
@@ -204,8 +210,8 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	}
 }
 
-// rejectSubnetChoice records that the floating subnet settings match no subnet. If the annotated network is not
-// external, it reports that instead, because it is the real cause.
+// rejectSubnetChoice records problem p, which says that the floating subnet settings match no subnet. If the network in
+// the floating-network-id annotation is not external, it records that problem instead, because it is the real cause.
 func (r *resolver) rejectSubnetChoice(desired *tree.DesiredFloatingIP, p Problem) {
 	if configured := r.floating.network; configured.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.isExternalNetwork(desired.NetworkID) {
 		p = Problem{configured.key, desired.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}

@@ -21,8 +21,8 @@ func GlobalIPv6(p netip.Prefix) bool {
 	return p.Addr().Is6() && !neutron.Private(p) && !p.Addr().IsLinkLocalUnicast()
 }
 
-// IPv6Internet reports whether a range, such as ::/0 or 2000::/3, stands for the IPv6 internet because it is too wide
-// to belong to one organization.
+// IPv6Internet reports whether a range stands for the whole IPv6 internet, as ::/0 and 2000::/3 do. That is assumed for
+// any global range wider than /16, which is too wide to belong to one organization.
 func IPv6Internet(p netip.Prefix) bool { return GlobalIPv6(p) && p.Bits() < 16 }
 
 // hasGlobalVIP reports whether the load balancer has or may get a global IPv6 address.
@@ -43,8 +43,9 @@ func (r *resolver) hasGlobalVIP() bool {
 	return len(known) == 0 || slices.ContainsFunc(known, GlobalIPv6)
 }
 
-// needsIPv6Restriction reports whether an internal Service's global IPv6 VIP should be limited to internal clients. The
-// Service's own source ranges normally take precedence; see legacyIPv6Restriction for the exception.
+// needsIPv6Restriction reports whether the Service is internal and has a global IPv6 VIP that should be limited to
+// internal clients. It is false if the Service has its own source ranges, unless a restriction from release 0.3.0 still
+// covers all its ports (see legacyIPv6Restriction).
 func (r *resolver) needsIPv6Restriction() bool {
 	if r.hasSourceRanges {
 		return findLegacyIPv6Restriction(r).coversAllPorts()
@@ -67,7 +68,9 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 	neverPublished := !r.hasIngress && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
-		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet() // the annotation alone may come from another Service's manifest
+		// The load-balancer-settings annotation may be copied from another Service's manifest, so the status or the
+		// existing listeners must confirm it.
+		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet()
 	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
 	case len(listeners) == 0: // the load balancer no longer exists
@@ -109,7 +112,8 @@ func (r *resolver) restrictsIPv6() bool {
 	return canRestrict && r.needsIPv6Restriction() && !r.keepsPublicIPv6Access()
 }
 
-// recordGlobalIPv6 records in applied whether access to the load balancer's global IPv6 address, if any, is restricted.
+// recordGlobalIPv6 records who may connect to the load balancer's global IPv6 address, if it has one. applied is the
+// next value of the load-balancer-settings annotation.
 func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
@@ -195,8 +199,8 @@ func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	}
 }
 
-// findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port let in unwanted IPv6 clients.
-// isAllowed says which sources are wanted.
+// findLeakInVIPSecurityGroups returns how the user's security groups on the VIP port let in IPv6 clients that should be
+// blocked, or the zero value. isAllowed reports whether a rule's source range is acceptable.
 func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
 		return accessLeak{cause: causeNoSecurityGroups}
@@ -213,8 +217,9 @@ func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool
 	return found
 }
 
-// toleratesPublicIPv6 reports whether an internal Service is accepted even though its global IPv6 address is publicly
-// reachable.
+// toleratesPublicIPv6 reports whether an internal Service whose global IPv6 address is publicly reachable gets only a
+// warning, instead of being rejected. That is so if the address was already reachable, or if cloud.conf allows
+// unenforced source ranges.
 func (r *resolver) toleratesPublicIPv6() bool {
 	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
 	return r.keepsPublicIPv6Access() || r.allowsNoNewClients() && hadAddress || r.config.AllowUnenforcedRanges

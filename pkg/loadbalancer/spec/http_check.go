@@ -18,9 +18,9 @@ type httpCheck struct {
 }
 
 var (
-	// monitorPathPattern matches the URL paths that reach HAProxy unchanged. Octavia accepts more, but it HTML-escapes
-	// the HAProxy configuration, and HAProxy treats # as a comment
-	// (octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py).
+	// monitorPathPattern matches the URL paths that reach HAProxy unchanged. Octavia accepts more characters, but they
+	// would be corrupted: Octavia HTML-escapes the HAProxy configuration, and HAProxy treats # as the start of a
+	// comment (octavia/common/jinja/haproxy/combined_listeners/jinja_cfg.py).
 	monitorPathPattern = regexp.MustCompile(`^/(?:[\w.~!$()*+,;=:@?%-][\w.~!$()*+,;=:@?%/-]*)?$`)
 	// monitorCodesPattern matches the expected_codes that Octavia accepts (octavia/api/v2/types/health_monitor.py),
 	// limited to the status codes 100 to 599.

@@ -19,6 +19,8 @@ type immutableSetting struct {
 	actual    string
 }
 
+// immutableSettings returns the requested and the actual value of each setting that is fixed at creation, except for
+// the provider. actual.Balancer must not be nil.
 func (intent *Intent) immutableSettings(actual tree.Actual) []immutableSetting {
 	b, subnet, network := actual.Balancer, intent.vip.subnet, intent.vip.network
 	if subnet.key == "" && intent.vip.port.value != "" {
@@ -47,7 +49,7 @@ func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] 
 	}[p.name]
 }
 
-// wasRequested reports whether the setting's current value was explicitly requested in an earlier reconcile.
+// wasRequested reports whether an earlier reconcile recorded p.actual, the value in the cloud, as explicitly requested.
 func (intent *Intent) wasRequested(p immutableSetting) bool {
 	entry := p.storedEntry(&intent.lastApplied)
 	return entry != nil && entry.Is(p.actual)
@@ -63,8 +65,9 @@ func (s setting[T]) describeSource(name string) string {
 	return name + " in cloud.conf"
 }
 
-// warnIfImmutableSettingChanged warns if the setting was changed or removed after the load balancer was created. A
-// change in cloud.conf yields only advice, because that file merely has the defaults for new load balancers.
+// warnIfImmutableSettingChanged warns if the setting was changed or removed after the load balancer was created. If the
+// new value comes from cloud.conf, the warning is only informational, because that file merely has the defaults for new
+// load balancers.
 func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 	sameProvider := p.name == provider && p.requested.key == "" && tree.IsAmphora(p.requested.value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == provider && p.actual == ""
@@ -101,7 +104,7 @@ func (r *resolver) adviceForImmutableSetting(name string) string {
 }
 
 // AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
-// kept.
+// kept. It also warns if the Service is still public because the annotation that should make it internal is invalid.
 func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
 	if public := intent.invalidInternalAnnotationWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
 		return public

@@ -32,8 +32,8 @@ type Input struct {
 	// Endpoints are the Service's EndpointSlices. They are required if UsesPodMembers is true. With
 	// externalTrafficPolicy=Local they are optional, and show which draining nodes have no pod left.
 	Endpoints []*discovery.EndpointSlice
-	// Settings is the value that the controller last wrote to the load-balancer-settings annotation. It is needed if a
-	// user has since removed or reverted the annotation.
+	// Settings is the value that the controller last wrote to the load-balancer-settings annotation, or "". Its entries
+	// override those on the Service, where a user may have since removed or reverted the annotation.
 	Settings string
 	// PodRoutes is true if pod addresses are routable from outside the cluster.
 	PodRoutes bool
@@ -57,8 +57,8 @@ type Intent struct {
 	families []v1.IPFamily
 	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
 	prefersDualStack bool
-	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if an internal
-	// Service was restricted to internal clients because its load balancer has a floating IP.
+	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if the Service
+	// is internal but its load balancer has a floating IP, so that Confined has restricted it to internal clients.
 	hasSourceRanges, internalBehindFloatingIP bool
 	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
 	internetRanges string
@@ -81,13 +81,14 @@ type Intent struct {
 	ranges     rangesIntent
 	ports      []portIntent
 	prometheus prometheusIntent
-	// poolKeys maps the name that the controller would give each pool to the pool's Service port.
+	// poolKeys maps the generated pool name of each Service port to that port.
 	poolKeys map[string]tree.Key
 	// nodes are the nodes that become members. allNodes also has the nodes that the node selector does not match, and
 	// is used to find the cluster's subnets.
 	nodes, allNodes []node
-	// These fields are set only if nodes is empty. noNodesReason explains why it is empty. anyNodeInitialized is true
-	// if any node of the cluster is initialized, even an excluded node.
+	// The next two fields are set only if nodes is empty. noNodesReason tells the user why no node qualifies.
+	// anyNodeInitialized is true if any node of the cluster is initialized, even one that is excluded from load
+	// balancers.
 	noNodesReason      string
 	anyNodeInitialized bool
 	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
@@ -105,8 +106,8 @@ type Intent struct {
 	manualSettingsCurrent bool
 	// whitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
 	whitespaceIgnoredKeys []string
-	// exemptions are forbidden values that the Service may keep because it already uses them. oversized is true if the
-	// Service exceeds a size limit.
+	// exemptions are the values that the Service already uses, and may keep even if they would be rejected for a new
+	// Service. oversized is true if the Service exceeds a size limit; see checkSize.
 	exemptions exemptions
 	oversized  bool
 
@@ -126,9 +127,9 @@ type creationIntent struct {
 	reservedTags []string
 }
 
-// Read parses a Service. Most invalid values only cause a warning, and leave their setting unchanged. More serious ones
-// count as unset, and are returned in the error with one Problem each. After an error, the caller may only restrict
-// access and update members (see plan.Essentials).
+// Read parses a Service into an Intent. Most invalid values only cause a warning, and their setting keeps its current
+// value. A more serious invalid value, such as one that controls access, is treated as unset and returned as a Problem
+// in the error. After an error, the caller may only restrict access and update members (see plan.Essentials).
 func Read(in Input) (Intent, error) {
 	invalid, exempt := invalidAnnotations{}, in.exemptions()
 	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
@@ -327,11 +328,13 @@ func (intent *Intent) addAdvice(reason, format string, args ...any) {
 	intent.addWarning(false, reason, format, args...)
 }
 
+// addWarning queues a Warning event. It acts as warn if affectsService is true, and as addAdvice otherwise.
 func (intent *Intent) addWarning(affectsService bool, reason, format string, args ...any) {
 	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
-// warnSingleStack warns that the load balancer has no address of the Service's second IP family.
+// warnSingleStack warns that the load balancer has no address of the IP family missing. The warning is only
+// informational if the Service merely prefers dual-stack, and requests no particular address of that family.
 func (intent *Intent) warnSingleStack(missing v1.IPFamily, format string, args ...any) {
 	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
 	intent.addWarning(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)

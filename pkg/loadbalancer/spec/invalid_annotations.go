@@ -53,7 +53,8 @@ func (intent Intent) HeldBack() error {
 	return all.join()
 }
 
-// has reports whether an annotation is invalid. name is the name of a Service-wide annotation, or a full key.
+// has reports whether an annotation is invalid. name is either a full key, or the name of a Service-wide annotation
+// without Prefix.
 func (d invalidAnnotations) has(name string) bool {
 	return d[Prefix+name].Key != "" || d[name].Key != ""
 }
@@ -76,8 +77,8 @@ func (d invalidAnnotations) removeFrom(original *v1.Service) *v1.Service {
 	return service
 }
 
-// invalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. A valid per-port
-// annotation hides an invalid Service-wide one.
+// invalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. If the port has a
+// valid per-port annotation, the result is "" even if the Service-wide annotation is invalid.
 func (s annotationScope) invalidKey(name string) string {
 	if len(s.invalid) == 0 {
 		return ""
@@ -94,8 +95,8 @@ func (s annotationScope) invalidKey(name string) string {
 	return s.invalid[Prefix+name].Key
 }
 
-// canSkipInvalidValue reports whether an invalid value at the key can be skipped while the rest of the Service is
-// applied.
+// canSkipInvalidValue reports whether the rest of the Service can be applied although the value at key is invalid. key
+// is an annotation key or a field of the spec. If the result is false, the value makes the whole Service invalid.
 func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 	_, annotated := in.Service.Annotations[key]
 	name := cmp.Or(annotationName(key), key)
@@ -130,7 +131,8 @@ func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations)
 		intent.keepFloatingIP = true
 	}
 	if invalid.has(tags) {
-		intent.creation.tags = nil // no tag is added, and obsoleteTags removes none
+		// No tag is added. No tag is removed either, because obsoleteTags skips an invalid annotation.
+		intent.creation.tags = nil
 	}
 	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
 		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
@@ -201,9 +203,9 @@ func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
 // has leading or trailing white space.
 var whitespaceSensitiveKeys = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
 
-// isIgnoredForWhitespace reports whether an annotation has never taken effect because of white space, as in "true ".
-// cloud-provider-openstack ignores such values. Applying one after a migration would change the Service's protocol or
-// remove its public address.
+// isIgnoredForWhitespace reports whether an annotation must stay ignored because its value has surrounding white space,
+// as in "true ", and has never taken effect. cloud-provider-openstack ignores such values. Trimming and applying one
+// after a migration would change the Service's protocol or remove its public address.
 func isIgnoredForWhitespace(in Input, key string) bool {
 	text := in.Service.Annotations[key]
 	trimmed := strings.TrimSpace(text)

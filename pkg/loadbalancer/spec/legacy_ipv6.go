@@ -15,9 +15,10 @@ import (
 )
 
 // legacyIPv6Restriction lists the ports of an internal Service that stay closed to the IPv6 internet only because
-// release 0.3.0 closed them. That release was stricter: it read ::/0 as "clients inside the project", and closed new
-// ports of an otherwise open Service. The restriction ends when the user edits an internet-wide source range such as
-// ::/0.
+// release 0.3.0 closed them. Each item is a port, such as "TCP/80", or stored.EveryPort.
+//
+// Release 0.3.0 was stricter: it read ::/0 as "clients inside the project", and it closed new ports even if the
+// Service's other ports were open. The restriction ends when the user edits an internet-wide source range such as ::/0.
 type legacyIPv6Restriction []string
 
 func (c legacyIPv6Restriction) coversAllPorts() bool { return slices.Contains(c, stored.EveryPort) }
@@ -52,8 +53,8 @@ func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	return lists.Map(lists.Filter(r.ownListeners(), allowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
 }
 
-// record saves the restricted ports in applied. It also saves internetRanges, because editing them ends the
-// restriction.
+// record saves the restricted ports in applied. It also saves internetRanges, the Service's internet-wide source
+// ranges, so that a later reconcile notices when the user edits them and ends the restriction.
 func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
 		applied.ConfinedPorts.Set(stored.ListOf(c))
@@ -61,6 +62,8 @@ func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges s
 	}
 }
 
+// explainHowToLift queues an informational warning that lists the restricted ports, and tells the user how to end the
+// restriction.
 func (c legacyIPv6Restriction) explainHowToLift(intent *Intent) {
 	if len(c) == 0 {
 		return
@@ -77,6 +80,9 @@ func (c legacyIPv6Restriction) explainHowToLift(intent *Intent) {
 		"to choose the clients, %s; use %s for all", strings.Join(lists.Abridged(c, 5), ", "), remedy, everybody)
 }
 
+// allowsOnlyInternalIPv6Clients reports whether the listener's allowed CIDRs look like the controller's restriction to
+// internal clients: they contain all private IPv6 ranges, but no internet-wide range. It is false for the Prometheus
+// listener.
 func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
 	allowed := parseRanges(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }

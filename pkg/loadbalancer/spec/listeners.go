@@ -68,9 +68,11 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 	return r.facts.Balancer.Listener(key)
 }
 
-// preserveNames avoids renaming or tagging an existing listener and pool, because each update blocks other changes in
-// Octavia. The exception is a pool whose name and tags do not identify the Service. The desired pool then has the
-// standard name and tag, which it needs if it is recreated.
+// preserveNames copies the names of the existing listener and pool into the desired listener l, and leaves an untagged
+// pool untagged. This avoids cosmetic updates, each of which blocks other changes in Octavia.
+//
+// If neither the name nor the tags of the existing pool identify the Service, the desired pool keeps the standard name
+// and tag, which it needs if it is recreated.
 func (r *resolver) preserveNames(l *tree.Listener) {
 	actual := r.actualListener(l.Key())
 	if actual == nil || !slices.Contains(actual.Tags, r.balancerName) && !strings.HasSuffix(actual.Name, "_"+r.balancerName) {

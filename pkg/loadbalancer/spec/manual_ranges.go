@@ -14,8 +14,10 @@ import (
 )
 
 // manualRanges tracks allowed CIDRs that an operator maintains directly in Octavia, on a load balancer that another
-// controller created. It applies only to a Service without source ranges. The operator's edits replace the saved list,
-// but a listener that allows all clients gets the saved list back.
+// controller created. It applies only to a Service without source ranges.
+//
+// The CIDRs are saved in the load-balancer-settings annotation. If the operator edits a listener's CIDRs, the saved
+// list is updated. But if the listener then allows all clients, the controller restores the saved list.
 type manualRanges struct {
 	builder *listenerBuilder
 	// allowed maps each restricted port to its comma-separated CIDRs. It includes ports just removed from the Service.
@@ -48,6 +50,8 @@ func updateManualRanges(builder *listenerBuilder) {
 	}
 }
 
+// readNodePortsAndCIDRs updates m from the existing listeners. It adds the NodePorts that m.previous lacks, and copies
+// the allowed CIDRs that an operator set into m.allowed.
 func (m manualRanges) readNodePortsAndCIDRs() {
 	for _, l := range m.builder.existing {
 		if l.Protocol == tree.Prometheus {
@@ -66,7 +70,8 @@ func (m manualRanges) readNodePortsAndCIDRs() {
 	}
 }
 
-// controllerSetRanges reports whether the listeners may have source ranges that the controller wrote.
+// controllerSetRanges reports whether the listeners' allowed CIDRs may have been written by this controller, so that
+// they must not be mistaken for an operator's.
 func (m manualRanges) controllerSetRanges() bool {
 	builder := m.builder
 	return builder.facts.Exposed || builder.lastApplied.ControllerSetRanges(builder.listenersCanRestrictClients())
@@ -82,8 +87,11 @@ func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
 	return needsRestriction && allowsOnlyInternalIPv6Clients(l) && !editedIPv4
 }
 
-// inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". It first
-// looks for a port that had the same NodePort, then for a removed port, and finally for a list that all ports share.
+// inheritedCIDRs returns the allowed CIDRs that a port without a listener inherits from another port, or "". This keeps
+// a renumbered or added port from being open to all clients. The CIDRs come from the first of these that exists:
+//   - a port that had the same NodePort, because p is that port with a new number
+//   - if p is new, a port that was removed from the Service
+//   - if p is new, the previous ports, provided that they all have the same CIDRs
 func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	port := p.key.String()
 	if renumbered := findByNodePort(m.previous, port, m.current[port]); renumbered != "" {
@@ -104,7 +112,8 @@ func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	return ""
 }
 
-// findByNodePort returns another port of the same transport that has the NodePort, or "".
+// findByNodePort returns a port other than port that has the same transport protocol and the given NodePort, or "". all
+// maps ports, such as "TCP/80", to their NodePorts.
 func findByNodePort(all map[string]int, port string, nodePort int) string {
 	transport, _, _ := strings.Cut(port, "/")
 	for _, other := range slices.Sorted(maps.Keys(all)) {
@@ -123,8 +132,8 @@ func nodePortsOf(ports []portIntent) map[string]int {
 	return all
 }
 
-// recordNodePorts saves each port's NodePort, by which a later reconcile recognizes a renumbered port. That port can
-// then keep the allowed CIDRs that were set directly in Octavia.
+// recordNodePorts saves each port's NodePort in applied if an operator set allowed CIDRs directly in Octavia. When the
+// user changes a port's number, a later reconcile recognizes the port by its NodePort, and keeps its allowed CIDRs.
 func (intent *Intent) recordNodePorts(applied *stored.Settings) {
 	if len(intent.manualSettings.Ranges()) == 0 {
 		applied.NotedPorts.Remove()
@@ -135,11 +144,12 @@ func (intent *Intent) recordNodePorts(applied *stored.Settings) {
 	})))
 }
 
-// lastAppliedWithRanges returns a copy of lastApplied with two additions:
+// lastAppliedWithRanges returns the load-balancer-settings annotation to write before the listeners are changed. It is
+// a copy of lastApplied with two additions:
 //   - the allowed CIDRs that were set directly in Octavia
 //   - whether the controller is about to write allowed CIDRs itself
 //
-// It removes nothing, because the Service may be invalid.
+// It removes no entry, because the Service may be invalid, so that the intent is incomplete.
 func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 	next := intent.lastApplied
 	notes := next.Notes(intent.namespacedName())

@@ -17,8 +17,8 @@ func (intent *Intent) namespacedName() string {
 	return intent.service.Namespace + "/" + intent.service.Name
 }
 
-// dropObsoleteManualSettings stops preserving a value that was set directly in Octavia, for example once an annotation
-// overrides it or its port is removed.
+// dropObsoleteManualSettings removes the entries of intent.manualSettings that need not be preserved any longer, for
+// example because an annotation overrides the value or its port was removed.
 func (intent *Intent) dropObsoleteManualSettings() {
 	if len(intent.manualSettings) == 0 {
 		return
@@ -56,7 +56,8 @@ func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 	}
 }
 
-// controllingSettings returns the names of all settings that can determine the value of the given setting.
+// controllingSettings returns the names of all settings that can determine the value of the given setting. For example,
+// x-forwarded-for is among those of protocol, because it turns a TCP listener into an HTTP listener.
 func controllingSettings(name string) []string {
 	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
 	switch name {
@@ -84,8 +85,8 @@ func (intent *Intent) isExplicitlySet(p *portIntent, name string) bool {
 	})
 }
 
-// annotation returns the annotation that specifies a setting. The key of the result is "" if the annotation is unset,
-// or is an enum with an empty value.
+// annotation returns the key and the unparsed value of the annotation that specifies the named setting. The key is ""
+// if the annotation is unset, or is an Enum with an empty value.
 func (s annotationScope) annotation(name string) setting[string] {
 	found := s.text(name, "")
 	if found.value == "" && annotationsByName[name].Kind == Enum {

@@ -12,8 +12,8 @@ import (
 )
 
 // Values that were set directly in Octavia are saved in the load-balancer-settings annotation, where anyone who may
-// edit the Service can forge them. They are therefore validated like user input, unless the load balancer already uses
-// them.
+// edit the Service can forge them. A saved value is therefore validated like user input, unless the load balancer
+// already uses that value.
 
 // isValidManualValue reports whether the annotation of that name would accept the value.
 func (intent *Intent) isValidManualValue(name, value string) bool {
@@ -39,6 +39,8 @@ func (intent *Intent) isValidManualValue(name, value string) bool {
 	return len(r.problems) == 0
 }
 
+// invalidValues returns the invalid items in the saved value of one setting. A value has several items if it is a list,
+// such as the SNI certificates.
 func (intent *Intent) invalidValues(name, value string) []settingValue {
 	if value == "" || value == stored.InCloud {
 		return nil

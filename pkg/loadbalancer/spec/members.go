@@ -25,7 +25,8 @@ type backend struct {
 	weight int
 }
 
-// findBackends finds an address, a port and a subnet for each node and family.
+// findBackends sets r.backends to the address, Neutron port and subnet of each node in each of the Service's IP
+// families. It also sets r.preservedMemberSubnets, and warns if there is no backend.
 func (r *resolver) findBackends() {
 	for _, family := range r.families {
 		r.backends = append(r.backends, withWeights(r.backendsOf(family))...)
@@ -35,7 +36,8 @@ func (r *resolver) findBackends() {
 	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
 		r.warn(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
-	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation or that setting changed.
+	// Existing members keep their subnet, unless the Service has a member-subnet-id annotation, or the configured
+	// member subnet has changed since the last reconcile.
 	if b := r.facts.Balancer; b != nil && b.Provisioning != tree.Failed && r.vip.memberSubnetSetting.key == "" && !r.memberSubnetChanged() {
 		r.preservedMemberSubnets = map[tree.Target]*string{}
 		for _, l := range b.Listeners {
@@ -46,8 +48,8 @@ func (r *resolver) findBackends() {
 	}
 }
 
-// withWeights gives weight 1 to the backends that should get new connections. Nodes that are being removed get them
-// only while no other node is ready.
+// withWeights gives weight 1 to the backends that should get new connections, and leaves the others at 0. A draining
+// node gets new connections only if no serving node is ready. A node that is down gets them only if all nodes are down.
 func withWeights(backends []backend) []backend {
 	best := nodeDown
 	for _, m := range backends {
@@ -97,8 +99,9 @@ func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	return all
 }
 
-// adoptedMemberAddresses returns the member addresses of a load balancer that another controller created. A node with
-// several addresses keeps that controller's choice until member-subnet-id changes.
+// adoptedMemberAddresses returns the addresses of the existing members if another controller created the load balancer.
+// A node with several addresses then keeps the one that the other controller chose. The result is nil for other load
+// balancers, and if member-subnet-id has changed.
 func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 	if r.memberSubnetChanged() || !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 		return nil
@@ -112,8 +115,8 @@ func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 	return all
 }
 
-// isWrongMemberSubnet reports whether a member in the subnet may fail because its node's port, which may be nil, is on
-// another network. This matters in two cases:
+// isWrongMemberSubnet reports whether a member in the subnet may fail because its node is on another network. port is
+// the node's Neutron port; if it is nil, the result is false. The network matters in two cases:
 //   - The subnet is external, and so usually has no route to the node.
 //   - The provider is ovn, which looks for a monitored member's port in the subnet's network
 //     (ovn_octavia_provider/helper.py, _get_member_lsp).
@@ -128,8 +131,9 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
 }
 
-// mayLackRouteToNode reports whether the node's port lies outside a shared subnet with public addresses. Like an
-// external subnet, such a subnet may have no route to the node.
+// mayLackRouteToNode reports whether the member subnet is a shared subnet with public addresses, and the node's port is
+// neither in that subnet nor on an external network. Like an external subnet, such a subnet may have no route to the
+// node.
 func (r *resolver) mayLackRouteToNode(subnetID string, port *tree.Port) bool {
 	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
@@ -139,9 +143,11 @@ func outsideSubnet(port *tree.Port, subnetID string) bool {
 	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// mayOverrideMemberSubnet reports whether new members may use their node's subnet instead of an unsuitable configured
-// one. An explicit member-subnet-id always wins. Except with ovn, so does a subnet that members already use: adding the
-// nodes' subnet would change the address from which the load balancer connects to all members.
+// mayOverrideMemberSubnet reports whether new members may use their node's subnet if the configured subnet is
+// unsuitable. They may not in these cases:
+//   - The subnet was set explicitly with member-subnet-id.
+//   - Existing members use the configured subnet, and the provider is not ovn. Adding the nodes' subnet would then
+//     change the address from which the load balancer connects to all members.
 func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
 	if configured == "" || r.vip.memberSubnetSetting.value != "" {
 		return false
@@ -180,8 +186,8 @@ func (r *resolver) checkMemberSubnets() {
 	}
 }
 
-// warnAboutWrongMemberSubnet warns that a member may be unreachable from its subnet. It consults the members' operating
-// status to avoid false alarms.
+// warnAboutWrongMemberSubnet warns that a member may be unreachable from its subnet. To avoid false alarms, it usually
+// stays silent if any existing member is online. The exception is a subnet that is known to be wrong for ovn.
 func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
 	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
@@ -200,8 +206,8 @@ func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	}
 }
 
-// memberSubnet returns the configured member subnet if it has the IP family, and "" otherwise. A subnet that is not
-// visible is assumed to have the Service's preferred family.
+// memberSubnet returns the ID of the configured member subnet if it has the IP family, and "" otherwise. chosen is that
+// subnet, or nil if it is not visible to the project. It is then assumed to have the Service's preferred family.
 func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
 		return r.configuredMemberSubnet()
@@ -262,7 +268,8 @@ func (r *resolver) desiredMembers(p *portIntent, monitor *tree.Monitor) []tree.M
 }
 
 // memberFamilies returns the IP families of a pool's members. A TCP proxy can forward clients of both families to
-// members of one family. LVS, which carries UDP and SCTP, and ovn need members of the client's own family.
+// members of one family. The ovn provider and LVS, which forwards UDP and SCTP in an amphora, need members of the
+// client's own family.
 func (r *resolver) memberFamilies(p *portIntent) []v1.IPFamily {
 	common := lists.Filter(r.families, func(family v1.IPFamily) bool { return slices.Contains(r.vipFamilies, family) })
 	if p.usesPodMembers && len(common) == 1 {

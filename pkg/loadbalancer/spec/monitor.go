@@ -68,8 +68,9 @@ func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
 }
 
-// tagIfUnmonitored tags another controller's load balancer if a port with externalTrafficPolicy=Local has no monitor.
-// After a rollback, the tag stops older releases from adding one. They ignore the tag with manage-security-groups.
+// tagIfUnmonitored adds owner.UnwatchedTag to a load balancer that another controller created, if a port with
+// externalTrafficPolicy=Local has no monitor. After a rollback, the tag stops older releases from adding a monitor. The
+// tag is omitted with manage-security-groups, because those releases then ignore it.
 func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
 	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
 	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
@@ -108,8 +109,9 @@ func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor)
 }
 
 // warnIfNodePortCheckInsufficient warns that traffic may go to nodes without a pod. It is for
-// externalTrafficPolicy=Local on providers that cannot probe kube-proxy. A TCP monitor on the NodePort suffices,
-// because such nodes drop its probe. A UDP monitor does not, because it treats a missing reply as success.
+// externalTrafficPolicy=Local on providers that cannot probe kube-proxy. A node without a pod drops packets to the
+// NodePort. A TCP monitor detects that, so it needs no warning. A UDP monitor does not, because it treats a missing
+// reply as success.
 func (r *resolver) warnIfNodePortCheckInsufficient(p *portIntent, monitor *tree.Monitor) {
 	remedy := "use externalTrafficPolicy: Cluster"
 	if p.key.Transport == tree.TCP {

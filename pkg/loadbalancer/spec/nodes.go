@@ -32,7 +32,8 @@ type node struct {
 	notReady       bool
 }
 
-// nodeState ranks the nodes of a Service; lower is better. New connections go only to the best-ranked nodes.
+// nodeState says how suitable a node is for new connections of a Service; lower is better. New connections go only to
+// the nodes in the best state that is available. See withWeights.
 type nodeState int
 
 const (
@@ -89,9 +90,11 @@ func (intent *Intent) readNodes(s annotationScope, in Input) {
 	}
 }
 
-// servesLocalPods reports whether a node that is being removed may still have pods of a Service with
-// externalTrafficPolicy=Local. Such a node must not be drained yet: no other node forwards to its pods, and autoscalers
-// taint a node long before they evict them. The health monitor or the EndpointSlices show when the pods are gone.
+// servesLocalPods reports whether the Service has externalTrafficPolicy=Local and may still have pods on n, a node that
+// is being removed. withPods is the result of nodesWithPods.
+//
+// Such a node must not be drained yet: no other node forwards to its pods, and autoscalers taint a node long before
+// they evict the pods. The health monitor or the EndpointSlices show when the pods are gone.
 // Source: KEP-3836, which drains nodes only for externalTrafficPolicy=Cluster.
 func servesLocalPods(in Input, n *v1.Node, withPods map[string]bool) bool {
 	if in.Service.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
@@ -160,8 +163,8 @@ func (n node) addressesOf(family v1.IPFamily) []string {
 	return lists.Filter(n.addresses, func(address string) bool { return familyOfAddress(address) == family })
 }
 
-// addressIn returns the node's first address of the IP family, or "". If subnet is not nil, it prefers an address in
-// it.
+// addressIn returns the node's first address of the IP family, or "". If subnet is not nil, an address in that subnet
+// is preferred.
 func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
 	if len(all) > 1 && subnet != nil {
