@@ -14,9 +14,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// guardAddresses runs call, the API call of step s. If s acquires, moves or releases an address, it first locks the address
-// and checks s again, because another Service may have taken the address since s was planned. It returns apply.ErrOutdated
-// if the check fails. The lock is brief, because such calls never wait for Octavia.
+// guardAddresses runs call, which makes the API call of step s. If s acquires, moves or releases an address,
+// guardAddresses first locks the address and checks that s is still correct, because another Service may have taken the
+// address since s was planned. It returns apply.ErrOutdated if s is not correct.
+//
+// The lock is held only briefly, because these API calls do not wait for Octavia to finish a change.
 func (c *Controller) guardAddresses(ctx context.Context, observed *observation, s step.Step, call func() error) error {
 	addresses, guarded := plan.AddressesOf(&observed.desired, s)
 	if !guarded {
@@ -54,8 +56,9 @@ func (c *Controller) guardCleanup(observed *observation, call func() error) func
 	}
 }
 
-// recomputeAssignment decides again which cloud resources the Service may use. It reads the cached resource lists, which
-// already include every write of this process.
+// recomputeAssignment decides again which cloud resources the Service may use, just before step s runs. The cached
+// resource lists are recent enough for that, because they include every write that this process has made for other
+// Services.
 func (c *Controller) recomputeAssignment(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
 	kube, in := &observed.kube, *observed.assigned.Input
 	in.Services = c.services.current().all

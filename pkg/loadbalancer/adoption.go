@@ -15,8 +15,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// savePreexistingSettings copies values that were set directly in Octavia to the load-balancer-settings annotation. It must
-// run before this controller first modifies a load balancer that it did not create.
+// savePreexistingSettings copies values that were set directly in Octavia to the load-balancer-settings annotation. It
+// must run before this controller first modifies a load balancer that it did not create. Afterwards, the controller
+// could not tell those values from the ones that it has applied itself.
 func (c *Controller) savePreexistingSettings(ctx context.Context, state *serviceState, observed *observation) {
 	settings := observed.intent.SettingsAhead(observed.actual)
 	if settings == "" && state.settingsUnsaved {
@@ -36,8 +37,9 @@ func (c *Controller) savePreexistingSettings(ctx context.Context, state *service
 	state.settingsUnsaved = state.service.Annotations[spec.LoadBalancerSettings] != settings
 }
 
-// throttleTagging filters steps so that load balancers created by cloud-provider-openstack get this cluster's tag one at a
-// time (see retry.Adoptions). Until its turn, a load balancer gets only the updates that cannot wait.
+// throttleTagging filters steps so that load balancers created by cloud-provider-openstack get this cluster's tag one
+// at a time (see retry.Adoptions). While a load balancer waits for its turn, it is updated only if the Service was
+// edited, this reconcile has already changed it, its members must change, or it lacks a requested resource or setting.
 func (c *Controller) throttleTagging(r *reconcile, observed *observation, steps []step.Step) []step.Step {
 	b := observed.actual.Balancer
 	isTagUpdate := func(s step.Step) bool {
@@ -55,8 +57,10 @@ func (c *Controller) throttleTagging(r *reconcile, observed *observation, steps 
 	return plan.Beside(steps, &observed.actual)
 }
 
-// needsThrottledTagging reports whether adding the missing cluster tag could put the Service's load balancer into ERROR.
-// The ovn provider has no amphora that could fail. "underlay handover" waits for the tag, so it is not delayed.
+// needsThrottledTagging reports whether the Service's load balancer lacks the cluster tag and must wait for its turn to
+// get it. Adding a tag reconfigures the amphora, which can put the load balancer into ERROR. There are two exceptions:
+//   - The ovn provider has no amphora that could fail.
+//   - A load balancer is being handed over to this cluster, and "underlay handover" is waiting for the tag.
 func (observed *observation) needsThrottledTagging() bool {
 	b, tag := observed.actual.Balancer, observed.kube.Cluster.Tag()
 	if b == nil || !observed.actual.Owned || observed.desired.Gone {
@@ -66,7 +70,8 @@ func (observed *observation) needsThrottledTagging() bool {
 	return !tagged && b.Provider != tree.OVN && !observed.kube.Cluster.Awaits(b.Tags)
 }
 
-// tryBeginTagging reports whether it is this load balancer's turn to get the cluster tag.
+// tryBeginTagging reports whether it is this load balancer's turn to get the cluster tag. If so, the turn lasts until
+// endTagging is called.
 func (c *Controller) tryBeginTagging(r *reconcile, observed *observation) bool {
 	b := observed.actual.Balancer
 	if b.Provisioning != tree.Active {
@@ -91,16 +96,18 @@ func (c *Controller) tryBeginTagging(r *reconcile, observed *observation) bool {
 	return true
 }
 
-// findClusterBalancer returns a non-OVN load balancer with the cluster tag and the given status, or nil. A load balancer
-// has the tag even if adding it failed, because Octavia stores tags before it calls the amphora.
+// findClusterBalancer returns a non-OVN load balancer with the cluster tag and the given status, or nil. project lists
+// all load balancers of the project. The search also finds a load balancer whose tag update is pending or has failed,
+// because Octavia stores tags before it calls the amphora.
 func findClusterBalancer(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
 	return lists.Find(project, func(b *tree.Balancer) bool {
 		return b.Provisioning == status && b.Provider != tree.OVN && cluster.Marked(b.Tags, b.Description)
 	})
 }
 
-// endTagging records whether adding the cluster tag succeeded, and enqueues the next Service that waits for its tag.
-// observed is nil if the cloud could not be read.
+// endTagging ends the turn that tryBeginTagging started, if any, and enqueues the next Service that waits for its tag.
+// Unless the tagged load balancer is ACTIVE, it pauses the tagging of the others. observed is nil if the cloud could
+// not be read.
 func (c *Controller) endTagging(r *reconcile, observed *observation) {
 	active := observed != nil && observed.actual.Balancer != nil && observed.actual.Balancer.Provisioning == tree.Active
 	if active {

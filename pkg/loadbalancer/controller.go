@@ -44,11 +44,11 @@ type Options struct {
 	// Pods is the client that reads pods and sets their load balancer readiness gates. If it is nil, readiness gates are
 	// disabled.
 	Pods kubernetes.Interface
-	// Certificates (the Barbican API) and Secrets let Services use certificates from TLS Secrets. Secrets returns nil if
-	// the Secret does not exist.
+	// Certificates is the Barbican API. Services need it, and Secrets, to use certificates from TLS Secrets.
 	Certificates cloudapi.Certificates
-	Secrets      func(ctx context.Context, namespace, name string) (*v1.Secret, error)
-	Events       telemetry.Recorder
+	// Secrets returns a Kubernetes Secret, or nil if the Secret does not exist.
+	Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, error)
+	Events  telemetry.Recorder
 	// FrameworkWorkers is the service controller's number of workers (--concurrent-service-syncs). 0 means 128.
 	FrameworkWorkers int
 }
@@ -68,7 +68,8 @@ type Controller struct {
 	health    health.Tracker
 	replacer  *replacer
 	adoptions retry.Adoptions
-	// firstAdoption runs a check after startup: is Octavia still adding a cluster tag for the previous process?
+	// firstAdoption runs one check after startup: whether Octavia is still processing a tag update that the previous
+	// controller process sent. See tryBeginTagging.
 	firstAdoption     sync.Once
 	locks             balancerLocks
 	serviceWorkers    *workerCounter

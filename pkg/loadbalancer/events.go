@@ -41,9 +41,11 @@ func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, 
 		return
 	}
 	if observed.refersToReplacedBalancer() && b.Provisioning == tree.Active {
-		c.warnOfChangedVIPs(ctx, observed, nil) // the old address is still in the Service's status at this point
+		// Check this before the status is updated, while it still has the address of the replaced load balancer.
+		c.warnOfChangedVIPs(ctx, observed, nil)
 	}
-	// Report the failure immediately, because with a dead amphora each retry takes ten minutes.
+	// Report a failed change without waiting for the reconcile to end, because with a dead amphora each retry takes ten
+	// minutes.
 	if observed.children.Failed && len(r.attempts.done) > 0 && r.state.tls.undo == nil {
 		c.events.Event(service, signals.Incomplete, b.ID, fmt.Sprintf(
 			"Load balancer %s (%s) is ACTIVE, but Octavia could not apply a change, and has left listeners, pools or members in ERROR", b.Name, b.ID))
@@ -59,6 +61,7 @@ func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, 
 	}
 }
 
+// logOtherClusterName logs once that the load balancer's name comes from a different --cluster-name.
 func logOtherClusterName(ctx context.Context, reported *reportedState, observed *observation) {
 	name := observed.actual.Balancer.Name
 	if name == observed.desired.BalancerName || name == reported.loggedBalancerName {
@@ -71,6 +74,7 @@ func logOtherClusterName(ctx context.Context, reported *reportedState, observed 
 	}
 }
 
+// recordEventByReason records the event in signals.Events that has this reason. It does nothing for an unknown reason.
 func (c *Controller) recordEventByReason(service *v1.Service, reason, message string) {
 	topic := message
 	if reason == spec.PodsOutsidePodCIDR {
@@ -83,7 +87,8 @@ func (c *Controller) recordEventByReason(service *v1.Service, reason, message st
 
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
-// recordOutcome records events for the changes that a reconcile has made, and stores the new serviceSummary.
+// recordOutcome records events for the changes that a reconcile has made, and stores the new serviceSummary. failure is
+// the reconcile's error, if any.
 func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *observation, failure error) {
 	state := r.state
 	done := r.attempts.done
@@ -126,7 +131,7 @@ func (c *Controller) resetResolvedEvents(state *serviceState, observed *observat
 }
 
 // recordRenewalOrDriftRepair records an event if the reconcile renewed a certificate or repaired drift. These changes
-// happen without an edit of the Service.
+// happen without an edit of the Service. served lists the certificates from Secrets that the load balancer uses.
 func (c *Controller) recordRenewalOrDriftRepair(r *reconcile, served []tree.Certificate, failure error) {
 	service := r.state.service
 	done := r.attempts.done
@@ -155,6 +160,7 @@ func usesNodesWithLocalPolicy(service *v1.Service) bool {
 	return service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal && !spec.UsesPodMembers(service)
 }
 
+// warnIfUnhealthy records an event when the load balancer's operating status changes to one that indicates a problem.
 func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	before := state.reported.operating
 	state.reported.operating = b.Operating
@@ -173,7 +179,7 @@ func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	}
 }
 
-// expiryWarningPeriod is how long before a certificate expires the Service gets a Warning event, at most.
+// expiryWarningPeriod is the longest time before a certificate's expiry at which the Service gets a Warning event.
 const expiryWarningPeriod = 14 * 24 * time.Hour
 
 // warnOfExpiringCertificates records one event when a certificate in use is about to expire, and another when it has
@@ -182,7 +188,8 @@ func (c *Controller) warnOfExpiringCertificates(state *serviceState, served []tr
 	reported := map[string]bool{}
 	for _, certificate := range served {
 		remaining := time.Until(certificate.Expires)
-		// Warn only in the last fifth of the lifetime, because cert-manager renews when a third remains.
+		// Warn only in the last fifth of the lifetime. cert-manager renews a certificate when a third remains, so a
+		// short-lived certificate that is renewed on time causes no warning.
 		if remaining > min(expiryWarningPeriod, certificate.Expires.Sub(certificate.Issued)/5) {
 			continue
 		}

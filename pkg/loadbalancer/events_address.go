@@ -18,7 +18,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// warnOfChangedVIPs records an event if recreating the load balancer has changed a VIP that clients used.
+// warnOfChangedVIPs records an event if recreating the load balancer has changed a VIP that clients used. done lists
+// the steps that this reconcile has applied.
 func (c *Controller) warnOfChangedVIPs(ctx context.Context, observed *observation, done []step.Step) {
 	b := observed.actual.Balancer
 	for _, old := range observed.previousVIPs(done) {
@@ -56,6 +57,8 @@ func (observed *observation) previousVIPs(done []step.Step) (all []string) {
 	return lists.Unique(all)
 }
 
+// refersToReplacedBalancer reports whether the Service still has the ID of the load balancer that its current one
+// replaced.
 func (observed *observation) refersToReplacedBalancer() bool {
 	id := spec.BalancerID(observed.kube.Service)
 	return id != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == id
@@ -88,7 +91,8 @@ func (c *Controller) reportUnreleasedFloatingIPs(observed *observation) {
 	}
 }
 
-// retainedFloatingIPAdvice suggests an openstack command. It suggests deletion only for this cluster's floating IPs.
+// retainedFloatingIPAdvice returns the openstack command to suggest for a floating IP that was not released. The
+// command deletes the floating IP only if it belongs to this cluster.
 func (observed *observation) retainedFloatingIPAdvice(f tree.FloatingIP) string {
 	if observed.kube.Cluster.Marked(nil, f.Description) {
 		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))

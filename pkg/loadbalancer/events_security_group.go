@@ -17,15 +17,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// securityGroupTracker detects outside changes to a Service's managed security group. It remembers which of the desired
-// rules and port attachments have existed. If one of them has to be created again, someone else removed it.
+// securityGroupTracker detects outside changes to a Service's managed security group. It remembers which desired rules
+// it has observed in the group, and on which ports it has observed the group. If the controller has to add one of those
+// rules again, or add the group to one of those ports again, someone else removed it.
 type securityGroupTracker struct {
 	id string
 	// ports are the sorted IDs of the ports on which the group was observed.
 	ports []string
+	// rules are the desired rules that were observed in the group.
 	rules []tree.RuleMatch
-	// rewritten holds the controller's attempts to restore the security group. detectRestored checks whether they worked,
-	// because a request may have got no response.
+	// rewritten holds the controller's attempts to restore the security group. A request may have got no response, so
+	// detectRestored checks in the next observation whether the attempts worked.
 	rewritten securityGroupChanges
 }
 
@@ -87,12 +89,14 @@ func (t *securityGroupTracker) detectRestored(observed *observation) (restored s
 	return restored
 }
 
-// willDeleteSecurityGroup is true for a duplicate group, and for a group with the wrong stateless setting.
+// willDeleteSecurityGroup reports whether the controller is going to delete one of groups, because it is a duplicate or
+// has the wrong stateless setting.
 func willDeleteSecurityGroup(desired *tree.DesiredSecurityGroup, groups []tree.SecurityGroup) bool {
 	wrongKind := len(groups) == 1 && desired.Stateless != nil && *desired.Stateless != groups[0].Stateless
 	return wrongKind || len(groups) > 1
 }
 
+// detectRestoredPorts returns the IDs of the ports to which the group was added back, and updates t.ports.
 func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurityGroup, ports []tree.Port) (restored []string) {
 	known := make([]string, 0, len(desired.PortIDs))
 	for i := range ports {
@@ -114,6 +118,7 @@ func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurity
 	return restored
 }
 
+// detectRestoredRules returns the rules that were added back to the group, and updates t.rules.
 func (t *securityGroupTracker) detectRestoredRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
 	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
 	t.rules = lists.Filter(desired.Rules, present.Clone().Insert(t.rules...).Has)

@@ -26,8 +26,10 @@ func (c *Controller) EndpointsChanged(namespace, name string) {
 	}
 }
 
-// needsEndpoints reports whether the Service's pool members depend on its pods. That is so if the pods are the members.
-// With externalTrafficPolicy Local, pods also matter on a node that is being removed: they keep it in the pool.
+// needsEndpoints reports whether the Service's pool members depend on its pods. That is true in two cases:
+//   - The pods are the members.
+//   - The Service has externalTrafficPolicy Local and a node is being removed. That node gets new connections only while
+//     it has pods of the Service.
 func (c *Controller) needsEndpoints(service *v1.Service) bool {
 	if spec.UsesPodMembers(service) {
 		return true
@@ -48,9 +50,11 @@ func (c *Controller) SecretChanged(namespace, name string) {
 	}
 }
 
-// ServiceHandler returns a handler for changes that the service controller ignores: the deletion of a Service without
-// the finalizer, and an overwritten status. Without the handler, these wait for the next resync. It also records
-// whether a Service was really deleted or only vanished from the cache, as after an etcd restore.
+// ServiceHandler returns a handler for two changes that the service controller ignores: the deletion of a Service
+// without the finalizer, and an overwritten status. Without the handler, they would be noticed only at the next resync.
+//
+// The handler also records whether a Service was deleted or only vanished from the cache, as after an etcd restore. The
+// cloud resources of a Service that only vanished are kept.
 func (c *Controller) ServiceHandler() cache.ResourceEventHandler {
 	changed := func(service *v1.Service) {
 		if c.states.summary(keyOf(service)).service != nil {
@@ -117,6 +121,7 @@ func statusOverwritten(old, current *v1.Service) bool {
 	return assign.Wants(current) && hadAddress && !helpers.LoadBalancerStatusEqual(&old.Status.LoadBalancer, &current.Status.LoadBalancer)
 }
 
+// nodeChangeAffectsMembers reports whether the update of a node may change the pool members of any Service.
 func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
 		if state(old) != state(current) {

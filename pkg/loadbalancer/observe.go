@@ -37,16 +37,20 @@ type kubeState struct {
 
 // observation is the actual and the desired state of one Service.
 type observation struct {
-	kube     kubeState
+	kube kubeState
+	// assigned describes the cloud resources that the Service may use.
 	assigned assign.Grant
-	intent   spec.Intent
-	actual   tree.Actual
-	desired  tree.Desired
+	// intent holds the Service's parsed settings, from which desired is computed.
+	intent  spec.Intent
+	actual  tree.Actual
+	desired tree.Desired
+	// children summarizes the state of the load balancer's listeners, pools, members and health monitors.
 	children retry.Parts
-	notices  []spec.Notice
-	// invalidErr describes the Service's invalid settings. The field certain tells whether the desired members and source
-	// ranges could be computed anyway.
+	// notices are the warnings to record as events on the Service.
+	notices []spec.Notice
+	// invalidErr describes the Service's invalid settings.
 	invalidErr error
+	// certain tells whether the desired members and source ranges are reliable despite invalidErr.
 	certain    plan.Certain
 	references referenceChecker
 	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.
@@ -90,7 +94,9 @@ func (observed *observation) planSteps() []step.Step {
 	case observed.mayUpdateBalancer(), observed.desired.Gone:
 		return steps
 	case observed.isOutdatedFor(observed):
-		return nil // the listeners are outdated, so attaching a floating IP or security group could expose restricted ports
+		// The load balancer cannot be updated, and lacks some of the Service's settings. Attaching a floating IP or a
+		// security group could expose a port whose restrictions have not been applied.
+		return nil
 	default:
 		return plan.Beside(steps, &observed.actual)
 	}
@@ -101,6 +107,7 @@ func (observed *observation) planSteps() []step.Step {
 func (observed *observation) restrictionAndMemberSteps() (restrictions, members []step.Step) {
 	actual := observed.actual
 	if !observed.mayUpdateBalancer() {
+		// Plan with a copy that is marked as ERROR, so that the load balancer itself gets no updates.
 		actual.Balancer = new(*actual.Balancer)
 		actual.Balancer.Provisioning = tree.Failed
 	}
@@ -112,7 +119,8 @@ func (observed *observation) removesFloatingIPFirst(steps []step.Step) bool {
 	return len(steps) > 0 && plan.Closes(&observed.desired, steps[0])
 }
 
-// targetBalancerID returns the ID of the load balancer that the first step applies to, or "" if there is none.
+// targetBalancerID returns the ID of the load balancer that the first step applies to. It returns "" if there are no
+// steps, or if that load balancer does not exist yet.
 func (observed *observation) targetBalancerID(steps []step.Step) (id string) {
 	if len(steps) > 0 {
 		id, _ = plan.NewTargets(&observed.actual).Of(steps[0])
@@ -121,7 +129,7 @@ func (observed *observation) targetBalancerID(steps []step.Step) (id string) {
 }
 
 // readActualState reads the Service's cloud resources. The caller adds the desired state with buildDesiredState or
-// buildCleanupState. None of them writes to the cloud.
+// buildCleanupState. None of these three functions writes to the cloud.
 func (c *Controller) readActualState(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
 	observed, err := c.observeAssignedResources(ctx, kube)
 	if err != nil {

@@ -27,6 +27,8 @@ type addressConflictState struct {
 	locks keylock.Locks
 }
 
+// observeAssignedResources reads the project's cloud resources, and returns an observation with those that the Service
+// may use. The observation has no desired state yet.
 func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeState) (*observation, error) {
 	in, err := c.readAssignmentInput(ctx, kube)
 	if err != nil {
@@ -37,12 +39,16 @@ func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeStat
 	return &observation{kube: kube, assigned: assigned, actual: assigned.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}, nil
 }
 
-// dropUnavailableAddresses stops requesting addresses that the Service cannot get. Call it before Intent.Resolve.
+// dropUnavailableAddresses removes two kinds of address from the Service's parsed settings. Call it before
+// Intent.Resolve.
+//   - An address that is still in the Service's status, but no longer belongs to the Service.
+//   - A spec.loadBalancerIP that cloud-provider-openstack ignored. Applying it would change the address that clients use.
 func (observed *observation) dropUnavailableAddresses() {
 	observed.intent = observed.intent.WithoutKnownAddresses(observed.assigned.Lost).KeepingAddress(observed.actual)
 }
 
-// isInternalButExposed reports whether an internal Service's load balancer has a floating IP that has to stay.
+// isInternalButExposed reports whether the Service is internal, but its load balancer has a floating IP that the
+// Service may not remove.
 func (observed *observation) isInternalButExposed() bool { return observed.assigned.Exposed }
 
 // relatedServices returns the other Services that use or request this Service's load balancer or address.
@@ -100,8 +106,8 @@ func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (i
 	return in, nil
 }
 
-// canPlanFully reports whether the Service is valid and is not waiting for a shared load balancer to be recreated.
-// Otherwise only access restrictions and member updates are applied.
+// canPlanFully reports whether all changes can be planned for the Service. It is false if the Service is invalid, or
+// waits for a shared load balancer to be recreated. Only access restrictions and member updates are applied then.
 func (observed *observation) canPlanFully() bool {
 	valid := observed.invalidErr == nil || observed.desired.Gone
 	waits := observed.assigned.Role != assign.Member && observed.actual.Balancer == nil
@@ -138,8 +144,9 @@ func (observed *observation) limitToAssignedResources(internalOnly bool) {
 	}
 }
 
-// handleExposedService warns that an internal Service shares a load balancer with a floating IP. A new Service gets no
-// listeners there if external clients cannot be blocked.
+// handleExposedService warns that an internal Service shares a load balancer that has a floating IP. internalOnly is
+// true if the Service's listeners are restricted to internal clients. If they cannot be, a Service that is new to the
+// load balancer gets no listeners and an error instead.
 func (observed *observation) handleExposedService(internalOnly bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)

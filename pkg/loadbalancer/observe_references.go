@@ -33,7 +33,7 @@ var (
 )
 
 // referenceKinds maps each annotation to the kind of cloud object that it refers to. The load-balancer-id annotation is
-// omitted, because it is validated before any request.
+// omitted, because its value is checked before any write that the cloud could reject.
 var referenceKinds = map[string]objectKind{
 	"floating-network-id":       externalNetworkKind,
 	"network-id":                networkKind,
@@ -49,15 +49,16 @@ var referenceKinds = map[string]objectKind{
 	"availability-zone":         {noun: "a load balancer availability zone", listCommand: "openstack loadbalancer availabilityzone list", notFoundMessage: "Invalid availability zone"},
 }
 
-// referenceChecker finds the annotation that caused the cloud to reject a request; the cloud's error mentions only the
-// object. References are not validated in advance, because some clouds let a project use objects that it cannot list.
+// referenceChecker finds the annotation that caused the cloud to reject a request. The cloud's error names only the
+// object, such as a subnet ID, and not the annotation that refers to it. The IDs in annotations are not validated in
+// advance, because some clouds let a project use objects that it cannot list.
 type referenceChecker struct {
 	annotations map[string]string
 	// facts holds the networks, subnets and ports that were listed for the Service. Any list may be missing.
 	facts spec.Facts
 }
 
-// explain adds to failure which annotations caused it, and how to fix them.
+// explain returns failure, extended with the annotations that caused it and with advice on how to fix them.
 func (r referenceChecker) explain(failure error) error {
 	var causes []error
 	for _, rejection := range cloud.Refusals(failure) {
@@ -70,7 +71,8 @@ func (r referenceChecker) explain(failure error) error {
 	return cloud.Join(append(causes, failure)...)
 }
 
-// checkAnnotation returns an error that describes the mistake in the annotation key, or nil if it did not cause the rejection.
+// checkAnnotation returns an error that describes the mistake in the annotation named key. It returns nil if that
+// annotation did not cause the rejection.
 func (r referenceChecker) checkAnnotation(key string, rejection *cloud.Error) error {
 	name, ours := strings.CutPrefix(key, spec.Prefix)
 	kind, refers := referenceKinds[name[strings.LastIndex(name, ".")+1:]] // strip the prefix of per-port annotations (port.PORT.NAME)

@@ -19,8 +19,8 @@ import (
 // maxPortListAge is the maximum age of the cached port list that is used to find the ports of a security group.
 const maxPortListAge = 30 * time.Second
 
-// resolveDesiredState computes the desired state from the Service's parsed settings and the cloud's networks. listErr is
-// the error from listing the Service's certificates.
+// resolveDesiredState computes observed.desired from the Service's parsed settings and the cloud's networks. set holds
+// the Service's certificates, and listErr is the error from listing them in Barbican.
 func (c *Controller) resolveDesiredState(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {
 	in := observed.kube.Input
 	b := observed.actual.Balancer
@@ -70,8 +70,9 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 
 // checkCertificates returns an error if the Service refers to a certificate of another namespace.
 //
-// If Barbican fails, the unchecked listeners are skipped so that the others can be created. The Barbican error is returned
-// only if skipping would delete a listener or leave none.
+// If Barbican fails, the listeners that could not be checked are removed from the desired state, so that the others can
+// be created. If that would delete an existing listener or leave no listener, the desired state stays unchanged and the
+// Barbican error is returned.
 func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
 	var barbicanErr error
 	checked := observed.desired

@@ -25,9 +25,10 @@ type Preview struct {
 	// BalancerID is the load balancer that the Service has, or "".
 	BalancerID string
 	Steps      []step.Step
-	// Notices are messages about settings that have no effect. Err explains why the Service cannot be reconciled.
+	// Notices are warnings for the user, for example about settings that have no effect.
 	Notices []string
-	Err     error
+	// Err explains why the Service cannot be reconciled, or is nil.
+	Err error
 	// Warnings has the same messages as Notices, each with its event reason.
 	Warnings []spec.Notice
 	// HeldBack describes invalid settings that are skipped while the rest of the Service is applied. Each is also in
@@ -43,8 +44,8 @@ func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
 	return c.previewServices(ctx, c.listServices())
 }
 
-// PlanOnce is like Plan, but covers only the given Services and is about a second faster. The Controller must not be
-// used for anything else.
+// PlanOnce is like Plan, but covers only the given Services. It is for a process that plans once and exits: it skips a
+// wait of up to a second that makes cached reads safe, so the Controller must not be used for anything else.
 func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	c.inventory.Once = true
 	return c.previewServices(ctx, services)

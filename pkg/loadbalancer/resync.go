@@ -92,8 +92,9 @@ func (c *Controller) enqueueAll(r request) {
 	}
 }
 
-// resync lists the project's resources once for all Services, enqueues the Services, and updates the metrics. It returns
-// the orphaned resources, and logs each one that is not yet in reported.
+// resync lists the project's resources once for all Services, enqueues the Services, and updates the metrics. It
+// returns the orphans, which are the cluster's resources that have no Service. reported is the result of the previous
+// call; only orphans that are not in it are logged.
 func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool) (map[assign.Orphan]bool, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)

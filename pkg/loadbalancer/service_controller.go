@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	// errStopping ends all waits when the process stops.
+	// errStopping is returned to callers that are waiting for a result when the process stops.
 	errStopping = errors.New("the controller manager is stopping; the next leader will continue")
 	// errStillInProgress means that a call stopped waiting for its result, to free a service controller worker.
 	errStillInProgress = errors.New("OpenStack is still processing the change")
@@ -49,8 +49,9 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 	return result.status, nil
 }
 
-// UpdateLoadBalancer waits until the members match the nodes. This blocks the service controller's only node worker, so
-// NodeHandler enqueues later node changes itself.
+// UpdateLoadBalancer waits until the pool members match the nodes. The service controller has only one worker for node
+// changes, and cannot report further changes while that worker waits here. NodeHandler therefore enqueues the Services
+// for those changes.
 func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return cloudprovider.ImplementedElsewhere
@@ -102,8 +103,9 @@ func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Se
 	return service.Status.LoadBalancer.DeepCopy(), true, nil
 }
 
-// mayHaveBalancer reports whether this controller may have created resources for the Service. Other controllers use the
-// same finalizer, but only this one writes the load-balancer-settings annotation.
+// mayHaveBalancer reports whether this controller may have created resources for the Service. If the Service has a
+// loadBalancerClass, the finalizer does not show that, because other controllers use the same finalizer. The
+// load-balancer-settings annotation does, because only this controller writes it.
 func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
 		return true
@@ -116,8 +118,8 @@ func (c *Controller) GetLoadBalancerName(_ context.Context, clusterName string, 
 	return owner.Cluster{Name: clusterName}.BalancerName(spec.ServiceOf(service))
 }
 
-// priorityOf returns normal priority for a new or edited Service, and background priority for an unchanged Service,
-// such as one that is synced after a restart.
+// priorityOf returns priorityService for a new or edited Service, and priorityBackground for an unchanged Service, such
+// as one that is synced after a restart.
 func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 	known := c.states.summary(keyOf(service)).service
 	edited := known != nil && spec.Differs(known, service)
@@ -130,8 +132,9 @@ func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 // minResultWait is how long a call from the service controller waits for its result even if all workers are busy.
 const minResultWait = 30 * time.Second
 
-// enqueueAndWait enqueues the Service and waits for the result. To free a worker, it returns errStillInProgress if allBusy
-// fires after minResultWait; the reconcile then finishes in the background. allBusy may be nil.
+// enqueueAndWait enqueues the Service and waits for the result. After minResultWait, it stops waiting as soon as
+// allBusy signals that the service controller has no free worker. The result then has errStillInProgress, and the
+// reconcile finishes in the background. If allBusy is nil, it never stops waiting for that reason.
 func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
 	c.startedAt.CompareAndSwap(nil, new(time.Now()))
 	done := c.queue.submit(ctx, keyOf(service), r)
@@ -154,8 +157,8 @@ func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r 
 	}
 }
 
-// workerCounter counts the service controller's workers that are not blocked waiting for a result. A new Service needs
-// a free worker to get its finalizer.
+// workerCounter counts the service controller's free workers, which are those that are not waiting in enqueueAndWait.
+// If none were free, a new Service would not get its finalizer, and so no load balancer.
 type workerCounter struct {
 	// allBusy holds a value while no worker is free.
 	allBusy chan struct{}

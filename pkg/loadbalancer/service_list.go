@@ -16,11 +16,12 @@ func keyOf(service *v1.Service) string { return service.Namespace + "/" + servic
 type serviceList struct {
 	all   []*v1.Service
 	byKey map[string]*v1.Service
-	has   map[*v1.Service]bool
+	// has is the set of the pointers in all. The informer replaces a Service's pointer when the Service changes.
+	has map[*v1.Service]bool
 }
 
-// serviceLister returns the same snapshot until a Service changes, so that results derived from it can be cached. It
-// never returns an older snapshot than before.
+// serviceLister provides snapshots of the cluster's Services. It returns the same snapshot until a Service changes, so
+// that results derived from a snapshot can be cached. A snapshot is never older than one that was returned earlier.
 type serviceLister struct {
 	list func() []*v1.Service
 
@@ -32,7 +33,8 @@ type serviceLister struct {
 // current returns an up-to-date snapshot. Its cost is linear in the number of Services.
 func (l *serviceLister) current() serviceList { return l.snapshot(0) }
 
-// recent returns a snapshot that is up to a second old. This is cheaper for checks that all Services make at once.
+// recent returns a snapshot that is up to a second old. It is cheaper than current when many reconciles call it at the
+// same time.
 func (l *serviceLister) recent() serviceList { return l.snapshot(time.Second) }
 
 func (l *serviceLister) snapshot(maxAge time.Duration) serviceList {

@@ -16,13 +16,14 @@ import (
 
 // serviceState is the in-memory state of a Service between reconciles. Only that Service's reconcile accesses it.
 type serviceState struct {
-	// service is the last version of the Service that needed a load balancer. It is kept for the cleanup. listed is the
-	// same version as the informer delivered it, without this controller's later patches.
+	// service is the last version of the Service that needed a load balancer. It is kept so that the cleanup can use
+	// it.
+	// listed is the same version as the informer delivered it, without this controller's later patches.
 	service, listed *v1.Service
 	// settings is a copy of the load-balancer-settings annotation, in case someone removes or reverts the annotation.
 	settings string
-	// settingsUnsaved makes savePreexistingSettings retry a failed write of the load-balancer-settings annotation. For an
-	// invalid Service, no other code would write it.
+	// settingsUnsaved is true if savePreexistingSettings failed to write the load-balancer-settings annotation, and
+	// must retry. The write at the end of a reconcile is not enough, because it is skipped for an invalid Service.
 	settingsUnsaved bool
 	retries         retry.Memory
 	certificates    certificates.Set
@@ -46,10 +47,13 @@ type reportedState struct {
 	// notReadyReason is the Service's reason label in the not-ready gauge, or "".
 	notReadyReason string
 	// warnings lists the reasons of the last reconcile's Warning events.
-	warnings           []string
+	warnings []string
+	// loggedBalancerName is the load balancer name that logOtherClusterName last handled.
 	loggedBalancerName string
-	operating          tree.Operating
-	expiries           map[string]bool
+	// operating is the load balancer's operating status at the last call of warnIfUnhealthy.
+	operating tree.Operating
+	// expiries is the set of certificate expiry warnings that have been recorded, by event topic.
+	expiries map[string]bool
 }
 
 // serviceSummary is the part of a Service's in-memory state that other goroutines may read.
@@ -58,7 +62,7 @@ type serviceSummary struct {
 	balancerID string
 	// certificates lists the certificates from Secrets that the load balancer uses.
 	certificates []tree.Certificate
-	// poolPorts has the port of each listener on the load balancer, by the ID of its pool.
+	// poolPorts maps the ID of each pool on the load balancer to the port of its listener.
 	poolPorts map[string]int
 }
 
@@ -87,7 +91,8 @@ func (store *stateStore) recordCacheRemoval(service *v1.Service, deleted bool) {
 	}
 }
 
-// wasDeleted returns the value stored by recordCacheRemoval. known is false if none was stored for this Service.
+// wasDeleted reports whether a Service that left the informer's cache was deleted. known is false if recordCacheRemoval
+// has recorded nothing for this Service.
 func (store *stateStore) wasDeleted(service *v1.Service) (deleted, known bool) {
 	store.mu.Lock()
 	defer store.mu.Unlock()
@@ -146,7 +151,8 @@ func (c *Controller) newServiceState(service *v1.Service) *serviceState {
 }
 
 // updateService stores the informer's version of the Service, and reports whether its load balancer settings changed. A
-// change clears all backoffs, unless only the load-balancer-id annotation differs.
+// change clears all backoffs, so that failed steps are retried at once, unless only the load-balancer-id annotation
+// changed.
 func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	if listed == state.listed {
 		return false
@@ -166,7 +172,8 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	return changed
 }
 
-// newEditDetector returns a function that reports whether the Service was edited or deleted since this call.
+// newEditDetector returns a function that reports whether a snapshot shows the Service as edited or deleted, compared
+// with the version that state has now.
 func (state *serviceState) newEditDetector() func(serviceList) bool {
 	service, known := state.service, state.listed
 	return func(services serviceList) bool {
@@ -178,7 +185,8 @@ func (state *serviceState) newEditDetector() func(serviceList) bool {
 	}
 }
 
-// checkTLSChanges detects certificates and recent TLS changes that may have put the load balancer into ERROR.
+// checkTLSChanges handles failures that TLS may have caused. It has the certificates listed again if the load balancer
+// is in ERROR, and prepares a rollback if the last TLS change put a listener into ERROR.
 func (state *serviceState) checkTLSChanges(observed *observation) {
 	b := observed.actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {

@@ -12,8 +12,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// statusToPublish returns the Service's new load balancer status and IP address. If the load balancer does not work, the
-// address is "" and the status keeps the addresses that the Service still has, because nothing else records them.
+// statusToPublish returns the Service's new load balancer status and IP address. failure is the reconcile's error, if
+// any. If the failure prevents publishing, the address is "". The status then keeps the addresses that still belong to
+// the Service, because nothing else records them.
 func (observed *observation) statusToPublish(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
 	address := observed.intent.Address(observed.desired, observed.actual)
 	if failure == nil || observed.canPublishDespiteFailure(service, address) {
@@ -39,8 +40,8 @@ func (observed *observation) canPublishDespiteFailure(service *v1.Service, addre
 	if observed.invalidErr == nil {
 		return true
 	}
-	// An invalid Service gets a new status only if its status is empty or wrong. A new address also requires known source
-	// ranges.
+	// An invalid Service gets a new status only if its status is empty or wrong. An address that was not published
+	// before also requires that the Service's source ranges could be determined.
 	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusIsMisleading(service)
 	safe := observed.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
@@ -53,13 +54,15 @@ func (observed *observation) canForwardTraffic() bool {
 	return started && !plan.LacksSecurityGroup(observed.desired, observed.actual)
 }
 
-// statusIsMisleading reports whether the status shows an address that the Service has lost, or an internal address of a
-// load balancer that has a floating IP.
+// statusIsMisleading reports whether the addresses in the Service's status would give a wrong impression:
+//   - The Service is internal, but its load balancer has a floating IP.
+//   - The first address in the status no longer belongs to the Service.
 func (observed *observation) statusIsMisleading(service *v1.Service) bool {
 	return observed.assigned.Exposed || slices.Contains(observed.assigned.Lost, cmp.Or(spec.ShownAddresses(service)...))
 }
 
-// dropMisleadingAnnotations removes the stale address and ID annotations after a Service was denied its load balancer.
+// dropMisleadingAnnotations adds the removal of the stale address and ID annotations to the patch. It applies to a
+// Service that may not use the load balancer or VIP port that it specifies, and whose new status is empty.
 func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, service *v1.Service, status *v1.LoadBalancerStatus) {
 	if observed.assigned.Refused == nil || len(status.Ingress) > 0 {
 		return
@@ -69,7 +72,8 @@ func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, serv
 	if len(service.Status.LoadBalancer.Ingress) == 0 && !evicted {
 		return
 	}
-	// With an address annotation but no status, the Service would seem to be created from another Service's manifest.
+	// Remove the address annotation together with the status. Otherwise the next reconcile would conclude that the
+	// annotations were copied from another Service's manifest.
 	patch.annotate(service, spec.LoadBalancerAddress, nil)
 	if observed.actual.MissingID != "" && !wasGuest {
 		patch.annotate(service, spec.LoadBalancerID, nil) // the ID alone would look like a request to share a load balancer

@@ -18,9 +18,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Both the controller and users write the annotation load-balancer-id. The controller does not overwrite a user's value after
-// it replaces the load balancer, because Helm or an operator would write the old ID back. It stores the new ID in a
-// condition instead, where spec.BalancerID finds it.
+// Both the controller and users write the annotation load-balancer-id. After the controller replaces a load balancer,
+// it does not overwrite an ID that the user set, because Helm or an operator would write the old ID back. The
+// controller stores the new ID in a condition instead, where spec.BalancerID finds it.
 
 // annotatedID returns the ID in the load-balancer-id annotation, or "" if there is no valid ID.
 func annotatedID(service *v1.Service) string {
@@ -28,7 +28,9 @@ func annotatedID(service *v1.Service) string {
 	return id
 }
 
-// setBalancerID adds the ID of the observed load balancer to the patch.
+// setBalancerID adds the ID of the observed load balancer to the patch. It writes the load-balancer-id annotation,
+// unless the user has set that to the ID of a load balancer that the observed one replaced. The condition
+// stored.ConditionReplaced maps such earlier IDs to the current one.
 func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation) {
 	b, referenced, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedID(service)
 	ids := stored.IDs{Current: b.ID, Former: b.Origin().Predecessors()}
@@ -47,7 +49,8 @@ func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation)
 	p.storeCondition(service.Status.Conditions, stored.ConditionReplaced, ids.Condition())
 }
 
-// hasUserSpecifiedID reports whether the load-balancer-id annotation appears to have been set by the user.
+// hasUserSpecifiedID reports whether the load-balancer-id annotation appears to have been set by the user. ownsBalancer
+// is false if the Service shares another Service's load balancer.
 func hasUserSpecifiedID(service *v1.Service, ownsBalancer bool) bool {
 	annotated := annotatedID(service)
 	if annotated == "" {
@@ -79,14 +82,17 @@ func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servic
 	}
 }
 
-// replacementOrigin adds id, the load balancer being replaced, to the predecessor IDs in origin.
+// replacementOrigin returns the owner.Origin for the load balancer that replaces the one with this origin and id. The
+// result lists the IDs of the earlier load balancers, and always keeps those that are still in a related Service's
+// annotation.
 func (observed *observation) replacementOrigin(origin owner.Origin, id string) owner.Origin {
 	inUse := append(lists.Map(observed.relatedServices(), annotatedID), annotatedID(observed.kube.Service))
 	return origin.Successor(id, inUse...)
 }
 
-// originForRecreation returns the predecessor IDs to store on a load balancer that is recreated at the same address. A
-// Service without a status gets none, because its annotations may come from another Service's manifest.
+// originForRecreation returns the IDs of the earlier load balancers, to store on one that is recreated at the same
+// address. They lead a Service that still has an old ID to the new load balancer. The result is empty for a Service
+// without an address in its status, because its annotations may be copied from another Service's manifest.
 func (observed *observation) originForRecreation() (origin owner.Origin) {
 	lost, claim := observed.actual.MissingID, spec.ClaimOf(observed.kube.Input)
 	switch {
@@ -102,8 +108,8 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 	return observed.replacementOrigin(origin, lost)
 }
 
-// danglingIDsOfSharingServices returns the load-balancer-id annotations that no longer lead to any load balancer. It checks
-// the Services that shared this Service's load balancer.
+// danglingIDsOfSharingServices returns the load-balancer-id annotations of the Services that shared this Service's load
+// balancer. It includes only IDs for which neither the load balancer nor a replacement exists.
 func (observed *observation) danglingIDsOfSharingServices() (ids []string) {
 	self := spec.ServiceOf(observed.kube.Service)
 	for _, s := range observed.kube.services {

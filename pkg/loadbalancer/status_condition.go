@@ -59,8 +59,8 @@ func conditionForResult(service *v1.Service, outcome iterationResult) metav1.Con
 	return notReady(reason, cloud.Text(outcome.err))
 }
 
-// isToleratedError reports whether the only problem is that a working, up-to-date load balancer is in ERROR. That case has
-// its own Warning event and alert.
+// isToleratedError reports whether the only problem is that the load balancer is in ERROR, although it works and is up
+// to date. The LoadBalancerReady condition ignores that problem, which has its own Warning event and alert.
 func (r iterationResult) isToleratedError() bool {
 	observed := r.observed
 	if observed == nil || observed.brokenErr == nil {
@@ -70,6 +70,8 @@ func (r iterationResult) isToleratedError() bool {
 	return observed.servesDespiteError() && !several && errors.Is(r.err, observed.brokenErr)
 }
 
+// conditionForSuccess returns the LoadBalancerReady condition after a successful reconcile. The condition is still
+// False while the load balancer is being replaced, or if it deviates from the Service's settings.
 func conditionForSuccess(observed *observation) metav1.Condition {
 	if observed.replacementProgress != "" {
 		return notReady(reasonProvisioning, observed.replacementProgress)
@@ -82,6 +84,7 @@ func conditionForSuccess(observed *observation) metav1.Condition {
 	return notReady(deviations[0].Reason, strings.Join(messages, "; and "))
 }
 
+// reasonOfFailure returns the reason of the LoadBalancerReady condition after a failed reconcile.
 func reasonOfFailure(service *v1.Service, outcome iterationResult) string {
 	_, invalid := errors.AsType[invalidError](outcome.err)
 	_, stuck := errors.AsType[stuckError](outcome.err)
@@ -131,8 +134,8 @@ func (state *serviceState) setNotReadyMetric(reason string) {
 	}
 }
 
-// reportProgress sets the condition to Provisioning before a load balancer is created or an edit of the Service is
-// applied. A Failed condition is preserved during retries. observed may be nil.
+// reportProgress sets the LoadBalancerReady condition's reason to Provisioning before a load balancer is created or an
+// edit of the Service is applied. A retry without an edit leaves the reason Failed in place. observed may be nil.
 func (c *Controller) reportProgress(ctx context.Context, state *serviceState, observed *observation) {
 	message := "the load balancer is being updated"
 	retrying := hasFailed(state.service) && !state.reported.conditionOutdated

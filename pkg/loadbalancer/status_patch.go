@@ -108,30 +108,37 @@ func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *ob
 	return status
 }
 
-// errMoving means that the Service still has child resources on its previous load balancer.
+// errMoving means that the Service is moving to another load balancer, and still has listeners or pools on the previous
+// one.
 var errMoving = errors.New("the Service is leaving another load balancer")
 
-// patchStatusEarly updates the Service's status and annotations before the API calls run, if afterwards would be too late.
+// patchStatusEarly updates the Service's status and annotations before steps are applied, in the two cases in which
+// waiting for the end of the reconcile would be too late.
 func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
 	var patch servicePatch
 	switch b := observed.actual.Balancer; {
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
-		patch.setStatusAndAnnotations(state, observed, errMoving) // the old address is about to stop working
+		// The first step is not for the Service's ACTIVE load balancer, so it may remove the Service from its previous
+		// one. Publish the new address before the old one stops working.
+		patch.setStatusAndAnnotations(state, observed, errMoving)
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
-		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused) // otherwise its annotations would later seem copied from another Service
+		// The Service has no address and is about to lose its resources. Remove its stale annotations first, or they
+		// would later seem to be copied from another Service.
+		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused)
 	}
 	c.tryPatchService(ctx, state, &patch)
 }
 
 // removeConditionsAndAnnotations removes this controller's conditions and annotations from a Service after its cleanup.
-// A stale ID would later be mistaken for a request to share a load balancer. observed may be nil.
+// A leftover load-balancer-id annotation would be mistaken for a request to share a load balancer if the Service needed
+// one again. observed may be nil.
 func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *serviceState, observed *observation) error {
 	listed := c.services.current().versionOf(state.service)
 	if listed == nil {
 		return nil
 	}
-	// After failures, the service controller backs off for minutes before it removes the finalizer. Patching the deleted
-	// Service makes it retry immediately.
+	// A Service that is being deleted normally needs no patch. But after a failed cleanup, the service controller backs
+	// off for minutes before it removes the finalizer, and a patch makes it retry immediately.
 	awaited, _ := c.queue.hasWaiters(keyOf(listed))
 	deleted, inBackoff := listed.DeletionTimestamp != nil, state.reported.failed && !awaited
 	if deleted && !inBackoff {
@@ -166,7 +173,8 @@ func (c *Controller) tryPatchService(ctx context.Context, state *serviceState, p
 }
 
 // patchService patches the Service, unless it was deleted or recreated. It uses the status subresource even for
-// annotations, as the service controller does for its finalizer, because the service account may write nothing else.
+// annotations, because the service account may write no other part of a Service. The service controller writes its
+// finalizer in the same way.
 func (c *Controller) patchService(ctx context.Context, state *serviceState, p *servicePatch) error {
 	if p.isEmpty() {
 		return nil

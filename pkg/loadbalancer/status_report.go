@@ -54,7 +54,7 @@ func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outco
 }
 
 // explainUsedVIPs extends the error of a failed create with the Services that already use the requested VIPs. The
-// cloud's error does not identify them.
+// cloud's error does not name those Services.
 func (observed *observation) explainUsedVIPs(failure error) error {
 	if failure == nil || observed.actual.Balancer != nil {
 		return failure
@@ -88,16 +88,17 @@ func (c *Controller) reportCleanupResult(ctx context.Context, r *reconcile, outc
 	return res
 }
 
-// shouldReportResult reports whether the outcome belongs in the Service's condition and events. It is false for a drift
-// check that could not read the cloud, because that says nothing about the load balancer.
+// shouldReportResult reports whether the outcome belongs in the Service's condition and events. It is false for a
+// periodic drift check that could not read the cloud, because such a failure says nothing about the load balancer.
 func (r *reconcile) shouldReportResult(outcome iterationResult) bool {
 	_, stuck := errors.AsType[stuckError](outcome.err)
 	observed := outcome.observed != nil || stuck
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }
 
-// recordFailure records an event for a failed reconcile, unless the service controller will. It returns true if the service
-// controller has already reported this error.
+// recordFailure records an event for a failed reconcile. It leaves the event to the service controller if one of that
+// controller's calls is waiting for the result. reported is true if the service controller has already recorded an
+// event for the same error.
 func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome iterationResult) (reported bool) {
 	state := r.state
 	state.reported.failed = outcome.err != nil

@@ -17,15 +17,20 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// When a compute host fails, an amphora may stop together with a node. Octavia fails the amphora over a minute after
-// its last heartbeat, unless the load balancer is locked (octavia/controller/healthmanager/health_manager.py,
-// health_check). A write to a stopped amphora locks the load balancer for ten minutes. So the members on a stopped node
-// are removed only when the amphora is known to be running, or Octavia has had time to start a failover.
+// When a compute host fails, an amphora may stop together with a node. Octavia starts a failover one minute after the
+// amphora's last heartbeat, but not while the load balancer is locked in a PENDING state
+// (octavia/controller/healthmanager/health_manager.py, health_check). Removing the node's members is a write, and a
+// write to a stopped amphora locks the load balancer for ten minutes, which would delay the failover.
+//
+// The members on a stopped node are therefore removed only when the amphora is known to be running, or when Octavia has
+// had time to start a failover.
 
 const (
-	// failoverWait is a little more than the default heartbeat_timeout and health_check_interval of Octavia.
+	// failoverWait is the longest time for which member updates are delayed. It is a little more than Octavia needs to
+	// start a failover with its default heartbeat_timeout and health_check_interval.
 	failoverWait = 75 * time.Second
-	// firstStatisticsPause is the time between the first two reads of the statistics. Later pauses double.
+	// firstStatisticsPause is the time between the first two reads of the load balancer's statistics. Later pauses
+	// double.
 	firstStatisticsPause = 5 * time.Second
 )
 
@@ -33,14 +38,14 @@ const (
 // that the wait has not started.
 type amphoraWait struct {
 	began time.Time
-	// firstStatistics is the baseline for later reads. Statistics arrive with heartbeats, so a change proves that the
-	// amphora is running.
+	// firstStatistics is the first reading of the load balancer's statistics. The amphora sends statistics with its
+	// heartbeats, so a later reading that differs proves that the amphora is running.
 	firstStatistics *tree.Statistics
 	running         bool
 }
 
-// mustWaitForAmphora reports whether the steps must be deferred because the amphora may have stopped together with a
-// node. If so, it schedules the next check.
+// mustWaitForAmphora reports whether the steps must wait because the amphora may have stopped together with a node. If
+// so, it schedules the next check.
 func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
 	if b == nil || !tree.IsAmphora(b.Provider) || !onlyAffectStoppedNodes(steps, &observed.kube) {

@@ -20,14 +20,15 @@ var errTLSReverted = errors.New("the load balancer refuses these TLS settings, s
 // tlsRollback tracks a change of TLS settings so that it can be reverted. Octavia may accept settings that HAProxy then
 // rejects.
 type tlsRollback struct {
-	// unverified is a TLS change that Octavia has not finished yet.
-	// undo is the step that reverts a failed change.
-	// before is the load balancer before the change. Each may be nil.
+	// unverified is the last step that changed TLS settings, until its result is known. undo is the step that reverts
+	// that change if it failed. Each may be nil.
 	unverified, undo step.Step
-	before           *tree.Balancer
+	// before is the load balancer as it was before the unverified step, or nil.
+	before *tree.Balancer
 }
 
-// recordWrites remembers a TLS change that was just sent to Octavia, or that its rollback has been attempted.
+// recordWrites remembers a TLS change that was just sent to Octavia. If a rollback is pending, it instead marks the
+// rollback as done, unless an outage kept all steps from succeeding.
 func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
@@ -47,8 +48,8 @@ func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 	}
 }
 
-// prepareIfChangeFailed prepares a rollback if the last TLS change put listeners into ERROR. It also delays the next
-// attempt to use that certificate or those settings.
+// prepareIfChangeFailed sets t.undo if the last TLS change put a listener into ERROR. It also starts a backoff, so that
+// the same change is not retried at once: in set if a certificate is the likely cause, and otherwise in memory.
 func (t *tlsRollback) prepareIfChangeFailed(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer

@@ -26,9 +26,12 @@ type Census struct {
 	names map[string]bool
 }
 
-// Take lists the cluster's certificates in Barbican and records their names. One listing is enough, so later calls return
-// nil; set again to force a new one. A listing that failed during an outage is repeated by the next call. The result is
-// empty if Barbican is missing or forbidden.
+// Take lists the cluster's certificates in Barbican, records their names, and returns them. One listing is enough to
+// know the names, so later calls return nil without an API call, unless:
+//   - again is true, or
+//   - the last listing failed because Barbican was unavailable.
+//
+// The result is empty if the cloud has no Barbican or forbids the listing.
 func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
 	c.mu.Lock()
 	listed := c.listed
@@ -50,6 +53,7 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	return all
 }
 
+// setMayExist records whether Barbican may have certificates of this cluster under the secret name.
 func (c *Census) setMayExist(name string, mayExist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -33,16 +33,20 @@ type Set struct {
 	// Memory holds the backoff for failed Barbican calls, and for certificates that Barbican, Octavia or HAProxy
 	// rejected.
 	Memory *retry.Memory
-	// DefaultRef is the default certificate in cloud.conf. ExternalStore is true for container-store=external.
-	// CheckForeign skips default and external certificates, because the controller may have no access to their store.
-	DefaultRef    string
+	// DefaultRef is the default certificate in cloud.conf. CheckForeign skips it, because the controller may have no
+	// access to its store.
+	DefaultRef string
+	// ExternalStore is true for container-store=external. CheckForeign then skips all certificates, for the same
+	// reason.
 	ExternalStore bool
 
+	// stored caches the Service's certificates in Barbican. listed is true while that cache is valid.
 	stored []tree.Certificate
 	listed bool
 	// pending holds the certificates that await upload to Barbican, keyed by their placeholder reference.
 	pending map[string]pendingCertificate
-	// otherNamespaceOwners maps a certificate reference to the Service in another namespace that owns it, or to "".
+	// otherNamespaceOwners maps a certificate reference to the Service in another namespace that owns the certificate.
+	// The value is "" if the lookup found no such Service.
 	otherNamespaceOwners map[string]string
 }
 
@@ -54,7 +58,7 @@ type pendingCertificate struct {
 const listBackoffKey = "list certificates"
 
 // Stored returns the Service's certificates in Barbican. expected is true if the Service's annotations indicate that it
-// has some. Otherwise Barbican is called only for a Service that is known to have had certificates.
+// has some. If expected is false, Stored calls Barbican only if the Service is known to have had certificates.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
 	case s.listed || !expected && len(s.stored) == 0 && !s.Census.mayHaveCertificates(s.Service):
@@ -171,8 +175,9 @@ func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 	})
 }
 
-// AllStored reports whether every certificate that b uses is in stored. If so, a new load balancer can fall back to older
-// certificates, in case a bad one caused b to fail.
+// AllStored reports whether every certificate that b uses is in stored, which means that all of them come from Secrets.
+// Even if a bad certificate caused b to fail, a new load balancer can then work, because Choose can fall back to an
+// older certificate.
 func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	return !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.ContainsFunc(l.Settings.Refs(), func(ref string) bool {
@@ -181,8 +186,9 @@ func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	})
 }
 
-// Blame marks the certificates in refs that may have caused err, and reports whether there are any. It suspects renewed
-// certificates and those that err mentions. Choose skips them until their backoff expires.
+// Blame starts a backoff for the certificates in refs that may have caused err, and reports whether there are any. It
+// suspects a certificate if err mentions it, or if the same Secret has another stored certificate that was not
+// rejected, as after a renewal. Choose skips a suspected certificate until its backoff expires.
 func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed bool) {
 	for _, c := range s.stored {
 		replaces := slices.ContainsFunc(s.stored, func(other tree.Certificate) bool {
@@ -196,7 +202,8 @@ func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed b
 	return blamed
 }
 
-// Store uploads a pending certificate to Barbican. If that fails, Choose skips the certificate until its backoff expires.
+// Store uploads a certificate to Barbican. pendingRef is the placeholder reference that Choose returned for it. If the
+// upload fails, Choose skips the certificate until its backoff expires.
 func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	next := s.pending[pendingRef]
 	defer s.recordWhetherCertificatesExist()
@@ -216,7 +223,7 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	return err
 }
 
-// ErrNotDeletable means that Barbican will never let us delete a certificate.
+// ErrNotDeletable means that Barbican does not allow deleting a certificate, so a retry would not help.
 var ErrNotDeletable = errors.New("it is left in Barbican")
 
 // Delete deletes a certificate from Barbican. If Barbican does not permit that, Delete still removes the certificate from
@@ -234,9 +241,9 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 	return err
 }
 
-// CheckForeign returns an error if a listener would start to use the certificate of a Service in another namespace. That
-// certificate contains the other namespace's private key, and is deleted on renewal. A failed Barbican lookup is an error
-// too. b is the Service's load balancer, or nil.
+// CheckForeign returns an error if a listener would start to use the certificate of a Service in another namespace.
+// That is not allowed, because the certificate contains the other namespace's private key, and is deleted when the
+// other Service renews it. A failed Barbican lookup is an error too. b is the Service's load balancer, or nil.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
 	if s.Barbican == nil || s.ExternalStore {
 		return nil
@@ -262,8 +269,9 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 
 const lookUpBackoffKey = "look up certificates"
 
-// lookUpOwner finds and caches whether a Service in another namespace owns the certificate. A Forbidden error counts as
-// no owner, because credentials that cannot list certificates have not stored any.
+// lookUpOwner finds and caches whether a Service in another namespace owns the certificate. If Barbican forbids the
+// listing, the certificate counts as having no such owner: a controller whose credentials cannot list certificates has
+// not stored any for other Services either.
 func (s *Set) lookUpOwner(ctx context.Context, ref string) error {
 	memory := cmp.Or(s.Memory, &retry.Memory{})
 	if err := memory.Held(lookUpBackoffKey); err != nil {

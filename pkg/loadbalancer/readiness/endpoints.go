@@ -24,8 +24,9 @@ func anyUnready(all []*discovery.EndpointSlice) bool {
 	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, unready) })
 }
 
-// markGatedPodsReady returns copies of the EndpointSlices, with pods marked as ready if they wait only for the readiness
-// gate. The load balancer then needs no update when they become ready.
+// markGatedPodsReady returns copies of the EndpointSlices, with pods marked as ready if they wait only for the
+// readiness gate. These pods become pool members, so the load balancer needs no further update when they become ready.
+// find returns the pod with the given name, or nil.
 func markGatedPodsReady(all []*discovery.EndpointSlice, find func(name string) *pod) []*discovery.EndpointSlice {
 	var amended []*discovery.EndpointSlice
 	for _, original := range all {
@@ -72,7 +73,8 @@ func readPods(ctx context.Context, client kubernetes.Interface, service *v1.Serv
 
 // WaitingPod is a pod that is ready except for the load balancer readiness gate.
 type WaitingPod struct {
-	Name  string
+	Name string
+	// Since is when the pod's containers became ready.
 	Since time.Time
 }
 

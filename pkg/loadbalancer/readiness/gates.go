@@ -37,7 +37,8 @@ import (
 const (
 	// syncTimeout is how long a caller waits for the initial list of pods.
 	syncTimeout = 10 * time.Second
-	// serviceGracePeriod is how long a pod waits for a Service that selects it: both are often created together.
+	// serviceGracePeriod is how long a pod that no Service selects waits before its gate is opened. A pod and its
+	// Service are often created together, so the Service may be about to appear.
 	serviceGracePeriod = 10 * time.Second
 	// monitorPollInterval is the time between two polls of a health monitor's result.
 	monitorPollInterval = 3 * time.Second
@@ -45,8 +46,8 @@ const (
 	recheckInterval = 30 * time.Second
 	// waitingEventDelay is how long pods must have waited before a Warning event is recorded on their Service.
 	waitingEventDelay = time.Minute
-	// maxReloadWait keeps constant member changes from blocking a pod forever. Each change reloads HAProxy and restarts
-	// the pod's wait for health checks, but only during this period.
+	// maxReloadWait is how long after a pod becomes a member other member changes can restart its wait for health
+	// checks (see updateMembership). Without this limit, constant member changes would keep the pod unready forever.
 	maxReloadWait = 3 * time.Minute
 	// checkWorkers bounds how many load balancers are read at the same time.
 	checkWorkers = 8
@@ -93,12 +94,14 @@ type Gates struct {
 
 // membership is the state of a waiting pod in the load balancer of one Service.
 type membership struct {
-	// firstObserved is when this process first observed the pod as a member. After a restart the wait begins again, so a
-	// gate never opens too early.
-	// stableSince is when memberIDs, the IDs of all members of the load balancer, last changed.
+	// firstObserved is when this process first observed the pod as a member. After a restart the wait begins again, so
+	// a gate never opens too early.
+	// stableSince is when the pod's wait for health checks last started, which is when memberIDs last changed.
 	firstObserved, stableSince time.Time
-	memberIDs                  string
-	joined                     bool
+	// memberIDs holds the IDs of all members of the load balancer, separated by spaces.
+	memberIDs string
+	// joined is true if the pod no longer has to wait for this load balancer.
+	joined bool
 }
 
 // New returns a Gates controller. It makes no API calls.
@@ -159,7 +162,8 @@ func (g *Gates) waitForCacheSync(ctx context.Context) bool {
 	return g.informer.HasSynced()
 }
 
-// podChanged triggers an update of the members of a pod's Services.
+// podChanged handles a pod event. If the pod's readiness apart from the gate has changed, it triggers an update of the
+// members of the pod's Services. before is nil for a new pod, and after is nil for a deleted pod.
 func (g *Gates) podChanged(before, after any) {
 	old, _ := before.(*pod)
 	cur, _ := after.(*pod)
@@ -249,8 +253,9 @@ func (g *Gates) Run(ctx context.Context) {
 	workers.Wait()
 }
 
-// syncGates checks the load balancer of the Service with this key for pods that wait for the readiness gate. A pod's
-// condition becomes True once it is a member for all its Services.
+// syncGates checks the load balancer of the Service with this key, and opens the gate of each pod in the namespace that
+// has finished waiting. A pod waits until it is a member of the load balancers of all its Services. If no Service
+// selects the pod, it waits for serviceGracePeriod.
 func (g *Gates) syncGates(ctx context.Context, key string) {
 	namespace, name, _ := strings.Cut(key, "/")
 	pods := g.podsWaitingForGate(namespace)
@@ -324,8 +329,8 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 	return stillWaiting
 }
 
-// updateMembership stores and returns the state of a pod in a Service's load balancer. The duration is how long the pod's
-// health checks have been running.
+// updateMembership stores and returns the state of a pod in a Service's load balancer. It also returns how long the pod
+// has been waiting for its health checks. memberIDs identifies the load balancer's current members.
 func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -336,8 +341,9 @@ func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPo
 	if !known {
 		m.firstObserved, m.stableSince = time.Now(), time.Now()
 	}
-	// Restart the wait for health checks when any member changes. The change reloads HAProxy, which then reports a server
-	// as up if its first check had not finished.
+	// Restart the wait for health checks when any member changes. The change reloads HAProxy, and after a reload
+	// HAProxy reports a member as up if the member's first check had not finished. ONLINE is therefore unreliable
+	// again.
 	if m.memberIDs != memberIDs && !m.joined && time.Since(m.firstObserved) < maxReloadWait {
 		m.stableSince, m.memberIDs = time.Now(), memberIDs
 	}
@@ -352,6 +358,8 @@ func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPo
 	return state, age
 }
 
+// warnOfWaitingPods records an event that says why pods are still waiting. worst is the state of the pod that is
+// furthest from ready, and err is the error from reading the members or endpoints, if any.
 func (g *Gates) warnOfWaitingPods(service *v1.Service, pods []*pod, worst memberState, err error) {
 	g.mu.Lock()
 	reason := g.failures[service.Namespace+"/"+service.Name]

@@ -13,8 +13,8 @@ const (
 	// heartbeatInterval is how long an amphora may take to report a health check result to Octavia.
 	// Source: octavia/common/config.py, heartbeat_interval.
 	heartbeatInterval = 10 * time.Second
-	// monitorTimeout is the minimum time before a pod becomes ready without passing a health check. That happens if the
-	// health monitor has no result, or fails for all members.
+	// monitorTimeout is the minimum time that a pod waits for a successful health check. After that, the pod becomes
+	// ready anyway if the health monitor has no result for it, or if no member of the pool passes.
 	monitorTimeout = time.Minute
 )
 
@@ -22,6 +22,7 @@ const (
 type memberState int
 
 const (
+	// joined means that the pod no longer has to wait for this load balancer.
 	joined memberState = iota
 	// onlineUnconfirmed means that the member is ONLINE, but too new for that to be reliable: every new member is ONLINE
 	// until its health checks fail.
@@ -30,6 +31,7 @@ const (
 	unchecked
 	// failing means that the member fails its health checks. If no member passes, this state ends after a timeout.
 	failing
+	// missing means that the pod is not yet a member of every pool that needs it.
 	missing
 )
 
@@ -54,7 +56,8 @@ func confirmationDelay(ports []spec.PodPort) time.Duration {
 }
 
 // evaluateMembers returns the state of a waiting pod in a load balancer. pools holds the members by pool ID, and is nil
-// if there is no load balancer. age is how long the pod is known to have been a member. The result is:
+// if there is no load balancer. age is how long the pod has been a member and waiting for its health checks. The result
+// is:
 //
 //	missing            if a port has no ACTIVE member for the pod, unless the port waits for its certificate
 //	onlineUnconfirmed  if the member is ONLINE, but younger than confirmationDelay
@@ -69,7 +72,8 @@ func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.M
 		return missing
 	}
 	worst := joined
-	// Match each pool only once, because ports with the same target have separate pools.
+	// Match each pool to only one port. Two ports with the same target have separate pools, and the pod must be in
+	// both.
 	unmatched := maps.Clone(pools)
 	// Ports that need a TLS Secret are matched last, because they may not have a pool yet.
 	for _, needsSecret := range []bool{false, true} {
@@ -106,7 +110,8 @@ func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool str
 	return "", -1
 }
 
-// mayHavePool reports whether the port may have a pool already. Any pool counts that is empty or has one of its pods.
+// mayHavePool reports whether one of pools may belong to the port. The port of a pool is not known here, so any pool
+// counts that is empty or has one of the port's targets as a member.
 func mayHavePool(pools map[string][]tree.Member, port spec.PodPort) bool {
 	targets := slices.Concat(slices.Collect(maps.Values(port.Targets))...)
 	for _, members := range pools {
@@ -117,7 +122,8 @@ func mayHavePool(pools map[string][]tree.Member, port spec.PodPort) bool {
 	return false
 }
 
-// evaluateHealth returns the state of members[at] according to its operating status.
+// evaluateHealth returns the state of members[at] according to its operating status. age is how long the member has
+// been waiting for its health checks, and confirmAfter is the age from which the status ONLINE is reliable.
 func evaluateHealth(members []tree.Member, at int, age, confirmAfter time.Duration) memberState {
 	withinTimeout := age < max(monitorTimeout, confirmAfter)
 	switch status := members[at].Operating; {

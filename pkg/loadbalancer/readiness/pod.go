@@ -17,7 +17,7 @@ import (
 const Gate v1.PodConditionType = "loadbalancer.openstack.org/member"
 
 // gatesNotReady is the reason that the kubelet sets on the Ready condition if the containers are ready but a readiness
-// gate is not. A pod on a lost node has a different reason.
+// gate is not. Checking for it excludes a pod that is unready because its node is lost, which has a different reason.
 // Source: https://github.com/kubernetes/kubernetes/blob/v1.34.0/pkg/kubelet/status/generate.go
 const gatesNotReady = "ReadinessGatesNotReady"
 
@@ -29,13 +29,14 @@ const kubeletTimeout = time.Minute
 type pod struct {
 	metav1.ObjectMeta
 	addresses []string
-	// readyIgnoringGate is true if the pod meets all readiness conditions other than Gate. since is when its containers
-	// became ready.
+	// readyIgnoringGate is true if the pod meets all readiness conditions other than Gate.
 	readyIgnoringGate bool
-	since             time.Time
-	// openedAt is when the gate was opened, zero while it is closed; ready is the readiness that the kubelet reports.
+	// since is when the pod's containers became ready.
+	since time.Time
+	// openedAt is when the gate's condition became True. It is zero while the gate is closed.
 	openedAt time.Time
-	ready    bool
+	// ready is the readiness that the kubelet reports.
+	ready bool
 }
 
 func newPod(p *v1.Pod) *pod {
