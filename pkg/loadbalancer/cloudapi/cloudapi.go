@@ -40,8 +40,8 @@ type Cloud interface {
 	// Monitors lists all health monitors of the project.
 	Monitors(ctx context.Context) ([]tree.Monitor, error)
 	Monitor(ctx context.Context, id string) (tree.Monitor, error)
-	// StatusMembers returns the members in Octavia's status tree, by pool ID. They have their address, port, name and
-	// statuses; optional fields are nil.
+	// StatusMembers returns the members in the load balancer's status tree, by pool ID. Only the address, port, name
+	// and statuses of each member are set; the optional fields are nil.
 	StatusMembers(ctx context.Context, balancerID string) (map[string][]tree.Member, error)
 
 	// CreateLoadBalancer creates a load balancer with all its child resources in one call. The result has the IDs that
@@ -80,14 +80,15 @@ type Cloud interface {
 	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
 	// CreateFloatingIP creates a floating IP on the requested port. If SubnetID or Address is empty, Neutron chooses it.
 	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
-	// UpdateFloatingIP attaches a floating IP to the given VIP. A VIP without a port detaches it, and a nil VIP leaves
-	// the attachment unchanged. The description is written unless it is nil.
+	// UpdateFloatingIP attaches a floating IP to the VIP to. If to has no PortID, the floating IP is detached. If to is
+	// nil, the attachment is unchanged. The description is written unless it is nil.
 	UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteFloatingIP(ctx context.Context, id string) error
 	// ExternalNetworks lists router:external networks; cached for ten minutes.
 	ExternalNetworks(ctx context.Context) ([]tree.Network, error)
-	// UsableNetworks lists the IDs of the networks that the project owns, that are shared with it or that are external.
-	// Only roles such as admin see other networks. The result is cached for ten minutes.
+	// UsableNetworks lists the IDs of the networks that the project can use: its own, those shared with it, and
+	// external ones. That excludes the other projects' networks that a role such as admin can see. The result is cached
+	// for ten minutes.
 	UsableNetworks(ctx context.Context) ([]string, error)
 	// Subnets lists all subnets that the project sees; cached for ten minutes.
 	Subnets(ctx context.Context) ([]tree.Subnet, error)

@@ -1,11 +1,12 @@
-// Package identity determines the UID with which a cluster tags its load balancers. It uses the first that is available:
+// Package identity determines the UID with which a cluster tags its load balancers. It uses the first of these UIDs
+// that is available:
 //
 //  1. The UID of the kube-system namespace.
 //  2. If reading that namespace is forbidden, the UID on load balancers that provably belong to this cluster's Services.
-//     They were tagged while the namespace was still readable.
-//  3. The UID of the Service default/kubernetes.
+//     Those load balancers were tagged while the namespace was still readable.
+//  3. The UID of the Service default/kubernetes (owner.Cluster.Alias).
 //
-// Objects that were tagged with the fallback UID are retagged once kube-system can be read again.
+// Objects that were tagged with the third UID are retagged once kube-system can be read.
 package identity
 
 import (
@@ -40,7 +41,7 @@ type Source struct {
 
 	mu     keylock.Mutex
 	cached *owner.Cluster
-	// retryAt is when to read the UID again. It is zero once the UID has been read successfully.
+	// retryAt is when to try again to read the UID of kube-system. It is zero once that UID has been read.
 	retryAt time.Time
 }
 
@@ -59,6 +60,8 @@ func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
 	return *s.cached, nil
 }
 
+// refreshIdentity reads the UID of kube-system into s.cached. If the first read is forbidden, it uses the fallbacks in
+// the package comment. Once an identity is cached, a failed read is not an error.
 func (s *Source) refreshIdentity(ctx context.Context) error {
 	uid, err := s.ReadUID(ctx)
 	if s.retryAt = (time.Time{}); err != nil {

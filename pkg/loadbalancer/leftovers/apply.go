@@ -22,7 +22,8 @@ import (
 // Cloud has the API calls that a cleanup needs.
 type Cloud interface {
 	cloudapi.Cloud
-	// PortAge returns the time since the port was created; cloud.ErrUnsupported if Neutron does not report it.
+	// PortAge returns the time since the port was created. It returns cloud.ErrUnsupported if Neutron does not report
+	// the creation time.
 	PortAge(ctx context.Context, id string) (time.Duration, error)
 	DeletePort(ctx context.Context, id string) error
 }
@@ -53,7 +54,7 @@ func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 	return p, nil
 }
 
-// Remover makes the API calls of cleanup jobs. It is safe for concurrent use.
+// Remover applies the steps of the Jobs that Find and FindOrphans return. It is safe for concurrent use.
 type Remover struct {
 	// Allow, if set, is called immediately before each attempt to apply a step. If it returns an error, the step fails.
 	Allow func(context.Context, step.Step) error
@@ -85,8 +86,9 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 	})
 }
 
-// recheck compares a step with the cloud as it is now; b is the job's load balancer. It returns the step
-// to apply, nil if nothing is left to do, or an error if the step may not be applied any more.
+// recheck checks that a step is still needed and safe, because the cloud may have changed since the job was planned. It
+// returns the step to apply, nil if nothing is left to do, or an error if the step is unsafe. b is the current state of
+// the job's load balancer, or nil. A DeleteStrayPort step is not returned: recheck deletes the port itself.
 func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Balancer) (step.Step, error) {
 	switch s := s.(type) {
 	case plan.DeleteFloatingIP:
@@ -111,8 +113,9 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	return s, nil
 }
 
-// checkStillDeletable returns an error if, since the floating IP was listed, somebody has attached it elsewhere or marked
-// it to be kept. vipPortID is the port of its deleted load balancer.
+// checkStillDeletable returns an error if somebody has attached the floating IP to another port, or marked it as kept,
+// since it was listed. vipPortID is the VIP port of the deleted load balancer that the floating IP was attached to, or
+// "".
 func checkStillDeletable(ctx context.Context, c Cloud, id, vipPortID string) error {
 	all, err := c.FloatingIPs(ctx, "")
 	if err != nil {
@@ -144,7 +147,8 @@ func recheckFloatingIPOwner(ctx context.Context, c Cloud, s plan.DescribeFloatin
 // refreshPortStep updates the step with the port's current security groups and revision. It returns nil if the port is
 // deleted, or no longer has any of the groups to remove.
 func refreshPortStep(ctx context.Context, c Cloud, s plan.SetPortGroups) (step.Step, error) {
-	// An old list is enough: the cache reflects this process's writes, and a port that has changed is read again.
+	// A cached list of ports is enough. The cache includes this process's own writes. If somebody else has changed the
+	// port, the write fails its revision check and the port is read again.
 	ports, err := c.Ports(ctx, time.Hour)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 
 // Cluster summarizes the resources that one cluster has in a project.
 type Cluster struct {
-	// UID is empty if the cluster's resources have only its name.
+	// UID is the cluster's UID. It is empty if the resources record only the cluster's name.
 	UID string
 	// Names are the --cluster-name values found on the cluster's resources. There is usually one.
 	Names                          []string

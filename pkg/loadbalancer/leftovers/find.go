@@ -30,16 +30,17 @@ type Project struct {
 	Servers map[string]string
 	// Stopped has the IDs of the servers that are shut off or shelved.
 	Stopped []string
-	// Created has the creation times of resources, including members and servers. CIDRs has the prefixes of subnets. Both
-	// are keyed by ID.
+	// Created maps the ID of a resource, pool member or server to its creation time. CIDRs maps the ID of a subnet to
+	// its address range.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
-	// Unread is the error that left Created or CIDRs incomplete. If it is set, a pool member may be wrongly matched to a
-	// server of another cluster.
+	// Unread is the error, if any, from reading Created or CIDRs. These maps tell apart servers with the same IP
+	// address, so after an error a pool member may be wrongly matched to a server of another cluster.
 	Unread error
-	// Spared has the resources that must not be deleted, as a map from ID to reason. See Spare.
+	// Spared maps the ID of each resource that must not be deleted to the reason. The function Spare computes it.
 	Spared map[string]string
-	// Keep has the floating IPs to mark as kept instead of deleting them, as a map from ID to reason.
+	// Keep maps the ID of each floating IP that is marked as kept, instead of being deleted, to the reason. The
+	// function Keep computes it.
 	Keep map[string]string
 }
 
@@ -64,15 +65,15 @@ func (p Project) balancersWithChildren() []tree.Balancer {
 
 // Job is a sequence of API calls. If one fails, the rest of the job is skipped and other jobs continue.
 type Job struct {
-	// BalancerID is the load balancer that the steps change or delete, or "". VIPPortID is its VIP port, and Tags are the
-	// tags that it had when the project was read.
+	// BalancerID is the load balancer that the steps change or delete, or "". VIPPortID is that load balancer's VIP
+	// port, and Tags are its tags at the time when the project was read.
 	BalancerID, VIPPortID string
 	Tags                  []string
 	Steps                 []step.Step
 }
 
-// Kept describes a resource that may belong to the cluster but is not removed. The field Left is true if the cleanup
-// is incomplete because of this resource.
+// Kept describes a resource that may belong to the cluster but is not removed. What names the resource and Why gives
+// the reason, both as text for the user. Left is true if the cleanup counts as incomplete because the resource remains.
 type Kept struct {
 	What, Why string
 	Left      bool
@@ -80,15 +81,17 @@ type Kept struct {
 	FloatingIP bool
 }
 
-// Found has the cleanup jobs, and the resources that are not removed. The jobs in one field are independent of each
-// other, but must not start until the jobs in the preceding fields have finished.
+// Found is the plan for a cleanup: the jobs to run, and the resources that are not removed. Each field of jobs is one
+// phase. The jobs of a phase are independent of each other, but must not start until the preceding phases have
+// finished.
 type Found struct {
-	// Shared are the jobs that remove orphaned listeners from shared load balancers, or mark floating IPs as kept. They
-	// run before Groups, because a Service's security group may be the only evidence of who owns its listeners.
+	// Shared are the jobs that remove the listeners of deleted Services from shared load balancers, or mark floating
+	// IPs as kept. They run before Groups, because a Service's security group may be the only resource that shows which
+	// cluster the listeners belong to.
 	Shared []Job
-	// Ports are the jobs that remove security groups from ports, with one write per port. Groups are the jobs that delete
-	// the security groups. Both run before Balancers, because a load balancer may be the only evidence of who owns a
-	// group.
+	// Ports are the jobs that remove security groups from ports, with one write per port. Groups are the jobs that
+	// delete the security groups. Both run before Balancers: a group without a cluster UID can be traced to its cluster
+	// only while its Service's load balancer exists.
 	Ports, Groups        []Job
 	Balancers, Addresses []Job
 	Kept                 []Kept
@@ -154,8 +157,8 @@ func (f *finder) planBalancerCleanup(b *tree.Balancer) {
 	case f.protectionReason(b) != "":
 		f.planRemovalFromShared(b, children)
 	default:
-		// Also delete a floating IP that cloud-provider-openstack created. Its description has the cluster name but no
-		// UID.
+		// Delete the cluster's floating IPs with the load balancer. That includes one that cloud-provider-openstack
+		// created, whose description has the load balancer's cluster name but no UID.
 		f.planBalancerDeletion(b, func(a *tree.FloatingIP) bool {
 			ipOwner := f.uidsByService.withClusterUID(ownerOfFloatingIP(a))
 			return ipOwner.belongsTo(f.selector) || len(ipOwner.uids) == 0 && ipOwner.clusterName != "" && ipOwner.clusterName == info.clusterName
@@ -163,15 +166,15 @@ func (f *finder) planBalancerCleanup(b *tree.Balancer) {
 	}
 }
 
-// createdByCluster reports whether any cluster created the load balancer, as opposed to a user who shared it with a
-// Service.
+// createdByCluster reports whether the controller of any cluster created the load balancer. It returns false for a load
+// balancer that a user created, even if Services use it.
 func createdByCluster(b *tree.Balancer) bool {
 	named := strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || owner.IsTrialName(b.Name)
 	return named || ownerFromDescription(b.Description).clusterName != ""
 }
 
-// planBalancerDeletion adds a job that deletes a load balancer and then its selected floating IPs. In this order, no
-// address is lost if Octavia rejects the deletion.
+// planBalancerDeletion adds a job that deletes a load balancer, and then those of its floating IPs for which selected
+// returns true. The load balancer goes first, so that it keeps its addresses if Octavia rejects the deletion.
 func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
 	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
 		plan.DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true},
@@ -184,8 +187,8 @@ func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.Floa
 		if f.planRetention(&address) {
 			continue
 		}
-		// Write the cluster UID into the description first, so that the floating IP is still found if the job is
-		// interrupted.
+		// Only the load balancer links this floating IP to the cluster's UID. Write the UID into the description first,
+		// so that a later cleanup still finds the floating IP if this job stops after deleting the load balancer.
 		if info := ownerOfFloatingIP(&address); len(info.uids) == 0 && len(ownerOfBalancer(b).uids) > 0 {
 			description := owner.Cluster{Name: info.clusterName, UID: f.selector.UID}.FloatingIPDescription(parseServiceName(info.service))
 			job.Steps = slices.Insert(job.Steps, 0, step.Step(plan.DescribeFloatingIP{ID: address.ID, Address: address.Address, Description: description}))
@@ -197,6 +200,8 @@ func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.Floa
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
+// planFloatingIPCleanup adds a job for each selected floating IP that is unattached and may be deleted, and reports the
+// ones that stay in Found.Kept. Call it after the deletions of load balancers have been planned.
 func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
@@ -215,6 +220,8 @@ func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 	}
 }
 
+// planSecurityGroupDeletion adds the jobs that remove the selected security groups from all ports and delete them. It
+// skips a group that is in Project.Spared, or that a remaining load balancer needs.
 func (f *finder) planSecurityGroupDeletion(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {

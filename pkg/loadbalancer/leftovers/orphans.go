@@ -13,7 +13,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Running describes a running cluster with all its Services. The Services must be read after the project's resources.
+// Running describes a running cluster with all its Services. Read the Services after the project's resources. Otherwise
+// the resources of a Service that is created between the two reads would look like orphans.
 type Running struct {
 	// Cluster identifies the cluster. Its Name may be empty.
 	owner.Cluster
@@ -22,9 +23,9 @@ type Running struct {
 	ByName bool
 }
 
-// FindOrphans returns the resources that deleted Services of a running cluster left behind, and jobs that remove all but
-// the certificates. Unlike assign.Orphans, it also finds resources that cloud-provider-openstack created, which have no
-// cluster UID. It makes no API calls.
+// FindOrphans returns the resources that deleted Services of a running cluster left behind, and the jobs that remove
+// them. Certificates are listed but get no job. Unlike assign.Orphans, FindOrphans also finds resources that
+// cloud-provider-openstack created, which have no cluster UID. It makes no API calls.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
 	f := newFinder(project, Selector{UID: r.UID})
 	if names := lists.Unique(f.clusterNames); len(names) == 1 {
@@ -72,8 +73,8 @@ func (f *finder) planOrphanedListenerRemoval(b *tree.Balancer, p selectedChildre
 	}
 }
 
-// objectsWithClusterTag copies the project's resources, and adds the cluster UID to this cluster's copies where it is
-// missing. assign.Orphans recognizes resources by that UID.
+// objectsWithClusterTag returns a copy of the project's resources as input for assign.Orphans, which recognizes a
+// cluster's resources only by the cluster UID. In the copy, the UID is added to this cluster's resources that lack it.
 func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificate) assign.Objects {
 	in := assign.Objects{Balancers: f.balancersWithChildren(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {

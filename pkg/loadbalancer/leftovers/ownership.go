@@ -18,7 +18,8 @@ type Selector struct {
 	Name string
 }
 
-// Key returns the selector in the form that is used as a map key by Lives: only the UID, or else only the name.
+// Key returns the selector as a key of the map that Lives returns. The key has only the UID or, if there is no UID,
+// only the name.
 func (s Selector) Key() Selector {
 	if s.UID != "" {
 		s.Name = ""
@@ -74,14 +75,15 @@ func ownerOfSecurityGroup(g *tree.SecurityGroup) ownerInfo {
 	return ownerFromDescription(g.Description)
 }
 
-// servicesOf returns the kube_service_<cluster>_<namespace>_<name> values in the tags or name of a resource.
+// servicesOf returns the Service tags (kube_service_<cluster>_<namespace>_<name>) of a resource. If the resource has no
+// such tag, the Service tag is derived from its name.
 func servicesOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
 }
 
-// clusterUIDsByService maps a Service's kube_service_* tag to the cluster UID on its load balancer, or to nil if that is
-// ambiguous. It identifies the owner of floating IPs and security groups that cloud-provider-openstack created without a
-// UID.
+// clusterUIDsByService maps a Service's kube_service_* tag to the cluster UID on the Service's load balancer. The value
+// is nil if several load balancers have the tag, or if the load balancer has several UIDs. The map identifies the
+// cluster of floating IPs and security groups that cloud-provider-openstack created without a UID.
 type clusterUIDsByService map[string][]string
 
 func indexClusterUIDs(balancers []tree.Balancer) clusterUIDsByService {

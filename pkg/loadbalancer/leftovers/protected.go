@@ -40,15 +40,17 @@ type protectionSearch struct {
 	reasons map[string]string
 	// sharedNames are the cluster names that another cluster may also be using.
 	sharedNames sets.Set[string]
-	// protected has the tags of the Services with a resource that must stay, and deletable has the tags of the Services
-	// with a resource that may be deleted. A Service can be in both sets.
+	// These sets hold kube_service_* tags. A Service is in protected if its load balancer or one of its pools must
+	// stay, and in deletable if one of them may be deleted. A Service can be in both sets.
 	protected, deletable sets.Set[string]
-	// unreadable has the Services whose members could not be read.
+	// unreadable has the kube_service_* tags of the Services whose pool members could not be read.
 	unreadable sets.Set[string]
 }
 
 const onlyByNamePrefix = "it matches only by cluster name, and "
 
+// checkBalancer records whether another cluster may need the load balancer, or one of its pools. Only resources without
+// a cluster UID can be protected in this way.
 func (s *protectionSearch) checkBalancer(b *tree.Balancer) {
 	info := ownerOfBalancer(b)
 	for _, pool := range lists.Pointers(b.Pools) {
@@ -74,8 +76,8 @@ func (s *protectionSearch) checkBalancer(b *tree.Balancer) {
 	s.record(b.ID, why, info.clusterName, b.Name)
 }
 
-// record stores why a resource of the given Services is protected from deletion. An empty reason means that the resource
-// may be deleted.
+// record stores why the resource with this ID is protected from deletion. An empty why means that the resource may be
+// deleted. cluster is the resource's cluster name, and services are the kube_service_* tags of its Services.
 func (s *protectionSearch) record(id, why, cluster string, services ...string) {
 	if why == "" {
 		s.deletable.Insert(services...)
@@ -121,6 +123,8 @@ func (s *protectionSearch) checkSecurityGroup(group *tree.SecurityGroup) {
 	}
 }
 
+// checkFloatingIP protects a floating IP from deletion if a Service of another cluster may request it. It also protects
+// an unattached floating IP that has only a cluster name, if another cluster may have the same name.
 func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
 	info := ownerOfFloatingIP(address)
 	unattached := len(info.uids) == 0 && address.PortID == ""
@@ -131,8 +135,9 @@ func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
 	}
 }
 
-// serviceUsing returns the Service that uses b, or nil. A matching name is enough only if b has no members that could
-// identify its cluster.
+// serviceUsing returns the Service that uses b, or nil. A Service uses b if it refers to b's ID, or has b's floating IP
+// in its status. A matching name counts only if b has no pool members, because members are a better way to tell which
+// cluster b belongs to.
 func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Service {
 	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
 	public := lists.First(p.FloatingIPs, b.Behind)
@@ -143,8 +148,9 @@ func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Serv
 	})
 }
 
-// NamesOnly reports whether a cluster name is used only by the cluster with these nodes and Services. It returns false if
-// no load balancer matches the name.
+// NamesOnly reports whether a cluster name is used only by the cluster with these nodes (server IDs) and Services. That
+// is the case if each load balancer that matches only by that name is used by one of the Services, or has one of the
+// nodes as a member. It returns false if there is no such load balancer.
 func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
 	index, found := indexServers(p), false
 	for _, b := range lists.Pointers(p.balancersWithChildren()) {

@@ -24,8 +24,9 @@ func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	return reasons
 }
 
-// planRetention adds a job that marks a floating IP in Project.Keep as kept, and reports whether it did. A floating IP
-// without a cluster UID may belong to another cluster, so it is changed only to save it from deletion.
+// planRetention adds a job that marks the floating IP as kept if it is in Project.Keep, and reports whether it added
+// one. A floating IP without a known cluster UID may belong to another cluster, so it is marked only if the cleanup
+// would otherwise delete it.
 func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	info := ownerOfFloatingIP(address)
 	identified := len(f.uidsByService.withClusterUID(info).uids) > 0
@@ -49,7 +50,7 @@ func (f *finder) reportRetainedFloatingIPs() {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {
 			continue
 		}
-		// The description does not record why the floating IP was retained, so the message cannot say.
+		// The description says for which Service the floating IP was kept, but not why, so the message gives no cause.
 		why := "it is marked as kept for Service " + owner.ServiceOfDescription(address.Description)
 		if owner.WasReplaced(address.Description) {
 			why = "kept by the handover that replaced it"

@@ -14,15 +14,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Life is the evidence of whether a cluster still exists: the age of its resources, and the existing servers that they
-// refer to. The sets hold server IDs.
+// Life holds the facts that indicate whether a cluster still exists: the age of its resources, and the existing servers
+// that those resources refer to. The sets hold server IDs.
 type Life struct {
 	// Created is when the oldest resource was created, or zero if the cloud does not report it.
 	Created time.Time
 	// Members are the servers behind the cluster's pool members. Carriers are the servers that have one of the cluster's
 	// security groups on a port.
 	Members, Carriers sets.Set[string]
-	// Heirs are servers that were created after a pool member and have merely reused its IP address.
+	// Heirs are servers that have a pool member's IP address but were created after the member was added. They have
+	// only reused the address, so they are not in Members.
 	Heirs sets.Set[string]
 	// HadServers is true if the cluster has a pool member or a security group, so it must once have had servers.
 	HadServers bool
@@ -33,7 +34,8 @@ type Life struct {
 // Servers returns the IDs of the cluster's existing servers.
 func (l Life) Servers() sets.Set[string] { return l.Members.Union(l.Carriers) }
 
-// backendServers returns the servers that receive traffic from the load balancers.
+// backendServers returns the servers that receive traffic from the load balancers, including those that have only
+// reused a member's IP address.
 func (l Life) backendServers() sets.Set[string] { return l.Members.Union(l.Heirs) }
 
 func (l Life) merge(other Life) Life {
@@ -49,8 +51,8 @@ func (l Life) merge(other Life) Life {
 	return l
 }
 
-// Lives returns, for each cluster in the project, the evidence of whether it still exists. The keys are the values of
-// Cluster.Selector.
+// Lives returns, for each cluster in the project, the facts that indicate whether it still exists. The keys are the
+// results of Cluster.Selector.
 func Lives(p Project) map[Selector]Life {
 	lives, uidsByService, index := map[Selector]Life{}, indexClusterUIDs(p.Balancers), indexServers(p)
 	add := func(info ownerInfo, life Life) {
@@ -74,8 +76,9 @@ func Lives(p Project) map[Selector]Life {
 	return lives
 }
 
-// ownerOfPool returns the cluster that a pool belongs to. The load balancer's cluster UID does not apply to the pool of a
-// Service that only shares it, so such a pool has just a cluster name.
+// ownerOfPool returns the cluster that a pool belongs to. A Service that shares another Service's load balancer may be
+// in a different cluster, so its pool gets only the cluster name from its own tags or name, not the load balancer's
+// UID.
 func ownerOfPool(b *tree.Balancer, pool *tree.Pool) ownerInfo {
 	services := servicesOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
@@ -124,6 +127,7 @@ func indexServers(p Project) *serverIndex {
 	return x
 }
 
+// serversOfPool returns the existing servers that have the IP addresses of the pool's members.
 func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	life := Life{
 		Members: sets.New[string](), Heirs: sets.New[string](),
@@ -142,8 +146,9 @@ func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	return life
 }
 
-// portsOf returns the server ports with a member's address, as a fixed IP or else in an allowed address pair (a pod CIDR).
-// Networks may overlap, so other networks are searched only for an address outside the member's subnet.
+// portsOf returns the server ports that have the IP address member, as a fixed IP or else in an allowed address pair (a
+// pod CIDR). subnet is the ID of the member's subnet. Different networks can use the same addresses, so ports in other
+// networks count only if the subnet's network has no match and the address is outside the subnet.
 func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
 	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]

@@ -14,7 +14,8 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// Witness holds nodes and Services read from Kubernetes, which show who owns a server or resource. Any field may be empty.
+// Witness holds the nodes and Services that were read from a Kubernetes API server. They show which cluster a server or
+// resource belongs to. Any field may be empty.
 type Witness struct {
 	// Nodes are the server IDs of the selected cluster's nodes.
 	Nodes sets.Set[string]
@@ -33,8 +34,8 @@ type Owners struct {
 	Own, Others sets.Set[string]
 	// Twins is true if two clusters seem to use the selected name, so that the cleanup could hit the wrong one.
 	Twins bool
-	// Unread is the error of a read that was needed to infer who owns the servers. If it is set, Own has only the servers
-	// in Witness.Nodes.
+	// Unread is set if data that is needed to infer the servers' clusters could not be read. Own then has only servers
+	// from Witness.Nodes.
 	Unread error
 
 	kubeEvidence Witness
@@ -46,8 +47,8 @@ func (o Owners) Foreign(server string) bool { return !o.Own.Has(server) }
 
 var errMembersUnreadable = errors.New("the members of a pool could not be read")
 
-// FindOwners determines which cluster each existing server belongs to. Being a node is the strongest evidence, followed
-// by having a cluster's security group, and then by being a pool member. FindOwners makes no API calls.
+// FindOwners determines which cluster each existing server belongs to. If the signs conflict, being a node of a cluster
+// counts most, then having its security group, and then being a member of its pools. FindOwners makes no API calls.
 func FindOwners(p Project, selector Selector, w Witness) Owners {
 	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, kubeEvidence: w}
 	if selector == (Selector{}) {
@@ -69,8 +70,9 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || othersByUID.Unread || othersByName.Unread {
 		o.Unread = cmp.Or(o.Unread, errMembersUnreadable)
 	}
-	// Ignore the security groups of servers that have only reused a member's address (Heirs). Such a server may have
-	// received the port of a deleted node, with the cluster's groups still on it.
+	// A server is inferred to be the cluster's if it is a pool member or has one of the cluster's security groups. The
+	// groups do not count on a server that has only reused a member's address (Heirs): it may have received the port of
+	// a deleted node, with the groups still on it.
 	inferred := life.Members.Difference(othersByUID.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
 	if o.Unread != nil {
 		inferred = nil
@@ -101,7 +103,8 @@ func (o Owners) describeRequester(address string) string {
 	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
 }
 
-// unknownUsageReason returns a reason not to delete resources if Witness.OtherServices could not be read, or else "".
+// unknownUsageReason returns a reason not to delete resources if the other cluster's Services (Witness.OtherServices)
+// could not be read, because any of them might use the resources. Otherwise it returns "".
 func (o Owners) unknownUsageReason() string {
 	if o.kubeEvidence.OtherServicesErr == nil {
 		return ""
@@ -109,8 +112,8 @@ func (o Owners) unknownUsageReason() string {
 	return "a Service of the cluster in your kubeconfig may use it: " + o.kubeEvidence.OtherServicesErr.Error()
 }
 
-// serversNamedAfter reports whether the name of every server contains the cluster name. It returns false for the default
-// cluster name, which proves nothing.
+// serversNamedAfter reports whether the name of every server contains the cluster name. It returns false for the
+// default cluster name "kubernetes", because unrelated clusters have that name too.
 func (p Project) serversNamedAfter(servers sets.Set[string], cluster string) bool {
 	lacksName := func(server string) bool { return !strings.Contains(server, cluster) }
 	return cluster != "kubernetes" && !slices.ContainsFunc(p.ServerNames(servers), lacksName)

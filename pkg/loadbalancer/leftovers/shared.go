@@ -20,8 +20,8 @@ type selectedChildren struct {
 	otherServices []string // kube_service_* tags of all other Services on the load balancer
 }
 
-// childrenOfCluster returns the selected cluster's Services on b, with their listeners and pools. They are matched by
-// cluster name, because their tags contain no UID.
+// childrenOfCluster returns the selected cluster's Services on b, with their listeners and pools. The Services are
+// matched by cluster name, because a kube_service_* tag contains no cluster UID.
 func (f *finder) childrenOfCluster(b *tree.Balancer) selectedChildren {
 	names, own := f.clusterNamesOn(b), ownerOfBalancer(b).belongsTo(f.selector)
 	var repeated []string
@@ -33,7 +33,8 @@ func (f *finder) childrenOfCluster(b *tree.Balancer) selectedChildren {
 	})
 }
 
-// selectChildren returns the listeners and pools on b that only the selected Services use.
+// selectChildren returns the listeners and pools on b that only the selected Services use. isSelected is called with a
+// Service's kube_service_* tag.
 func selectChildren(b *tree.Balancer, isSelected func(service string) bool) selectedChildren {
 	var p selectedChildren
 	record := func(names []string) (all bool) {
@@ -120,8 +121,9 @@ func (p selectedChildren) removalJob(b *tree.Balancer, moreTags ...string) Job {
 	return job
 }
 
-// unprovenClusterName returns the selected cluster's name if Services on a load balancer match the cluster by that name
-// alone, without a UID to prove it. Otherwise it returns "".
+// unprovenClusterName returns the selected cluster's name if one of p.otherServices has that name in its tag, and the
+// load balancer has no cluster UID. Such a Service may belong to this cluster or to another with the same name.
+// Otherwise it returns "". info is the owner of the load balancer.
 func (f *finder) unprovenClusterName(info ownerInfo, p selectedChildren) string {
 	if len(info.uids) > 0 {
 		return ""

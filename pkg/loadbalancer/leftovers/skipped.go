@@ -13,7 +13,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// skipIfBlocked reports whether there is a reason (why) not to delete a resource, and if so adds it to Found.Kept.
+// skipIfBlocked adds a resource to Found.Kept and returns true if why, the reason not to delete it, is not empty. what
+// names the resource for the user.
 func (f *finder) skipIfBlocked(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
@@ -37,8 +38,9 @@ func (f *finder) protectionReason(b *tree.Balancer) string {
 	return why
 }
 
-// withoutProtected removes from p the Services that have a resource in Project.Spared, and returns the first reason. A
-// pool without a Service tag counts for the Service after which b is named.
+// withoutProtected returns p without the Services whose load balancer or pool is in Project.Spared. why is the reason
+// for the first Service that is left out, or "". A pool without a Service tag belongs to the Service that b is named
+// after.
 func (f *finder) withoutProtected(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
 	reasons := map[string]string{b.Name: f.Spared[b.ID]}
 	for _, pool := range b.Pools {
@@ -80,9 +82,9 @@ func (f Found) KeptListeners(p Project) []tree.Listener {
 	return lists.Filter(p.Listeners, func(l tree.Listener) bool { return !deleted.HasAny(l.ID, l.BalancerID) })
 }
 
-// ListenerWith returns a listener that uses the certificate, or nil. Such a certificate must stay, because Octavia cannot
-// repair a load balancer that refers to a deleted certificate. Only IDs are compared, because the host in a reference
-// depends on the endpoint that returned it.
+// ListenerWith returns a listener that uses the certificate with this Barbican reference, or nil. A certificate in use
+// must not be deleted, because Octavia could then not repair the load balancer. Only the ID at the end of a reference
+// is compared, because the host in the URL depends on the endpoint that returned it.
 func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener {
 	return lists.First(listeners, func(l tree.Listener) bool {
 		return slices.Contains(lists.Map(l.Settings.Refs(), path.Base), path.Base(certificate))
@@ -118,8 +120,8 @@ func isPoolOf(pool *tree.Pool, service owner.Service) bool {
 	return slices.ContainsFunc(servicesOf(pool.Tags, pool.Name), service.MatchesBalancerName)
 }
 
-// handoverReason returns a reason to keep an unattached floating IP, or "". A load balancer that was handed over to
-// another cluster may still need it.
+// handoverReason returns a reason to keep an unattached floating IP, or "". The floating IP is kept if its Service's
+// load balancer was handed over to another cluster and has no floating IP, because that cluster may still attach it.
 func (f *finder) handoverReason(address *tree.FloatingIP) string {
 	service, cluster := parseServiceName(ownerOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
 	for _, b := range lists.Pointers(f.Balancers) {

@@ -55,8 +55,8 @@ func createdByOctavia(port tree.Port) bool {
 	return port.DeviceOwner == "Octavia"
 }
 
-// MayBeOf reports whether the port may have been created for the cluster, which is assumed if no other cluster has a load
-// balancer on the port's network.
+// MayBeOf reports whether the port may have been created for the cluster. The port does not record its cluster, so the
+// result is true unless another cluster has a load balancer on the port's network. It is false for an empty selector.
 func (s DeleteStrayPort) MayBeOf(p Project, cluster Selector) bool {
 	return cluster != Selector{} && !slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool {
 		return b.VIP.NetworkID == s.NetworkID && createdByCluster(&b) && !ownerOfBalancer(&b).belongsTo(cluster)

@@ -106,8 +106,8 @@ func CountRepair() { balancersRepaired.Inc() }
 // CountGroupRepair increments the metric of security groups that the controller repaired.
 func CountGroupRepair() { groupsRepaired.Inc() }
 
-// SetNotReady changes the reason label of a Service's not-ready gauge from before to reason. An empty reason means that
-// the Service is ready, and removes the series.
+// SetNotReady updates the underlay_service_not_ready gauge of a Service. It removes the series for the previous reason,
+// before, and adds one for reason. An empty reason means that the Service is ready, and adds no series.
 func SetNotReady(service owner.Service, before, reason string) {
 	servicesNotReady.DeleteLabelValues(service.Namespace, service.Name, before)
 	if reason != "" {
@@ -118,8 +118,8 @@ func SetNotReady(service owner.Service, before, reason string) {
 // SetWaitingPods sets the number of pods that wait for their readiness gate.
 func SetWaitingPods(n int) { podsWaiting.Set(float64(n)) }
 
-// Served is the input of UpdateGauges for one Service: its load balancer's ID, if any, and the certificates that it
-// serves from Secrets.
+// Served describes one Service for UpdateGauges: the ID of its load balancer, if it has one, and the certificates from
+// Secrets that the load balancer serves for it.
 type Served struct {
 	Service      owner.Service
 	BalancerID   string

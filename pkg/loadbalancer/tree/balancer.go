@@ -46,8 +46,8 @@ type VIP struct {
 	PortID string
 	// Address is the IP address in canonical form. In a desired value, "" lets Neutron choose the address.
 	Address string
-	// Kept is true if Address is only a preference: the Service had it before, but the user did not request it. If it is
-	// taken, any other address is acceptable. Kept is set only in the desired state.
+	// Kept is true if Address is only a preference: the Service had the address before, but the user did not request
+	// it. If the address is taken, any other is acceptable. Kept is set only in the desired state.
 	Kept bool
 }
 
@@ -78,8 +78,8 @@ func (b *Balancer) Public() VIP {
 	return b.VIP
 }
 
-// Behind reports whether the floating IP is attached to a VIP of the load balancer. It also compares the fixed IP,
-// because a user-created port may have other addresses.
+// Behind reports whether the floating IP is attached to a VIP of the load balancer. Besides the port, it compares the
+// floating IP's fixed IP, because a user-created VIP port may also have addresses that are not VIPs.
 func (b *Balancer) Behind(f FloatingIP) bool {
 	return f.PortID != "" && f.PortID == b.Public().PortID && (f.FixedIP == "" || b.VIP.Address == "" || b.HasVIP(f.FixedIP))
 }
@@ -90,7 +90,8 @@ func (b Balancer) WithoutKeptAddresses() (Balancer, bool) {
 	return b.WithoutKeptAddressesIn(func(string) bool { return true })
 }
 
-// WithoutKeptAddressesIn returns a copy of b that does not reuse the Service's previous VIPs in the matching subnets.
+// WithoutKeptAddressesIn is like WithoutKeptAddresses, but clears only the VIPs for whose subnet ID the function subnet
+// returns true.
 func (b Balancer) WithoutKeptAddressesIn(subnet func(id string) bool) (_ Balancer, dropped bool) {
 	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
 	for _, vip := range append(lists.Pointers(b.AdditionalVIPs), &b.VIP) {
@@ -142,8 +143,9 @@ func (b *Balancer) Listener(key Key) *Listener {
 	return nil
 }
 
-// Serves reports whether the load balancer still passes traffic, even if Octavia's last operation failed. The operating
-// status ERROR does not rule that out: Octavia also reports it when just the members of one pool are down.
+// Serves reports whether the operating status indicates that the load balancer passes traffic, even if Octavia's last
+// operation failed. The operating status ERROR counts as serving if a member is down, because Octavia also reports
+// ERROR for a working load balancer when the members of one pool are down.
 func (b *Balancer) Serves() bool {
 	if b.Operating == Unhealthy {
 		return slices.ContainsFunc(b.AllPools(), (*Pool).HasMemberDown)

@@ -9,7 +9,8 @@ import (
 type Certificate struct {
 	// Ref is the Barbican reference by which listeners use the certificate.
 	Ref string
-	// Name is the name in Barbican (owner.CertificateName). Owner identifies the cluster (owner.Cluster.Tag).
+	// Name is the certificate's name in Barbican (see owner.CertificateName). Owner is the tag of the cluster that
+	// stored the certificate (see owner.Cluster.Tag).
 	Name, Owner string
 	// Secret is the name of the Kubernetes Secret that the certificate came from, shortened by SecretLabel. Digest is a
 	// hash of the certificate's public content.

@@ -27,7 +27,8 @@ func (b *Balancer) AllPools() []*Pool {
 }
 
 // ServicesOfParts returns, for each listener and pool, the Services that it belongs to according to its tags or name.
-// See owner.ServicesOfPart for the meaning of known.
+// Each Service is given by its Desired.BalancerName. known lists further tags that identify a Service although they do
+// not start with kube_service_.
 func (b *Balancer) ServicesOfParts(known ...string) [][]string {
 	return append(lists.Map(b.Listeners, func(l Listener) []string { return owner.ServicesOfPart(l.Tags, l.Name, known...) }),
 		lists.Map(b.AllPools(), func(p *Pool) []string { return owner.ServicesOfPart(p.Tags, p.Name, known...) })...)

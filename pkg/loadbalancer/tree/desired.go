@@ -40,19 +40,19 @@ type Desired struct {
 	PortDescription *string
 	// FloatingIP is nil for an internal Service. An existing floating IP is then removed.
 	FloatingIP *DesiredFloatingIP
-	// ReservedAddress is a requested floating IP that cannot be attached, because the load balancer has no IPv4 VIP. It
-	// is not released.
+	// ReservedAddress is a floating IP that the Service requests but cannot use, because the load balancer has no IPv4
+	// VIP. The floating IP is not released.
 	ReservedAddress string
-	// KnownAddress is the published IPv4 address of the Service, or "" if it has none. An unattached floating IP with
+	// KnownAddress is the IPv4 address in the Service's status, or "" if it has none. An unattached floating IP with
 	// this address belongs to the Service, unless its description identifies another owner.
 	KnownAddress string
 	// SecurityGroup is nil where security groups are not managed.
 	SecurityGroup *DesiredSecurityGroup
 
-	// KeepFloatingIP is true if the floating IP is retained when the Service is deleted.
+	// KeepFloatingIP is true if the floating IP stays allocated to the project when the Service is deleted.
 	KeepFloatingIP bool
-	// PinnedAddress, if not empty, is a floating IP that is retained even without KeepFloatingIP, because the Service
-	// requests it by address.
+	// PinnedAddress, if not empty, is a floating IP that stays allocated even without KeepFloatingIP, because the
+	// Service requests it by address.
 	PinnedAddress string
 	// CascadeDelete is true if the load balancer and its child resources are deleted in one call.
 	CascadeDelete bool
@@ -71,8 +71,8 @@ type DesiredFloatingIP struct {
 	// Unusable is true if no floating IP can reach the load balancer, or if clients use its VIP directly. No floating
 	// IP is attached then, but an existing one is kept.
 	Unusable bool
-	// Optional is true if the Service can do without a floating IP, because its VIP may be public. The VIP is used if no
-	// router leads to the external network.
+	// Optional is true if the VIP may itself be a public address, so that the Service can do without a floating IP. The
+	// VIP is then used if no router leads to the external network.
 	Optional bool
 	// Unreachable lists the external networks whose floating IPs cannot be attached to the load balancer.
 	Unreachable []string
@@ -104,7 +104,7 @@ type Actual struct {
 	// Unresponsive is true if Balancer is ACTIVE but no longer applies changes. It is repaired like a load balancer in
 	// ERROR.
 	Unresponsive bool
-	// MissingID is the ID of the Service's load balancer if that no longer exists, and "" otherwise.
+	// MissingID is set if the Service's load balancer no longer exists. It is the ID that the load balancer had.
 	MissingID string
 	// NeverCreated are the IDs of listeners, pools and health monitors that are stuck in PENDING_CREATE on an ACTIVE
 	// load balancer. They will never work.
@@ -112,12 +112,12 @@ type Actual struct {
 	// Owned is true if the Service owns the load balancer, and may change and delete it as a whole. Otherwise the
 	// Service owns only the listeners whose tags or names identify it.
 	Owned bool
-	// Aliases lists, by load balancer ID, the Service's kube_service_... tags and names from other values of
-	// --cluster-name.
+	// Aliases maps the ID of a load balancer to the kube_service_* tags and names on it that refer to this Service, but
+	// were written with a different --cluster-name.
 	Aliases map[string][]string
-	// Former are the Service's previous load balancers, on which it still has resources to clean up. Each is a load
-	// balancer that the Service used to share, or a duplicate caused by a lost API response. All their listeners and
-	// pools are included.
+	// Former are other load balancers on which the Service still has resources to clean up. Each is one that the
+	// Service used to share, or a duplicate that was created because the response to a create call was lost. All their
+	// listeners and pools are included.
 	Former []Balancer
 	// FloatingIPs contains every floating IP that:
 	//   - is attached to the VIP port (even a user-created port without a load balancer),

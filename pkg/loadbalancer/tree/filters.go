@@ -55,9 +55,10 @@ func ParseRange(text string) netip.Prefix {
 // Adopted reports whether a Service's security group was created by openstack-cloud-controller-manager.
 func (g *SecurityGroup) Adopted() bool { return !owner.HasClusterMark(g.Description) }
 
-// Manages reports whether a rule in a Service's security group was created by a controller, and so may be deleted. This
-// controller writes its cluster's tag into a rule's description. openstack-cloud-controller-manager creates single-port
-// ingress rules without a description.
+// Manages reports whether a rule in a Service's security group was created by a controller rather than a user, and so
+// may be deleted. That is the case for:
+//   - a rule whose description is the cluster's tag, which this controller writes;
+//   - a single-port ingress rule without a description, in a group that openstack-cloud-controller-manager created.
 func (g *SecurityGroup) Manages(cluster owner.Cluster, r *Rule) bool {
 	toOnePort := r.Direction == neutron.Ingress && r.PortMin != 0 && r.PortMin == r.PortMax
 	adopted := toOnePort && r.Description == "" && g.Adopted()

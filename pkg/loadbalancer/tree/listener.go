@@ -69,8 +69,8 @@ type Listener struct {
 // Key identifies the listener within its load balancer.
 func (l *Listener) Key() Key { return Key{Transport: l.Protocol.Transport(), Port: l.Port} }
 
-// ListenerSettings holds the mutable settings of a listener. A nil field is unmanaged, or not supported by this API
-// version or provider.
+// ListenerSettings holds the mutable settings of a listener. A field is nil if the controller leaves the setting
+// unchanged, or if the API version or provider does not support it.
 type ListenerSettings struct {
 	AdminUp *bool
 	// ConnectionLimit is the maximum number of connections, or -1 for no limit.

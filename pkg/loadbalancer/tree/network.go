@@ -71,8 +71,8 @@ type Network struct {
 type Gateways struct {
 	// NetworkIDs are the IDs of the external networks. The network behind the subnet's default gateway comes first.
 	NetworkIDs []string
-	// Complete is true if the subnet has routers and NetworkIDs is known to list all their external networks. It can be
-	// false because a router of another project is not visible.
+	// Complete is true if the subnet has routers and NetworkIDs is known to list all their external networks. It is
+	// false, for example, if one of the routers belongs to another project and cannot be read.
 	Complete bool
 }
 

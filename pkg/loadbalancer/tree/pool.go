@@ -74,11 +74,11 @@ type Member struct {
 	Weight *int
 	// MonitorPort is the port for health checks. 0 means the member's own port.
 	MonitorPort *int
-	// DrainedFrom saves the weight that an existing member had in Octavia, so that it can be restored after draining.
-	// It is 0 unless the controller is draining the member.
+	// DrainedFrom is the weight that the member had before the controller set it to 0 to drain the member. It allows
+	// the weight to be restored. It is 0 unless the controller is draining the member.
 	DrainedFrom int
-	// Differences in Disabled, Backup and MonitorAddress never trigger an update. A batch update resets these fields,
-	// so a desired member must repeat the values that should be preserved.
+	// The controller never updates a member just because Disabled, Backup or MonitorAddress differs. However, a batch
+	// update of the pool's members resets these fields, so a desired member must repeat the values to keep.
 	Disabled, Backup bool
 	MonitorAddress   string
 

@@ -10,7 +10,7 @@ type Statistics struct {
 	Open int64
 }
 
-// ShowTraffic reports whether a client is connected, or any counter has changed since the earlier statistics.
+// ShowTraffic reports whether a client is connected, or whether one of the totals differs from that in earlier.
 func (s Statistics) ShowTraffic(earlier Statistics) bool {
 	earlier.Open = 0
 	return s != earlier

@@ -36,10 +36,11 @@ func IsAmphora(provider string) bool {
 
 // Feature is an Octavia feature whose support depends on the API version or the provider.
 type Feature struct {
-	// These fields are minor API versions:
-	//   - since introduced the feature.
-	//   - ovnSince is the first in which the ovn provider supports it.
-	//   - amphoraFixedIn, if set, fixed the feature in the amphora provider, where it had been broken since Xena.
+	// These fields are minor API versions, such as 26 for 2.26:
+	//   - since is the version that introduced the feature.
+	//   - ovnSince is the first version in which the ovn provider supports the feature.
+	//   - amphoraFixedIn is set if the feature is broken in the amphora provider from Xena (2.24) on. It is the first
+	//     version in which the feature works again.
 	since, ovnSince, amphoraFixedIn int
 	// amphoraOnly is true if the feature is not used with third-party providers, which may accept it without applying
 	// it.
@@ -49,6 +50,7 @@ type Feature struct {
 // xena is the minor API version of the Wallaby and Xena releases, when the amphora v2 driver became the default.
 const xena = 24
 
+// always and never stand in for a minor API version in a Feature: every version supports the feature, or none does.
 const always, never = 0, -1
 
 // These features can be passed to Capabilities.Has. The API versions are from octavia/api/root_controller.py.

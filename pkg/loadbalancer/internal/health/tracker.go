@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// SlowWrite tells why an update failed: if it took at least this long, Octavia could not reach the amphora. A
-	// reachable amphora rejects a configuration within seconds, whereas Octavia by default tries to connect for ten
-	// minutes.
+	// SlowWrite separates the two causes of a failed update. If the update took at least this long, Octavia could not
+	// reach the amphora: by default it tries to connect for ten minutes. If the update failed sooner, the amphora
+	// rejected the configuration, which takes only seconds.
 	SlowWrite = time.Minute
 	// maxPause limits how long writes to a load balancer are suspended after Octavia could not reach its amphora.
 	maxPause = time.Hour
@@ -33,13 +33,14 @@ type Status struct {
 	Broken bool
 	// Unresponsive is true if the load balancer is not in ERROR itself, but its amphora does not accept changes.
 	Unresponsive bool
-	// Paused is true while writes to an unresponsive load balancer are suspended, so that an administrator can fail it
-	// over.
+	// Paused is true while the controller suspends writes to an unresponsive load balancer. Each write would keep the
+	// load balancer PENDING for minutes, during which an administrator could not fail it over.
 	Paused bool
 	// CanFailOver is false if the credentials may not request a failover, or if one was requested recently.
 	CanFailOver bool
-	// InEffect is the configuration that the amphora is assumed to run. It is the last fully ACTIVE state, or else the
-	// first state observed. Octavia's API cannot tell, because it also returns the values of a failed update.
+	// InEffect is the configuration that the amphora is assumed to run: the last observed state in which nothing was
+	// PENDING or in ERROR, or else the first state observed. Octavia's API does not show the running configuration,
+	// because it also returns the values of a failed update.
 	InEffect *tree.Balancer
 }
 
@@ -51,11 +52,13 @@ type Tracker struct {
 	failoverDenied []string
 }
 
+// balancerState is what the Tracker remembers about one load balancer.
 type balancerState struct {
 	inError, childResourcesFailed, unresponsive bool
 	inEffect                                    *tree.Balancer
 	traffic                                     trafficWatch
-	// pendingFrom and pendingUntil span the load balancer's current PENDING state, as far as observed, or are zero.
+	// pendingFrom is when the current PENDING state is known to have begun, and pendingUntil is when it was last
+	// observed. Both are zero if the load balancer is not PENDING.
 	pendingFrom, pendingUntil time.Time
 	pausedUntil, lastFailover time.Time
 }
@@ -91,6 +94,9 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	return s
 }
 
+// updateFrom updates the state from an observation of b. The amphora counts as unresponsive if a slow update (see
+// SlowWrite) leaves child resources in ERROR, or if they are in ERROR and the next update stays PENDING for twice as
+// long.
 func (e *balancerState) updateFrom(b *tree.Balancer) {
 	if b.Provisioning.Pending() {
 		e.markPending(time.Now())
@@ -126,8 +132,9 @@ func (t *Tracker) RecordPending(id string, d time.Duration) {
 	t.update(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
 }
 
-// RestoreUnresponsive restores the Unresponsive status, which a controller restart loses. Call it if b is already being
-// replaced: child resources in ERROR are then proof enough, without another test of the amphora.
+// RestoreUnresponsive restores the Unresponsive status, which is lost when the controller restarts. Call it before
+// Observe if a replacement for b already exists. If b has not been observed since the restart and has child resources
+// in ERROR, it is marked as unresponsive without another test of the amphora.
 func (t *Tracker) RestoreUnresponsive(b *tree.Balancer) {
 	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }

@@ -7,15 +7,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Octavia's operating status reflects the last heartbeat, however old, so a dead amphora stays ONLINE. Statistics are a
-// better signal. They also arrive with the heartbeats, even in ERROR, so changing statistics prove that the amphora works
-// and has clients (octavia/amphorae/drivers/health/heartbeat_udp.py, update_stats).
+// This file uses statistics to detect whether a load balancer works. The operating status cannot show that: it reflects
+// the amphora's last heartbeat, however old, so a dead amphora stays ONLINE. Heartbeats also update the statistics,
+// even while the load balancer is in ERROR. Changing statistics therefore prove that the amphora is alive and has
+// clients (octavia/amphorae/drivers/health/heartbeat_udp.py, update_stats).
 
 const (
 	// GracePeriod is how long to wait before concluding that a load balancer has no traffic, or that its statistics are
 	// unreadable.
 	GracePeriod = 5 * time.Minute
-	// busyGracePeriod is how long unreadable statistics are tolerated for a load balancer that last had traffic.
+	// busyGracePeriod replaces GracePeriod for unreadable statistics if the last successful reads showed traffic.
 	busyGracePeriod = 12 * time.Minute
 	// statisticsPeriod is the minimum time between two reads of the statistics. An amphora reports every ten seconds by
 	// default.
@@ -26,7 +27,8 @@ const (
 type trafficWatch struct {
 	result   repair.Traffic
 	lastRead time.Time
-	// last are the latest statistics. quietSince is when they last showed traffic, or were first read.
+	// last are the latest statistics. quietSince is when the statistics last showed traffic or, if they never did, when
+	// they were first read.
 	last       tree.Statistics
 	quietSince time.Time
 	// failingSince is when reads of the statistics began to fail. It is zero if the latest read succeeded.
@@ -47,8 +49,8 @@ func (w *trafficWatch) recordStatistics(stats tree.Statistics) {
 	w.last, w.failingSince = stats, time.Time{}
 }
 
-// recordReadFailure records that the statistics could not be read. An earlier result of "no traffic" is discarded at
-// once, because clients may have returned since.
+// recordReadFailure records that the statistics could not be read. The previous result stays valid for a grace period,
+// and then becomes repair.Unreadable. Only repair.Silent is discarded at once, because clients may have returned since.
 func (w *trafficWatch) recordReadFailure() {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
@@ -62,8 +64,8 @@ func (w *trafficWatch) recordReadFailure() {
 	}
 }
 
-// Traffic returns whether the load balancer has traffic according to its statistics. It calls read at most once per
-// statisticsPeriod, unless fresh is true.
+// Traffic returns whether the load balancer has traffic according to its statistics, which read fetches. It calls read
+// at most once per statisticsPeriod, and otherwise returns the previous result. If fresh is true, it always calls read.
 func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statistics, error)) repair.Traffic {
 	var result repair.Traffic
 	t.update(b.ID, func(e *balancerState) {

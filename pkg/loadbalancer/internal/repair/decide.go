@@ -55,20 +55,22 @@ type Evidence struct {
 	Offline bool
 	// OnlyStaleMembers is true if all members point to nodes or pods that no longer exist.
 	OnlyStaleMembers bool
-	// AddressMovable is true if the only published address is a floating IP, which can move to a new load balancer.
+	// AddressMovable is true if clients reach the load balancer only through a floating IP, which can be moved to a new
+	// load balancer.
 	AddressMovable bool
 	// Unsafe is true if replacing the load balancer would lose configuration, widen access or break a Service.
 	Unsafe bool
 	// Requested is true if the user has requested that the load balancer be replaced.
 	Requested bool
-	// HasTemporaryVIP is true if the load balancer replaced another one, and has yet to get that one's private address.
+	// HasTemporaryVIP is true if the load balancer replaced another one, and should have the old load balancer's
+	// private VIP but still has a different address.
 	HasTemporaryVIP bool
 	// AutoReplaceDisabled is true if cloud.conf turns automatic replacement off.
 	AutoReplaceDisabled bool
 	// CanFailOver is true if the cloud has not denied a failover, and none was tried recently.
 	CanFailOver bool
-	// NewAmphoraeUntested is true if a test load balancer should first prove that new amphorae can reach the members. A
-	// failover to amphorae that cannot reach them could not be undone.
+	// NewAmphoraeUntested is true if it is not known whether newly created amphorae can reach the members. A failover
+	// to amphorae that cannot reach them could not be undone, so a second load balancer is first created as a test.
 	NewAmphoraeUntested bool
 	Replacement         ReplacementState
 }
@@ -109,22 +111,36 @@ type Reason int
 
 // The reasons to keep a load balancer.
 const (
+	// NothingToDo means that the load balancer is healthy and needs no replacement.
 	NothingToDo Reason = iota
+	// HasTraffic means that the load balancer is broken, but up to date and serving clients.
 	HasTraffic
+	// MayHaveTraffic means that the load balancer is broken, but it is not known whether clients still use it.
 	MayHaveTraffic
+	// AddressCannotMove means that a replacement would cause downtime, because Evidence.AddressMovable is false.
 	AddressCannotMove
+	// ReplacementUnsafe means that a replacement is needed, but Evidence.Unsafe is true.
 	ReplacementUnsafe
+	// TurnedOff means that cloud.conf disables automatic replacement.
 	TurnedOff
 )
 
 // The reasons to fail over or replace a load balancer.
 const (
+	// CreateFailed means that the load balancer has been in ERROR since its creation.
 	CreateFailed Reason = iota + TurnedOff + 1
+	// UserRequest means that the user has requested a replacement.
 	UserRequest
+	// RestoreAddress means that the load balancer is healthy, but lacks the private VIP of the one that it replaced.
 	RestoreAddress
+	// NoMembersLeft means that the load balancer is broken, and none of its members exists any more.
 	NoMembersLeft
+	// NoTraffic means that the load balancer is broken, and has had no traffic for health.GracePeriod.
 	NoTraffic
+	// NeedsChange means that the load balancer is broken, and is missing a change that a Service needs.
 	NeedsChange
+	// MayBeDown means that the load balancer is broken, and may have stopped serving clients. It is also the reason for
+	// every failover.
 	MayBeDown
 )
 
@@ -138,7 +154,8 @@ type Decision struct {
 func Decide(e Evidence) Decision {
 	reason, wanted := e.needsReplacement()
 	automatic := e.State == Broken && reason != UserRequest
-	// A failover loses no configuration or address, so a short time without traffic (Quiet) justifies it.
+	// Unlike a replacement, a failover loses no configuration or address. It is therefore already worth trying after a
+	// short time without traffic (Quiet).
 	worthFailover := automatic && (wanted || e.Traffic == Quiet)
 	failsOver := worthFailover && e.CanFailOver
 	downtimeAllowed := reason == UserRequest || reason == NoMembersLeft || reason == NoTraffic
@@ -173,6 +190,8 @@ func (e Evidence) needsTestBeforeFailover() bool {
 	return e.NewAmphoraeUntested && mayForward && canBuild
 }
 
+// reasonForTestBalancer returns the reason to report for creating a load balancer that tests new amphorae. Its
+// arguments are the results of needsReplacement.
 func reasonForTestBalancer(reason Reason, wanted bool) Reason {
 	if wanted {
 		return reason

@@ -1,7 +1,8 @@
 package stored
 
-// Entry is one optional value in the load-balancer-settings annotation. The zero value is absent, which differs from
-// empty. Values are not validated, so those of a later release are written back unchanged.
+// Entry is one optional value in the load-balancer-settings annotation. The zero Entry is absent, which is not the same
+// as present with an empty value. Values are not validated, so a value that only a later release knows is written back
+// unchanged.
 type Entry[T ~string] struct {
 	value   T
 	present bool

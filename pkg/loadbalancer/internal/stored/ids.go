@@ -9,8 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ConditionReplaced is the type of the Service condition that stores the current and previous load balancer IDs. They
-// determine which load balancer a Service uses, so they are kept in the status, which a manifest cannot change.
+// ConditionReplaced is the type of the Service condition that stores the current and previous load balancer IDs. The
+// IDs determine which load balancer a Service uses, so they are kept in the status: unlike an annotation, it cannot be
+// changed by applying a manifest.
 const ConditionReplaced = "LoadBalancerReplaced"
 
 const idsSeparator = " replaces "

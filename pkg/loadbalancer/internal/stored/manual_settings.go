@@ -9,9 +9,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ManualSettings are values that were set directly in Octavia before this controller took over the load balancer. Each is
-// treated as if the Service requested it, until the Service or cloud.conf specifies that setting. The values also apply
-// when the load balancer is replaced. Nil means that no load balancer was taken over.
+// ManualSettings are values that were set directly in Octavia before this controller took over the load balancer. Each
+// is treated as if the Service requested it, until the Service or cloud.conf specifies that setting. The values also
+// apply when the load balancer is replaced. A nil map means that the controller did not take over a load balancer.
 type ManualSettings map[ManualSettingKey]string
 
 // ManualSettingKey identifies a value that was set directly in Octavia.
@@ -22,8 +22,8 @@ type ManualSettingKey struct {
 	Port string
 }
 
-// These are values of ManualSettingKey.Name. Each records how a load balancer was configured when this controller took it
-// over. The other names are those of annotations and of portSettings in package spec.
+// These are values of ManualSettingKey.Name. Each records how a load balancer was configured when this controller took
+// it over. A Name can also be the name of an annotation, or of an entry of portSettings in package spec.
 const (
 	// SourceRanges holds a listener's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
 	SourceRanges = "source-ranges"
@@ -55,8 +55,8 @@ const (
 // "source-ranges@TCP/80,TCP/443" for two ports.
 type manualEntryKey string
 
-// Notes returns the saved values that were set directly in Octavia. It returns nil unless they were saved for service
-// (NAMESPACE/NAME).
+// Notes returns the saved values that were set directly in Octavia. service is the Service's NAMESPACE/NAME. The result
+// is nil if nothing was saved, or if the values were saved for a different Service whose manifest was copied.
 func (s Settings) Notes(service string) ManualSettings {
 	if !s.NotedFor.Is(service) {
 		return nil
@@ -71,7 +71,8 @@ func (s Settings) Notes(service string) ManualSettings {
 	return all
 }
 
-// CopiedTo reports whether service got these settings from a copy of another Service's manifest, going by NotedFor.
+// CopiedTo reports whether the annotation was copied to service (NAMESPACE/NAME) from another Service's manifest. That
+// is the case if NotedFor holds a different Service.
 func (s Settings) CopiedTo(service string) bool {
 	return s.NotedFor.HasValue() && !s.NotedFor.Is(service)
 }

@@ -17,19 +17,21 @@ type Settings struct {
 
 	// MemberSubnetID is the members' subnet, as specified by the Service or cloud.conf.
 	MemberSubnetID Entry[string]
-	// These are the tags that the controller has added, so that it removes a tag that is no longer requested.
+	// These entries list the tags that the controller has added, so that it can remove a tag when the Service stops
+	// requesting it.
 	Tags, BalancerTags, ListenerTags, PoolTags Entry[List]
 	// ManageSecurityGroups records that manage-security-groups was enabled in cloud.conf.
 	ManageSecurityGroups Entry[Switch]
 
 	// SharedWith is the name of the load balancer, if the Service uses one that it does not own.
 	SharedWith Entry[string]
-	// SharedPortID is the VIP port of a shared load balancer. It is set once this Service has inherited the floating IP
-	// from the Service that owned the load balancer.
+	// SharedPortID is the VIP port of a load balancer that this Service shares. It is set once this Service has become
+	// the owner of the floating IP, in place of the Service that the load balancer was created for.
 	SharedPortID Entry[string]
 	// Replaces is the ID of a shared load balancer that was deleted externally, and that this Service has recreated.
 	Replaces Entry[string]
-	// FulfilledRequest is a hash of the "replace" annotation's value that last caused a new load balancer.
+	// FulfilledRequest is a hash of the last value of the "replace" annotation for which the load balancer was
+	// replaced. It keeps the same value from causing a second replacement.
 	FulfilledRequest Entry[string]
 	// EarlierRequests are the previous values of FulfilledRequest, oldest first.
 	EarlierRequests Entry[List]
@@ -37,19 +39,22 @@ type Settings struct {
 	// LimitedBy records how access to the Service was restricted, so that this is still known if the load balancer is
 	// deleted externally.
 	LimitedBy Entry[AccessControl]
-	// GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. IPv6Clients is separate to make
-	// rollbacks safe: release 0.3.0 blocks outside clients of every internal Service that has GlobalIPv6.
+	// Either GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. They are separate entries to
+	// make a rollback safe: release 0.3.0 blocks outside clients of every internal Service that has a GlobalIPv6 entry,
+	// so an internal Service that may have outside clients uses IPv6Clients instead.
 	GlobalIPv6  Entry[IPv6State]
 	IPv6Clients Entry[IPv6Clients]
-	// ConfinedPorts lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them. It may be
-	// EveryPort.
+	// ConfinedPorts lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them. The item
+	// EveryPort stands for all ports.
 	ConfinedPorts Entry[List]
-	// ConfinedRanges holds the source ranges, such as ::/0, that covered the IPv6 internet at the upgrade from 0.3.0. It
-	// may be empty. Once the user changes these ranges, ConfinedPorts no longer applies.
+	// ConfinedRanges holds those of the Service's source ranges, such as ::/0, that covered the IPv6 internet when the
+	// controller was upgraded from 0.3.0. It may be empty. Once the user changes these ranges, ConfinedPorts is
+	// ignored.
 	ConfinedRanges Entry[List]
 
 	// FloatingIPRequest records whether the Service last requested a floating IP, and on which network. It is set only
-	// for a VIP on a shared public subnet, where it explains why the Service's status has the VIP itself.
+	// for a VIP on a shared public subnet. Such a Service may have the VIP itself in its status, and then gets a
+	// floating IP only if its request changes.
 	FloatingIPRequest Entry[FloatingIPRequest]
 
 	// Adopted is the ID of the load balancer, if another controller created it.
@@ -58,10 +63,11 @@ type Settings struct {
 	IgnoredAddress Entry[string]
 	// SourceRanges is present if this controller manages the allowed CIDRs of a load balancer that it took over.
 	SourceRanges Entry[Origin]
-	// NotedFor is the namespace/name of the Service that the "manual.*" keys belong to. It reveals copied manifests.
+	// NotedFor is the namespace/name of the Service that the "manual.*" keys were saved for. If it differs from the
+	// Service's own name, the annotation was copied from another Service's manifest.
 	NotedFor Entry[string]
-	// NotedPorts lists the Service's ports, to tell a new port from one whose listener is missing. It is set only while
-	// the controller preserves allowed CIDRs that were set directly in Octavia.
+	// NotedPorts lists the Service's ports with their NodePorts, to tell a new port from one that was renumbered or has
+	// lost its listener. It is set only while the controller keeps allowed CIDRs that were set directly in Octavia.
 	NotedPorts Entry[NodePorts]
 	// HealthCheckNodePort is the Service's spec.healthCheckNodePort. Only release 0.3.0 writes it, for load balancers
 	// that it took over.
@@ -112,8 +118,8 @@ var fields = map[string]func(*Settings) field{
 
 const sharedWithKey = "shared-with"
 
-// Exists reports whether the settings were parsed from a valid annotation, even an empty one. If not, there is no
-// evidence that this controller has reconciled the Service before.
+// Exists reports whether the settings were parsed from a valid annotation, even an empty one. True means that this
+// controller has reconciled the Service before, unless the annotation was copied (see CopiedTo).
 func (s Settings) Exists() bool { return s.exists }
 
 // Merge returns the union of the entries of s and other. If both have an entry, the value in other wins, even if it is

@@ -37,7 +37,8 @@ type IPv6Clients string
 
 // The values of Settings.IPv6Clients.
 const (
-	// Open means that all clients could connect before the controller began to restrict access, and still can.
+	// Open means that the address is open to all clients, because it already was before the controller began to
+	// restrict access to the global IPv6 addresses of internal Services.
 	Open IPv6Clients = "open"
 	// AsAsked means that the Service's own source ranges or security groups determine who can connect.
 	AsAsked IPv6Clients = "as asked"
