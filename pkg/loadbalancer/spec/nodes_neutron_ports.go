@@ -13,8 +13,9 @@ type portAndSubnet struct {
 	subnet string
 }
 
-// portOf returns the Neutron port of the node's server that has the address. If the server is unknown, it returns a
-// port only if exactly one server port has the address.
+// portOf returns the Neutron port that has the address and belongs to the node's server, and the ID of the address's
+// subnet. If the node's server is unknown, the port of any server qualifies, but only if no other server port has the
+// address. The result is the zero value if no port qualifies.
 func (f *Facts) portOf(n node, address string) portAndSubnet {
 	server := n.identity.Server(f.PortIndex.HasDevice)
 	var found portAndSubnet

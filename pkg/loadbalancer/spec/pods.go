@@ -52,7 +52,7 @@ func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
 }
 
 // distinctPods sorts the pods of a port by address and removes duplicates. If all pods are terminating, it gives them
-// weight 1.
+// weight 1, so that the port still accepts new connections.
 func distinctPods(pods []pod) []pod {
 	// A pod may briefly be in two EndpointSlices, one of which is stale.
 	pods = slices.SortedFunc(slices.Values(pods), func(a, b pod) int { return cmp.Or(a.Compare(b.Target), b.weight-a.weight) })
@@ -84,8 +84,9 @@ func newPod(e *discovery.Endpoint, port int) (pod, bool) {
 	return p, p.Address != ""
 }
 
-// podMembers returns a member for each pod of the port. The load balancer reaches the pods from its own subnet through
-// the router, which has a route to each node's pod CIDR.
+// podMembers returns a member for each pod of the port, or no members and a warning if the load balancer cannot reach
+// pods. The members have no subnet ID: the load balancer reaches them from its own subnet through the router, which has
+// a route to each node's pod CIDR.
 func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 	members, families := []tree.Member{}, r.memberFamilies(p)
 	if !r.canReachPods() {
@@ -104,12 +105,12 @@ func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 	return members
 }
 
-// canReachPods reports whether the load balancer can send traffic directly to pod addresses. ovn cannot, because it
-// preserves the client's address, so replies would take another path.
+// canReachPods reports whether the load balancer can send traffic directly to pod addresses. The ovn provider cannot:
+// it preserves the client's address, so a pod would reply to the client by a path that bypasses the load balancer.
 func (r *resolver) canReachPods() bool { return r.podRoutes && r.caps.Provider != tree.OVN }
 
-// targetPorts returns the ports at which the load balancer connects to nodes for a Service port: the NodePort, or the
-// pods' ports. A numeric targetPort is known before any pod exists.
+// targetPorts returns the port numbers to which the load balancer sends the traffic of a Service port: the NodePort or,
+// if the members are pods, the pods' ports. A numeric targetPort is included even before any pod exists.
 func (r *resolver) targetPorts(p *portIntent) []int {
 	if !p.usesPodMembers {
 		return []int{int(p.port.NodePort)}
@@ -133,18 +134,18 @@ func (r *resolver) hasPodMembers() bool {
 
 // PodPort is a port of a Service whose members are pods.
 type PodPort struct {
-	// Targets maps each pod name to the pod's targets, one per IP family. At least one target of each pod has to be a
-	// member. Terminating pods are omitted.
+	// Targets maps each pod name to the pod's address and port, one per IP family. A pod is in the pool if at least one
+	// of its targets is a member. Terminating pods are omitted, unless all pods of the port are terminating.
 	Targets map[string][]tree.Target
 	// NeedsSecret is true if the port gets no listener or pool until one of its TLS Secrets has a certificate.
 	NeedsSecret bool
-	// Detection is how long a health monitor of the port takes to fail a member that never answers.
+	// Detection is how long the port's health monitor takes to mark a member that never answers as unhealthy.
 	Detection time.Duration
 }
 
-// PodPorts returns the ports that pods serve directly. It uses the input's Service, Config and Endpoints.
+// PodPorts returns the Service's ports whose members are pods. It uses the input's Service, Config and Endpoints.
 func PodPorts(in Input) []PodPort {
-	intent, _ := Read(in) // members are updated even if a setting is invalid
+	intent, _ := Read(in) // the error is ignored, because an invalid Service still gets member updates
 	var all []PodPort
 	for _, p := range lists.Pointers(intent.ports) {
 		if !p.usesPodMembers {

@@ -12,7 +12,8 @@ import (
 const (
 	// sourceIP is the name of both a session persistence type and a load balancing algorithm.
 	sourceIP = "SOURCE_IP"
-	// defaultAffinitySeconds is the timeout that the API server fills in, so it does not count as a user's request.
+	// defaultAffinitySeconds is the session affinity timeout that the API server fills in. A Service with this value is
+	// treated as if it requested no timeout.
 	defaultAffinitySeconds = int(v1.DefaultClientIPServiceAffinitySeconds)
 	affinityTimeoutField   = "spec.sessionAffinityConfig.clientIP.timeoutSeconds"
 )
@@ -44,14 +45,16 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 	return s
 }
 
-// resolveMethod returns the requested algorithm, or a substitute if the provider does not support it. The default in
-// cloud.conf may not fit, because the Service or its existing load balancer may use another provider than cloud.conf.
+// resolveMethod returns the requested load balancing algorithm, or a substitute if the provider does not support it.
+// Even the default in cloud.conf may need a substitute, because the Service or its existing load balancer may use a
+// different provider than cloud.conf specifies.
 func (r *resolver) resolveMethod(p *portIntent) string {
 	const sourceIPPort, roundRobin = "SOURCE_IP_PORT", "ROUND_ROBIN"
 	chosen, why := p.method.value, ""
 	inheritsOVNDefault := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
-	case r.caps.Provider == tree.OVN && r.hasPoolWithMethod(chosen): // ovn supports SOURCE_IP after 2026.1, but the API version does not show it
+	// ovn supports SOURCE_IP after 2026.1. The API version does not reveal that, so an existing pool is the proof.
+	case r.caps.Provider == tree.OVN && r.hasPoolWithMethod(chosen):
 	case r.caps.Provider == tree.OVN && chosen != sourceIPPort:
 		chosen, why = sourceIPPort, "the provider ovn supports only SOURCE_IP_PORT"
 	case inheritsOVNDefault && r.class.LBMethod == "":
@@ -83,6 +86,8 @@ func affinitySeconds(service *v1.Service) int {
 	return defaultAffinitySeconds
 }
 
+// applyAffinity converts the Service's session affinity to the pool's session persistence in s. With amphora, it may
+// also set a timeout or change the algorithm. It warns about requests that the provider cannot fulfill.
 func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	if r.affinitySeconds == 0 {
 		return
@@ -108,9 +113,12 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	}
 }
 
-// affinityMethod returns the algorithm for an amphora TCP pool with session affinity. HAProxy loses its stick table at
-// every reload, but SOURCE_IP hashes a client to the same member again, so it replaces the default algorithm. A pool
-// that already has affinity keeps its algorithm, because the change would move its clients to other members.
+// affinityMethod returns the algorithm for an amphora TCP pool with session affinity. chosen is the algorithm that
+// would apply without affinity. sticky is the existing pool's settings if that pool already has affinity, or nil.
+//
+// At every reload, HAProxy forgets which member each client uses. SOURCE_IP hashes a client to the same member again,
+// so it replaces the default, ROUND_ROBIN. However, a pool that already has affinity with ROUND_ROBIN keeps it, because
+// the change would move clients to other members.
 func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
 	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
@@ -122,8 +130,10 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 }
 
 // affinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of 360
-// seconds. It adds no timeout to a pool that already has affinity. Octavia cannot remove a timeout, so after a rollback
-// an older release could not reconcile that pool.
+// seconds. sticky is the existing pool's settings if that pool already has affinity, or nil.
+//
+// A pool that already has affinity without a timeout does not get one. Octavia cannot remove a timeout, so after a
+// rollback, an older release that expects no timeout could not reconcile the pool.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
 func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
 	switch {

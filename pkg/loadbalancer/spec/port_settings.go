@@ -17,8 +17,8 @@ type portSetting struct {
 	field
 	// onlyTLS is true if the setting applies only to listeners that terminate TLS.
 	onlyTLS bool
-	// requiredFeature is the Octavia feature that the setting needs. Without it, the setting is omitted with a warning.
-	// If securityCritical is true, the Service is rejected instead.
+	// requiredFeature is the Octavia feature that the setting needs. If the cloud lacks the feature, a requested
+	// setting is omitted with a warning or, if securityCritical is true, the Service is rejected.
 	requiredFeature  tree.Feature
 	securityCritical bool
 }
@@ -27,8 +27,8 @@ type portSetting struct {
 // absent.
 const octaviasDefault = "Octavia's"
 
-// declareListenerField declares an annotation that maps directly to one listener field. Its Default must be a literal
-// value or octaviasDefault.
+// declareListenerField declares an annotation that maps directly to one listener field, and adds row to
+// listenerFieldSettings. a.Default must be a literal value or octaviasDefault.
 func (g *Group) declareListenerField(row portSetting, a Annotation) string {
 	row.name = a.Name
 	listenerFieldSettings = append(listenerFieldSettings, row)
@@ -57,8 +57,8 @@ func (p *portIntent) readListenerFields(s annotationScope, onlyTLS bool) {
 	p.settings = l.Settings
 }
 
-// canonicalText validates an annotation, and returns its value in the format of field.get. The value is "" if the
-// annotation is absent, and the default or zero value if it is invalid.
+// canonicalText validates an annotation, and returns its value in the format of field.get, for example a list joined by
+// commas. If the annotation is absent, the value is "". If it is invalid, the value is the default or zero value.
 func (s annotationScope) canonicalText(name string) setting[string] {
 	found := s.text(name, "")
 	if found.key == "" {
@@ -89,8 +89,8 @@ func protocolIndependentSettings(all tree.ListenerSettings) tree.ListenerSetting
 	return to.Settings
 }
 
-// affinityGranularity is the name of the setting for Octavia's persistence_granularity, the netmask of the clients that
-// share a member. It has no annotation.
+// affinityGranularity names the setting for Octavia's persistence_granularity: a netmask that groups clients, so that
+// all clients of a group reach the same member. The setting has no annotation.
 const affinityGranularity = "session-affinity-granularity"
 
 // sslHeaders are the client certificate headers that a listener can insert. They have no annotations, and can only be
@@ -146,7 +146,8 @@ var portSettings = sync.OnceValue(func() []portSetting {
 	return all
 })
 
-// appliesTo reports whether a desired listener can have the setting.
+// appliesTo reports whether the desired listener l can have the setting. A TLS setting requires a listener that
+// terminates TLS, and support in Octavia. Any other setting applies if the controller manages it for l; see field.get.
 func (row *portSetting) appliesTo(l *tree.Listener, caps tree.Capabilities) bool {
 	if row.onlyTLS {
 		return isTerminatedHTTPS(l) && caps.Has(row.requiredFeature)

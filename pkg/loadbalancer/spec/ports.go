@@ -39,7 +39,8 @@ type portIntent struct {
 	// healthCheckNodePort is the port at which kube-proxy reports whether a node has a pod. It is 0 unless
 	// externalTrafficPolicy is Local and the members are nodes.
 	healthCheckNodePort int
-	// requestedBy maps each explicitly requested setting to the key that requests it.
+	// requestedBy maps the name of each explicitly requested setting to the annotation key or cloud.conf option that
+	// requests it, for use in warnings and errors.
 	requestedBy map[string]string
 	// annotations looks up the per-port and Service-wide annotations that apply to the port.
 	annotations annotationScope
@@ -109,8 +110,8 @@ func indexPorts(service *v1.Service) portIndex {
 
 func isTCP(port v1.ServicePort) bool { return port.Protocol == v1.ProtocolTCP || port.Protocol == "" }
 
-// refsFor returns the strings by which a per-port annotation can refer to the port: its name and its number. The number
-// is omitted if it is also the name of a port.
+// refsFor returns the values of PORT with which an annotation port.PORT.NAME can refer to the port: its name and its
+// number. The number is omitted if some port of the Service has that number as its name.
 func (i portIndex) refsFor(port v1.ServicePort) []string {
 	var all []string
 	if port.Name != "" {
@@ -122,8 +123,9 @@ func (i portIndex) refsFor(port v1.ServicePort) []string {
 	return all
 }
 
-// scopeForTCPSettings returns the scope in which a port looks up TCP-only settings. If a UDP or SCTP port has the same
-// number as a TCP port, as HTTP/3 and HTTPS do, annotations with that number apply only to the TCP port.
+// scopeForTCPSettings returns the scope in which a port looks up TCP-only annotations. If a UDP or SCTP port has the
+// same number as a TCP port, as HTTP/3 and HTTPS do, TCP-only annotations for that number are meant for the TCP port.
+// The scope of the UDP or SCTP port therefore omits the number.
 func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScope {
 	number := strconv.Itoa(int(port.Port))
 	if isTCP(port) || !s.ports.tcpNumbers.Has(number) {
@@ -132,9 +134,9 @@ func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScop
 	return annotationScope{s.reader, lists.Filter(s.portRefs, func(portRef string) bool { return portRef != number || portRef == port.Name })}
 }
 
-// checkPortRef reports an annotation for a port that the Service does not have. This normally makes the Service
-// invalid, because a typo must not leave the intended port without its TLS or protocol settings. Timeouts and similar
-// tuning only cause a warning, because a Gateway controller may add the port later.
+// checkPortRef reports the per-port annotation key if the Service has no port with the name or number portRef. This
+// normally makes the Service invalid, because a typo must not leave the intended port without its TLS or protocol
+// settings. Timeouts and similar tuning only cause a warning, because a Gateway controller may add the port later.
 func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
 	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:

@@ -12,8 +12,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// listenerBuilder builds the desired listeners with their pools and monitors. It copies the settings that must not
-// change into the desired state, so that they also survive when a child resource is recreated:
+// listenerBuilder builds the desired listeners with their pools and monitors. A setting is preserved, instead of taken
+// from the Service, if its annotation is invalid or an operator set it directly in Octavia. The builder copies
+// preserved values into the desired state, so that they also survive when a listener, pool or monitor is recreated:
 //
 //	setting              existing port         new port
 //	invalid annotation   its current value     the value of a similar port
@@ -21,6 +22,7 @@ import (
 //	any other            the requested value   the requested value
 type listenerBuilder struct {
 	*resolver
+	// adopted is true if another controller created the Service's resources on the load balancer. See Intent.Adopted.
 	adopted bool
 	// existing lists the Service's current listeners. A listener's pool is omitted if it does not belong to the
 	// Service. existingByKey indexes the list.
@@ -62,7 +64,8 @@ func (r *resolver) newListenerBuilder() *listenerBuilder {
 }
 
 // setAdoptedDescription notes in the load balancer's description that another controller created it. This is needed
-// only if Octavia lacks tags, because the controller then overwrites the original description to identify its cluster.
+// only if Octavia lacks tags. This controller then has to write its cluster into the description, which overwrites the
+// other controller's description.
 func (builder *listenerBuilder) setAdoptedDescription() {
 	if builder.adopted && !builder.caps.Has(tree.Tags) {
 		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
@@ -73,8 +76,9 @@ func (p *portIntent) hasInvalidAnnotation(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.invalidKey(name) != "" })
 }
 
-// fallbackListener returns the listener to copy a setting from while its annotation is invalid, and nil otherwise. That
-// is the port's existing listener or, for a new port, a similar one.
+// fallbackListener returns the listener from which to copy the named setting while the port's annotation for it is
+// invalid: the port's existing listener or, for a new port, the result of similarListener. It returns nil if the
+// annotation is valid or absent, or if there is no such listener.
 func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
 	switch actual := builder.existingByKey[p.key]; {
 	case !p.hasInvalidAnnotation(name):
@@ -86,7 +90,8 @@ func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tr
 	}
 }
 
-// fallbackPool returns the pool to copy a setting from while its annotation is invalid, and nil otherwise.
+// fallbackPool is like fallbackListener, but returns the listener's pool. If the port's own listener has no pool, it
+// uses the result of similarListener.
 func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.Pool {
 	from := builder.fallbackListener(p, name)
 	if from != nil && from.Pool == nil {
@@ -95,8 +100,8 @@ func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.P
 	return ptr.Deref(from, tree.Listener{}).Pool
 }
 
-// preserveSettings copies the values that must not change into a desired listener, its pool and its monitor. See
-// preservedValue.
+// preserveSettings overwrites settings of the desired listener l, its pool and its monitor with values that must be
+// kept: the current value if the annotation is invalid, or a value that was set directly in Octavia.
 func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener) {
 	if len(builder.manualSettings) == 0 && len(builder.annotations.invalid) == 0 {
 		return
@@ -109,8 +114,9 @@ func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener
 	}
 }
 
-// preservedValue returns the value that a setting keeps although the Service does not request it. That is the current
-// value if the annotation is invalid, or else a saved value that was set directly in Octavia.
+// preservedValue returns the value that a setting keeps although the Service does not request it: the current value if
+// the annotation is invalid, or else a saved value that was set directly in Octavia. preserved is false if there is no
+// such value.
 func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) (text string, preserved bool) {
 	if from := builder.fallbackListener(p, row.name); from != nil && (isTerminatedHTTPS(from) || !row.onlyTLS) {
 		if text, ok := row.get(&tree.Listener{Settings: from.Settings, Pool: builder.fallbackPool(p, row.name)}); ok {
@@ -120,11 +126,12 @@ func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) 
 	return builder.manualSettings.Of(p.key, row.name)
 }
 
-// isCompatible reports whether a preserved value works with the other settings of the desired listener.
+// isCompatible reports whether text, the value to keep for the named setting, works with the other settings of the
+// desired listener l. For example, an affinity timeout requires SOURCE_IP persistence.
 func (builder *listenerBuilder) isCompatible(p *portIntent, l *tree.Listener, name, text string) bool {
 	switch name {
 	case monitorCodes:
-		return p.healthCheckNodePort == 0 || strings.Contains(text, "200") // kube-proxy answers any request with 200
+		return p.healthCheckNodePort == 0 || strings.Contains(text, "200") // on a healthy node, kube-proxy answers any request with 200
 	case affinitySetting:
 		return text == sourceIP || parsesHTTP(l.Protocol) || hasCookiePersistence(builder.existingPool(p), l.Pool.Protocol)
 	case affinityTimeoutSetting, affinityGranularity:
@@ -150,9 +157,10 @@ func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
 	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
 }
 
-// similarListener returns an existing listener from which the new port p can copy a setting, or nil. The same invalid
-// annotation must apply to both, and the same protocol is preferred. Listeners of removed ports qualify, because p may
-// be a renumbered port.
+// similarListener returns an existing listener from which the new port p can copy the named setting, whose annotation
+// is invalid, or nil. The listener must have a pool and the transport protocol of p. In addition, either the same
+// invalid annotation applies to the listener's port, or that port was removed: p may be that port with a new number. A
+// listener with the same listener protocol as p is preferred.
 func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
 	key := p.annotations.invalidKey(name)
 	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
@@ -165,8 +173,8 @@ func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tre
 	return cmp.Or(lists.Find(similar, func(l *tree.Listener) bool { return l.Protocol == p.listenerProtocol }), cmp.Or(similar...))
 }
 
-// withEffectiveProtocols returns a copy of the intent with the protocols and IP mode that are really used. The
-// Service's status depends on these, and they can differ from the annotations.
+// withEffectiveProtocols returns a copy of the intent with the protocols and IP mode from which to build the Service's
+// status. They can differ from what the annotations request, for example if a protocol was set directly in Octavia.
 func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Actual) Intent {
 	intent = intent.withManualSettingsFromActual(actual)
 	intent.ports = slices.Clone(intent.ports)

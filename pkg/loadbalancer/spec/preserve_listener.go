@@ -43,8 +43,9 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 	builder.checkInvalidTLSAnnotations(p)
 }
 
-// resolveTLSToMembers applies tls-to-members, which requires an HTTP pool. The pool protocol must be final. If an
-// invalid annotation leaves it in doubt, a new port is rejected rather than sending unencrypted traffic.
+// resolveTLSToMembers applies tls-to-members, which requires an HTTP pool, so call it after the pool protocol is final.
+// If the pool is not HTTP, the cause may be an invalid annotation that was meant to select HTTP. A new port that
+// requests tls-to-members is then rejected, so that it does not send unencrypted traffic.
 func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	requested := p.annotations.text(tlsToMembers, "").value == "true"
 	if p.poolProtocol == tree.HTTP {
@@ -59,14 +60,15 @@ func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	}
 }
 
-// failOnInvalidAnnotation turns the port's invalid annotation, which would otherwise only be skipped, into an error of
-// Resolve.
+// failOnInvalidAnnotation makes Resolve return an error for the port's invalid annotation with the given name. Without
+// this call, the annotation would only be skipped.
 func (builder *listenerBuilder) failOnInvalidAnnotation(p *portIntent, name string) {
 	builder.problems = append(builder.problems, builder.annotations.invalid[p.annotations.invalidKey(name)])
 }
 
-// protocolSource returns a listener whose protocol the port must keep, or nil. A protocol is kept if it was set
-// directly in Octavia or its annotation is invalid. An invalid annotation never turns TLS termination on or off.
+// protocolSource returns a listener whose protocol the port must keep, or nil if the requested protocol applies. A
+// protocol is kept if it was set directly in Octavia, or if an annotation that selects it (use-app-protocol or a header
+// annotation) is invalid. An invalid annotation never turns TLS termination on or off.
 func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
 	actual, from := builder.existingByKey[p.key], builder.manualProtocolListener(p)
 	switch {
@@ -124,8 +126,9 @@ func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
 	}
 }
 
-// checkInvalidTLSAnnotations rejects an invalid TLS annotation if the port is about to start or stop using TLS. There
-// is then no current value to keep, and the port might be less secure than the Service requests.
+// checkInvalidTLSAnnotations rejects an invalid tls-versions, tls-ciphers or tls-to-members annotation if the port is
+// about to start or stop using TLS. An invalid annotation normally leaves the current value in place. Here there is no
+// value to keep, so the port might be less secure than the Service requests.
 func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 	for _, name := range tlsSecuritySettings {
 		if !p.hasInvalidAnnotation(name) {
@@ -143,8 +146,10 @@ func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 	}
 }
 
-// preserveAllowedCIDRs keeps a listener's allowed CIDRs if an operator set them in Octavia, or release 0.3.0 set them
-// to block the IPv6 internet. It rejects the port if the provider cannot enforce the operator's list.
+// preserveAllowedCIDRs overrides the allowed CIDRs of the desired listener l in two cases:
+//   - An operator set them directly in Octavia. They are kept, or the port is rejected if the provider cannot enforce
+//     them.
+//   - Release 0.3.0 closed the port to the IPv6 internet. It stays closed; see legacyIPv6Restriction.
 func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isManual := builder.manualSettings.Of(p.key, sourceRangesSetting)
 	if builder.hasVIPSecurityGroups() {
@@ -169,8 +174,8 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 	}
 }
 
-// preserveEmptyAllowedCIDRs keeps a listener's empty list of allowed CIDRs if the Service allows all clients. This
-// avoids an update that would have no effect.
+// preserveEmptyAllowedCIDRs keeps an existing listener's empty list of allowed CIDRs if the Service allows all clients.
+// An empty list already allows all clients, so an update to 0.0.0.0/0 or ::/0 would have no effect.
 func (builder *listenerBuilder) preserveEmptyAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	actual := builder.existingByKey[p.key]
 	if actual == nil || actual.Settings.AllowedCIDRs == nil || l.Settings.AllowedCIDRs == nil {

@@ -15,8 +15,8 @@ import (
 // httpCheckAnnotations are the annotations that select the type of the health monitor and implicitly enable it.
 var httpCheckAnnotations = []string{monitorProtocol, monitorPath, monitorCodes, monitorMethod}
 
-// chooseMonitor returns the port's desired health monitor, or nil. If the members must keep their monitor_port,
-// memberPort is that port. It modifies p, so the caller must pass a copy.
+// chooseMonitor returns the port's desired health monitor, or nil for none. memberPort is the monitor_port that the
+// members must keep, or nil if they get the usual one. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
 	if pool := builder.fallbackPool(p, enableMonitor); pool != nil {
 		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.invalidKey(enableMonitor)}
@@ -41,14 +41,15 @@ func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Moni
 	return builder.applyManualMonitorSettings(p, monitor)
 }
 
-// mustProbeKubeProxy reports whether the port's monitor must check kube-proxy's healthCheckNodePort, whatever it checks
-// now. It is false with provider-requires-serial-api-calls, because cloud-provider-openstack then checks the NodePorts.
+// mustProbeKubeProxy reports whether the port's monitor must check kube-proxy's healthCheckNodePort, even if another
+// monitor type or port was set directly in Octavia. It is false with provider-requires-serial-api-calls: with that
+// option, cloud-provider-openstack creates monitors that check the NodePorts, and those monitors may stay.
 func (builder *listenerBuilder) mustProbeKubeProxy(p *portIntent) bool {
 	return p.healthCheckNodePort != 0 && p.monitor.enabled.value && !builder.config.ProviderRequiresSerialAPICalls
 }
 
-// applyManualMonitorSettings overrides the requested monitor's type if one was set directly in Octavia. memberPort is
-// the members' monitor_port if it was set that way, or nil.
+// applyManualMonitorSettings returns the requested monitor or, if a monitor type was set directly in Octavia, a monitor
+// of that type. memberPort is the members' monitor_port if that was set directly in Octavia, or nil.
 func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, requested *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
 	monitor = requested
 	if kind, isManual := builder.manualSettings.Of(p.key, monitorProtocol); isManual {
@@ -63,8 +64,9 @@ func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, reques
 	return monitor, memberPort
 }
 
-// fallbackMonitorPool returns the pool to copy the monitor type from while an HTTP health check annotation is invalid,
-// or nil.
+// fallbackMonitorPool returns the pool to copy the monitor type from while one of the httpCheckAnnotations is invalid.
+// It returns nil if none is invalid, if a healthCheckNodePort or a valid annotation determines the type, or if the
+// existing monitor checks a healthCheckNodePort that the Service no longer has.
 func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
 	decided := p.healthCheckNodePort != 0 || p.annotations.annotation(monitorProtocol).key != ""
 	if decided || builder.probesStaleHealthCheckPort(p, builder.existingPool(p)) {
@@ -111,8 +113,10 @@ func (builder *listenerBuilder) probesStaleHealthCheckPort(p *portIntent, pool *
 }
 
 // getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor without requesting one.
-// An existing monitor is kept. None is added where it might fail every member:
-//   - Another controller created the load balancer without monitors, so only the NodePorts may be open on the nodes.
+// That monitor checks the healthCheckNodePort. An existing monitor is kept, but none is added where it might fail every
+// member:
+//   - Another controller created the load balancer without monitors, so the nodes' security groups may block the
+//     healthCheckNodePort. A new port still gets a monitor if another port already checks the healthCheckNodePort.
 //   - Third-party drivers, such as VMware NSX and A10, ignore the members' monitor port.
 func (builder *listenerBuilder) getsMonitorByDefault(p *portIntent) bool {
 	actual := builder.existingPool(p)

@@ -23,8 +23,8 @@ func (builder *listenerBuilder) preserveMethod(p *portIntent) {
 	}
 }
 
-// reuseAdoptedPool matches the desired pool to the existing one by ID, if another controller created the load balancer.
-// Otherwise a pool that an operator renamed or created would be replaced.
+// reuseAdoptedPool gives the desired pool the ID of the port's existing pool, if another controller created the load
+// balancer. Without the ID, a pool that an operator renamed or created would not be recognized, and would be replaced.
 func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Pool) {
 	if actual := builder.existingPool(p); builder.adopted && actual != nil && len(actual.ListenerIDs) == 1 {
 		desired.ID = actual.ID
@@ -65,8 +65,9 @@ func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []
 	}
 }
 
-// setWeight sets a member's weight. A draining member keeps weight 0 and gets the value in DrainedFrom. This shows that
-// the controller set the 0, not an operator, even if the load-balancer-settings annotation is lost.
+// setWeight sets a member's weight. If the member is draining, its weight stays 0 and the value is stored in
+// DrainedFrom instead. DrainedFrom tells later reconciles that the controller, not an operator, set the weight to 0,
+// even if the load-balancer-settings annotation is lost.
 func setWeight(m *tree.Member, weight int) {
 	if *m.Weight > 0 {
 		m.Weight = &weight

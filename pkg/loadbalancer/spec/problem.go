@@ -53,8 +53,9 @@ func Problems(err error) (all []Problem) {
 	return all
 }
 
-// MembersUndetermined reports whether an error of Read makes it impossible to tell which nodes, or which of their
-// addresses, should be members.
+// MembersUndetermined reports whether err, an error of Read, makes it impossible to tell which nodes should be members,
+// or with which addresses. This is the case if the node selector is invalid, or if a setting that selects the member
+// subnet is invalid and a node has several addresses of one IP family.
 func MembersUndetermined(in Input, err error) bool {
 	subnetUnknown := hasProblemWithKey(err, Prefix+class, Prefix+subnetID, Prefix+memberSubnetID)
 	return slices.ContainsFunc(in.Service.Spec.Ports, hasNodePort) && (hasProblemWithKey(err, Prefix+nodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, hasAmbiguousAddress))

@@ -33,7 +33,8 @@ func (s annotationScope) readPrometheusIntent(service *v1.Service) prometheusInt
 	return result
 }
 
-// metricsListener returns the desired Prometheus listener, or nil if it is not requested or not supported.
+// metricsListener returns the desired Prometheus listener as a list of one, or nil if the listener is not requested or
+// not supported.
 func (r *resolver) metricsListener() []tree.Listener {
 	if r.prometheus.port.value == 0 {
 		return nil

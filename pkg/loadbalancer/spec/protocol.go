@@ -46,7 +46,9 @@ func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer
 	}
 	requested := s.readLayer7Settings(conf)
 	if requested.cert.value != "" {
-		s.blockingKeys = append(s.blockingKeys, Prefix+useAppProtocol) // it selects the TLS ports, so an invalid value must not be skipped
+		// With a certificate, use-app-protocol determines which ports terminate TLS. An invalid value must therefore
+		// make the Service invalid, instead of being skipped.
+		s.blockingKeys = append(s.blockingKeys, Prefix+useAppProtocol)
 	}
 	if requested.explicitProtocol.value != "" && protocolOf(requested.explicitProtocol.value).Transport() != transport {
 		s.reject(requested.explicitProtocol.key, requested.explicitProtocol.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
@@ -122,7 +124,7 @@ func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) 
 	for _, h := range requested.headers {
 		p.settings.InsertHeaders[h.value] = "true"
 		p.requestedBy[forwardedFor] = h.key
-		if requested.proxy.value != "false" { // the two settings conflict, and it is unknown which one the user intends
+		if requested.proxy.value != "false" { // headers conflict with the PROXY protocol, and the user may intend either
 			const advice = "turn one of them off, for the port or for the Service"
 			s.rejectConflictingValue(h.key, "true", "cannot be used together with "+requested.proxy.key, advice)
 			if s.hasIngress {
@@ -132,8 +134,8 @@ func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) 
 	}
 }
 
-// rejectLayer7 rejects the header, certificate and PROXY settings that per-port annotations request. It ignores
-// Service-wide annotations, which may be meant for other ports.
+// rejectLayer7 records a problem with the given message for each header, certificate or PROXY setting in requested that
+// comes from a per-port annotation. It ignores Service-wide annotations, which may be meant for other ports.
 func (s annotationScope) rejectLayer7(requested layer7Settings, message string) {
 	const advice = "remove it, or set it for another port"
 	for _, h := range requested.headers {

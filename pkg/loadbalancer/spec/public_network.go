@@ -10,12 +10,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Some providers offer public addresses on a shared network without router:external. A load balancer there is public
-// without a floating IP. Such a network can also be behind a router that the project cannot see, so a floating IP is
-// still requested first.
+// Some clouds offer public addresses on a shared network without router:external. A load balancer on such a network is
+// public without a floating IP. However, a network that looks the same may be behind a router that the project cannot
+// see, so the controller still tries to get a floating IP first.
 //
-// The controller can only guess that such a network is public. The guess may cause a warning or select the safer of two
-// actions. It must not set a Service's status condition to False, hide an error, or change a published address.
+// The controller can therefore only guess that such a network is public. The guess may cause a warning or select the
+// safer of two actions. It must not set a Service's status condition to False, hide an error, or change a published
+// address.
 
 // isSharedPublicSubnet reports whether a subnet is shared with the project and has public addresses, but is not
 // external.
@@ -35,8 +36,9 @@ func (f Facts) publicNetworks() []tree.Network {
 	return all
 }
 
-// requestsSharedPublicNetwork reports whether the Service requests its public address from the subnet's network. Only
-// shared, non-external subnets with public addresses count.
+// requestsSharedPublicNetwork reports whether the subnet is a shared public subnet (see isSharedPublicSubnet) and the
+// Service requests its public address from that subnet's network. The Service can do so by specifying the network as
+// its floating network, or by requesting an address in it.
 func (i floatingIntent) requestsSharedPublicNetwork(f Facts, subnetID string) bool {
 	if !f.isSharedPublicSubnet(subnetID) {
 		return false
@@ -54,8 +56,9 @@ func (r *resolver) vipMayBePublic() bool {
 	return r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 }
 
-// keepsPublishedVIP reports whether an external Service goes on using its VIP as its public address. Clients know that
-// address from the status, so no floating IP is added until the user explicitly requests one.
+// keepsPublishedVIP reports whether an external Service keeps its VIP as its public address, instead of getting a
+// floating IP. This applies if the Service's status already has the VIP and the VIP may be public. Clients know that
+// address, so no floating IP is added until the user explicitly requests one.
 func (r *resolver) keepsPublishedVIP() bool {
 	published := r.publishedAddresses[v1.IPv4Protocol]
 	publishesVIP := r.inVIPNetwork(published) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(published)

@@ -28,7 +28,7 @@ func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
 	return rangesIntent{value: prefixes, key: sourceRangesField}
 }
 
-// parseRanges reads the allowed CIDRs of a listener.
+// parseRanges converts the allowed CIDRs of a listener to source ranges.
 func parseRanges(cidrs []string) rangesIntent {
 	return rangesIntent{value: lists.Map(cidrs, tree.ParseRange)}
 }
@@ -85,7 +85,7 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 		}
 	}
 	if len(allowed) == 0 {
-		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // no range at all would allow every client
+		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // matches no client, whereas an empty list would allow all
 	}
 	allowed = append(allowed, intent.ranges.forFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
 	intent.ranges.value = sortPrefixes(allowed)

@@ -8,8 +8,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// desiredAllowedCIDRs returns the allowed CIDRs for the Service's listeners. It returns nil if Octavia does not support
-// them; checkRanges reports that case to the user.
+// desiredAllowedCIDRs returns the allowed CIDRs for the Service's listeners. It returns nil if Octavia or the provider
+// does not support allowed CIDRs; checkRanges reports that case to the user.
 func (r *resolver) desiredAllowedCIDRs() []string {
 	switch {
 	case r.hasVIPSecurityGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
@@ -24,9 +24,9 @@ func (r *resolver) desiredAllowedCIDRs() []string {
 	return nil
 }
 
-// needsEmptyAllowedCIDRs reports whether "allow all" must be written as an empty list rather than 0.0.0.0/0 and ::/0.
-// Some Octavia versions reject a list that mixes IP families. An existing listener with a mixed list proves that this
-// one does not.
+// needsEmptyAllowedCIDRs reports whether a dual-stack load balancer must express "allow all" as an empty list rather
+// than as 0.0.0.0/0 and ::/0. Some Octavia versions reject a list that mixes IP families. If an existing listener has a
+// mixed list, this cloud evidently accepts one, and the result is false.
 func (r *resolver) needsEmptyAllowedCIDRs(ranges rangesIntent) bool {
 	cidrsOfOneFamily := r.caps.Has(tree.AllowedCIDRs) && !r.caps.Has(tree.DualStackCIDRs)
 	if len(r.vipFamilies) < 2 || !cidrsOfOneFamily || ranges.blocksSomeClients(r.vipFamilies...) {

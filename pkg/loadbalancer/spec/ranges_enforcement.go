@@ -20,12 +20,13 @@ import (
 
 // accessLeak describes how clients that the Service does not allow can still reach it. The zero value means no leak.
 type accessLeak struct {
+	// cause explains the leak to the user, for example by naming a security group rule.
 	cause string
 	// certain is false if the leak is only possible, for example because a security group is not visible to the
 	// project. An uncertain leak never causes a Service to be rejected.
 	certain bool
-	// public is true if clients outside private networks can get through. Only then is a Service rejected for
-	// unenforced source ranges.
+	// public is true if clients outside private networks can get through. Only a public leak can cause a Service to be
+	// rejected for unenforced source ranges.
 	public bool
 }
 
@@ -47,6 +48,8 @@ func (r *resolver) managedGroupEnforcesRanges() bool {
 	return r.caps.Provider == tree.OVN && r.config.ManageSecurityGroups
 }
 
+// ownListeners returns the existing listeners that belong to the Service, without those of other Services that share
+// the load balancer.
 func (r *resolver) ownListeners() []*tree.Listener {
 	if r.facts.Balancer == nil {
 		return nil
@@ -69,8 +72,9 @@ func (r *resolver) recordRangeEnforcement(applied *stored.Settings) {
 	}
 }
 
-// allowsNoNewClients reports whether the desired load balancer lets in only clients that the Service's current or
-// previous load balancer let in too.
+// allowsNoNewClients reports whether every client that can reach the desired load balancer could already reach the
+// Service's current or previous load balancer. It is false, for example, if allowed CIDRs protected the previous load
+// balancer, and the Service is about to get one without them.
 func (r *resolver) allowsNoNewClients() bool {
 	previous := r.lastApplied.LimitedBy
 	onOwnBalancer := r.facts.Balancer != nil && r.hasIngress && !r.facts.Shared
@@ -94,8 +98,8 @@ func (r *resolver) toleratesUnenforcedRanges() bool {
 
 const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
 
-// checkRanges checks whether the cloud enforces the source ranges, and warns if it does not. It rejects the Service
-// only if the Service would become newly reachable by public clients.
+// checkRanges warns if the cloud does not enforce the source ranges. It rejects the Service instead if public clients
+// outside the ranges would gain access that they did not have before, unless cloud.conf sets allow-unenforced-ranges.
 func (r *resolver) checkRanges() {
 	key := r.ranges.key
 	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
@@ -144,6 +148,10 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 		return accessLeak{cause: "the provider ovn cannot restrict clients, and manage-security-groups is disabled", certain: true, public: true}
 	}
 	clusterAddrs, clients := r.clusterAddresses(), r.ranges.forFamilies(family)
+	// Search the nodes' security groups for three kinds of rules:
+	//   - public: the rule allows internet addresses outside the source ranges.
+	//   - private: the rule allows any addresses outside the source ranges and the cluster.
+	//   - guessed: the rule allows a range that may be the cluster CIDR, which is unknown, but is unusually large.
 	public := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool {
 		return neutron.Unrouted(remote) || clusterAddrs.Covers(remote, clients)
 	})
@@ -156,9 +164,11 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 	return worseLeak(worseLeak(public, private), guessed)
 }
 
-// adjustLeakSeverity downgrades a gap in the enforcement of source ranges if it matters little:
-//   - public is cleared if the load balancer's address is private.
-//   - certain is cleared if the ranges suggest that the user accepts these clients anyway.
+// adjustLeakSeverity returns the leak with a lower severity if it matters little:
+//   - public is cleared if the load balancer has no public address of the IP family.
+//   - certain is cleared if the source ranges suggest that the user accepts these clients anyway: the address is
+//     private and the ranges cover all private networks, or allowsAllInOtherFamily is true. An uncertain leak is never
+//     public.
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
 		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.forFamilies(family)) })
@@ -170,6 +180,8 @@ func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) acce
 	return found
 }
 
+// allowsAllInOtherFamily reports whether an external, dual-stack Service has no source range of the given IP family,
+// but allows all clients of the other family. An example is IPv6 if the only range is 0.0.0.0/0.
 func (r *resolver) allowsAllInOtherFamily(family v1.IPFamily) bool {
 	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(otherFamily(family))
 	return !r.internal && len(r.ranges.forFamilies(family)) == 0 && otherIsOpen
@@ -207,9 +219,9 @@ func (r *resolver) warnIfFamilyHasNoRanges() {
 	}
 }
 
-// findLeakInNodeSecurityGroups checks whether any security group on the nodes opens the NodePorts to unwanted clients.
-// isAllowed says which sources are wanted. Rules with a remote group are ignored, because they allow only that group's
-// servers.
+// findLeakInNodeSecurityGroups returns the most severe leak through which the nodes' security groups let unwanted
+// clients reach the NodePorts. isAllowed reports whether a rule's remote prefix is acceptable. Rules with a remote
+// group are ignored, because they allow only that group's servers.
 func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.NoSecurityGroups {
 		return accessLeak{cause: causeNoSecurityGroups, certain: true}
@@ -237,6 +249,8 @@ func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed fu
 	return found
 }
 
+// findLeakInRules returns a leak if the rules of one Neutron port let the flow in, or might do so. It ignores the rules
+// whose remote prefix satisfies isAllowed, and the rules that the controller manages.
 func (r *resolver) findLeakInRules(filter *neutron.Filter, flow neutron.Flow, isAllowed func(netip.Prefix) bool) accessLeak {
 	decision, rule := filter.Unwanted(flow, func(rule *neutron.Rule) bool { return isAllowed(rule.Remote) || r.isManagedRule(rule) })
 	if decision == neutron.Refused {
@@ -255,8 +269,8 @@ func (r *resolver) findLeakInRules(filter *neutron.Filter, flow neutron.Flow, is
 	return accessLeak{cause: fmt.Sprintf("%s allows %s to reach %s", where, rule.Remote, flow), certain: true}
 }
 
-// isManagedRule reports whether the controller manages the rule for a Service of this cluster. The reconcile of that
-// Service deletes the rule if it is not needed.
+// isManagedRule reports whether the controller manages the rule for a Service of this cluster. Such a rule does not
+// count as a leak, because the reconcile of that Service deletes it if it is not needed.
 func (r *resolver) isManagedRule(rule *neutron.Rule) bool {
 	group := r.facts.Filters.Group(rule.GroupID)
 	managed := slices.ContainsFunc(group.Rules, func(listed tree.Rule) bool { return listed.ID == rule.ID && group.Manages(r.cluster, &listed) })

@@ -41,8 +41,8 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 		return used && !r.facts.isExternalNetwork(s.NetworkID)
 	}))
 	internal = append(internal, r.clusterRanges()...)
-	// Pods connect from their own addresses if these are routed. The per-node ranges are omitted with ovn, where each
-	// range would count against the project's quota of security group rules.
+	// If pod addresses are routed, pods connect from their own addresses, so the nodes' pod CIDRs must be allowed too.
+	// They are omitted with ovn, where each CIDR would count against the project's quota of security group rules.
 	routed := r.podRoutes || family == v1.IPv6Protocol
 	if routed && r.caps.Provider != tree.OVN {
 		internal = append(internal, r.podRangesOutsideClusterCIDR()...)
@@ -50,7 +50,8 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	return prefixesOfFamily(internal, family)
 }
 
-// clusterRanges returns the cluster CIDRs, except CIDRs that cover the internet or overlap a public external subnet.
+// clusterRanges returns the CIDRs of --cluster-cidr that can be treated as internal clients. Private CIDRs always
+// qualify. Other CIDRs are omitted if they cover the internet or overlap an external subnet.
 func (r *resolver) clusterRanges() []netip.Prefix {
 	return lists.Filter(lists.Map(r.clusterCIDRs, netip.Prefix.Masked), func(p netip.Prefix) bool {
 		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.externalRanges(), p.Overlaps)

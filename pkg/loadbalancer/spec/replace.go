@@ -48,8 +48,9 @@ func (intent *Intent) FulfilledRequests(b *tree.Balancer) []string {
 	})
 }
 
-// FulfilledRequest returns the digest of the last Replace annotation value that was acted on, or "". It is recorded on
-// both the load balancer and the Service, because either record can be lost.
+// FulfilledRequest returns the digest of the last Replace annotation value that was acted on, or "". The digest is
+// recorded on both load balancer b and the Service, because either record can be lost. The record on b takes
+// precedence.
 func (intent *Intent) FulfilledRequest(b *tree.Balancer) string {
 	return cmp.Or(b.Origin().Request, intent.lastApplied.FulfilledRequest.Value())
 }

@@ -24,7 +24,8 @@ type resolver struct {
 	balancerName string
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
-	// backends is sorted by address. preservedMemberSubnets has the subnet IDs that existing members keep.
+	// backends lists the node addresses that become members, sorted by address. preservedMemberSubnets maps existing
+	// members that keep their current subnet to that subnet's ID.
 	backends               []backend
 	preservedMemberSubnets map[tree.Target]*string
 	// legacyRestriction lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them.
@@ -36,8 +37,8 @@ type resolver struct {
 }
 
 // Resolve returns the Service's desired state in this cloud, and the Warning events to emit. The error contains a
-// Problem for each setting that can be neither applied nor omitted. After an error, the caller may only restrict access
-// and update members (see plan.Essentials).
+// Problem for each setting that cannot be applied and must not be ignored. After an error, the caller may only restrict
+// access and update members (see plan.Essentials).
 //
 // Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
@@ -69,9 +70,10 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	return r.desired, slices.Compact(r.notices), r.join()
 }
 
-// DesiredForDeletion returns the desired state of a Service that is deleted or no longer of type LoadBalancer: nothing,
-// except that a user-created port is kept. It never fails, because invalid annotations must not block the deletion. If
-// keep-floatingip is invalid the address is kept: a released address may be lost forever.
+// DesiredForDeletion returns the desired state of a Service that is deleted or no longer of type LoadBalancer. The
+// state has no resources, except for a VIP port that the user created. The function never fails, because invalid
+// annotations must not block the deletion. If keep-floatingip is invalid, the floating IP is kept, because a released
+// address may be lost forever.
 func DesiredForDeletion(in Input) tree.Desired {
 	service := ServiceOf(in.Service)
 	port, _ := config.ParseUUID(cmp.Or(in.lastApplied().PortID.Value(), strings.TrimSpace(in.Service.Annotations[PortID])))
@@ -120,7 +122,10 @@ func (r *resolver) resolveBalancer() {
 		r.copyImmutableSettings(r.facts.Balancer)
 		return
 	}
-	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() { // so that an operator's values can be reread from Octavia if the annotation is lost
+	// The new load balancer replaces one that another controller created, and inherits the values that an operator set
+	// in Octavia. Note this in the description, so that the values can be read from Octavia again if the
+	// load-balancer-settings annotation is lost.
+	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() {
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}
 	b.Provider = r.creation.provider.value
@@ -135,8 +140,8 @@ func (r *resolver) resolveBalancer() {
 	r.resolveNewVIPs()
 }
 
-// ignoresTag reports whether a user's tag is skipped for having the reserved prefix, and warns if so. Existing tags are
-// kept.
+// ignoresTag reports whether a user's tag is skipped because it has the reserved prefix, and warns if so. A tag that
+// the load balancer already has is never skipped.
 func (r *resolver) ignoresTag(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
@@ -176,13 +181,15 @@ func (r *resolver) hasVIPSecurityGroups() bool {
 	return r.facts.Balancer != nil && len(r.facts.Balancer.VIPSecurityGroupIDs) > 0
 }
 
+// copyImmutableSettings copies the settings that cannot change, such as the provider, flavor and VIPs, from the
+// existing load balancer to the desired one. It also sets r.vipFamilies.
 func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	b := &r.desired.Balancer
 	if actual.Name == owner.LegacyBalancerName(r.service) {
 		b.Name = actual.Name
 	}
 	if r.caps.Has(tree.Tags) && actual.Description != "" {
-		b.Description = actual.Description // the tags identify the owner
+		b.Description = actual.Description // the tags identify the owner, so the description can stay as it is
 	}
 	b.Provider, b.FlavorID, b.AvailabilityZone = actual.Provider, actual.FlavorID, actual.AvailabilityZone
 	desiredVIP := func(vip tree.VIP) tree.VIP {
@@ -207,8 +214,8 @@ func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 	}
 }
 
-// warnAboutImmutableSettings warns about requested changes that the existing load balancer cannot take. If the Service
-// does not own it, only the addresses are checked.
+// warnAboutImmutableSettings warns if the Service requests a change to a setting that is fixed once the load balancer
+// exists. If the load balancer was not created for this Service, only the addresses are checked.
 func (r *resolver) warnAboutImmutableSettings() {
 	actual := r.facts.Balancer
 	if actual == nil {
@@ -240,7 +247,8 @@ func (r *resolver) warnAboutImmutableAddresses(actual *tree.Balancer) {
 	}
 }
 
-// ignoreUnsupported warns that an optional setting is unsupported and has no effect. It does nothing if key is "".
+// ignoreUnsupported warns that the optional setting name is unsupported and has no effect. key is the annotation or
+// cloud.conf option that requests the setting. If key is "", nothing requests it, and there is no warning.
 func (r *resolver) ignoreUnsupported(name, key string) {
 	if key != "" {
 		r.addAdvice(SettingNotSupported, "%s", r.noEffectMessage(name, key))
@@ -251,7 +259,8 @@ func (r *resolver) noEffectMessage(name, key string) string {
 	return fmt.Sprintf("%s has no effect: it needs %s, but this is %s", key, describeRequirement(name), r.describeOctavia())
 }
 
-// rejectUnsupported adds a problem for a setting that must not be ignored.
+// rejectUnsupported records a problem for the setting name, which is unsupported and must not be ignored. key is the
+// annotation or cloud.conf option that requests the setting.
 func (r *resolver) rejectUnsupported(name, key string) {
 	r.reject(key, "", fmt.Sprintf("needs %s, but this is %s", describeRequirement(name), r.describeOctavia()), "remove it, or choose another provider with lb-provider")
 }

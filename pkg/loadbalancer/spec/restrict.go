@@ -17,8 +17,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Restriction returns which value of "restrict" in cloud.conf forbids the annotation, or "". load-balancer-id is never
-// forbidden, because the controller writes it too.
+// Restriction returns the value of the restrict option in cloud.conf that forbids the annotation, or "" if no value
+// does. load-balancer-id is never forbidden, because the controller itself writes that annotation.
 func (a Annotation) Restriction() config.Restriction {
 	switch {
 	case a.Name == tlsContainer, a.Name == sniContainers:
@@ -58,8 +58,8 @@ func normalizedValues(name, value string) []settingValue {
 	})
 }
 
-// forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. A Service that
-// already uses them may still keep them.
+// forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. This includes
+// items that the Service may keep because it already uses them; see exemptions.
 func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingValue {
 	by := annotationsByName[name].Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
@@ -73,7 +73,8 @@ func (e exemptions) allows(conf *config.LoadBalancer, name, value string) bool {
 	return e.hasAll(forbiddenValues(conf, name, value))
 }
 
-// allForbiddenValues returns the Service's annotated and saved values that the restrict option of cloud.conf forbids.
+// allForbiddenValues returns the values that the restrict option of cloud.conf forbids, from the Service's annotations
+// and from the values that are saved in its load-balancer-settings annotation.
 func (intent *Intent) allForbiddenValues() (all []settingValue) {
 	for key, value := range intent.annotations.rawValues {
 		all = append(all, forbiddenValues(&intent.config, annotationName(key), value)...)
@@ -87,8 +88,10 @@ func (intent *Intent) allForbiddenValues() (all []settingValue) {
 	return all
 }
 
-// checkRestrictions removes or blocks the parts of the desired state that the restrict option of cloud.conf forbids.
-// sanitizeAnnotations has already checked the annotations, so that a forbidden annotation cannot affect the members.
+// checkRestrictions applies the restrict option of cloud.conf to the desired state. It rejects and removes forbidden
+// certificates, and blocks the creation of a floating IP in a subnet that a forbidden annotation selects.
+// sanitizeAnnotations checks the annotations earlier, during Read, so that a forbidden annotation cannot affect the
+// members.
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
 		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {

@@ -17,10 +17,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A Service may keep a value that would now be rejected, for example by the restrict option of cloud.conf, if its load
-// balancer already uses that value. Such a value is an exemption. Exemptions cannot be read from the cloud while the
-// load balancer is being recreated, so they are also stored in a status condition. An annotation would not be safe,
-// because anyone who may edit the Service can write it.
+// An exemption is a value that would be rejected, for example by the restrict option of cloud.conf, but that a Service
+// may keep because its load balancer already uses it. While the load balancer is being recreated, the cloud does not
+// show which values it used, so exemptions are also stored in a status condition. An annotation would not be safe,
+// because anyone who may edit the Service could use it to add exemptions.
 
 // ConditionExempt is the type of the Service condition that lists the values that the Service may keep only because it
 // already uses them. The message is a JSON array. A Service without such values does not have the condition.
@@ -45,6 +45,7 @@ const (
 // exemptions holds the values that the Service's load balancer uses, or used until it was deleted. The Service may keep
 // them even if they would now be rejected.
 type exemptions struct {
+	// stored holds the values that the Service's ConditionExempt condition lists.
 	stored sets.Set[settingValue]
 	// inUse returns the values that the load balancer currently uses. It is called only when a value would be rejected.
 	inUse func() sets.Set[settingValue]
@@ -52,8 +53,8 @@ type exemptions struct {
 	hasFloatingIP bool
 }
 
-// Using returns a copy of the input with the Service's existing cloud resources. Read accepts the values that they
-// already use, even if the restrict option of cloud.conf forbids them.
+// Using returns a copy of the input that includes the Service's existing cloud resources. Read then accepts the values
+// that these resources already use, even if the restrict option of cloud.conf forbids the values.
 func (in Input) Using(actual tree.Actual) Input {
 	in.actual = actual
 	return in
@@ -68,6 +69,8 @@ func (in Input) exemptions() exemptions {
 	}
 }
 
+// has reports whether the Service may keep the value. A Service with a floating IP may keep any value of the
+// floatingSubnetAnnotations, because they only affect new floating IPs.
 func (e exemptions) has(value settingValue) bool {
 	if e.stored.Has(value) || e.hasFloatingIP && slices.Contains(floatingSubnetAnnotations, value.Name) {
 		return true
@@ -95,8 +98,8 @@ func HadAddress(service *v1.Service, address string) bool {
 	return slices.ContainsFunc(service.Status.LoadBalancer.Ingress, hasAddress) || storedExemptions(service).Has(settingValue{exemptFloatingIP, address})
 }
 
-// valuesInUse returns the current setting values of the Service's load balancer and listeners. A load balancer that the
-// Service does not own counts only once the Service has a listener on it.
+// valuesInUse returns the current setting values of the Service's load balancer and listeners. If the Service does not
+// own the load balancer, the result is empty until the Service has a listener on it.
 func (in Input) valuesInUse() sets.Set[settingValue] {
 	all, b := sets.New[settingValue](), in.actual.Balancer
 	if b == nil {
@@ -142,8 +145,9 @@ func (in Input) valuesInUse() sets.Set[settingValue] {
 	return all
 }
 
-// Exemptions returns the status condition that lists the values that the Service may keep only because it already uses
-// them, or nil if there are none. floatingIPs are added to that list.
+// Exemptions returns the ConditionExempt condition, or nil if it would be empty. The condition lists the values that
+// the Service may keep only because it already uses them. floatingIPs are the addresses that the Service keeps despite
+// restrict=addresses in cloud.conf, and are listed too.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all := lists.Map(floatingIPs, func(address string) settingValue { return settingValue{exemptFloatingIP, address} })
 	all = append(all, lists.Filter(slices.Concat(intent.allForbiddenValues(), intent.invalidManualValues()), intent.exemptions.has)...)
@@ -154,7 +158,8 @@ func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all = slices.Compact(all)
 	message, _ := json.Marshal(all) // strings always marshal
 	for len(message) > maxConditionMessage {
-		all = all[len(all)/8+1:] // drops certificates first, which can still be read from the listeners
+		// Drop values from the front. "certificate" sorts early, and certificates can still be read from the listeners.
+		all = all[len(all)/8+1:]
 		message, _ = json.Marshal(all)
 	}
 	return &metav1.Condition{Type: ConditionExempt, Status: metav1.ConditionTrue, Reason: "AlreadyInUse", Message: string(message)}

@@ -34,7 +34,7 @@ func (r *resolver) resolveSecurityGroup() {
 	}
 	for _, family := range families {
 		if r.oversized {
-			break // the rules of an oversized Service are not updated
+			break // the rules are not updated while the Service exceeds a size limit
 		}
 		allow := func(transport tree.Protocol, port int, sources []netip.Prefix) {
 			for _, source := range sources {
@@ -145,9 +145,9 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAllowImplicitSource)...))
 }
 
-// mayAllowImplicitSource reports whether the Service's security group may allow a source outside the source ranges,
-// such as the pod CIDR. If another controller created the group from source ranges, no such rule is added, but existing
-// ones stay.
+// mayAllowImplicitSource reports whether the Service's security group may allow a source that the source ranges do not
+// list, such as the pod CIDR. Normally it may. The exception is a group that another controller created from the source
+// ranges: such a group allows the source only if it already has a rule for it.
 func (r *resolver) mayAllowImplicitSource(source netip.Prefix) bool {
 	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
 	if adopted == nil || !r.manualSettings.Has(stored.OnlyNamedSources) {

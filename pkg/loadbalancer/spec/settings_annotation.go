@@ -11,9 +11,9 @@ import (
 )
 
 // After each reconcile, the controller records the settings that it applied in the load-balancer-settings annotation.
-// This distinguishes them from values that were set directly in Octavia: a recorded setting is reset once the Service
-// stops requesting it, whereas other values are kept. Nothing is reset if the annotation is missing, so it is written
-// even if it is empty. Package stored defines its format.
+// The record distinguishes these settings from values that were set directly in Octavia: a recorded setting is reset
+// once the Service stops requesting it, whereas other values are kept. If the annotation is missing, nothing is reset,
+// so the controller writes the annotation even if it has no entries. Package stored defines the format.
 
 // lastApplied parses the load-balancer-settings annotation. The value that the controller last wrote is merged over it,
 // in case a user has since applied a manifest with a missing or outdated annotation.
@@ -30,7 +30,8 @@ func storedKey(key string) stored.AnnotationKey {
 	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
 }
 
-// wasApplied reports whether the last reconcile applied the annotation, so that its absence resets the setting.
+// wasApplied reports whether the last reconcile applied the annotation, and the annotation is not invalid now. If such
+// an annotation is absent, the user has removed it, and its setting must be reset.
 func (s annotationScope) wasApplied(name string) bool {
 	return s.isInLastApplied(name) && s.invalidKey(name) == ""
 }
@@ -82,7 +83,8 @@ func (intent *Intent) memberSubnetChanged() bool {
 	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.value)
 }
 
-// Recording returns a copy of the intent that also saves the following in the load-balancer-settings annotation:
+// Recording returns a copy of the intent with additional entries for the load-balancer-settings annotation, which
+// Intent.Settings returns later. The entries depend on the existing load balancer:
 //   - the values that were set directly in Octavia
 //   - how access to the load balancer is restricted
 //   - whether a floating IP is requested, and from which network
@@ -99,15 +101,17 @@ func (intent Intent) Recording(f Facts) Intent {
 	return intent
 }
 
-// Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. If the reconcile was
-// not complete, the previous entries are kept, because their settings may still have to be reset.
+// Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. complete is false if
+// the reconcile did not apply everything. The previous entries are then kept, because their settings may still have to
+// be reset.
 func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	intent = intent.withManualSettingsFromActual(actual)
 	all := intent.applied
 	if !complete {
 		all = all.Merge(intent.lastApplied)
 	}
-	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) { // the VIP is published even after an incomplete reconcile
+	// An internal Service publishes its VIP even after an incomplete reconcile, so the previous entry must not win.
+	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) {
 		all.FloatingIPRequest.Set(stored.NoFloatingIP)
 	}
 	if intent.Adopted(actual.Balancer, !actual.Owned) {
@@ -131,7 +135,9 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	return all.String()
 }
 
-// recordBalancerOrigin saves why and with which immutable settings the Service's own load balancer was created.
+// recordBalancerOrigin saves in applied how the Service's own load balancer came to exist: the deleted shared load
+// balancer that it replaces, the values of the Replace annotation that were acted on, and the immutable settings that
+// were explicitly requested.
 func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree.Actual) {
 	if last := &intent.lastApplied; last.Replaces.HasValue() {
 		applied.Replaces = last.Replaces

@@ -15,7 +15,7 @@ import (
 // the source ranges and some other lists. docs/explanation/load-balancer-limits.md documents the limits.
 const (
 	maxPorts   = 10_000
-	maxEntries = 250_000
+	maxEntries = 250_000 // list items, such as source ranges and tags, summed over all ports
 	maxMembers = 500_000
 )
 
@@ -70,8 +70,8 @@ func (r *reader) checkNodeCount(intent *Intent) {
 	}
 }
 
-// countPodMembers returns the number of distinct ports in the EndpointSlices, and the number of members that they
-// require.
+// countPodMembers measures the Service's EndpointSlices. targets is the number of distinct ports, by name and number.
+// members is the total number of pool members: one for each port of each endpoint.
 func countPodMembers(in *Input) (targets, members int) {
 	type target struct {
 		name   string
@@ -107,13 +107,14 @@ func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 	return entries
 }
 
-// countItems counts the items of a list. An item that is too long for the cloud counts as several.
+// countItems counts the items of a list that is separated by commas or white space. The result is at least the list's
+// length divided by maxTextLength, so that one huge item cannot evade the size limit.
 func countItems(list string) int {
 	return max(len(strings.Fields(strings.ReplaceAll(list, ",", " "))), len(list)/maxTextLength)
 }
 
-// existingListenerWithNewMembers returns the desired listener for a port of an oversized Service: a copy of the
-// existing listener with updated members. It returns nil if the port has no listener.
+// existingListenerWithNewMembers returns the desired listener for a port of a Service that exceeds a size limit: a copy
+// of the existing listener with updated members. It returns nil if the port has no listener.
 func (builder *listenerBuilder) existingListenerWithNewMembers(p *portIntent) *tree.Listener {
 	actual := builder.existingByKey[p.key]
 	if actual == nil {

@@ -13,8 +13,8 @@ import (
 )
 
 // Status returns the load balancer status of the Service, with its addresses in the order of its IP families. The
-// status is empty while there is no address to publish. In particular, an external Service does not publish its private
-// VIP while it waits for a floating IP.
+// status is empty while there is no address to publish. In particular, an external Service that owns its load balancer
+// does not publish its private VIP while it waits for a floating IP.
 func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBalancerStatus {
 	if actual.Balancer != nil && intent.hostname != "" {
 		return &v1.LoadBalancerStatus{Ingress: []v1.LoadBalancerIngress{{Hostname: intent.hostname}}}
@@ -33,7 +33,9 @@ func (intent Intent) Address(desired tree.Desired, actual tree.Actual) string {
 	return cmp.Or(intent.addressesToPublish(desired, actual)...)
 }
 
-// addressesToPublish returns the load balancer's VIPs. For an external Service, the floating IP replaces the IPv4 VIP.
+// addressesToPublish returns the load balancer's VIPs, in the order of the Service's IP families. For an external
+// Service, the floating IP replaces the IPv4 VIP. It returns nil while a Service that owns its load balancer waits for
+// its floating IP.
 func (intent Intent) addressesToPublish(desired tree.Desired, actual tree.Actual) []string {
 	if actual.Balancer == nil {
 		return nil
@@ -80,9 +82,10 @@ func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	return cmp.Or(all...)
 }
 
-// ingress returns the status entry for one address. With the PROXY protocol or TLS termination, kube-proxy must not
-// bypass the load balancer: members would miss the header, and clients would get plain HTTP. The entry prevents that
-// with its IP mode or a host name.
+// ingress returns the status entry for one address. kube-proxy normally sends traffic for that address directly to the
+// pods, bypassing the load balancer. With the PROXY protocol, the pods would then miss the header, and with TLS
+// termination, clients would get plain HTTP. In these cases, the entry prevents the bypass with IP mode Proxy or a
+// hostname, unless the Service specifies an IP mode.
 func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
 	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.poolProtocol == tree.Proxy || p.poolProtocol == tree.ProxyV2 })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {

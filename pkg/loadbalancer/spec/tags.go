@@ -27,8 +27,8 @@ func (s annotationScope) readAddedTags() tagsByAnnotation {
 	return all
 }
 
-// parseTags parses a list of tags. It returns advice for the user instead if a tag is too long for Octavia, or has a
-// prefix that is reserved for the controller's own tags.
+// parseTags parses a list of tags. If a tag is too long for Octavia, or has a prefix that is reserved for the
+// controller's own tags, it returns no tags, and advice tells the user how to correct the list.
 func parseTags(text string) (parsed []string, advice string) {
 	parsed = lists.Unique(strings.Fields(strings.ReplaceAll(text, ",", " ")))
 	for _, tag := range parsed {
@@ -65,7 +65,9 @@ func (a tagsByAnnotation) record(applied *stored.Settings) {
 	}
 }
 
-// droppedTags returns the tags that an annotation had at the last reconcile and that are no longer desired.
+// droppedTags returns the tags to remove: those that the named annotation had at the last reconcile, and that are not
+// in desired. It returns nil while the annotation is invalid, and never returns a tag that identifies a Service or a
+// cluster.
 func (intent *Intent) droppedTags(name string, desired []string) []string {
 	if intent.annotations.invalid.has(name) {
 		return nil
@@ -79,8 +81,9 @@ func (intent *Intent) obsoleteTags() []string {
 	return append(intent.droppedTags(tags, desired), intent.droppedTags(balancerTags, desired)...)
 }
 
-// addTags adds the user's tags to the desired load balancer, listeners and pools. It never adds a missing kube_service_
-// tag to a pool, because its absence shows that another controller created the pool.
+// addTags adds the user's tags to the desired load balancer, listeners and pools, and lists the listener and pool tags
+// to remove. It never adds a missing kube_service_ tag to a pool, because the absence of that tag shows that another
+// controller created the pool.
 func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
 		for _, name := range tagAnnotations {

@@ -119,8 +119,8 @@ func (intent *Intent) terminatesTLS() bool {
 	return slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.listenerProtocol == tree.TerminatedHTTPS })
 }
 
-// checkTLSUsed rejects Service-wide TLS settings if no port terminates TLS, because the user evidently expects
-// encryption.
+// checkTLSUsed rejects Service-wide TLS annotations if no port terminates TLS. The user evidently expects encryption,
+// which the load balancer would not provide.
 func (intent *Intent) checkTLSUsed(r *reader) {
 	if intent.terminatesTLS() {
 		return

@@ -51,6 +51,8 @@ func (s annotationScope) readCertificateSettings(conf config.LoadBalancer) certi
 	return all
 }
 
+// secretsOrDefaultRef returns the Secret names, joined by commas, or the reference of the default certificate if there
+// are no Secrets. An empty value means that neither is set.
 func (c certificateSettings) secretsOrDefaultRef() setting[string] {
 	if len(c.secrets.value) == 0 {
 		return c.ref
@@ -105,9 +107,9 @@ type Certificate struct {
 //	no certificate, existing listener       → the listener keeps its protocol
 //	no certificate, no listener             → the port is skipped; other ports are not affected
 //
-// While any Secret lacks a certificate, a TLS listener keeps the SNI certificates that the controller did not store.
-// While the first Secret lacks a certificate, the listener keeps its default certificate or uses the next usable
-// Secret.
+// While any Secret lacks a certificate, an existing TLS listener keeps its SNI certificates that do not come from
+// Secrets. While the first Secret lacks a certificate, the listener keeps its default certificate if
+// keepsDefaultCertificate allows that, and otherwise uses the next usable Secret.
 func (r *resolver) setCertificates(p *portIntent) bool {
 	actual := r.actualListener(p.key)
 	var refs []string
@@ -135,9 +137,9 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 	return true
 }
 
-// keepsDefaultCertificate reports whether ref stays the listener's default certificate while the port's first Secret is
-// unusable. A certificate from one of the port's other Secrets does not stay, because it must follow that Secret's
-// updates.
+// keepsDefaultCertificate reports whether ref, the listener's current default certificate, stays the default while the
+// port's first Secret is unusable. It does not stay if it comes from another Secret of the port, because the listener
+// must get the updates of that Secret.
 func (r *resolver) keepsDefaultCertificate(p *portIntent, ref string) bool {
 	c := r.storedCertificate(ref)
 	return ref != "" && (c == nil || !slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret }))
@@ -158,6 +160,8 @@ func (p *portIntent) useExistingProtocols(actual *tree.Listener) {
 	}
 }
 
+// warnAboutUnusableTLSSecrets warns about each Secret of the port whose current certificate cannot be used. waits is
+// true if the port gets no listener until a certificate is usable.
 func (r *resolver) warnAboutUnusableTLSSecrets(p *portIntent, waits bool) {
 	for _, name := range p.secrets {
 		c := r.facts.Certificates[name]

@@ -22,7 +22,7 @@ type vipIntent struct {
 	memberSubnet string
 	// memberSubnetSetting is member-subnet-id from the annotation, the class or cloud.conf.
 	memberSubnetSetting setting[string]
-	// placedByClass is true if the Service's class specifies a subnet or a network.
+	// placedByClass is true if the Service's load balancer class in cloud.conf specifies the VIP's subnet or network.
 	placedByClass bool
 }
 
@@ -48,8 +48,8 @@ func (s annotationScope) readVIPIntent(conf config.LoadBalancer, class *config.L
 	return v
 }
 
-// readRequestedAddresses parses the requested addresses. The IPv4 address of an external Service is its floating IP,
-// and all other addresses are VIPs.
+// readRequestedAddresses parses the addresses in spec.loadBalancerIP, or in the annotation that overrides it, into
+// intent. The IPv4 address of an external Service is its floating IP, and all other addresses are VIPs.
 func (r *reader) readRequestedAddresses(service *v1.Service, intent *Intent) {
 	key, texts := "spec.loadBalancerIP", splitCommas(service.Spec.LoadBalancerIP)
 	if annotated := r.serviceScope().text(balancerIP, ""); annotated.value != "" {

@@ -55,7 +55,7 @@ func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 		advice += "; an internal Service cannot have a floating IP"
 	}
 	switch at := slices.IndexFunc(all, func(s tree.Subnet) bool { return s.Contains(vip.Address) }); {
-	case len(all) == 0: // no subnet is visible: Neutron decides
+	case len(all) == 0: // no subnet is visible to the project, so Neutron validates the address
 	case at < 0:
 		r.reject(requested.key, vip.Address, "is not in any subnet that the load balancer can use: "+formatCIDRs(all), advice)
 	case vip.SubnetID != "":
@@ -67,9 +67,9 @@ func formatCIDRs(subnets []tree.Subnet) string {
 	return strings.Join(lists.Unique(lists.Map(subnets, func(s tree.Subnet) string { return s.CIDR })), ", ")
 }
 
-// resolveVIPOnPort places the VIP on a user-created Neutron port. Octavia does not choose among several addresses of a
-// port, so the default is the first address of the Service's preferred IP family. A port that is not visible is assumed
-// to have that family.
+// resolveVIPOnPort places the VIP on a user-created Neutron port. If the port has several addresses, Octavia does not
+// choose one. Unless the Service requests an address, this function therefore picks the port's first address in the
+// Service's preferred IP family. If the project cannot see the port, the VIP is assumed to have that family.
 // Source: octavia/api/v2/controllers/load_balancer.py, _validate_port_and_fill_or_validate_subnet.
 func (r *resolver) resolveVIPOnPort() {
 	family := r.families[0]
@@ -160,15 +160,16 @@ func (v *vipIntent) placementAnnotation() string {
 	return ""
 }
 
-// needsInternalVIPCheck reports whether the VIP of an internal Service could unintentionally be on a public network.
-// With internal-lb in cloud.conf, the default placement needs no check, because the operator chose it.
+// needsInternalVIPCheck reports whether the Service is internal and its VIP could unintentionally be on a public
+// network. With internal-lb in cloud.conf, only a port, subnet or network that the Service selects needs the check,
+// because the operator chose the default.
 func (intent Intent) needsInternalVIPCheck() bool {
 	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotation() != "" || intent.vip.additionalSubnet.value != "")
 }
 
-// checkInternalVIP checks whether an internal Service has a VIP on a public network, where it is reachable without a
-// floating IP. With internal-lb in cloud.conf, it rejects a new load balancer on an external network. Otherwise it
-// warns.
+// checkInternalVIP warns if an internal Service has a VIP on a public network, where it is reachable without a floating
+// IP. It rejects the Service instead if cloud.conf sets internal-lb, the network is external, and the load balancer
+// does not exist yet.
 func (r *resolver) checkInternalVIP() {
 	if !r.needsInternalVIPCheck() {
 		return
@@ -198,7 +199,7 @@ func (r *resolver) checkInternalVIP() {
 }
 
 // publicNetworkOf returns the ID of the public network in which the VIP is or may be allocated, or "". With internal-lb
-// in cloud.conf, it ignores the default subnets, which the operator chose.
+// in cloud.conf, it ignores the subnets that a Service gets without annotations, because the operator chose those.
 func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	subnets := []string{vip.SubnetID}
 	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {

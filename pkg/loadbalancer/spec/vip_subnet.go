@@ -24,8 +24,9 @@ func otherFamily(family v1.IPFamily) v1.IPFamily {
 	return v1.IPv4Protocol
 }
 
-// resolveSubnetNetworkConflict handles a subnet-id that is not in the network of network-id, which Octavia rejects. A
-// setting of the Service or its class overrides a default from the [LoadBalancer] section of cloud.conf.
+// resolveSubnetNetworkConflict handles a subnet-id that is not in the network of network-id, which Octavia rejects. If
+// only one of the two is a default from the [LoadBalancer] section of cloud.conf, that default is dropped in favor of
+// the setting of the Service or its class. Otherwise a new load balancer is rejected.
 func (r *resolver) resolveSubnetNetworkConflict() {
 	subnet := r.facts.subnet(r.vip.subnet.value)
 	if subnet == nil || r.vip.network.value == "" || subnet.NetworkID == r.vip.network.value {
@@ -57,7 +58,7 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 		vip.SubnetID = r.nodeSubnet()
 	case r.preferredSubnet(vip.NetworkID, family) == "":
 		vip.SubnetID = r.preferredSubnet(vip.NetworkID, otherFamily(family))
-	case slices.Contains(r.families, v1.IPv6Protocol): // Octavia would choose IPv4
+	case slices.Contains(r.families, v1.IPv6Protocol): // given only a network, Octavia would choose an IPv4 subnet
 		vip.SubnetID = r.preferredSubnet(vip.NetworkID, family)
 	}
 
@@ -103,14 +104,14 @@ func (r *resolver) hasNodeAddress(s tree.Subnet) bool {
 }
 
 // canTranslateFamilies reports whether every port can forward clients of one IP family to members of the other. That
-// requires a TCP proxy with nodes as members: pods have no subnet in which an amphora could get an address of their
-// family.
+// requires TCP ports and a provider that proxies connections, which ovn does not. The members must also be nodes: an
+// amphora needs an address in the members' family, and pods have no Neutron subnet in which it could get one.
 func (r *resolver) canTranslateFamilies() bool {
 	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.usesPodMembers })
 }
 
 // publishesOrImpliesFamily reports whether the Service should get a VIP of an IP family that spec.ipFamilies does not
-// list.
+// list. It should if its status already has an address of only that family, or if impliesFamily is true.
 func (r *resolver) publishesOrImpliesFamily(family v1.IPFamily) bool {
 	published := r.publishedAddresses[family] != "" && r.publishedAddresses[otherFamily(family)] == ""
 	return published || r.impliesFamily(family)
@@ -123,8 +124,9 @@ func (r *resolver) impliesFamily(family v1.IPFamily) bool {
 	return chosen || len(r.ranges.forFamilies(otherFamily(family))) == 0
 }
 
-// checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service. A Service may start sharing
-// such a load balancer only if it can forward between the families.
+// checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service, unless the Service's settings
+// suggest that this is intended. If the Service is about to start sharing such a load balancer, and cannot forward
+// between IP families, it is rejected instead.
 func (r *resolver) checkVIPFamily() {
 	actual := r.vipFamilies[0]
 	familyMatches := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
@@ -140,9 +142,11 @@ func (r *resolver) checkVIPFamily() {
 	r.warn(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
 }
 
-// satisfiesSubnetSetting reports whether subnet-id counts as met although the primary VIP is in another subnet:
+// satisfiesSubnetSetting reports whether subnet-id counts as met although the primary VIP is in another subnet. This is
+// so in either of these cases:
 //   - An additional VIP is in the requested subnet.
-//   - Or the network is right, and the requested subnet has an IP family that the load balancer does not need.
+//   - The requested subnet is in the VIP's network, but the load balancer neither has nor needs a VIP of that subnet's
+//     IP family.
 func (r *resolver) satisfiesSubnetSetting(actual *tree.Balancer) bool {
 	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.value }) {
 		return true
