@@ -19,7 +19,7 @@ const (
 	// workersPerPriority limits how many Services of each priority are processed at the same time.
 	workersPerPriority = 128
 	// A failed reconcile is retried with exponential backoff, starting at firstRetryDelay. After maxRetries, further
-	// retries are left to the periodic resync.
+	// retries are left to the periodic resync, unless the cloud is down.
 	firstRetryDelay = 5 * time.Second
 	maxRetries      = 3
 	// outageRetryPeriod is the time between retries while the cloud is down. It is short enough that a change is applied
@@ -34,19 +34,21 @@ var queueNames = [cloud.Priorities]string{
 	priorityBackground: "load_balancer_background",
 }
 
-// queue runs at most one task at a time for each Service. Each priority has its own workers. A task releases its worker
-// while it waits.
+// queue runs the tasks that reconcile Services, at most one at a time for each Service. Its keys are the Services'
+// namespace/name. Each priority has its own workers. A task releases its worker while it waits.
 type queue struct {
 	newTask func(key string, r request) *task
-	// inlineLocks has a lock per Service. It is used before the queue has started, when submit runs tasks directly.
+	// inlineLocks has a lock for each Service. Until run is called there are no workers, so submit runs tasks on its
+	// caller's goroutine, and holds this lock meanwhile.
 	inlineLocks keylock.Locks
 	stopped     chan struct{}
-	// created is the queue's creation time. Retries during an outage are aligned to it.
+	// created is the queue's creation time. During an outage, all Services are retried at the same moments: at
+	// multiples of outageRetryPeriod after this time.
 	created time.Time
 
 	mu sync.Mutex
-	// workqueues has one workqueue for each priority, and is nil until run is called. A queued key may be stale, so workers
-	// check the entries map before they run a task.
+	// workqueues has one workqueue for each priority, and is nil until run is called. A key can still be in a workqueue
+	// after its request was processed, so workers check the entries map before they run a task.
 	workqueues []workqueue.TypedDelayingInterface[string]
 	entries    map[string]*queueEntry
 }
@@ -67,7 +69,8 @@ func newQueue(newTask func(string, request) *task) *queue {
 	return &queue{newTask: newTask, entries: map[string]*queueEntry{}, stopped: make(chan struct{}), created: time.Now()}
 }
 
-// add requests a reconcile after a delay, in response to a change.
+// add requests a reconcile of the Service after a delay. The request counts as caused by a change, not as a periodic
+// drift check (see request.changed).
 func (q *queue) add(key string, priority cloud.Priority, after time.Duration) {
 	now := time.Now()
 	q.put(key, request{priority: priority, since: now, due: now.Add(after), changed: true})
@@ -104,7 +107,8 @@ func (e *queueEntry) raisePriority(priority cloud.Priority) {
 	}
 }
 
-// schedule adds the key to a workqueue, or drops its entry if no request is left. The caller must hold q.mu.
+// schedule adds the key to the workqueue of its request's priority, unless its task is busy or the queue has not
+// started. It drops the entry if there is no request and no retry count to remember. The caller must hold q.mu.
 func (q *queue) schedule(key string, e *queueEntry) {
 	r := cmp.Or(e.current, e.next)
 	switch {
@@ -159,7 +163,8 @@ func (q *queue) removeWaiter(key string, done chan taskResult) {
 	}
 }
 
-// hasWaiters reports whether a caller is blocked on the Service's current reconcile, and on its next reconcile.
+// hasWaiters reports whether a caller of submit waits for the result of the Service's current reconcile, and whether
+// one waits for its next reconcile. Call it only while the Service's task is running.
 func (q *queue) hasWaiters(key string) (current, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -219,7 +224,8 @@ func (q *queue) advance(ctx context.Context, key string) waitFunc {
 	return waiting
 }
 
-// takeTask marks a key as busy and returns its task. It returns nil if no task is due.
+// takeTask marks a key as busy, and returns its task and the task's priority. The task is nil if the key is already
+// busy or no request is due. expedite is called if the priority is raised while the task runs.
 func (q *queue) takeTask(key string, expedite func()) (*task, cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -241,6 +247,8 @@ func (q *queue) takeTask(key string, expedite func()) (*task, cloud.Priority) {
 	return e.task, e.current.priority
 }
 
+// waitAndReschedule calls the wait function of a blocked task, and then schedules the key so that the task continues.
+// It does nothing if waiting is nil.
 func (q *queue) waitAndReschedule(ctx context.Context, key string, waiting waitFunc) {
 	if waiting == nil {
 		return

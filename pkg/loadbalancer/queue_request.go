@@ -12,7 +12,8 @@ import (
 
 // The priority of a request depends on its cause. It selects the worker pool and orders the API calls.
 const (
-	// priorityPods is for changes of pods that are members. It is urgent because a terminating pod exits within seconds.
+	// priorityPods is for changes to pods that are pool members. It is urgent because a terminating pod exits within
+	// seconds, and has to be removed from its pool before then.
 	priorityPods = cloud.Urgent
 	// priorityService is for a Service that was created, edited or deleted.
 	priorityService = cloud.Normal
@@ -25,7 +26,8 @@ type request struct {
 	priority cloud.Priority
 	// due is the earliest time for the reconcile.
 	due time.Time
-	// since is the time of the last event that caused this request. Cloud state read after it is fresh enough.
+	// since is the time of the last event that caused this request. Cloud state that was read after this time does not
+	// have to be read again for this request.
 	since time.Time
 	// changed is true if a Kubernetes object has changed or a retry is due. It is false for a periodic drift check.
 	changed bool
@@ -33,8 +35,8 @@ type request struct {
 	hasFinalizer bool
 	// serviceToCleanUp is the Service that was passed to EnsureLoadBalancerDeleted, or nil.
 	serviceToCleanUp *v1.Service
-	// waiters receive the result for the service controller's blocked calls. The service controller then reports errors and
-	// retries. Only the queue reads this field.
+	// waiters has a channel for each call from the service controller that waits for the result. If there is a waiter,
+	// the service controller reports errors and retries the call. Only the queue reads this field.
 	waiters []chan taskResult
 }
 
@@ -59,6 +61,7 @@ func (r request) merge(earlier *request) *request {
 func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
 func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
 
+// taskResult is the outcome of a task. The queue sends it to the request's waiters.
 type taskResult struct {
 	service *v1.Service
 	// needsBalancer is true if the task tried to ensure a load balancer, and false if it only cleaned up. status is the

@@ -22,12 +22,14 @@ type task struct {
 	key        string
 	request    request
 	started    bool
-	// cleanup and ensuring are the reconciles of the task's two phases. At most one of them is non-nil.
+	// cleanup is the reconcile of the first phase, and ensuring is that of the second. At most one of them is non-nil.
 	cleanup, ensuring *reconcile
 }
 
 func (c *Controller) newTask(key string, req request) *task {
-	req.since = earliest(req.since, time.Now()) // a retry starts early if it was merged with another request
+	// For a retry, since is the time at which the retry is due. That time is still in the future if the retry was
+	// merged with a request that was due earlier.
+	req.since = earliest(req.since, time.Now())
 	return &task{controller: c, key: key, request: req}
 }
 
@@ -63,6 +65,8 @@ func (t *task) advance(ctx context.Context) (taskResult, waitFunc) {
 	return c.reportEnsureResult(ctx, t.ensuring, outcome), nil
 }
 
+// serviceSnapshot returns the Services in the informer's cache. A periodic drift check accepts a slightly older
+// snapshot, which is cheaper.
 func (t *task) serviceSnapshot() serviceList {
 	if t.request.changed {
 		return t.controller.services.current()
@@ -86,7 +90,8 @@ func (t *task) beginCleanup() *reconcile {
 	switch listed := services.byKey[t.key]; {
 	case state != nil:
 	case t.request.serviceToCleanUp != nil && !assign.Wants(t.request.serviceToCleanUp):
-		// The check above is needed because EnsureLoadBalancerDeleted is also called for Services lost in an etcd restore.
+		// EnsureLoadBalancerDeleted is also called for a Service that was lost in an etcd restore, whose resources must
+		// be kept. assign.Wants is still true for such a Service, so this case excludes it.
 		state = c.newServiceState(t.request.serviceToCleanUp)
 	case listed != nil && movedToOtherClass(listed):
 		state = c.newServiceState(listed)
@@ -108,7 +113,8 @@ func (t *task) finishCleanup(ctx context.Context, outcome iterationResult) taskR
 		return taskResult{}
 	}
 	removal := c.reportCleanupResult(ctx, t.cleanup, outcome)
-	// If a new Service has the same name, it inherits the resources that could not be deleted, as it would after a restart.
+	// A failed cleanup is retried, unless a new Service with the same name needs a load balancer. The new Service then
+	// inherits the resources that could not be deleted, as it would after a restart of the controller.
 	if removal.err != nil && t.serviceNeedingBalancer() == nil {
 		return removal
 	}
@@ -131,7 +137,8 @@ func (t *task) beginEnsure() *reconcile {
 	return newReconcile(state, t.request)
 }
 
-// hasOrHadFinalizer reports whether the finalizer was ever added to the Service. No resource is created before that.
+// hasOrHadFinalizer reports whether the finalizer was ever added to the Service. No cloud resource is created before
+// the finalizer is added, so an address in the status shows that the Service once had it.
 func hasOrHadFinalizer(service *v1.Service, req request) bool {
 	return req.hasFinalizer || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
 }

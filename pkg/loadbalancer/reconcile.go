@@ -20,8 +20,10 @@ type reconcile struct {
 	request request
 	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// backends caches the nodes and endpoints from the first write on; later changes enqueue the Service anyway.
-	// backendsStale forces a new read after a node has left or a slow repair has run.
+	// backends holds the nodes and endpoints. After the first write, they are normally not read again, because any
+	// later change to them enqueues the Service anyway.
+	// backendsStale forces a new read. It is set after a node has left, and after a failover or replacement job, which
+	// can be slow.
 	backends      backends
 	backendsStale bool
 	attempts      attempts
@@ -29,7 +31,8 @@ type reconcile struct {
 	job *job
 	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
 	lock *lockRequest
-	// pending tracks waiting for earlier operations, such as a load balancer that was already PENDING.
+	// pending tracks the waits outside of a job, for example for a load balancer that was already PENDING when it was
+	// read.
 	pending waitState
 	// adoptingID is the ID of the existing load balancer to which this reconcile is adding the cluster tag, or "".
 	adoptingID string
@@ -44,7 +47,8 @@ type job struct {
 	apply.Progress
 	observed *observation
 	steps    []step.Step
-	// isRepair is true for a failover or a load balancer replacement. noWait skips waiting for Octavia to finish.
+	// isRepair is true if the job is part of a failover or a load balancer replacement.
+	// noWait is true if the job ends as soon as Octavia has accepted a write, without waiting for the result.
 	isRepair, noWait bool
 	began            time.Time
 }
@@ -52,7 +56,9 @@ type job struct {
 func newReconcile(state *serviceState, req request) *reconcile {
 	listAge := inventory.Recent
 	if req.hasFinalizer && req.priority == priorityBackground {
-		listAge *= 2 // reuse lists for longer during the initial sync of unchanged Services, which takes minutes
+		// This is an EnsureLoadBalancer call for an unchanged Service, as in the initial sync after a restart. That
+		// sync takes minutes, so reuse the cached lists for longer.
+		listAge *= 2
 	}
 	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.retries)}
 }
@@ -61,8 +67,8 @@ func newReconcile(state *serviceState, req request) *reconcile {
 type iterationResult struct {
 	// wait, if set, must return before the next iteration starts.
 	wait waitFunc
-	// observed is the state after all writes, or nil if the reconcile was aborted. err explains why the desired state was
-	// not reached.
+	// observed is the state after all writes. It is set only if the reconcile ran until no step was left that could
+	// run. err explains why the desired state was not reached. If either field is set, the reconcile ends.
 	observed *observation
 	err      error
 }
@@ -95,14 +101,15 @@ func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(co
 	return outcome
 }
 
-// listCacheCutoff returns a time: resource lists that were cached before it must be read again.
+// listCacheCutoff returns the time of the oldest cached resource list that the reconcile may use. Older lists must be
+// read again.
 func (r *reconcile) listCacheCutoff() time.Time {
 	r.since = latest(r.since, time.Now().Add(-maxListAge))
 	return r.since
 }
 
-// requireFreshLists stops using resource lists that were cached before this reconcile was requested. It returns true if
-// such lists were allowed until now.
+// requireFreshLists makes the reconcile stop using resource lists that were cached before it was requested. It returns
+// true if the reconcile accepted those older lists before this call, so that its last observation may be outdated.
 func (r *reconcile) requireFreshLists() bool {
 	older := r.since.Before(r.request.since)
 	r.since = latest(r.since, r.request.since)
@@ -132,12 +139,14 @@ func (r *reconcile) handleReadError(err error) iterationResult {
 	return nextIteration()
 }
 
-// beginJob starts applying the steps. If it first has to lock the load balancer, it discards them and plans again, because
-// another Service may have changed the load balancer.
+// beginJob starts a job for regular steps, which are not part of a failover or a replacement. See startJob.
 func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
 	return c.startJob(r, &job{observed: observed, steps: steps})
 }
 
+// startJob makes job the reconcile's current job, which converge then applies. If the reconcile does not hold the lock
+// of the load balancer that the job changes, startJob requests the lock and discards the job. The next iteration plans
+// again, because another Service may have changed the load balancer in the meantime.
 func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	observed, steps := job.observed, job.steps
 	r.attempts.plans++
@@ -168,7 +177,8 @@ func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	return nextIteration()
 }
 
-// advanceJob applies steps until Octavia has work to do, or the cloud has to be read again.
+// advanceJob applies the job's steps until it has to wait for Octavia, or the job ends. When the job ends, advanceJob
+// records the result and handles any failed step.
 func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResult {
 	job := r.job
 	result, done := job.Advance(ctx)

@@ -20,8 +20,8 @@ const (
 	// maxTransientFailures is the number of steps that may fail with a transient error before the reconcile assumes that
 	// the cloud is down and stops.
 	maxTransientFailures = 4
-	// maxProviderFailures is how many creates may fail with an Octavia provider error. After that, the controller stops
-	// requesting the Service's previous address, which may be the cause.
+	// maxProviderFailures is how often creating a load balancer may fail before the controller suspects its address.
+	// From then on, after an Octavia provider error, it stops requesting the Service's previous address.
 	maxProviderFailures = 3
 	// maxPreemptions is how often one reconcile may interrupt its API calls to plan again because a node has left.
 	maxPreemptions = 10
@@ -35,7 +35,8 @@ var (
 	errLeftInError = errors.New("Octavia accepts the change but cannot apply it, and leaves the resource in ERROR") //nolint:staticcheck // starts with a proper noun
 	// probeBackoff spaces out the no-op updates that test whether an amphora responds.
 	// createBackoff applies after a possibly temporary failure to create a load balancer.
-	// urgentCreateBackoff replaces createBackoff while the Service is down.
+	// urgentCreateBackoff is used instead of createBackoff if the Service is down: it has had an address, but has no
+	// load balancer.
 	probeBackoff        = retry.Schedule{First: 5 * time.Minute, Limit: 30 * time.Minute}
 	createBackoff       = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
 	urgentCreateBackoff = retry.Schedule{First: failurePause, Limit: 5 * time.Minute}
@@ -43,9 +44,11 @@ var (
 
 // attempts tracks the steps that one reconcile has tried, in order to limit retries.
 type attempts struct {
+	// memory holds the Service's backoffs, which outlast this reconcile.
 	memory *retry.Memory
-	// done lists the steps that succeeded. The maps count each step's successes (applied) and failures (replans), by
-	// retry.Key.
+	// done lists the steps that succeeded.
+	// applied counts each step's successes, and replans counts its failures, both by retry.Key.
+	// plans counts the plans that the reconcile has tried to start as a job.
 	done                     []step.Step
 	applied, replans         map[string]int
 	plans, transientFailures int
@@ -92,14 +95,16 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	return err
 }
 
+// updatesOwnBalancer reports whether s updates the load balancer resource itself, and the Service owns that load
+// balancer and is not being cleaned up.
 func (observed *observation) updatesOwnBalancer(s step.Step) bool {
 	update, ok := s.(plan.UpdateLoadBalancer)
 	stays := observed.actual.Owned && !observed.kube.cleaningUp
 	return ok && stays && update.ID == observed.balancerID()
 }
 
-// setCreateFallbacks simplifies a request to create a load balancer that has failed before. It omits the listeners and,
-// after repeated provider errors, also the previous address.
+// setCreateFallbacks simplifies the job's request to create a load balancer, if that request has failed before. The
+// request then omits the listeners and, after repeated provider errors, also the Service's previous address.
 func (a *attempts) setCreateFallbacks(job *apply.Job) {
 	if at := slices.IndexFunc(job.Steps, step.Is[plan.CreateLoadBalancer]); at >= 0 {
 		failures, err := a.memory.Failures(retry.Key(job.Steps[at]))
@@ -108,8 +113,8 @@ func (a *attempts) setCreateFallbacks(job *apply.Job) {
 	}
 }
 
-// recordDone records the steps that succeeded, which are a prefix of planned. After members were removed, their nodes keep
-// the security group for securityGroupGracePeriod.
+// recordDone records the steps that succeeded, which are a prefix of planned. If they removed members, it postpones the
+// remaining steps that remove the security group from nodes, for securityGroupGracePeriod.
 func (a *attempts) recordDone(planned, done []step.Step) {
 	a.done = append(a.done, done...)
 	membersRemoved := false
@@ -147,7 +152,8 @@ func (a *attempts) isAmphoraProbe(s step.Step) bool {
 	return ok && a.probeKey != "" && retry.Key(s) == a.probeKey
 }
 
-// shouldReplan counts a failed call, and reports whether to read the cloud again and make a new plan.
+// shouldReplan counts a failed call, and reports whether to read the cloud again and make a new plan. key identifies
+// the call; each call has its own limit of maxReplans.
 func (a *attempts) shouldReplan(key string, err error) bool {
 	a.replans[key]++
 	return apply.Stale(err) && a.replans[key] <= maxReplans

@@ -71,8 +71,9 @@ func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult 
 	return c.beginJob(r, observed, steps)
 }
 
-// cleanupMustWaitForRepair reports whether the cleanup has to leave a broken, shared load balancer alone. A write would
-// keep it PENDING for the other Services too.
+// cleanupMustWaitForRepair reports whether the cleanup has to postpone its next step until a broken, shared load
+// balancer is repaired. A write would keep the load balancer PENDING, and so block the other Services on it too.
+// Deleting the whole load balancer never has to wait.
 func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	if len(steps) == 0 || !observed.health.Broken {
 		return false
@@ -87,8 +88,9 @@ func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	}
 }
 
-// beginDeletingSpare starts deleting an unused load balancer that a replacement left behind. It is deleted before the
-// serving load balancer, which is the only proof that other Services do not need it.
+// beginDeletingSpare starts deleting observed.actual.Balancer, an unused load balancer that a replacement left behind.
+// The cleanup deletes it before the serving load balancer, because only the names and tags on the serving one show that
+// no other Service is left that could need the unused one.
 func (c *Controller) beginDeletingSpare(r *reconcile, observed *observation) iterationResult {
 	b := observed.actual.Balancer
 	if b.Provisioning.Pending() {
@@ -123,8 +125,9 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 	return kube, nil
 }
 
-// waitForEarlierCreate returns a function that waits for a create request sent before the controller restarted. Otherwise
-// the load balancer could appear after the cleanup and leak. It returns nil if no wait is needed.
+// waitForEarlierCreate returns a function that waits until Octavia has finished any request to create the Service's
+// load balancer that was sent before the controller restarted. Without this wait, the load balancer could appear after
+// the cleanup and leak. The result is nil if no wait is needed.
 func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc {
 	if r.pending.awaitedCreate || assign.Served(kube.Service) {
 		return nil
@@ -136,8 +139,9 @@ func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc
 	}
 }
 
-// handleCleanupReadError ignores a missing Octavia endpoint if the Service never had a load balancer. If it had one, the
-// catalog or cloud.conf must be wrong, and the cleanup fails so that the resources do not leak.
+// handleCleanupReadError is handleReadError for a cleanup. If the cloud has no Octavia endpoint and the Service never
+// had a load balancer, it ends the cleanup with errNoOctavia. If the Service had a load balancer, a missing endpoint
+// means that the catalog or cloud.conf is wrong, and the cleanup fails so that the resources do not leak.
 func (c *Controller) handleCleanupReadError(r *reconcile, err error) iterationResult {
 	service := r.state.service
 	mayHaveHadAddress := len(service.Status.LoadBalancer.Ingress) > 0 || service.Spec.Type != v1.ServiceTypeLoadBalancer
@@ -161,6 +165,7 @@ func (c *Controller) buildCleanupState(ctx context.Context, state *serviceState,
 	return c.setEmptyDesiredState(ctx, observed)
 }
 
+// setEmptyDesiredState sets the desired state of a Service whose cloud resources are to be removed.
 func (c *Controller) setEmptyDesiredState(ctx context.Context, observed *observation) error {
 	observed.desired = spec.DesiredForDeletion(observed.kube.Input)
 	observed.desired.CascadeDelete = observed.desired.CascadeDelete || observed.health.Unresponsive

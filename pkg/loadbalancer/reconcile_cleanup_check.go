@@ -14,8 +14,9 @@ import (
 	"underlay/pkg/loadbalancer/assign"
 )
 
-// A Service's resources are deleted only if the controller has observed that the Service was deleted or no longer needs a
-// load balancer. A missing Service is not enough evidence, because an etcd restore removes Services that nobody deleted.
+// A Service's resources are deleted only if the controller has observed that the Service was deleted or no longer needs
+// a load balancer. It is not enough that the Service is missing, because an etcd restore removes Services that nobody
+// deleted.
 
 // errCleanupNotAllowed stops a cleanup if the Service needs its load balancer again, or vanished without being deleted.
 var errCleanupNotAllowed = errors.New("the Service still needs its load balancer")
@@ -34,8 +35,9 @@ func (c *Controller) mayCleanUp(service *v1.Service) bool {
 	return couldHaveBeenDeleted(service)
 }
 
-// couldHaveBeenDeleted reports whether a Service that disappeared may have been deleted normally. If its last known version
-// has the finalizer, that version must also have a deletion timestamp or no longer need a load balancer.
+// couldHaveBeenDeleted reports whether a Service that disappeared may have been deleted normally, judging by its last
+// known version. A Service with the finalizer gets a deletion timestamp before it disappears. So the result is false if
+// the last version has the finalizer and still needs a load balancer.
 func couldHaveBeenDeleted(last *v1.Service) bool {
 	return !assign.Wants(last) || !helpers.HasLBFinalizer(last)
 }
@@ -48,7 +50,7 @@ func isOlder(version, than *v1.Service) bool {
 }
 
 // waitForDeleteEvent returns a function that gives ServiceHandler time to record why the Service is missing from the
-// cache. It returns nil if no wait is needed, or this reconcile has already waited.
+// informer's cache. It returns nil if no wait is needed, or this reconcile has already waited.
 func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
 	service := r.state.service
 	_, known := c.states.wasDeleted(service)

@@ -55,8 +55,10 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	}
 	c.recordObservationEvents(ctx, r, observed)
 	routine := failure == nil && repair == nil && plan.Routine(steps)
+	// Only routine steps may be planned from older cached lists. Otherwise plan again from fresh lists, because the
+	// Service may refer to a resource that is newer than the cache.
 	if !routine && r.requireFreshLists() {
-		return nextIteration() // the Service may refer to a resource that is newer than the cached lists
+		return nextIteration()
 	}
 	c.reportBrokenBalancer(ctx, r.state, observed)
 	if repair != nil {
@@ -78,7 +80,8 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	return c.beginJob(r, observed, steps)
 }
 
-// shouldRunBeforeRepair reports whether the steps are more urgent than failing over or replacing the load balancer.
+// shouldRunBeforeRepair reports whether the Service's regular steps run before any failover or replacement job. They do
+// if the load balancer can accept them now, or if they remove the floating IP of a Service that became internal.
 func (observed *observation) shouldRunBeforeRepair(steps []step.Step) bool {
 	runNow := len(steps) > 0 && !observed.health.Broken && observed.pendingBalancerID(steps) == ""
 	return runNow || observed.removesFloatingIPFirst(steps)
@@ -141,6 +144,8 @@ func (c *Controller) validateNewService(kube kubeState) error {
 	return kube.endpointsErr
 }
 
+// buildDesiredState adds the Service's stored certificates, its parsed settings and its desired state to an
+// observation. Invalid settings are recorded in observed.invalidErr instead of being returned.
 func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState, observed *observation) error {
 	kube := &observed.kube
 	var listErr error

@@ -58,8 +58,9 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 	return r.backOff(log, s, err, retry.ScheduleOf(err))
 }
 
-// handleCreateFailure chooses the backoff after a failed request to create a load balancer, since each retry could leak
-// resources. If the request got no response, it first waits to see whether the load balancer appears.
+// handleCreateFailure chooses the backoff after a failed request to create a load balancer. Creates have their own
+// backoffs, because each retry could leak resources such as a VIP port. If the request got no response, the reconcile
+// first waits to see whether the load balancer appears.
 func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
 	key := retry.Key(s)
 	failures, _ := r.state.retries.Failures(key)
@@ -89,8 +90,9 @@ func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.C
 	})
 }
 
-// backOff delays the retry of a failed step according to schedule. If a stale cache may have caused the failure, it reads
-// the cloud again and retries immediately.
+// backOff delays the retry of a failed step according to schedule. The zero schedule stands for a transient error: the
+// step is retried in the next reconcile or, if a stale cache may be the cause, at once after reading the cloud again.
+// The reconcile fails after maxTransientFailures transient errors.
 func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
 	key := retry.Key(s)
 	rejected := schedule != retry.Schedule{}
@@ -98,7 +100,8 @@ func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule re
 		r.since = time.Now()
 		return nextIteration()
 	}
-	if cloud.Text(err) != text.Message(err.Error()) { // events omit the request ID, which the cloud's operators need
+	// Log the full error if events show less of it. They omit the request ID, which the cloud's operators need.
+	if cloud.Text(err) != text.Message(err.Error()) {
 		log.Error(err, "The cloud refused a request")
 	}
 	r.state.retries.Hold(key, err, schedule)

@@ -9,8 +9,8 @@ import (
 )
 
 // balancerLocks has a FIFO lock for each load balancer, which serializes the Services that share it. Octavia accepts
-// one change at a time, and each Service's plan must account for the other Services' writes. A Service releases the
-// lock if Octavia does not finish its change. The zero value is ready to use.
+// one change at a time, and each Service's plan must account for the other Services' writes. A Service whose job has
+// ended releases the lock while it waits for a load balancer that is still PENDING. The zero value is ready to use.
 type balancerLocks struct {
 	mu         sync.Mutex
 	byBalancer map[string][]*lockRequest
@@ -60,8 +60,8 @@ func (l *balancerLocks) release(req *lockRequest) {
 	}
 }
 
-// lockBalancer requests the lock of a load balancer. It returns a function that waits for the lock, or nil if there is no
-// need to wait. A reconcile holds at most one lock.
+// lockBalancer requests the lock of a load balancer. It returns a function that waits for the lock, or nil if there is
+// no need to wait. A reconcile holds at most one lock, so lockBalancer does nothing if r already has one.
 func (c *Controller) lockBalancer(r *reconcile, id string) waitFunc {
 	if r.lock != nil || id == "" {
 		return nil
@@ -75,6 +75,7 @@ func (c *Controller) lockBalancer(r *reconcile, id string) waitFunc {
 	if spec.UsesPodMembers(r.state.service) {
 		priority = min(priority, priorityService) // pods may change during the wait, and their members must be updated quickly
 	}
+	// Raise the priority of the Services ahead, so that this Service does not wait behind less urgent work.
 	for _, other := range ahead {
 		c.queue.raisePriority(other.service, priority)
 	}

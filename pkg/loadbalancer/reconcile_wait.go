@@ -43,7 +43,8 @@ func (e stuckError) Error() string {
 	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, pendingTimeout)
 }
 
-// pendingBalancerID returns the ID of a PENDING load balancer that the reconcile has to wait for, or "".
+// pendingBalancerID returns the ID of the load balancer that the reconcile has to wait for before it runs the steps or
+// finishes, or "". The reconcile waits while that load balancer or its child resources are PENDING.
 func (observed *observation) pendingBalancerID(steps []step.Step) string {
 	if observed.removesFloatingIPFirst(steps) {
 		return ""
@@ -66,7 +67,8 @@ func (observed *observation) pendingBalancerID(steps []step.Step) string {
 	return ""
 }
 
-// awaitOctavia unlocks the load balancer, and makes the reconcile wait while it or its child resources are PENDING.
+// awaitOctavia releases the reconcile's lock, and makes it wait while the load balancer with this ID or its child
+// resources are PENDING. It fails the reconcile after pendingTimeout.
 func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string) iterationResult {
 	pending := &r.pending
 	switch {

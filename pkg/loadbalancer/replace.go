@@ -28,8 +28,8 @@ import (
 )
 
 const (
-	// maxSparesOfKind and maxSpares limit a Service's unused load balancers, per balancerKind and in total. Replacements
-	// pile up if Octavia neither finishes creating them nor deletes them.
+	// maxSparesOfKind limits a Service's unused load balancers of one balancerKind, and maxSpares limits their total.
+	// Unused load balancers pile up if Octavia neither finishes creating replacements nor deletes them.
 	maxSparesOfKind, maxSpares = 3, 6
 	// maxAddressRejections limits the attempts to give a new load balancer the private VIP of the one it replaces.
 	maxAddressRejections = 3
@@ -37,15 +37,16 @@ const (
 	childResourcePollInterval = 3 * time.Second
 )
 
-// replacer fails over and replaces load balancers. It waits for Octavia in the background, so that the serving load
-// balancer still gets member updates while another is created or deleted.
+// replacer fails over and replaces load balancers, as decided by assessRepair. It waits for Octavia in the background,
+// so that the serving load balancer still gets member updates while another is created or deleted.
 type replacer struct {
 	inventory *inventory.Inventory
 	queue     *queue
 	events    *telemetry.DedupRecorder
 	limiter   *createLimiter
 
-	// awaited keeps requeueWhenNotPending from starting the same wait twice. Its keys are "<Service> <load balancer ID>".
+	// awaited is the set of running waits, so that requeueWhenNotPending does not start the same wait twice. Its keys
+	// are "<Service> <load balancer ID>".
 	awaited sync.Map
 	waits   sync.WaitGroup
 }
@@ -59,8 +60,9 @@ type repairJob struct {
 	noWait bool
 }
 
-// recordAttemptProgress updates the backoff and the limiter from the state of the new load balancer. It returns true if
-// that load balancer has failed.
+// recordAttemptProgress checks the new load balancer of a replacement, and records its progress or failure in the
+// Service's replacementHistory and in the limiter. It returns true if it has recorded a failure; the caller must then
+// assess the repair again.
 func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, observed *observation) (failed bool) {
 	a, history := &observed.repair, &r.state.replacements
 	for _, b := range observed.assigned.Standby {
@@ -118,7 +120,8 @@ func (observed *observation) findNewCreateFailure(history *replacementHistory) *
 	return lists.Find(failed, func(b *tree.Balancer) bool { return !slices.Contains(history.failedIDs, b.ID) })
 }
 
-// failAttempt records that the replacement attempt has failed. The next iteration deletes the new load balancer.
+// failAttempt records that the current attempt to replace the load balancer has failed. If the attempt created a new
+// load balancer, the next iteration deletes it.
 func (p *replacer) failAttempt(r *reconcile, a *assessment, err error) {
 	r.state.replacements.failAttempt(err, a.replacement.requested, !a.candidateCreated())
 	p.limiter.recordFailure(keyOf(r.state.service), kindOf(&a.replacement.balancer))
@@ -171,7 +174,8 @@ func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *
 	return nil
 }
 
-// jobUnlessBackingOff returns a job for the steps. If one of them failed recently, it warns the user and returns nil.
+// jobUnlessBackingOff returns a job for the steps. If a step is backing off after a failure, it warns the user and
+// returns nil instead.
 func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, steps ...step.Step) *repairJob {
 	for _, s := range steps {
 		if err := r.attempts.checkBackoff(observed, s); err != nil {
@@ -182,8 +186,8 @@ func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, step
 	return &repairJob{observed: observed, steps: steps}
 }
 
-// spareDeletionJob returns a job that deletes an unused load balancer left by a replacement, or nil. Any floating IPs are
-// first moved to the serving load balancer.
+// spareDeletionJob returns a job that deletes an unused load balancer left by a replacement, or nil. If the unused load
+// balancer still has floating IPs, the job only moves them to the serving one, and a later job deletes it.
 func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repairJob {
 	for _, b := range observed.sparesToDelete() {
 		if moves := observed.floatingIPMoveSteps(b, observed.actual.Balancer); len(moves) > 0 {
@@ -201,8 +205,9 @@ func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repair
 	return nil
 }
 
-// reclaimQuotaJob handles a quota error while a deleted load balancer is recreated. The job frees quota by deleting the
-// temporary test load balancer, and then retries the create. It is nil in all other cases.
+// reclaimQuotaJob returns a job if a deleted load balancer cannot be recreated because failure is a quota error, and
+// otherwise nil. The job frees quota by deleting the temporary test load balancer (see trialBalancer), and then retries
+// the create.
 func (p *replacer) reclaimQuotaJob(r *reconcile, observed *observation, failure error) *repairJob {
 	trial := observed.trialBalancer()
 	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.planSteps()) {
@@ -255,13 +260,15 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	case a.hasTooManySpares(), restores && a.balancerWithOriginalVIP() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
-		// Create the load balancer immediately, before another port takes the original VIP.
+		// Skip the backoff and the limiter, so that the load balancer is created before another port takes the original
+		// VIP.
 		return true
 	}
 	service, neverStarted := observed.kube.Service, a.evidence.State == repair.NeverStarted
 	var pause time.Duration
-	// Pause after a failure, so that other Services can use the freed quota. A load balancer that never started needs no
-	// pause: it still holds its quota, and deleting it takes long enough.
+	// Pause after a failure, so that other Services can use the quota that the failed load balancer frees. No pause is
+	// needed to recreate a load balancer that never started: it still holds its quota, and deleting it takes long
+	// enough.
 	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
@@ -284,6 +291,8 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	return p.limiter.allow(keyOf(service), kind, lists.Map(pending, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.PrepareReplacement && !restores)
 }
 
+// backoffSchedule returns the backoff between attempts to create a replacement, which depends on how urgently the
+// Service needs one.
 func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule {
 	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
 	switch {
@@ -306,7 +315,8 @@ func (a *assessment) hasTooManySpares() bool {
 	return len(ofKind) >= maxSparesOfKind || len(all) >= maxSpares
 }
 
-// recreateJob returns the job that deletes the load balancer and creates another at its addresses, or nil.
+// recreateJob returns the job that deletes the load balancer and creates another at its addresses. It returns nil if a
+// backoff or the limiter does not allow that yet.
 func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
 	if observed.repair.candidate == nil && !p.mayCreate(r, observed) {
 		return nil
@@ -318,7 +328,8 @@ func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
 	return job
 }
 
-// recordResult records the outcome of a repairJob. It returns true if it has handled a failed step.
+// recordResult records the outcome of a repairJob. It returns true if a step failed and needs no further handling.
+// Otherwise the caller handles any failure as it does for regular steps.
 func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
 		p.recordCompletedStep(r, job, s)
@@ -345,6 +356,8 @@ func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (ha
 	return false
 }
 
+// recordCreateFailure records a failed request to create a replacement as a failed attempt. It also remembers whether
+// the QoS policy, the original VIP or a quota was the likely cause, so that later attempts can adapt.
 func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
 	history, policy := &r.state.replacements, a.replacement.balancer.VIPQoSPolicyID
 	rejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
@@ -391,6 +404,8 @@ func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 	}
 }
 
+// reportReplaced records the events for a load balancer that has been replaced, and clears the failures of earlier
+// attempts. by is the text that names the new load balancer in the event.
 func (p *replacer) reportReplaced(state *serviceState, a *assessment, by string) {
 	if old := a.replacement.old; a.evidence.State != repair.NeverStarted {
 		state.replacements.forgetFailures()

@@ -21,8 +21,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// assessment is the decision whether to keep, fail over or replace a load balancer, together with the evidence for it.
-// The zero value keeps the load balancer.
+// assessment is the decision whether to keep, fail over or replace a load balancer, together with the facts that it is
+// based on. The zero value keeps the load balancer.
 type assessment struct {
 	repair.Decision
 	evidence repair.Evidence
@@ -33,28 +33,31 @@ type assessment struct {
 	// leadsReplacement is true if this Service creates the new load balancer and deletes the old one. Other Services that
 	// share the load balancer only add their own listeners and pools.
 	leadsReplacement bool
-	// candidate is the new load balancer that is being prepared to take over, or nil.
-	// missing describes the configuration that it still needs, or is empty.
-	// guestTimedOut is true if a Service that shares the load balancer is overdue with adding its listeners.
+	// candidate is the new load balancer that is being prepared to replace the current one, or nil.
+	// missing describes the configuration that the candidate still needs, or is empty.
+	// guestTimedOut is true if a Service other than the one that leads the replacement has not added its listeners to
+	// the candidate within guestTimeout.
 	candidate     *tree.Balancer
 	missing       string
 	guestTimedOut bool
-	// failingPort is a port whose members all fail their health checks on the new load balancer, or nil. It blocks the
-	// switch.
+	// failingPort is a port whose members all fail their health checks on the new load balancer, or nil. If it is set,
+	// traffic is not moved to the new load balancer.
 	failingPort *tree.Key
-	// deferredRequest is set if a replacement that the user requested has to wait for this automatic repair.
+	// deferredRequest is the assessment of a replacement that the user requested, if that replacement has to wait for
+	// this automatic repair. Otherwise it is nil.
 	deferredRequest *assessment
 }
 
-// assessRepair decides whether the Service's load balancer is kept, failed over or replaced. It writes nothing, and makes
-// no API call for a healthy load balancer.
+// assessRepair decides whether the Service's load balancer is kept, failed over or replaced, and stores the decision in
+// observed.repair. It changes nothing in the cloud, and makes no API call for a healthy load balancer.
 func (c *Controller) assessRepair(ctx context.Context, state *serviceState, observed *observation) {
 	b := observed.actual.Balancer
 	if b == nil || b.Provisioning == tree.PendingDelete {
 		return
 	}
 	if observed.children.Failed && observed.managedByCluster() {
-		// Start reading the statistics now, so that health.GracePeriod counts from the first failure.
+		// Start reading the traffic statistics now, so that the time without traffic (health.GracePeriod) counts from
+		// the first failure of a child resource, even if the load balancer is found to be broken only later.
 		c.readTraffic(ctx, b, false)
 	}
 	inProgress := len(observed.assigned.Standby) > 0 || hasTemporaryVIP(b)
@@ -69,6 +72,8 @@ func (c *Controller) assessRepair(ctx context.Context, state *serviceState, obse
 	observed.explainRepair(&state.replacements)
 }
 
+// assessForAllServices makes one decision for all Services that share the load balancer. If the user has requested a
+// replacement, it assesses both that request and an automatic repair, and returns the one to carry out first.
 func (c *Controller) assessForAllServices(ctx context.Context, state *serviceState, observed *observation) (assessment, error) {
 	all, err := c.observeSharingServices(ctx, observed)
 	if err != nil || len(all) == 0 {
@@ -87,8 +92,9 @@ func (c *Controller) assessForAllServices(ctx context.Context, state *serviceSta
 	return userRequest, err
 }
 
-// repairGoesFirst chooses between an automatic repair (true) and a replacement that the user requested (false). They take
-// turns, because either may keep failing.
+// repairGoesFirst reports whether the automatic repair runs before the replacement that the user requested. If both can
+// proceed, the one whose new load balancer is already created goes first. If neither has one, they take turns, so that
+// one that keeps failing does not block the other.
 func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHistory) bool {
 	switch {
 	case !autoRepair.canProceed():
@@ -102,6 +108,8 @@ func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHi
 	}
 }
 
+// canProceed reports whether a failover or replacement was chosen, and is not blocked by too many unused load
+// balancers.
 func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.hasTooManySpares() }
 
 // decideRepair collects the load balancer's health and traffic, and calls repair.Decide. requested is true if the user
@@ -127,6 +135,7 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 		e.CanFailOver = observed.health.CanFailOver && b.Provider != tree.OVN
 		e.NewAmphoraeUntested = hasMonitor(b) && history.needsAmphoraTest()
 	}
+	// The old load balancer has no clients, so stop waiting for a Service that is late with adding its listeners.
 	if a.guestTimedOut && e.ServesNobody() {
 		a.missing = ""
 	}
@@ -141,7 +150,8 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 	e.Replacement = a.replacementProgress(history)
 	a.Decision = repair.Decide(*e)
 	if a.Action == repair.Keep {
-		// Do not advise the user to request a replacement: an invalid Service on the load balancer would block it.
+		// An invalid Service on the load balancer would block a replacement that the user requests. Set unsafeErr, so
+		// that the message to the user does not advise requesting one.
 		rs.unsafeErr = cmp.Or(rs.unsafeErr, rs.invalidGuests.err)
 	}
 	if a.Action == repair.Keep || e.State == repair.NeverStarted {
@@ -163,6 +173,8 @@ func (a *assessment) checkClientImpact() error {
 	return err
 }
 
+// readTraffic classifies b's traffic according to its statistics. If fresh is true, it reads them even if the health
+// tracker has a recent result.
 func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bool) repair.Traffic {
 	return c.health.Traffic(b, fresh, func() (tree.Statistics, error) { return c.readStatistics(ctx, b) })
 }
@@ -180,20 +192,24 @@ func (observed *observation) managedByCluster() bool {
 	return observed.actual.Owned || observed.kube.Cluster.Marked(b.Tags, b.Description)
 }
 
-// requestsReplacement reports whether the Service's replace annotation requests a new load balancer now.
+// requestsReplacement reports whether the Service's replace annotation has a request that is not yet carried out. The
+// annotation counts only if the Service owns the load balancer, and not while the load balancer is being created or
+// handed over to this cluster.
 func (observed *observation) requestsReplacement() bool {
 	b := observed.actual.Balancer
 	inCreationOrHandover := b.Provisioning == tree.PendingCreate || observed.kube.Cluster.Awaits(b.Tags)
 	return observed.actual.Owned && !inCreationOrHandover && observed.intent.HasOpenRequest(b)
 }
 
-// hasTemporaryVIP reports whether b still has to get the private VIP of the load balancer that it replaced.
+// hasTemporaryVIP reports whether b replaced another load balancer and could not get its private VIP, which was still
+// in use. A second replacement restores that VIP.
 func hasTemporaryVIP(b *tree.Balancer) bool {
 	address := b.Origin().Restores
 	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
 }
 
-// isOutdatedFor reports whether the load balancer's running configuration lacks something that the Service needs.
+// isOutdatedFor reports whether the running configuration of observed's load balancer lacks something that service
+// needs. service is observed itself, or another Service on that load balancer. It returns false for an invalid Service.
 func (observed *observation) isOutdatedFor(service *observation) bool {
 	served := service.actual
 	if observed.health.Unresponsive || observed.children.Failed {
@@ -210,8 +226,8 @@ func (all sharingServices) balancerNeverStarted() bool {
 	return b.Provisioning == tree.Failed && (!listens || !known)
 }
 
-// haveOnlyStaleMembers reports whether the load balancer forwards to no current node or pod, although it should. inEffect
-// is its last successfully applied configuration.
+// haveOnlyStaleMembers reports whether the Services need members, but none of the load balancer's members is a current
+// node or pod. inEffect is the load balancer's last successfully applied configuration.
 func (all sharingServices) haveOnlyStaleMembers(inEffect *tree.Balancer) bool {
 	wanted := sets.New[string]()
 	for _, service := range all {
@@ -230,7 +246,8 @@ func membersOf(b *tree.Balancer) (members []tree.Member) {
 }
 
 // mayUpdateBalancer reports whether it is safe to send an update now. Updating an unresponsive load balancer keeps it
-// PENDING for minutes, during which nobody can fail it over or delete it.
+// PENDING for minutes, during which nobody can fail it over or delete it. So it is updated only while writes are not
+// paused (health.Status.Paused) and no replacement is being prepared. One in ERROR is never updated.
 func (observed *observation) mayUpdateBalancer() bool {
 	retry := observed.health.Unresponsive && !observed.health.Paused && observed.repair.candidate == nil
 	return !observed.health.Broken || retry
@@ -258,6 +275,8 @@ func (c *Controller) recordProbeResult(r *reconcile, observed *observation) {
 	}
 	failed := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.ID == probed.ID && l.Provisioning == tree.Failed })
 	goodTLS := observed.children.TLSProven || certificates.AllStored(observed.actual.Certificates, b)
+	// A failed update may be caused by a bad certificate instead of the amphora. Count the failure only if TLS cannot
+	// be the cause, or if a new load balancer could fall back to older certificates.
 	if !failed || goodTLS {
 		c.health.RecordProbe(b.ID, failed)
 		observed.health = c.health.Observe(b)

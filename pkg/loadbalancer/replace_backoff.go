@@ -20,7 +20,8 @@ const (
 	// stalledAfter is the time after which an unfinished replacement is given up and created again. Octavia waits ten
 	// minutes for a new amphora.
 	stalledAfter = 10 * time.Minute
-	// slowAfter is how long other attempts to create a replacement load balancer wait for an unfinished attempt.
+	// slowAfter is how long an unfinished attempt to create a replacement holds up other attempts: those of other
+	// Services (see createLimiter), and those of the same Service with other settings (see isUserRequestNext).
 	slowAfter = 3 * time.Minute
 )
 
@@ -36,6 +37,7 @@ var (
 
 // replacementHistory is the in-memory record of a Service's attempts to create a replacement load balancer.
 type replacementHistory struct {
+	// count is the number of attempts since the backoff was last reset.
 	count int
 	// began and failed are the times at which the last attempt started and failed, or zero. requested is true if the user
 	// requested that replacement.
@@ -46,7 +48,8 @@ type replacementHistory struct {
 	// err is the last failure, or nil. notCreated is true if Octavia rejected or could not start the new load balancer.
 	err        error
 	notCreated bool
-	// addressRejections counts Octavia's consecutive rejections of the original load balancer's private VIP.
+	// addressRejections counts how often in a row Octavia has refused to create a load balancer with the private VIP
+	// that the Service had before the replacement.
 	addressRejections int
 	// rejectedQoSPolicy is the ID of a QoS policy that Octavia has rejected during the current replacement, or "".
 	rejectedQoSPolicy string
@@ -55,10 +58,10 @@ type replacementHistory struct {
 	// failedIDs are the IDs of new load balancers that have failed and must not be used.
 	failedIDs []string
 
-	// candidate is the ID of the new load balancer.
-	// updatedAt is its updated_at value in Octavia, and changed is when that value was first observed.
-	// started is true once it has been ACTIVE.
-	// completeSince is when its configuration became complete, or zero.
+	// candidate is the ID of the new load balancer, which the other fields in this group describe.
+	// updatedAt is its updated_at value in Octavia, and changed is when the controller first observed that value.
+	// started is true once the load balancer has been ACTIVE.
+	// completeSince is when it got all the configuration that its Services need, or zero.
 	candidate, updatedAt   string
 	started                bool
 	changed, completeSince time.Time
@@ -89,8 +92,9 @@ func (h *replacementHistory) timeUntilNextAttempt(schedule retry.Schedule, pause
 	return time.Until(due)
 }
 
-// isUserRequestNext reports whether to try the user-requested replacement now, rather than a repair with the old settings.
-// The two alternate whenever an attempt fails or takes longer than slowAfter.
+// isUserRequestNext reports whether it is the turn of the replacement that the user requested, rather than of an
+// automatic repair, which keeps the old load balancer's settings. The user's request goes first. The turn passes to the
+// other whenever an attempt fails or takes longer than slowAfter.
 func (h *replacementHistory) isUserRequestNext() bool {
 	if h.edited || h.began.IsZero() && h.failed.IsZero() {
 		return true
@@ -99,8 +103,8 @@ func (h *replacementHistory) isUserRequestNext() bool {
 	return h.requested != over
 }
 
-// needsAmphoraTest reports whether to create a load balancer just to test that new amphorae work. A recent success makes
-// the test unnecessary, and a quota error makes it impossible.
+// needsAmphoraTest reports whether to create a load balancer before a failover, just to test that new amphorae work.
+// The test is unnecessary if a replacement was recently ready, and impossible after a quota error.
 func (h *replacementHistory) needsAmphoraTest() bool {
 	return time.Since(h.lastReady) > createSuccessTTL && !errors.Is(h.err, cloud.ErrQuota)
 }
@@ -118,7 +122,8 @@ func (h *replacementHistory) forgetFailures() {
 	h.err, h.notCreated, h.addressRejections = nil, false, 0
 }
 
-// recordCandidateState returns true the first time that it finds the new load balancer ACTIVE.
+// recordCandidateState records the progress of the new load balancer, a.candidate. It returns true the first time that
+// it finds that load balancer ACTIVE.
 func (h *replacementHistory) recordCandidateState(a *assessment) (started bool) {
 	b := a.candidate
 	if h.candidate != b.ID {
@@ -134,8 +139,8 @@ func (h *replacementHistory) recordCandidateState(a *assessment) (started bool) 
 	switch complete := a.missing == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
-	// A configuration change restarts the wait for health checks, but only until stalledAfter. Otherwise pod churn could
-	// delay the switch to the new load balancer forever.
+	// If the configuration becomes incomplete again, the wait for the first health checks starts over, but only until
+	// the attempt is stalledAfter old. Otherwise pod churn could delay the switch to the new load balancer forever.
 	case !complete && time.Since(h.began) < stalledAfter:
 		h.completeSince = time.Time{}
 	}

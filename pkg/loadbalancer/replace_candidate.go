@@ -15,10 +15,11 @@ import (
 )
 
 // A candidate is a new load balancer that will replace an old one. Each Service on the old load balancer adds its own
-// listeners and pools to the candidate. The first Service in sharingServices decides when it is ready.
+// listeners and pools to the candidate. The first Service in sharingServices decides when the candidate is ready.
 
-// guestTimeout is how long the other Services on a shared load balancer get to add their listeners to its replacement. It
-// applies only if the old load balancer has no clients.
+// guestTimeout is how long the Service that replaces a shared load balancer waits for the other Services to add their
+// listeners, counted from the last change to the new load balancer. It applies only if the old load balancer has no
+// clients.
 const guestTimeout = 90 * time.Second
 
 // findCandidate sets a.candidate to the new load balancer, if one exists, and a.missing to the configuration it lacks.
@@ -61,8 +62,8 @@ func (a *assessment) candidateCreated() bool {
 	return a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate
 }
 
-// withoutCertificateRefs makes a comparison ignore the listener's certificates. It is used for other Services' listeners,
-// because this reconcile does not know which of their certificates were rejected.
+// withoutCertificateRefs returns l without its certificates, so that a comparison ignores them. It is used for other
+// Services' listeners, because this reconcile does not know which of their certificates were rejected.
 func withoutCertificateRefs(l tree.Listener) tree.Listener {
 	l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 	return l
@@ -72,16 +73,16 @@ func withoutCertificateRefs(l tree.Listener) tree.Listener {
 func (a *assessment) observationOnCandidate(service *observation) *observation {
 	onSpare := service.withBalancer(a.candidate)
 	onSpare.desired = a.replacement.desired[slices.Index(a.replacement.services, service)]
-	// Add new TLS listeners only after traffic has moved. If HAProxy rejected their settings now, the new load balancer
-	// would be discarded.
+	// Leave out the TLS listeners that the old load balancer does not run; they are added after traffic has moved. If
+	// HAProxy rejected their untested settings now, the whole new load balancer would be discarded.
 	onSpare.desired.Balancer.Listeners = lists.Filter(onSpare.desired.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Protocol != tree.TerminatedHTTPS || a.replacement.inEffect.Listener(l.Key()) != nil
 	})
 	return onSpare
 }
 
-// withBalancer returns a copy of observed for planning on b instead of the serving load balancer. b is nil if it has yet to
-// be created.
+// withBalancer returns a copy of observed for planning on b instead of the serving load balancer. Pass nil to plan for
+// a load balancer that has yet to be created.
 func (observed *observation) withBalancer(b *tree.Balancer) *observation {
 	onSpare := *observed
 	onSpare.children = retry.Parts{}
@@ -124,6 +125,7 @@ func (a *assessment) replacementProgress(history *replacementHistory) repair.Rep
 	}
 }
 
+// candidateFailure returns the reason to give up on the new load balancer, or nil if it can still become ready.
 func (a *assessment) candidateFailure(history *replacementHistory) error {
 	switch b := a.candidate; {
 	case b.Provisioning == tree.PendingCreate:

@@ -21,8 +21,8 @@ const (
 	maxWarmUp = 2 * time.Minute
 )
 
-// remainingWarmUp returns the time until the new load balancer has run its first health checks. Until then, it reports all
-// members as healthy.
+// remainingWarmUp returns the time until the new load balancer has run its first health checks; it is not positive once
+// they have run. Before those checks, the load balancer reports all members as healthy.
 func (a *assessment) remainingWarmUp(history *replacementHistory) (left time.Duration) {
 	for _, pool := range a.candidate.AllPools() {
 		if m := pool.Monitor; m != nil {
@@ -61,7 +61,8 @@ func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, hi
 		return err
 	}
 	var old healthByPort
-	// Ignore the old load balancer's health if all its members point to nodes or pods that are gone.
+	// If all members of the old load balancer point to nodes or pods that are gone, its health results mean nothing.
+	// Leave old nil, so that every failing port of the new load balancer is considered.
 	if !a.evidence.OnlyStaleMembers {
 		old, err = c.readPortHealth(ctx, a.replacement.old)
 	}
@@ -121,8 +122,8 @@ func summarizeHealth(members []tree.Member) portHealth {
 	}
 }
 
-// failingPorts returns the sorted ports whose members all fail their health checks. If old is not nil, it returns only ports
-// that may still work on the old load balancer.
+// failingPorts returns the sorted ports whose members all fail their health checks. old is the health of the old load
+// balancer, or nil. If it is given, only ports that may still work on the old load balancer are returned.
 func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
@@ -135,11 +136,13 @@ func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
 	return ports
 }
 
-// findRegressedPort returns a port that switching to the new load balancer would break, or nil.
+// findRegressedPort returns a port that switching to the new load balancer would break, or nil. old and next are the
+// health results of the old and the new load balancer.
 //
-// If the old load balancer has no clients, its health results are outdated, and the check is relaxed:
-//   - If it has no traffic, one healthy Service on the new load balancer is enough.
-//   - If all its members are gone, one healthy port is enough.
+// If the old load balancer has no clients, its health results are outdated, and the check is relaxed. The result is nil
+// despite failing ports if:
+//   - the old load balancer has no traffic, and one Service gets a healthy port and loses none; or
+//   - all members of the old load balancer are gone, and the new one has at least one healthy port.
 func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
 	lost := next.failingPorts(old)
 	if len(lost) == 0 {

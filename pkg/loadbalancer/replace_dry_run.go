@@ -19,8 +19,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// useCurrentSettings makes rs describe a load balancer created from the Services' current settings. It fails if a Service
-// would lose an address, a feature or an access restriction. It changes nothing in the cloud.
+// useCurrentSettings changes rs to use the Services' current settings, such as the provider and the flavor, instead of
+// the old load balancer's. It simulates creating that load balancer, without changing anything in the cloud, and
+// returns an error if a Service would lose an address, a feature or an access restriction.
 func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec) error {
 	creator, err := c.simulateRecreation(ctx, rs)
 	if err != nil {
@@ -53,7 +54,8 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 			return err
 		}
 		if sameProviderAndVIPs {
-			// The provider and the VIPs are unchanged, so the members keep their weights and subnets.
+			// The provider and the VIPs are unchanged, so keep rs.desired[i], which was computed for the old load
+			// balancer. That way the members keep their weights and subnets.
 			continue
 		}
 		if err := c.checkNodeSecurityGroups(ctx, current, next); err != nil {
@@ -64,8 +66,8 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 	return nil
 }
 
-// simulateRecreation pretends that the load balancer was deleted, and returns the state of the Service that would recreate
-// it.
+// simulateRecreation pretends that the load balancer was deleted. It finds the Service that would then create a new
+// one, and returns the observation that this Service would have.
 func (c *Controller) simulateRecreation(ctx context.Context, rs *replacementSpec) (*observation, error) {
 	for _, current := range rs.services {
 		in := withoutBalancer(&current.assigned, rs.userVIPPortID != "")
@@ -86,7 +88,7 @@ func (c *Controller) simulateRecreation(ctx context.Context, rs *replacementSpec
 }
 
 // withoutBalancer returns a copy of grant.Input as if the Service's load balancers were deleted. portStays is true if a
-// user created the VIP port, which then survives with its floating IPs.
+// user created the VIP port. Such a port outlives the load balancer, so its floating IPs stay attached.
 func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	in, b := *grant.Input, grant.Balancer
 	in.Index = nil
@@ -121,7 +123,8 @@ func (observed *observation) simulateJoining(b tree.Balancer) *observation {
 	return next
 }
 
-// checkAddresses returns an error if the Services would not keep their published addresses on the next load balancer.
+// checkAddresses returns an error if the Services would not keep their published addresses on next, the new load
+// balancer. floating is the floating IP that next would get, or nil.
 func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.DesiredFloatingIP) error {
 	if next.VIP.PortID != rs.userVIPPortID {
 		return errors.New("its VIP port would change")
@@ -170,7 +173,7 @@ func (c *Controller) findSLAACAddress(ctx context.Context, b *tree.Balancer) (st
 }
 
 // checkRegression returns an error if the Service would lose a port, a feature or an access restriction on the
-// replacement.
+// replacement. current describes the Service on the old load balancer, and next describes it on the new one.
 func checkRegression(current, next *observation) error {
 	for _, n := range next.notices {
 		matters := n.NotAsAsked() || n.Reason == spec.SourceRangesNotEnforced || n.Reason == spec.OpenAtGlobalAddress
@@ -218,9 +221,10 @@ func (c *Controller) checkNodeSecurityGroups(ctx context.Context, current, next 
 	return nil
 }
 
-// evaluateNodeSecurityGroups checks whether the nodes' security groups allow the load balancer's traffic. It returns the
-// worst result and the affected traffic, or neutron.Unseen if the groups cannot be read.
+// evaluateNodeSecurityGroups checks whether the nodes' security groups allow the load balancer's traffic. It returns
+// the most restrictive verdict and the traffic that it applies to, or neutron.Unseen if the groups cannot be read.
 func (c *Controller) evaluateNodeSecurityGroups(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
+	// Compute, on this copy, the rules that a managed security group would have. They describe the traffic to check.
 	observed.kube.Config.ManageSecurityGroups = true
 	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)
 	if err != nil || c.buildDesiredState(ctx, c.newServiceState(observed.kube.Service), &observed) != nil || observed.desired.SecurityGroup == nil {

@@ -6,8 +6,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// invalidGuests describes the Services with invalid settings that share another Service's load balancer while it is
-// replaced.
+// invalidGuests describes how replacing a shared load balancer affects those Services on it that have invalid settings.
+// It does not cover the Service that leads the replacement.
 type invalidGuests struct {
 	// err describes an invalid Service that has a listener on the old load balancer, or is nil.
 	err error
@@ -15,12 +15,14 @@ type invalidGuests struct {
 	losePorts bool
 }
 
+// isInvalidSharingService reports whether rs.services[i] has invalid settings and does not lead the replacement.
 func (rs *replacementSpec) isInvalidSharingService(i int) bool {
 	return i > 0 && rs.services[i].invalidErr != nil
 }
 
-// planListenersOfInvalidServices decides what an invalid Service gets when a shared load balancer is replaced: its current
-// listeners if the mistake does not affect them, and otherwise none.
+// planListenersOfInvalidServices decides which listeners each invalid Service gets on the replacement of a shared load
+// balancer. The Service keeps its current listeners if its invalid setting does not affect them, and otherwise gets
+// none.
 func (rs *replacementSpec) planListenersOfInvalidServices() {
 	for i, guest := range rs.services {
 		if !rs.isInvalidSharingService(i) {
@@ -52,8 +54,8 @@ func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired t
 	return plan.Lacks(desired, actual) == ""
 }
 
-// withoutMembersAndStatus prepares listeners for comparing their settings. Members change with the nodes, and a failed
-// member update leaves the status in ERROR.
+// withoutMembersAndStatus returns copies of the listeners without members and with the status ACTIVE, so that only
+// their settings are compared. Members change with the nodes, and a failed member update leaves the status in ERROR.
 func withoutMembersAndStatus(listeners []tree.Listener) []tree.Listener {
 	return lists.Map(listeners, func(l tree.Listener) tree.Listener {
 		if l.Provisioning = tree.Active; l.Pool != nil {
@@ -64,7 +66,9 @@ func withoutMembersAndStatus(listeners []tree.Listener) []tree.Listener {
 	})
 }
 
-// blockingError returns an error if replacing the load balancer must wait until the invalid Services on it are corrected.
+// blockingError returns an error if replacing the load balancer must wait until the invalid Services on it are
+// corrected. A replacement that the user requested waits, whereas an automatic repair waits only if a Service would
+// lose its ports. Neither waits if the old load balancer serves no clients (servesNobody).
 func (g invalidGuests) blockingError(requested, servesNobody bool) error {
 	if servesNobody || !requested && !g.losePorts {
 		return nil

@@ -13,7 +13,8 @@ import (
 const (
 	// createSuccessTTL is how long a successful create counts as proof that Octavia can create similar load balancers.
 	createSuccessTTL = 5 * time.Minute
-	// reservationTTL is how long the limiter reserves a turn to create a load balancer, or a freed VIP, for a Service.
+	// reservationTTL is how long the limiter keeps a reservation for a Service: either its turn to create a load
+	// balancer, or the VIP of a load balancer that it has deleted.
 	reservationTTL = time.Minute
 	// waiterTTL is how long a Service counts as waiting for the limiter or for quota. A Service that still waits retries
 	// within this time.
@@ -35,9 +36,9 @@ func kindOf(b *tree.Balancer) balancerKind {
 	return kind
 }
 
-// createLimiter limits the concurrent creation of replacement load balancers. For each balancerKind, Services proceed one
-// at a time in order of arrival. Once a replacement of that kind has become ACTIVE, they may all proceed. Services are
-// identified by namespace/name. It is safe for concurrent use.
+// createLimiter limits the concurrent creation of replacement load balancers. For each balancerKind, Services create
+// theirs one at a time, in order of arrival. Once a replacement of that kind has become ACTIVE, all Services may create
+// that kind at once. Services are identified by namespace/name. The limiter is safe for concurrent use.
 type createLimiter struct {
 	// wake is called for a waiting Service when it should call allow again.
 	wake func(service string)
@@ -46,6 +47,7 @@ type createLimiter struct {
 	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
 	lastSuccess map[balancerKind]time.Time
 	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
+	// waiting holds the Services for which allow last returned false, and granted those for which it returned true.
 	pending          map[string]time.Time
 	waiting, granted map[string]createTicket
 	// addressFreedAt records when each Service deleted its load balancer in order to reuse the VIP.
@@ -68,8 +70,9 @@ func newCreateLimiter(wake func(service string)) *createLimiter {
 	}
 }
 
-// allow reports whether the Service may create a load balancer now. pendingIDs are the replacements of this kind that other
-// Services are creating. anyAddress is true if Neutron picks the VIP, and so might pick a reserved address.
+// allow reports whether the Service may create a load balancer now. pendingIDs are the replacements of this kind that
+// other Services are creating. anyAddress is true if Neutron picks the VIP. Such a create waits while another Service
+// has reserved a VIP with reserveFreedAddress, because Neutron might pick that address.
 func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,6 +122,8 @@ func hasOtherService(services map[string]time.Time, service string) bool {
 	return len(services) > 1 || len(services) == 1 && !own
 }
 
+// pendingSince returns when the load balancer was first observed in PENDING_CREATE, and records the current time if
+// this is the first observation. The caller must hold l.mu.
 func (l *createLimiter) pendingSince(id string) time.Time {
 	if l.pending[id].IsZero() {
 		l.pending[id] = time.Now()
@@ -151,7 +156,7 @@ func (l *createLimiter) recordQuotaExceeded(service string) {
 }
 
 // pauseAfterFailure returns how long the Service waits after a failed create. The pause is longer if other Services are
-// waiting for quota, so that they can use it first.
+// waiting for quota and this Service is not, so that they can use the quota that its failed load balancer frees.
 func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,8 +167,8 @@ func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	return failurePause
 }
 
-// reserveFreedAddress protects the VIP of a load balancer that the Service is about to recreate. Other Services' creates
-// wait if they could take that VIP.
+// reserveFreedAddress protects the VIP of a load balancer that the Service deletes in order to reuse that VIP. Until
+// the Service sends its create request, other Services may not create a replacement whose VIP Neutron picks.
 func (l *createLimiter) reserveFreedAddress(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

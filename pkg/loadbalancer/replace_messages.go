@@ -85,6 +85,7 @@ func (observed *observation) describeBrokenState() string {
 // explainRepair adds a message to observed that tells the user whether the load balancer is being repaired, and why.
 func (observed *observation) explainRepair(history *replacementHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
+	// advice is true if the warning is only informational (see spec.Notice).
 	notReplaced := func(advice bool, format string, args ...any) {
 		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
@@ -113,7 +114,8 @@ func (observed *observation) explainRepair(history *replacementHistory) {
 	}
 }
 
-// deferralReason explains why a user-requested replacement is not being carried out yet.
+// deferralReason explains why the replacement that the user requested has to wait for an automatic repair. Call it on
+// assessment.deferredRequest.
 func (a *assessment) deferralReason() string {
 	switch {
 	case a.assessErr != nil:
@@ -130,12 +132,15 @@ func (a *assessment) tooManySparesMessage() string {
 	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
-// oldBalancerBlocksVIP reports whether the replaced load balancer still holds the original VIP after several minutes.
+// oldBalancerBlocksVIP reports whether the Service cannot get its original private VIP back, because the load balancer
+// that was replaced still exists with that VIP after several minutes.
 func (a *assessment) oldBalancerBlocksVIP(history *replacementHistory) bool {
 	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.balancerWithOriginalVIP() != nil
 	return held && time.Since(history.changed) > 3*time.Minute
 }
 
+// adviceSuffix returns the end of a sentence that asks the user to fix whatever blocks a replacement. It offers to
+// withdraw the user's request, or else names the address that the replacement would restore.
 func (a *assessment) adviceSuffix() string {
 	if a.evidence.Requested {
 		return ", or remove the annotation " + spec.Replace
@@ -199,7 +204,7 @@ func (a *assessment) kubectlReplaceCommand() text.Command {
 	return text.Commandf("kubectl annotate service --overwrite -n %s %s %s", s.Namespace, s.Name, spec.Replace+"="+a.replacement.old.ID)
 }
 
-// warnOfFailedReplacement queues a Warning event for err, unless the step was only postponed.
+// warnOfFailedReplacement adds a notice about err, which becomes a Warning event. It ignores plan.ErrPostponed.
 func (observed *observation) warnOfFailedReplacement(err error) {
 	if !errors.Is(err, plan.ErrPostponed) {
 		observed.notices = append(observed.notices, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: true, Message: "the replacement of the load balancer is incomplete: " + cloud.Text(err)})

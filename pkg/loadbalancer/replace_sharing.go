@@ -18,8 +18,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// sharingServices holds the state of each Service that stays on a load balancer. The Service that owns it comes first, then
-// the valid Services by name, then the invalid ones. The first Service replaces the load balancer for all of them.
+// sharingServices holds an observation for each Service that uses a load balancer and is not leaving it. The Service
+// that owns the load balancer comes first, then the valid Services by name, then the invalid ones. The first Service
+// leads the replacement: it creates the new load balancer and deletes the old one for all of them.
 type sharingServices []*observation
 
 // observeSharingServices returns the state of all Services on the load balancer, without reading the load balancer again.
@@ -82,7 +83,8 @@ func (all sharingServices) departingServices() (found []*v1.Service) {
 	return found
 }
 
-// checkDepartingServices returns an error if a Service that is moving away still publishes this load balancer's address.
+// checkDepartingServices returns an error if a Service that is moving to another load balancer still has this load
+// balancer's address in its status.
 func (all sharingServices) checkDepartingServices() error {
 	for _, s := range all.departingServices() {
 		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.anyHasAddressInStatus) {
@@ -104,8 +106,9 @@ func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	return all
 }
 
-// unknownServiceOn returns the name of a Service on b that may belong to another cluster, or "". Listeners left by this
-// cluster's deleted Services are recognized by the cluster name and their members.
+// unknownServiceOn returns the name of a Service that has a listener on b and may belong to another cluster, or "". It
+// ignores a listener that a deleted Service of this cluster left behind. Such a listener is labeled with this cluster's
+// name, and has either no members or a member that is one of this cluster's nodes.
 func (observed *observation) unknownServiceOn(b *tree.Balancer) string {
 	nodes := spec.NodeAddresses(observed.kube.Nodes)
 	for _, l := range lists.Pointers(b.Listeners) {
@@ -133,6 +136,7 @@ func (observed *observation) serviceNamed(name string) *v1.Service {
 	})
 }
 
+// servicesOfListener returns the kube_service_* names of the Services that the listener's tags or name refer to.
 func servicesOfListener(l *tree.Listener) []string {
 	return lists.Filter(owner.ServicesOfPart(l.Tags, l.Name), func(name string) bool { return strings.HasPrefix(name, owner.ServicePrefix) })
 }

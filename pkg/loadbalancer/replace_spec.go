@@ -29,8 +29,9 @@ type replacementSpec struct {
 	// services[i] on it.
 	balancer tree.Balancer
 	desired  []tree.Desired
-	// request is a digest of the replace annotation, to be stored on the new load balancer. requested is true if that
-	// annotation caused this replacement, and false for an automatic repair.
+	// request is the digest of the last value of the replace annotation that the new load balancer fulfills. It is
+	// stored there, so that the same value does not cause another replacement.
+	// requested is true if that annotation caused this replacement, and false for an automatic repair.
 	request   string
 	requested bool
 	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
@@ -108,7 +109,8 @@ func (all sharingServices) serviceTags() []string {
 }
 
 // desiredOnReplacement returns the Service's desired state on a new load balancer, without ports that other Services
-// occupy. Empty TLS settings are dropped, because a new listener needs no reset to the defaults.
+// occupy. It also drops empty TLS settings: they mean "reset to Octavia's default", and a new listener already has the
+// defaults.
 func desiredOnReplacement(observed *observation) tree.Desired {
 	desired := observed.desired
 	desired.Balancer.Listeners = plan.AvailableListeners(observed.desired, observed.actual)
@@ -170,7 +172,8 @@ func checkAccessNotWidened(current *observation, next *tree.Balancer, desired tr
 	checked.Listeners = desired.Balancer.Listeners
 	allowsAll := func(rule tree.RuleMatch) bool { return tree.ParseRange(rule.RemotePrefix).Bits() == 0 }
 	if group := desired.SecurityGroup; next.Provider == tree.OVN && group != nil && !slices.ContainsFunc(group.Rules, allowsAll) {
-		// With ovn, the security group enforces the source ranges instead of the listeners.
+		// With ovn, the security group enforces the source ranges instead of the listeners. This group restricts the
+		// sources, so check the Service's current desired listeners rather than the new ones.
 		checked.Listeners = current.desired.Balancer.Listeners
 	}
 	if what := plan.Opens(current.desired, current.actual, &checked); what != "" {
@@ -201,7 +204,9 @@ func (rs *replacementSpec) desiredWithOldVIPs() tree.Desired {
 	return desired
 }
 
-// desiredWithTemporaryVIP lets Neutron choose the new load balancer's VIP, so that it can coexist with the old one.
+// desiredWithTemporaryVIP describes a new load balancer whose VIPs Neutron chooses, so that it can coexist with the old
+// one. If clients use the old VIPs, it cannot take over, and is named as a temporary test load balancer (see
+// trialBalancer).
 func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
 	desired := rs.desiredWithOldVIPs()
 	b, private := &desired.Balancer, rs.old.Public().Address
@@ -222,8 +227,8 @@ func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
 	return desired
 }
 
-// desiredWithOriginalVIP describes the second new load balancer of a replacement. The first had a temporary VIP; this one
-// gets the original VIP back.
+// desiredWithOriginalVIP describes the second new load balancer of a replacement. The first new one (rs.old) got a
+// temporary VIP, because the original VIP was still in use. The second one gets the original VIP back.
 func (rs *replacementSpec) desiredWithOriginalVIP() tree.Desired {
 	desired := rs.desiredWithOldVIPs()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
@@ -264,8 +269,9 @@ func setOrigin(desired *tree.Desired, origin owner.Origin) {
 	b.Tags, b.Description = origin.Write(desired.Cluster, b.Tags, b.Description)
 }
 
-// trialBalancer returns the temporary load balancer that tested creation before the real one was deleted. It preserves the
-// deleted load balancer's settings and address across a restart. The result is nil while a real one exists.
+// trialBalancer returns the temporary test load balancer of a Service whose own load balancer is deleted and not yet
+// recreated, or nil. The test load balancer is created before that deletion, to prove that Octavia can create one. It
+// also records the deleted load balancer's settings and address, so that they survive a restart of the controller.
 func (observed *observation) trialBalancer() *tree.Balancer {
 	if observed.actual.Balancer != nil {
 		return nil
@@ -273,9 +279,9 @@ func (observed *observation) trialBalancer() *tree.Balancer {
 	return lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return owner.IsTrialName(b.Name) && b.Provisioning == tree.Active })
 }
 
-// inheritFromDeletedBalancer records in a new load balancer's desired state which load balancers preceded it, and marks the
-// replace annotation as handled. If a temporary test load balancer exists, it supplies that history, the private VIP and
-// the QoS policy.
+// inheritFromDeletedBalancer completes the desired state of a load balancer that is about to be created. It records the
+// IDs of the Service's earlier load balancers, and marks the replace annotation as handled. If a temporary test load
+// balancer exists (see trialBalancer), these records, the private VIP and the QoS policy are taken from it.
 func (observed *observation) inheritFromDeletedBalancer() {
 	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := observed.trialBalancer(); trial != nil {

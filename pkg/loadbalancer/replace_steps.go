@@ -13,11 +13,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// maxListenersAddedSeparately limits how many listeners are added to a new load balancer one by one. With more, a fully
-// populated create is used. That is faster, but Octavia leaks the VIP port if the call exceeds a quota.
+// maxListenersAddedSeparately limits how many listeners are added to a new load balancer one by one. If there are more,
+// they are included in the request that creates the load balancer. That is faster, but Octavia leaks the VIP port if
+// the request exceeds a quota.
 const maxListenersAddedSeparately = 4
 
-// steps returns an outline of all steps of the failover or replacement, as shown in a dry run.
+// steps returns an outline of all steps of the failover or replacement, as shown in a dry run. For a failover, it is
+// the single step that is actually applied.
 func (a *assessment) steps() (steps []step.Step) {
 	if !a.leadsReplacement || a.Action == repair.Keep {
 		return nil
@@ -39,7 +41,7 @@ func (a *assessment) steps() (steps []step.Step) {
 	return steps
 }
 
-// createStep returns the step that creates the replacement next to the old load balancer.
+// createStep returns the step that creates the replacement while the old load balancer still exists.
 func (a *assessment) createStep(history *replacementHistory) step.Step {
 	desired := a.replacement.desiredWithTemporaryVIP()
 	if a.shouldRequestOriginalVIP(history) {
@@ -97,6 +99,8 @@ func (a *assessment) recreateSteps() []step.Step {
 
 // sparesToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
 func (observed *observation) sparesToDelete() []*tree.Balancer {
+	// Besides the Service that leads a replacement, two others delete unused load balancers: a Service that has no load
+	// balancer and cannot create one, and the last Service to leave a load balancer.
 	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
 	lastToLeave := observed.kube.cleaningUp && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
 	if !observed.repair.leadsReplacement && !createsNone && !lastToLeave {
@@ -109,7 +113,8 @@ func deleteUnusedBalancerStep(b *tree.Balancer) step.Step {
 	return plan.DeleteLoadBalancer{ID: b.ID, Label: b.ID, Cascade: true, Why: "no Service publishes its address"}
 }
 
-// shouldKeepTemporaryVIP reports whether to give up on getting the replaced load balancer's private VIP back.
+// shouldKeepTemporaryVIP reports whether to give up on getting the replaced load balancer's private VIP back. That is
+// the case if a Service already has the temporary VIP in its status, or Octavia keeps rejecting the original one.
 func (a *assessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
 	rs := a.replacement
 	restores := a.evidence.State == repair.Healthy && a.evidence.HasTemporaryVIP && !a.evidence.Requested
@@ -117,8 +122,8 @@ func (a *assessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
 	return restores && (published || history.addressRejections >= maxAddressRejections)
 }
 
-// keepTemporaryVIPStep makes the current VIP permanent, by removing the original VIP from the load balancer's tags or
-// description.
+// keepTemporaryVIPStep returns the step that makes the current VIP permanent. The step removes the record of the VIP to
+// restore from the load balancer's tags or description.
 func (a *assessment) keepTemporaryVIPStep() step.Step {
 	b := a.replacement.old
 	origin := b.Origin()
