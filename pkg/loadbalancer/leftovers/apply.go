@@ -57,6 +57,7 @@ func ReadProject(ctx context.Context, c Cloud) (p Project, err error) {
 // Remover applies the steps of the Jobs that Find and FindOrphans return. It is safe for concurrent use.
 type Remover struct {
 	// Allow, if set, is called immediately before each attempt to apply a step. If it returns an error, the step fails.
+	// It is not called for a DeleteStrayPort step, which has its own checks in deleteStrayPort.
 	Allow func(context.Context, step.Step) error
 
 	cloud   Cloud
