@@ -54,7 +54,7 @@ func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
 // distinctPods sorts the pods of a port by address and removes duplicates. If all pods are terminating, it gives them
 // weight 1, so that the port still accepts new connections.
 func distinctPods(pods []pod) []pod {
-	// A pod may briefly be in two EndpointSlices, one of which is stale.
+	// A pod can briefly be in two EndpointSlices, one of which is stale.
 	pods = slices.SortedFunc(slices.Values(pods), func(a, b pod) int { return cmp.Or(a.Compare(b.Target), b.weight-a.weight) })
 	pods = slices.CompactFunc(pods, func(a, b pod) bool { return a.Target == b.Target })
 	if !slices.ContainsFunc(pods, func(p pod) bool { return p.weight > 0 }) {
@@ -137,7 +137,7 @@ type PodPort struct {
 	// Targets maps each pod name to the pod's address and port, one per IP family. A pod is in the pool if at least one
 	// of its targets is a member. Terminating pods are omitted, unless all pods of the port are terminating.
 	Targets map[string][]tree.Target
-	// NeedsSecret is true if the port gets no listener or pool until one of its TLS Secrets has a certificate.
+	// NeedsSecret is true if the port cannot get a listener or pool before one of its TLS Secrets has a certificate.
 	NeedsSecret bool
 	// Detection is how long the port's health monitor takes to mark a member that never answers as unhealthy.
 	Detection time.Duration

@@ -46,14 +46,15 @@ func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
 }
 
 // resolveMethod returns the requested load balancing algorithm, or a substitute if the provider does not support it.
-// Even the default in cloud.conf may need a substitute, because the Service or its existing load balancer may use a
+// Even the default in cloud.conf can be unsupported, because the Service or its existing load balancer can use a
 // different provider than cloud.conf specifies.
 func (r *resolver) resolveMethod(p *portIntent) string {
 	const sourceIPPort, roundRobin = "SOURCE_IP_PORT", "ROUND_ROBIN"
 	chosen, why := p.method.value, ""
 	inheritsOVNDefault := p.method.key == "" && r.config.LBProvider == tree.OVN && r.caps.Provider != tree.OVN
 	switch {
-	// ovn supports SOURCE_IP after 2026.1. The API version does not reveal that, so an existing pool is the proof.
+	// ovn releases after 2026.1 also support SOURCE_IP, but the API version does not show this. If an existing pool
+	// uses the algorithm, the provider evidently supports it.
 	case r.caps.Provider == tree.OVN && r.hasPoolWithMethod(chosen):
 	case r.caps.Provider == tree.OVN && chosen != sourceIPPort:
 		chosen, why = sourceIPPort, "the provider ovn supports only SOURCE_IP_PORT"
@@ -86,7 +87,7 @@ func affinitySeconds(service *v1.Service) int {
 	return defaultAffinitySeconds
 }
 
-// applyAffinity converts the Service's session affinity to the pool's session persistence in s. With amphora, it may
+// applyAffinity converts the Service's session affinity to the pool's session persistence in s. With amphora, it can
 // also set a timeout or change the algorithm. It warns about requests that the provider cannot fulfill.
 func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	if r.affinitySeconds == 0 {
@@ -116,9 +117,9 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 // affinityMethod returns the algorithm for an amphora TCP pool with session affinity. chosen is the algorithm that
 // would apply without affinity. sticky is the existing pool's settings if that pool already has affinity, or nil.
 //
-// At every reload, HAProxy forgets which member each client uses. SOURCE_IP hashes a client to the same member again,
-// so it replaces the default, ROUND_ROBIN. However, a pool that already has affinity with ROUND_ROBIN keeps it, because
-// the change would move clients to other members.
+// At every reload, HAProxy forgets which member each client uses. The SOURCE_IP algorithm hashes a client to the same
+// member again, so it is used instead of the default, ROUND_ROBIN. However, a pool that already has affinity and
+// ROUND_ROBIN keeps that algorithm, because a change would move clients to other members.
 func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
 	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
@@ -132,8 +133,8 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 // affinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of 360
 // seconds. sticky is the existing pool's settings if that pool already has affinity, or nil.
 //
-// A pool that already has affinity without a timeout does not get one. Octavia cannot remove a timeout, so after a
-// rollback, an older release that expects no timeout could not reconcile the pool.
+// No timeout is added to a pool that already has affinity without one. After a downgrade, an older Underlay release
+// would expect no timeout, and could not reconcile the pool because Octavia cannot remove a timeout.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
 func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
 	switch {

@@ -17,9 +17,10 @@ type portSetting struct {
 	field
 	// onlyTLS is true if the setting applies only to listeners that terminate TLS.
 	onlyTLS bool
-	// requiredFeature is the Octavia feature that the setting needs. If the cloud lacks the feature, a requested
-	// setting is omitted with a warning or, if securityCritical is true, the Service is rejected.
-	requiredFeature  tree.Feature
+	// requiredFeature is the Octavia feature that the setting needs.
+	requiredFeature tree.Feature
+	// securityCritical is true if a Service that requests the setting is rejected when the cloud lacks requiredFeature.
+	// If it is false, the setting is omitted with a warning.
 	securityCritical bool
 }
 
@@ -147,7 +148,8 @@ var portSettings = sync.OnceValue(func() []portSetting {
 })
 
 // appliesTo reports whether the desired listener l can have the setting. A TLS setting requires a listener that
-// terminates TLS, and support in Octavia. Any other setting applies if the controller manages it for l; see field.get.
+// terminates TLS, and support in Octavia. Any other setting applies if row.get reports that the controller manages it
+// for l.
 func (row *portSetting) appliesTo(l *tree.Listener, caps tree.Capabilities) bool {
 	if row.onlyTLS {
 		return isTerminatedHTTPS(l) && caps.Has(row.requiredFeature)

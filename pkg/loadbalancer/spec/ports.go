@@ -134,9 +134,9 @@ func (s annotationScope) scopeForTCPSettings(port v1.ServicePort) annotationScop
 	return annotationScope{s.reader, lists.Filter(s.portRefs, func(portRef string) bool { return portRef != number || portRef == port.Name })}
 }
 
-// checkPortRef reports the per-port annotation key if the Service has no port with the name or number portRef. This
-// normally makes the Service invalid, because a typo must not leave the intended port without its TLS or protocol
-// settings. Timeouts and similar tuning only cause a warning, because a Gateway controller may add the port later.
+// checkPortRef rejects the Service if the per-port annotation key refers to a port name or number, portRef, that the
+// Service does not have. Otherwise a typo could leave the intended port without its TLS or protocol settings. For
+// timeouts and similar tuning annotations it only warns, because a Gateway controller might add the port later.
 func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
 	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:

@@ -25,8 +25,9 @@ type listenerBuilder struct {
 	// adopted is true if another controller created the Service's resources on the load balancer. See Intent.Adopted.
 	adopted bool
 	// existing lists the Service's current listeners. A listener's pool is omitted if it does not belong to the
-	// Service. existingByKey indexes the list.
-	existing      []*tree.Listener
+	// Service.
+	existing []*tree.Listener
+	// existingByKey indexes the listeners in existing.
 	existingByKey map[tree.Key]*tree.Listener
 	portsByKey    map[tree.Key]*portIntent
 	// unattachedPools holds the Service's pools that have no listener, by the port number of their members.
@@ -63,9 +64,9 @@ func (r *resolver) newListenerBuilder() *listenerBuilder {
 	return builder
 }
 
-// setAdoptedDescription notes in the load balancer's description that another controller created it. This is needed
-// only if Octavia lacks tags. This controller then has to write its cluster into the description, which overwrites the
-// other controller's description.
+// setAdoptedDescription notes in the load balancer's description that another controller created it, if Octavia lacks
+// tags. Without tags, this controller identifies its cluster in the description, and so overwrites the text that showed
+// who created the load balancer.
 func (builder *listenerBuilder) setAdoptedDescription() {
 	if builder.adopted && !builder.caps.Has(tree.Tags) {
 		builder.desired.Balancer.Description = builder.cluster.AdoptedBalancerDescription(builder.service)
@@ -90,8 +91,9 @@ func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tr
 	}
 }
 
-// fallbackPool is like fallbackListener, but returns the listener's pool. If the port's own listener has no pool, it
-// uses the result of similarListener.
+// fallbackPool returns the pool from which to copy the named setting while the port's annotation for it is invalid: the
+// port's existing pool or, if it has none, the pool of similarListener. It returns nil if the annotation is valid or
+// absent, or if there is no such pool.
 func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.Pool {
 	from := builder.fallbackListener(p, name)
 	if from != nil && from.Pool == nil {
@@ -157,10 +159,13 @@ func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
 	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
 }
 
-// similarListener returns an existing listener from which the new port p can copy the named setting, whose annotation
-// is invalid, or nil. The listener must have a pool and the transport protocol of p. In addition, either the same
-// invalid annotation applies to the listener's port, or that port was removed: p may be that port with a new number. A
-// listener with the same listener protocol as p is preferred.
+// similarListener returns an existing listener from which the new port p can copy the named setting while its
+// annotation is invalid, or nil. A listener qualifies if it has a pool and the transport protocol of p, and if either
+// of these is true:
+//   - The same invalid annotation applies to the listener's port.
+//   - The listener's port was removed from the Service, so p might be that port with a new number.
+//
+// A listener with the same listener protocol as p is preferred.
 func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
 	key := p.annotations.invalidKey(name)
 	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {

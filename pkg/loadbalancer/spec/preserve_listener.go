@@ -43,9 +43,11 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 	builder.checkInvalidTLSAnnotations(p)
 }
 
-// resolveTLSToMembers applies tls-to-members, which requires an HTTP pool, so call it after the pool protocol is final.
-// If the pool is not HTTP, the cause may be an invalid annotation that was meant to select HTTP. A new port that
-// requests tls-to-members is then rejected, so that it does not send unencrypted traffic.
+// resolveTLSToMembers applies the tls-to-members annotation. Call it after the pool protocol is final, because only an
+// HTTP pool supports the annotation.
+//
+// A pool can end up without HTTP because use-app-protocol or a header annotation is invalid. A new port that requests
+// tls-to-members is then rejected, so that it does not send unencrypted traffic.
 func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 	requested := p.annotations.text(tlsToMembers, "").value == "true"
 	if p.poolProtocol == tree.HTTP {
@@ -127,8 +129,8 @@ func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
 }
 
 // checkInvalidTLSAnnotations rejects an invalid tls-versions, tls-ciphers or tls-to-members annotation if the port is
-// about to start or stop using TLS. An invalid annotation normally leaves the current value in place. Here there is no
-// value to keep, so the port might be less secure than the Service requests.
+// about to start or stop using TLS. An invalid annotation normally leaves the current value in place. When TLS is
+// turned on or off, no current value applies, so the port might be less secure than the Service requests.
 func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 	for _, name := range tlsSecuritySettings {
 		if !p.hasInvalidAnnotation(name) {
@@ -149,7 +151,7 @@ func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 // preserveAllowedCIDRs overrides the allowed CIDRs of the desired listener l in two cases:
 //   - An operator set them directly in Octavia. They are kept, or the port is rejected if the provider cannot enforce
 //     them.
-//   - Release 0.3.0 closed the port to the IPv6 internet. It stays closed; see legacyIPv6Restriction.
+//   - Underlay 0.3.0 closed the port to the IPv6 internet. It stays closed; see legacyIPv6Restriction.
 func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isManual := builder.manualSettings.Of(p.key, sourceRangesSetting)
 	if builder.hasVIPSecurityGroups() {

@@ -42,8 +42,9 @@ func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Moni
 }
 
 // mustProbeKubeProxy reports whether the port's monitor must check kube-proxy's healthCheckNodePort, even if another
-// monitor type or port was set directly in Octavia. It is false with provider-requires-serial-api-calls: with that
-// option, cloud-provider-openstack creates monitors that check the NodePorts, and those monitors may stay.
+// monitor type or port was set directly in Octavia. It is false if cloud.conf sets provider-requires-serial-api-calls.
+// With that option, cloud-provider-openstack creates monitors that check the NodePorts instead, and this controller
+// accepts those monitors.
 func (builder *listenerBuilder) mustProbeKubeProxy(p *portIntent) bool {
 	return p.healthCheckNodePort != 0 && p.monitor.enabled.value && !builder.config.ProviderRequiresSerialAPICalls
 }
@@ -65,8 +66,10 @@ func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, reques
 }
 
 // fallbackMonitorPool returns the pool to copy the monitor type from while one of the httpCheckAnnotations is invalid.
-// It returns nil if none is invalid, if a healthCheckNodePort or a valid annotation determines the type, or if the
-// existing monitor checks a healthCheckNodePort that the Service no longer has.
+// It returns nil in each of these cases:
+//   - None of these annotations is invalid.
+//   - A healthCheckNodePort or a valid annotation determines the type.
+//   - The existing monitor checks a healthCheckNodePort that the Service no longer has.
 func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
 	decided := p.healthCheckNodePort != 0 || p.annotations.annotation(monitorProtocol).key != ""
 	if decided || builder.probesStaleHealthCheckPort(p, builder.existingPool(p)) {
@@ -112,12 +115,12 @@ func (builder *listenerBuilder) probesStaleHealthCheckPort(p *portIntent, pool *
 	return byController || builder.lastApplied.HealthCheckNodePort.Is(stored.NumberOf(port))
 }
 
-// getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor without requesting one.
-// That monitor checks the healthCheckNodePort. An existing monitor is kept, but none is added where it might fail every
-// member:
-//   - Another controller created the load balancer without monitors, so the nodes' security groups may block the
-//     healthCheckNodePort. A new port still gets a monitor if another port already checks the healthCheckNodePort.
-//   - Third-party drivers, such as VMware NSX and A10, ignore the members' monitor port.
+// getsMonitorByDefault reports whether a port with externalTrafficPolicy=Local gets a monitor for its
+// healthCheckNodePort without requesting one. It is true if the port already has such a monitor. Otherwise it is false
+// in two cases, in which a new monitor might mark every member as down:
+//   - The provider is a third-party driver, such as VMware NSX or A10, which ignores the members' monitor port.
+//   - Another controller created the load balancer without monitors, so the nodes' security groups might block the
+//     healthCheckNodePort. This does not apply to a new port if another port already checks the healthCheckNodePort.
 func (builder *listenerBuilder) getsMonitorByDefault(p *portIntent) bool {
 	actual := builder.existingPool(p)
 	switch {

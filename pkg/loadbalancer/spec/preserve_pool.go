@@ -65,9 +65,9 @@ func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []
 	}
 }
 
-// setWeight sets a member's weight. If the member is draining, its weight stays 0 and the value is stored in
-// DrainedFrom instead. DrainedFrom tells later reconciles that the controller, not an operator, set the weight to 0,
-// even if the load-balancer-settings annotation is lost.
+// setWeight sets a member's weight. A draining member keeps weight 0, and the value goes into DrainedFrom instead. From
+// that field, later reconciles can tell that the controller drained the member and not an operator, even if the
+// load-balancer-settings annotation is lost.
 func setWeight(m *tree.Member, weight int) {
 	if *m.Weight > 0 {
 		m.Weight = &weight

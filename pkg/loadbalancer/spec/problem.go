@@ -61,8 +61,8 @@ func MembersUndetermined(in Input, err error) bool {
 	return slices.ContainsFunc(in.Service.Spec.Ports, hasNodePort) && (hasProblemWithKey(err, Prefix+nodeSelector) || subnetUnknown && slices.ContainsFunc(in.Nodes, hasAmbiguousAddress))
 }
 
-// RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources may reach
-// the Service and its members.
+// RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources are allowed
+// to reach the Service and its members.
 func RangesUndetermined(err error) bool {
 	return hasProblemWithKey(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
 }

@@ -46,8 +46,8 @@ func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer
 	}
 	requested := s.readLayer7Settings(conf)
 	if requested.cert.value != "" {
-		// With a certificate, use-app-protocol determines which ports terminate TLS. An invalid value must therefore
-		// make the Service invalid, instead of being skipped.
+		// If there is a certificate, use-app-protocol determines which ports terminate TLS. Skipping an invalid value
+		// could turn TLS on or off for the wrong port, so reject the Service instead.
 		s.blockingKeys = append(s.blockingKeys, Prefix+useAppProtocol)
 	}
 	if requested.explicitProtocol.value != "" && protocolOf(requested.explicitProtocol.value).Transport() != transport {
@@ -135,7 +135,7 @@ func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) 
 }
 
 // rejectLayer7 records a problem with the given message for each header, certificate or PROXY setting in requested that
-// comes from a per-port annotation. It ignores Service-wide annotations, which may be meant for other ports.
+// comes from a per-port annotation. It ignores Service-wide annotations, which might be meant for other ports.
 func (s annotationScope) rejectLayer7(requested layer7Settings, message string) {
 	const advice = "remove it, or set it for another port"
 	for _, h := range requested.headers {

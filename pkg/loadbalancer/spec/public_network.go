@@ -11,12 +11,12 @@ import (
 )
 
 // Some clouds offer public addresses on a shared network without router:external. A load balancer on such a network is
-// public without a floating IP. However, a network that looks the same may be behind a router that the project cannot
+// public without a floating IP. However, a network that looks the same might be behind a router that the project cannot
 // see, so the controller still tries to get a floating IP first.
 //
-// The controller can therefore only guess that such a network is public. The guess may cause a warning or select the
-// safer of two actions. It must not set a Service's status condition to False, hide an error, or change a published
-// address.
+// The controller can therefore only guess that such a network is public. Code is allowed to use the guess to warn, or
+// to select the safer of two actions. It must not use the guess to set a Service's status condition to False, hide an
+// error, or change a published address.
 
 // isSharedPublicSubnet reports whether a subnet is shared with the project and has public addresses, but is not
 // external.
@@ -57,8 +57,8 @@ func (r *resolver) vipMayBePublic() bool {
 }
 
 // keepsPublishedVIP reports whether an external Service keeps its VIP as its public address, instead of getting a
-// floating IP. This applies if the Service's status already has the VIP and the VIP may be public. Clients know that
-// address, so no floating IP is added until the user explicitly requests one.
+// floating IP. This applies if the Service's status already has the VIP and the VIP might be a public address. Clients
+// know that address, so no floating IP is added until the user explicitly requests one.
 func (r *resolver) keepsPublishedVIP() bool {
 	published := r.publishedAddresses[v1.IPv4Protocol]
 	publishesVIP := r.inVIPNetwork(published) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(published)
@@ -69,7 +69,7 @@ func (r *resolver) keepsPublishedVIP() bool {
 //   - requested a specific address
 //   - made the Service external, or chosen another floating network, since the last reconcile
 //
-// The second case cannot be detected if release 0.5.0 or older ran that reconcile.
+// The second case cannot be detected if Underlay 0.5.0 or older ran that reconcile.
 func (r *resolver) explicitlyRequestsFloatingIP() bool {
 	last, now := r.lastApplied.FloatingIPRequest, r.floatingIPRequest()
 	requestsOtherNetwork := last.HasValue() && !last.Is(now) && now != stored.AnyNetwork
@@ -89,8 +89,8 @@ func (intent *Intent) floatingIPRequest() stored.FloatingIPRequest {
 	}
 }
 
-// recordFloatingIPRequest stores the floating IP request if the VIP may be public, so that explicitlyRequestsFloatingIP
-// can detect a later change.
+// recordFloatingIPRequest saves in applied which floating IP the Service requests, if the VIP itself might be a public
+// address. A later reconcile compares it with the new request; see explicitlyRequestsFloatingIP.
 func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 	if r.vipMayBePublic() {
 		applied.FloatingIPRequest.Set(r.floatingIPRequest())

@@ -42,8 +42,8 @@ func worseLeak(a, b accessLeak) accessLeak {
 const causeNoSecurityGroups = "the cloud has no security groups"
 
 // managedGroupEnforcesRanges reports whether the source ranges are enforced by the Service's managed security group on
-// the nodes. This works with ovn, which preserves client addresses. Other security groups on the nodes may still allow
-// more clients; see findLeakInNodeSecurityGroups.
+// the nodes. This works with ovn, which preserves client addresses. Other security groups on the nodes might still
+// allow more clients; see findLeakInNodeSecurityGroups.
 func (r *resolver) managedGroupEnforcesRanges() bool {
 	return r.caps.Provider == tree.OVN && r.config.ManageSecurityGroups
 }
@@ -151,7 +151,8 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 	// Search the nodes' security groups for three kinds of rules:
 	//   - public: the rule allows internet addresses outside the source ranges.
 	//   - private: the rule allows any addresses outside the source ranges and the cluster.
-	//   - guessed: the rule allows a range that may be the cluster CIDR, which is unknown, but is unusually large.
+	//   - guessed: the cluster CIDR is unknown, and the rule allows a range that might be that CIDR but is unusually
+	//     large for one.
 	public := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool {
 		return neutron.Unrouted(remote) || clusterAddrs.Covers(remote, clients)
 	})
@@ -165,10 +166,11 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 }
 
 // adjustLeakSeverity returns the leak with a lower severity if it matters little:
-//   - public is cleared if the load balancer has no public address of the IP family.
-//   - certain is cleared if the source ranges suggest that the user accepts these clients anyway: the address is
-//     private and the ranges cover all private networks, or allowsAllInOtherFamily is true. An uncertain leak is never
-//     public.
+//   - The leak is not public if the load balancer has no public address of the IP family.
+//   - It is not certain either if, in addition, the source ranges cover all private networks.
+//   - It is neither public nor certain if allowsAllInOtherFamily is true.
+//
+// In the last two cases, the source ranges suggest that the user accepts these clients anyway.
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
 		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.forFamilies(family)) })

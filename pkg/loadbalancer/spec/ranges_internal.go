@@ -41,8 +41,8 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 		return used && !r.facts.isExternalNetwork(s.NetworkID)
 	}))
 	internal = append(internal, r.clusterRanges()...)
-	// If pod addresses are routed, pods connect from their own addresses, so the nodes' pod CIDRs must be allowed too.
-	// They are omitted with ovn, where each CIDR would count against the project's quota of security group rules.
+	// If pod addresses are routed, pods connect from their own addresses, so the nodes' pod CIDRs count as internal.
+	// With ovn they are omitted, because each would need a security group rule from the project's quota.
 	routed := r.podRoutes || family == v1.IPv6Protocol
 	if routed && r.caps.Provider != tree.OVN {
 		internal = append(internal, r.podRangesOutsideClusterCIDR()...)

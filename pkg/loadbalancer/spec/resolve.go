@@ -24,11 +24,11 @@ type resolver struct {
 	balancerName string
 	// vipFamilies are the IP families of the load balancer's addresses.
 	vipFamilies []v1.IPFamily
-	// backends lists the node addresses that become members, sorted by address. preservedMemberSubnets maps existing
-	// members that keep their current subnet to that subnet's ID.
-	backends               []backend
+	// backends lists the node addresses that become members, sorted by address.
+	backends []backend
+	// preservedMemberSubnets holds the subnet ID of each existing member that keeps its current subnet.
 	preservedMemberSubnets map[tree.Target]*string
-	// legacyRestriction lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them.
+	// legacyRestriction lists the ports that stay closed to the IPv6 internet because Underlay 0.3.0 closed them.
 	// restrictIPv6Access sets it.
 	legacyRestriction legacyIPv6Restriction
 	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
@@ -37,8 +37,8 @@ type resolver struct {
 }
 
 // Resolve returns the Service's desired state in this cloud, and the Warning events to emit. The error contains a
-// Problem for each setting that cannot be applied and must not be ignored. After an error, the caller may only restrict
-// access and update members (see plan.Essentials).
+// Problem for each setting that cannot be applied and must not be ignored. After an error, the caller must only
+// restrict access and update members (see plan.Essentials).
 //
 // Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
@@ -122,9 +122,9 @@ func (r *resolver) resolveBalancer() {
 		r.copyImmutableSettings(r.facts.Balancer)
 		return
 	}
-	// The new load balancer replaces one that another controller created, and inherits the values that an operator set
-	// in Octavia. Note this in the description, so that the values can be read from Octavia again if the
-	// load-balancer-settings annotation is lost.
+	// If the Service's previous load balancer came from another controller, the new one inherits the values that an
+	// operator set in Octavia. Mark it as adopted in its description, so that those values can be read from Octavia
+	// again if the load-balancer-settings annotation is lost.
 	if r.manualSettings != nil && r.lastApplied.Adopted.HasValue() {
 		b.Description = r.cluster.AdoptedBalancerDescription(r.service)
 	}

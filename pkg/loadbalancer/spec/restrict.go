@@ -39,8 +39,8 @@ func notAllowedMessage(by config.Restriction) string {
 	return "is not allowed in this cluster (restrict=" + string(by) + " in cloud.conf)"
 }
 
-// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option of cloud.conf tolerates them on
-// a Service that already has a floating IP.
+// floatingSubnetAnnotations select the subnet of a new floating IP. The restrict option of cloud.conf allows them on a
+// Service that already has a floating IP, because they do not affect that address.
 var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
 // normalizedValues splits a setting's value into items that can be compared with the values in the cloud.
@@ -59,7 +59,7 @@ func normalizedValues(name, value string) []settingValue {
 }
 
 // forbiddenValues returns the items of a setting's value that the restrict option of cloud.conf forbids. This includes
-// items that the Service may keep because it already uses them; see exemptions.
+// items that the Service is allowed to keep because it already uses them (see the exemptions type).
 func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingValue {
 	by := annotationsByName[name].Restriction()
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
@@ -90,8 +90,9 @@ func (intent *Intent) allForbiddenValues() (all []settingValue) {
 
 // checkRestrictions applies the restrict option of cloud.conf to the desired state. It rejects and removes forbidden
 // certificates, and blocks the creation of a floating IP in a subnet that a forbidden annotation selects.
-// sanitizeAnnotations checks the annotations earlier, during Read, so that a forbidden annotation cannot affect the
-// members.
+//
+// The annotations themselves are checked earlier, by sanitizeAnnotations during Read, so that a forbidden annotation
+// cannot affect the members.
 func (r *resolver) checkRestrictions() {
 	for _, l := range lists.Pointers(r.desired.Balancer.Listeners) {
 		if ref := lists.First(l.Settings.Refs(), r.forbidsCertificate); ref != nil {

@@ -18,12 +18,12 @@ import (
 )
 
 // An exemption is a value that would be rejected, for example by the restrict option of cloud.conf, but that a Service
-// may keep because its load balancer already uses it. While the load balancer is being recreated, the cloud does not
-// show which values it used, so exemptions are also stored in a status condition. An annotation would not be safe,
-// because anyone who may edit the Service could use it to add exemptions.
+// is allowed to keep because its load balancer already uses it. While the load balancer is being recreated, the cloud
+// does not show which values it used, so exemptions are also stored in a status condition. An annotation would not be
+// safe, because anyone who can edit the Service could use it to add exemptions.
 
-// ConditionExempt is the type of the Service condition that lists the values that the Service may keep only because it
-// already uses them. The message is a JSON array. A Service without such values does not have the condition.
+// ConditionExempt is the type of the Service condition that lists the values that the Service is allowed to keep only
+// because it already uses them. The message is a JSON array. A Service without such values does not have the condition.
 const ConditionExempt = "LoadBalancerExemptions"
 
 // maxConditionMessage is the API server's limit on the length of a condition message, in bytes.
@@ -42,8 +42,8 @@ const (
 	exemptFloatingIP  = "floating-ip"
 )
 
-// exemptions holds the values that the Service's load balancer uses, or used until it was deleted. The Service may keep
-// them even if they would now be rejected.
+// exemptions holds the values that the Service's load balancer uses, or used until it was deleted. The Service is
+// allowed to keep them even if they would be rejected as new values, for example by the restrict option of cloud.conf.
 type exemptions struct {
 	// stored holds the values that the Service's ConditionExempt condition lists.
 	stored sets.Set[settingValue]
@@ -53,8 +53,8 @@ type exemptions struct {
 	hasFloatingIP bool
 }
 
-// Using returns a copy of the input that includes the Service's existing cloud resources. Read then accepts the values
-// that these resources already use, even if the restrict option of cloud.conf forbids the values.
+// Using returns a copy of the input that includes actual, the Service's existing cloud resources. Read then accepts the
+// values that these resources already use, even if the restrict option of cloud.conf forbids the values.
 func (in Input) Using(actual tree.Actual) Input {
 	in.actual = actual
 	return in
@@ -69,8 +69,8 @@ func (in Input) exemptions() exemptions {
 	}
 }
 
-// has reports whether the Service may keep the value. A Service with a floating IP may keep any value of the
-// floatingSubnetAnnotations, because they only affect new floating IPs.
+// has reports whether the Service is allowed to keep the value. If the Service has a floating IP, this is true for any
+// value of the floatingSubnetAnnotations, because they affect only new floating IPs.
 func (e exemptions) has(value settingValue) bool {
 	if e.stored.Has(value) || e.hasFloatingIP && slices.Contains(floatingSubnetAnnotations, value.Name) {
 		return true
@@ -146,8 +146,8 @@ func (in Input) valuesInUse() sets.Set[settingValue] {
 }
 
 // Exemptions returns the ConditionExempt condition, or nil if it would be empty. The condition lists the values that
-// the Service may keep only because it already uses them. floatingIPs are the addresses that the Service keeps despite
-// restrict=addresses in cloud.conf, and are listed too.
+// the Service is allowed to keep only because it already uses them. It also lists floatingIPs, the addresses that the
+// Service keeps despite restrict=addresses in cloud.conf.
 func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all := lists.Map(floatingIPs, func(address string) settingValue { return settingValue{exemptFloatingIP, address} })
 	all = append(all, lists.Filter(slices.Concat(intent.allForbiddenValues(), intent.invalidManualValues()), intent.exemptions.has)...)
@@ -158,7 +158,8 @@ func (intent Intent) Exemptions(floatingIPs []string) *metav1.Condition {
 	all = slices.Compact(all)
 	message, _ := json.Marshal(all) // strings always marshal
 	for len(message) > maxConditionMessage {
-		// Drop values from the front. "certificate" sorts early, and certificates can still be read from the listeners.
+		// The message is too long, so drop the first eighth of the sorted values. Certificates sort near the front, and
+		// are the safest to drop because they can still be read from the listeners.
 		all = all[len(all)/8+1:]
 		message, _ = json.Marshal(all)
 	}

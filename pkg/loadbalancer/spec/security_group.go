@@ -69,7 +69,7 @@ func (r *resolver) resolveSecurityGroup() {
 }
 
 // memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a warning
-// reports such nodes. If pods are members, the ports of all nodes are included, because a pod may run on any node.
+// reports such nodes. If pods are members, the ports of all nodes are included, because a pod can run on any node.
 func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	if r.hasPodMembers() {
 		for _, n := range r.allNodes {
@@ -96,7 +96,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	return ports
 }
 
-// memberSubnets returns the subnet IDs of the desired members, which may differ from the subnets of the nodes. Pod
+// memberSubnets returns the subnet IDs of the desired members, which can differ from the subnets of the nodes. Pod
 // members have no subnet ID. For them it returns the VIP's subnet or, while that is unknown, the nodes' subnets.
 func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 	ids, vipSubnetID, pods := sets.New[string](), r.vipSubnet(family), r.hasPodMembers()
@@ -145,9 +145,9 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAllowImplicitSource)...))
 }
 
-// mayAllowImplicitSource reports whether the Service's security group may allow a source that the source ranges do not
-// list, such as the pod CIDR. Normally it may. The exception is a group that another controller created from the source
-// ranges: such a group allows the source only if it already has a rule for it.
+// mayAllowImplicitSource reports whether the Service's security group should allow a source that the source ranges do
+// not list, such as the pod CIDR. It is false only if another controller created the group from the source ranges, and
+// the group has no rule for that source yet.
 func (r *resolver) mayAllowImplicitSource(source netip.Prefix) bool {
 	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
 	if adopted == nil || !r.manualSettings.Has(stored.OnlyNamedSources) {

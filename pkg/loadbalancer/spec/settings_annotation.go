@@ -15,8 +15,8 @@ import (
 // once the Service stops requesting it, whereas other values are kept. If the annotation is missing, nothing is reset,
 // so the controller writes the annotation even if it has no entries. Package stored defines the format.
 
-// lastApplied parses the load-balancer-settings annotation. The value that the controller last wrote is merged over it,
-// in case a user has since applied a manifest with a missing or outdated annotation.
+// lastApplied parses the load-balancer-settings annotation. The entries that the controller last wrote take precedence,
+// because a user might since have applied a manifest with a missing or outdated annotation.
 func (in Input) lastApplied() stored.Settings {
 	annotated := in.Service.Annotations[LoadBalancerSettings]
 	if in.Settings == "" || in.Settings == annotated {
@@ -30,8 +30,8 @@ func storedKey(key string) stored.AnnotationKey {
 	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
 }
 
-// wasApplied reports whether the last reconcile applied the annotation, and the annotation is not invalid now. If such
-// an annotation is absent, the user has removed it, and its setting must be reset.
+// wasApplied reports whether the last reconcile applied the annotation, which means that its setting must be reset if
+// the user has removed it. It is false while the annotation has an invalid value.
 func (s annotationScope) wasApplied(name string) bool {
 	return s.isInLastApplied(name) && s.invalidKey(name) == ""
 }
@@ -83,8 +83,8 @@ func (intent *Intent) memberSubnetChanged() bool {
 	return intent.lastApplied.Exists() && !intent.lastApplied.MemberSubnetID.Is(intent.vip.memberSubnetSetting.value)
 }
 
-// Recording returns a copy of the intent with additional entries for the load-balancer-settings annotation, which
-// Intent.Settings returns later. The entries depend on the existing load balancer:
+// Recording returns a copy of the intent whose Settings method also returns the entries of the load-balancer-settings
+// annotation that depend on the existing load balancer:
 //   - the values that were set directly in Octavia
 //   - how access to the load balancer is restricted
 //   - whether a floating IP is requested, and from which network
@@ -102,15 +102,16 @@ func (intent Intent) Recording(f Facts) Intent {
 }
 
 // Settings returns the value to write to the LoadBalancerSettings annotation after a reconcile. complete is false if
-// the reconcile did not apply everything. The previous entries are then kept, because their settings may still have to
-// be reset.
+// the reconcile did not apply everything. The previous entries are then kept, because their settings might still have
+// to be reset.
 func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	intent = intent.withManualSettingsFromActual(actual)
 	all := intent.applied
 	if !complete {
 		all = all.Merge(intent.lastApplied)
 	}
-	// An internal Service publishes its VIP even after an incomplete reconcile, so the previous entry must not win.
+	// Record that the Service is internal even after an incomplete reconcile, because its status gets the VIP anyway.
+	// If the Service later becomes external, explicitlyRequestsFloatingIP needs this entry to detect the change.
 	if intent.applied.FloatingIPRequest.Is(stored.NoFloatingIP) {
 		all.FloatingIPRequest.Set(stored.NoFloatingIP)
 	}
@@ -135,9 +136,10 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	return all.String()
 }
 
-// recordBalancerOrigin saves in applied how the Service's own load balancer came to exist: the deleted shared load
-// balancer that it replaces, the values of the Replace annotation that were acted on, and the immutable settings that
-// were explicitly requested.
+// recordBalancerOrigin saves in applied how the Service's own load balancer came to exist:
+//   - the ID of the deleted load balancer that the Service shared before, if any
+//   - the values of the Replace annotation that were acted on
+//   - the immutable settings, such as the flavor, that were explicitly requested
 func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree.Actual) {
 	if last := &intent.lastApplied; last.Replaces.HasValue() {
 		applied.Replaces = last.Replaces

@@ -70,8 +70,8 @@ func (r *reader) checkNodeCount(intent *Intent) {
 	}
 }
 
-// countPodMembers measures the Service's EndpointSlices. targets is the number of distinct ports, by name and number.
-// members is the total number of pool members: one for each port of each endpoint.
+// countPodMembers returns two counts from the Service's EndpointSlices. targets is the number of distinct pairs of port
+// name and port number. members is the total number of pool members: one for each port of each endpoint.
 func countPodMembers(in *Input) (targets, members int) {
 	type target struct {
 		name   string
@@ -88,7 +88,7 @@ func countPodMembers(in *Input) (targets, members int) {
 }
 
 // maxListItemsPerPort returns the maximum number of list items, such as source ranges, that one port can get from
-// Service-wide settings. Lists set directly in Octavia count too, because a new port may inherit them.
+// Service-wide settings. Lists set directly in Octavia count too, because a new port can inherit them.
 func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 	entries := len(service.Spec.LoadBalancerSourceRanges)
 	if entries == 0 {

@@ -70,7 +70,7 @@ func (intent Intent) familyRank(address string) int {
 }
 
 // floatingAddress returns the floating IP that is attached to the VIP port, or "". If there are several, it prefers the
-// requested address, and then the published address.
+// requested address, and then the address in the Service's status.
 func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	all := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
 	if desired.FloatingIP != nil && slices.Contains(all, desired.FloatingIP.Address) {

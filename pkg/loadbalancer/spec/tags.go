@@ -82,8 +82,8 @@ func (intent *Intent) obsoleteTags() []string {
 }
 
 // addTags adds the user's tags to the desired load balancer, listeners and pools, and lists the listener and pool tags
-// to remove. It never adds a missing kube_service_ tag to a pool, because the absence of that tag shows that another
-// controller created the pool.
+// to remove. It does not add the controller's own kube_service_ tag to a pool that lacks it, because the missing tag
+// shows that another controller created the pool.
 func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
 		for _, name := range tagAnnotations {

@@ -70,7 +70,7 @@ func (intent Intent) Secrets() []string {
 }
 
 // HasCertificates reports whether the Service refers to TLS Secrets, or did so at its last reconcile. If so, Barbican
-// may hold certificates for it.
+// might hold certificates for it.
 func HasCertificates(in Input) bool {
 	had := func(settings string) bool { return stored.Parse(settings).HasTLSSecrets() }
 	return len(secretsIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
@@ -107,9 +107,10 @@ type Certificate struct {
 //	no certificate, existing listener       → the listener keeps its protocol
 //	no certificate, no listener             → the port is skipped; other ports are not affected
 //
-// While any Secret lacks a certificate, an existing TLS listener keeps its SNI certificates that do not come from
-// Secrets. While the first Secret lacks a certificate, the listener keeps its default certificate if
-// keepsDefaultCertificate allows that, and otherwise uses the next usable Secret.
+// An existing TLS listener keeps some of its certificates while Secrets lack theirs:
+//   - If any Secret lacks one, the listener keeps the SNI certificates that do not come from Secrets.
+//   - If the first Secret lacks one, keepsDefaultCertificate decides whether the listener keeps its default certificate
+//     or uses the next usable Secret.
 func (r *resolver) setCertificates(p *portIntent) bool {
 	actual := r.actualListener(p.key)
 	var refs []string
@@ -138,8 +139,8 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 }
 
 // keepsDefaultCertificate reports whether ref, the listener's current default certificate, stays the default while the
-// port's first Secret is unusable. It does not stay if it comes from another Secret of the port, because the listener
-// must get the updates of that Secret.
+// port's first Secret is unusable. It is false if ref comes from another Secret of the port, because keeping ref would
+// stop the listener from getting that Secret's renewed certificate.
 func (r *resolver) keepsDefaultCertificate(p *portIntent, ref string) bool {
 	c := r.storedCertificate(ref)
 	return ref != "" && (c == nil || !slices.ContainsFunc(p.secrets[1:], func(name string) bool { return tree.SecretLabel(name) == c.Secret }))

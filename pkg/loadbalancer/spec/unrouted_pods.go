@@ -21,9 +21,9 @@ type unroutedPod struct {
 	node *node
 }
 
-// findUnroutedPods returns the unrouted pods behind the ports without a NodePort, sorted by address. It skips endpoints
-// without a node name, which may be servers outside the cluster, and endpoints whose node is unknown or not yet
-// initialized.
+// findUnroutedPods returns the pods whose address is not routed to their node (see unroutedPod), sorted by address. It
+// checks only Service ports without a NodePort. It skips endpoints without a node name, which might be servers outside
+// the cluster, and endpoints whose node is unknown or not yet initialized.
 func findUnroutedPods(in Input) (all []unroutedPod) {
 	if !in.PodRoutes || !UsesPodMembers(in.Service) {
 		return nil
@@ -64,7 +64,7 @@ func (n node) hostsAddress(address string) bool {
 }
 
 // warnAboutUnroutedPods adds one warning for all pod members outside their node's pod CIDRs. The pods remain members,
-// because static routes, BGP or their own Neutron ports may make them reachable.
+// because static routes, BGP or their own Neutron ports might make them reachable.
 func (r *resolver) warnAboutUnroutedPods() {
 	if len(r.unroutedPods) == 0 || !r.canReachPods() {
 		return

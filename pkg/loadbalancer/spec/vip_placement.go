@@ -27,7 +27,7 @@ func (r *resolver) resolveNewVIPs() {
 }
 
 // assignVIPAddress sets the address to request for a VIP: the user's choice, or else the Service's previous VIP. If no
-// subnet is configured, the user may choose an address from any subnet of the network.
+// subnet is configured, the user can choose an address from any subnet of the network.
 func (r *resolver) assignVIPAddress(vip *tree.VIP, family v1.IPFamily) {
 	requested := r.vip.addresses[family]
 	public := family == v1.IPv4Protocol && !r.internal
@@ -161,8 +161,8 @@ func (v *vipIntent) placementAnnotation() string {
 }
 
 // needsInternalVIPCheck reports whether the Service is internal and its VIP could unintentionally be on a public
-// network. With internal-lb in cloud.conf, only a port, subnet or network that the Service selects needs the check,
-// because the operator chose the default.
+// network. If cloud.conf sets internal-lb, the operator's default network is trusted, so the result is true only if the
+// Service selects its own port, subnet or network.
 func (intent Intent) needsInternalVIPCheck() bool {
 	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotation() != "" || intent.vip.additionalSubnet.value != "")
 }
@@ -198,8 +198,9 @@ func (r *resolver) checkInternalVIP() {
 	}
 }
 
-// publicNetworkOf returns the ID of the public network in which the VIP is or may be allocated, or "". With internal-lb
-// in cloud.conf, it ignores the subnets that a Service gets without annotations, because the operator chose those.
+// publicNetworkOf returns the ID of the public network in which the VIP is or could be allocated, or "". With
+// internal-lb in cloud.conf, it ignores the subnets that a Service gets without annotations, because the operator chose
+// those.
 func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	subnets := []string{vip.SubnetID}
 	if port := r.facts.port(vip.PortID); port != nil && vip.SubnetID == "" {
@@ -219,7 +220,7 @@ func (r *resolver) publicNetworkOf(vip tree.VIP) string {
 	return ""
 }
 
-// isDefaultVIPSubnet reports whether a Service without annotations may get its VIP in the subnet.
+// isDefaultVIPSubnet reports whether a Service without annotations could get its VIP in the subnet.
 func (r *resolver) isDefaultVIPSubnet(network, subnet string) bool {
 	if r.config.SubnetID != "" || r.config.NetworkID != "" {
 		return subnet == r.config.SubnetID || network == r.config.NetworkID

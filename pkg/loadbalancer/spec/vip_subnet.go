@@ -111,7 +111,7 @@ func (r *resolver) canTranslateFamilies() bool {
 }
 
 // publishesOrImpliesFamily reports whether the Service should get a VIP of an IP family that spec.ipFamilies does not
-// list. It should if its status already has an address of only that family, or if impliesFamily is true.
+// list. It should if all addresses in its status have that family, or if its settings suggest so (see impliesFamily).
 func (r *resolver) publishesOrImpliesFamily(family v1.IPFamily) bool {
 	published := r.publishedAddresses[family] != "" && r.publishedAddresses[otherFamily(family)] == ""
 	return published || r.impliesFamily(family)
@@ -125,8 +125,8 @@ func (r *resolver) impliesFamily(family v1.IPFamily) bool {
 }
 
 // checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service, unless the Service's settings
-// suggest that this is intended. If the Service is about to start sharing such a load balancer, and cannot forward
-// between IP families, it is rejected instead.
+// suggest that this is intended. It rejects the Service instead if the Service is about to start sharing that load
+// balancer and canTranslateFamilies is false.
 func (r *resolver) checkVIPFamily() {
 	actual := r.vipFamilies[0]
 	familyMatches := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
@@ -142,11 +142,10 @@ func (r *resolver) checkVIPFamily() {
 	r.warn(SingleStack, "there is no %s address: the load balancer is in an %s subnet; recreate the Service with the %s of an %s subnet", r.families[0], actual, subnetID, r.families[0])
 }
 
-// satisfiesSubnetSetting reports whether subnet-id counts as met although the primary VIP is in another subnet. This is
-// so in either of these cases:
+// satisfiesSubnetSetting reports whether the load balancer satisfies subnet-id although its primary VIP is in another
+// subnet. It does in either of these cases:
 //   - An additional VIP is in the requested subnet.
-//   - The requested subnet is in the VIP's network, but the load balancer neither has nor needs a VIP of that subnet's
-//     IP family.
+//   - The requested subnet is in the VIP's network, but has an IP family that the load balancer neither has nor needs.
 func (r *resolver) satisfiesSubnetSetting(actual *tree.Balancer) bool {
 	if slices.ContainsFunc(actual.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == r.vip.subnet.value }) {
 		return true
