@@ -75,8 +75,8 @@ func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) 
 		}
 	}
 	err := cloud.Join(failures...)
-	// Add a hint, because the quota error can hide the real problem. Neutron checks the quota first, so it reports the
-	// quota even if the VIP's network has no router and needs no floating IP.
+	// The Service might not need a floating IP at all, so add a hint to the quota error. Neutron checks the quota
+	// first, and therefore reports it even if the VIP's network has no router and could not use a floating IP.
 	if intent.Optional && !s.Unattached && errors.Is(err, cloud.ErrQuota) {
 		return fmt.Errorf("%w; if clients reach the load balancer's network without a floating IP, set floating-network-id to %s", err, r.balancer.VIP.NetworkID)
 	}

@@ -57,11 +57,11 @@ type Job struct {
 	Bare, AnyAddress bool
 	// NoWait ends the job as soon as Octavia has accepted a write.
 	NoWait bool
-	// Obsolete reports whether the Service has changed since the plan was computed, which ends the job. It may be nil.
+	// Obsolete, if not nil, reports whether the Service has changed since the plan was computed, which ends the job.
 	Obsolete func() bool
-	// Preempted reports whether the job should end early because a node has to be removed from the pools, which is more
-	// urgent than adding members. The job calls it before it adds or updates a single member of an ovn load balancer.
-	// It may be nil.
+	// Preempted is an optional callback that reports whether a node is waiting to be removed from the pools. The job
+	// then ends early, because that removal is more urgent than adding members. Only one-by-one member updates on an
+	// ovn load balancer call it, before each member that they add or update.
 	Preempted func() bool
 	// Guard, if not nil, wraps the API call of each step, and invokes call only if the step is still valid. It is
 	// called concurrently when the security groups of several ports are updated.
@@ -89,16 +89,18 @@ type jobRun struct {
 	*Applier
 	Job
 	targets plan.Targets
-	// balancer is the Service's load balancer, or nil if it does not exist yet. targetID is the ID of the load balancer
-	// that the job changes, which may be a previous load balancer of the Service.
+	// balancer is the Service's load balancer, or nil if it does not exist yet.
 	balancer *tree.Balancer
+	// targetID is the ID of the load balancer that the job changes: the Service's current one or a previous one.
 	targetID string
 	result   Result
-	// writePending is true until Octavia has finished the last write. lastOperation is the kind of that write.
-	writePending  bool
+	// writePending is true until Octavia has finished the last write.
+	writePending bool
+	// lastOperation is the kind of the last Octavia write.
 	lastOperation inventory.Work
 	// updatesBalancer is true if the last write changed fields of the load balancer itself, such as its tags. The
-	// provider may store those with a delay, so the job waits for the write and then invalidates the cache.
+	// provider can store those with a delay, so a read during the write could cache the old values. The job therefore
+	// waits for the write and then invalidates the cache.
 	updatesBalancer bool
 	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
 	memberChange memberChange
@@ -190,8 +192,8 @@ func (p Progress) Await(ctx context.Context) {
 		r.result.Err = err
 	}
 	deleted := r.lastOperation == inventory.Delete && status == tree.Deleted
-	// ACTIVE does not prove success, because Octavia also returns to ACTIVE after a failed change. A very slow change
-	// suggests that Octavia could not reach the amphora. Stop the job then, because the next change would be just as
+	// Stop the job after a very slow change, even if the load balancer is ACTIVE: Octavia also returns to ACTIVE after
+	// a failed change. The delay suggests that Octavia could not reach the amphora, so the next change would be just as
 	// slow.
 	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.SlowWrite
 	if mayHaveFailed || status != tree.Active && !deleted {
@@ -255,7 +257,7 @@ func (r *jobRun) recordStepResult(ctx context.Context, s step.Step, err error) {
 	}
 }
 
-// hasEarlierChangePending reports whether Octavia may still be processing a change that started before this job.
+// hasEarlierChangePending reports whether Octavia might still be processing a change that started before this job.
 func (r *jobRun) hasEarlierChangePending() bool {
 	return !r.wroteOctavia && r.Actual.Balancer != nil && r.Actual.Balancer.Provisioning.Pending()
 }
@@ -303,7 +305,7 @@ func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 }
 
 // Stale reports whether an error suggests that the cloud has changed since it was read. Reading it again and computing
-// a new plan may then succeed.
+// a new plan might then succeed.
 func Stale(err error) bool {
 	return errors.Is(err, ErrOutdated) || errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous) || errors.Is(err, cloud.ErrNotFound)
 }

@@ -21,8 +21,8 @@ import (
 // ErrFailoverDenied means that the cloud does not allow the controller to fail over load balancers.
 var ErrFailoverDenied = errors.New("ask your OpenStack administrator to fail it over")
 
-// ErrAfterRefusal means that Octavia rejected a load balancer with listeners, and the retry without listeners failed
-// with an error for which Stale is true. The rejected request may have leaked a VIP port.
+// ErrAfterRefusal wraps the error of a second attempt to create a load balancer, made without listeners after Octavia
+// rejected the first. It is used only if Stale is true for that error. The first attempt might have leaked a VIP port.
 var ErrAfterRefusal = errors.New("without its listeners, which were refused")
 
 // applyOctaviaStep makes the API call of an Octavia step. pool is the ID of the pool that the step changes, if any.
@@ -130,7 +130,7 @@ func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) erro
 	}
 	r.Inventory.Created(created)
 	r.balancer, r.targetID, r.addedOrChanged = &created, created.ID, true
-	// If the listeners were left out, the remaining steps may refer to pools that do not exist, so a new plan is
+	// If the listeners were left out, the remaining steps might refer to pools that do not exist, so a new plan is
 	// needed.
 	r.stopped = populated && len(desired.Listeners) == 0
 	for i := range created.Listeners {
@@ -190,7 +190,7 @@ func (r *jobRun) checkCanRecreateBalancer(ctx context.Context, s plan.DeleteLoad
 	case err == nil:
 		return fmt.Errorf("load balancer %s was created while %s still exists: %w", created.ID, s.ID, ErrOutdated)
 	case errors.Is(err, cloudapi.ErrAddressTaken), errors.Is(err, cloud.ErrQuota):
-		// Deleting the old load balancer frees the address and the quota.
+		// The address conflict or quota error is expected, and goes away when the old load balancer is deleted.
 		return nil
 	default:
 		return fmt.Errorf("the load balancer is kept because it may still forward traffic and a replacement cannot be created: %w", err)

@@ -26,8 +26,8 @@ const (
 // It is not an error if the resource is already deleted.
 //
 // balancerID is the load balancer that the step changes, or "". Each attempt waits until that load balancer is not
-// PENDING, and then passes it to current (nil if there is none). current returns the step to apply, or nil if nothing
-// is left to do.
+// PENDING, and then calls the function current to get the step. current receives the load balancer, or nil if there is
+// none. It returns a nil step if nothing is left to do.
 func (a *Applier) CleanUp(ctx context.Context, balancerID string, current func(*tree.Balancer) (step.Step, error)) error {
 	for attempt := 1; ; attempt++ {
 		err := a.tryCleanUp(ctx, balancerID, current)

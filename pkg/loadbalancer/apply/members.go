@@ -84,9 +84,9 @@ type memberChangeBase struct {
 	run  *jobRun
 	pool string
 	step *plan.SetMembers
-	// accepted are the desired members that are in the pool so far. rejection is the error with which Octavia rejected
-	// other members.
-	accepted  []tree.Member
+	// accepted are the desired members that are in the pool so far.
+	accepted []tree.Member
+	// rejection is the error with which Octavia rejected some of the desired members, or nil.
 	rejection error
 }
 
@@ -119,18 +119,20 @@ func isAmong(members []tree.Member) func(tree.Member) bool {
 }
 
 // isContentRejected reports whether Octavia objected to something in the request body, such as one invalid member. A
-// smaller request may then be accepted.
+// smaller request might then be accepted.
 func isContentRejected(err error) bool {
 	return errors.Is(err, cloud.ErrQuota) || errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrUnsupported)
 }
 
 // batchedMemberChange adds as many members as possible after Octavia has rejected the full list. It tries smaller and
-// smaller batches of new members. Each call also removes the obsolete members, which frees quota for the batch: Octavia
-// checks the quota against the net number of members that a call adds (octavia/api/v2/controllers/member.py, put).
+// smaller batches of new members.
+//
+// Each call also removes the obsolete members. That makes room for the batch, because Octavia counts only the added
+// minus the removed members against the quota (octavia/api/v2/controllers/member.py, put).
 type batchedMemberChange struct {
 	memberChangeBase
 	batches [][]tree.Member
-	// maxBatchSize is the size of the largest batch that the quota may still allow. tries counts the API calls.
+	// maxBatchSize is the size of the largest batch that might still fit in the quota. tries counts the API calls.
 	maxBatchSize, tries int
 	// outdated is true if existing members still have to be removed or updated.
 	outdated bool

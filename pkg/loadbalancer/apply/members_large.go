@@ -35,8 +35,10 @@ type largePoolChange struct {
 }
 
 // newLargePoolChange selects how to update a pool whose members do not fit into one request: in additive batches if the
-// cloud supports them, and otherwise one member at a time. The ovn provider rewrites all members for each batch, which
-// is slow. Batches are therefore used with ovn only if a member is in ERROR, which only a batch repairs.
+// cloud supports them, and otherwise one member at a time.
+//
+// With ovn it prefers one member at a time, because that provider rewrites all members for each batch. It still uses
+// batches if a member is in ERROR, because only a batch repairs that member.
 func newLargePoolChange(ctx context.Context, change memberChangeBase, current []tree.Member) (memberChange, error) {
 	serial, provider := newSerialMemberChange(change, current), change.run.balancer.Provider
 	adder, canAdd := change.run.Cloud.(memberAdder)
@@ -112,9 +114,9 @@ func (c *largePoolChange) removeObsoleteMembers(ctx context.Context) error {
 	return s.removeOne(ctx)
 }
 
-// withoutOptionalFields returns an existing member without the fields that a batch update may omit, to keep the request
-// small. Octavia preserves an omitted name and subnet. It resets other omitted fields to their defaults, so those are
-// omitted only if they have the default value (octavia/api/v2/controllers/member.py, put).
+// withoutOptionalFields drops fields from an existing member to keep a batch update small. It always drops the name and
+// the subnet, which Octavia preserves if they are omitted. It drops the weight and the monitor port only if they have
+// the default value, because Octavia resets them to it (octavia/api/v2/controllers/member.py, put).
 func withoutOptionalFields(m tree.Member) tree.Member {
 	m.Name, m.DrainedFrom, m.SubnetID = "", 0, nil
 	if ptr.Deref(m.Weight, 1) == 1 {

@@ -29,9 +29,10 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 	return pools
 }
 
-// isSmallChange reports whether so few members change that individual calls are faster than a batch update. It returns
-// false if a member that stays is not ACTIVE. That member may be missing in OVN, and only a batch update adds an
-// existing Octavia member to OVN again.
+// isSmallChange reports whether the pool should be updated with individual calls instead of a batch update. That
+// requires both of the following:
+//   - So few members change that individual calls are faster.
+//   - All members that stay are ACTIVE. Any other might be missing in OVN, and only a batch update restores it there.
 func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
 	staying := lists.Filter(current, isAmong(s.Members))
@@ -49,9 +50,9 @@ func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
 
 type memberRef struct{ pool, id string }
 
-// ovnMemberChange updates a pool of an ovn load balancer one member at a time. Removals come first, because connections
-// fail for as long as a deleted node is a member. For the same reason, it also performs the removals of the SetMembers
-// steps that directly follow, for other pools, before it adds any member.
+// ovnMemberChange updates a pool of an ovn load balancer one member at a time. Connections fail for as long as a
+// deleted node is a member of a pool, so removals come first. Before it adds any member, it removes the obsolete
+// members of its own pool and of the pools in the SetMembers steps that directly follow.
 type ovnMemberChange struct {
 	memberChangeBase
 	removals []memberRef
@@ -78,7 +79,8 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	done, err = c.write(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
-	// Fall back to a batch update if the cloud denies or rejects calls for single members, except for lack of quota.
+	// If the cloud denies or rejects calls for single members, fall back to a batch update. Do not fall back after a
+	// quota error.
 	batchMayWork := denied || isContentRejected(err) && !errors.Is(err, cloud.ErrQuota)
 	if !batchMayWork {
 		return done, err

@@ -34,9 +34,9 @@ type portChange struct {
 	canceled <-chan struct{}
 }
 
-// parallelPortSteps returns the next SetPortGroups steps that can run in parallel, if any. In a series of steps that
-// all add a group, or all only remove groups, the first step runs alone to test whether Neutron accepts the change. The
-// rest of the series then runs together.
+// parallelPortSteps returns the next SetPortGroups steps if they can run in parallel. That is the case if the step just
+// completed was a SetPortGroups step of the same kind (one that adds a group, or one that only removes groups). The
+// first port is thus updated alone, which tests whether Neutron accepts the change.
 func (r *jobRun) parallelPortSteps() []step.Step {
 	done := len(r.result.Done)
 	if done == 0 {
@@ -82,7 +82,7 @@ func (r *jobRun) setPortGroups(ctx context.Context, s plan.SetPortGroups) error 
 // commitPortBatch writes one batch of changes to a port. The write is canceled once all callers of setPortGroups have
 // stopped waiting for it, so that a process that is shutting down sends no more requests.
 func (a *Applier) commitPortBatch(ctx context.Context, portID string, changes []portChange) []error {
-	// Use a high priority, because adding new pods to a pool may have to wait for this write.
+	// Use a high priority, because adding new pods to a pool might have to wait for this write.
 	ctx, cancel := context.WithCancel(cloud.WithPriority(ctx, cloud.Urgent, nil))
 	defer cancel()
 	go func() {
@@ -109,9 +109,9 @@ func (a *Applier) writeOrBisect(ctx context.Context, portID string, changes []po
 	return append(a.writeOrBisect(ctx, portID, changes[:half]), a.writeOrBisect(ctx, portID, changes[half:])...)
 }
 
-// writePort applies changes to the port's latest known state, with one call. A 404 can mean that the port is gone, or
-// that one of its security groups is, because Neutron looks up the groups first (neutron/db/securitygroups_db.py,
-// _get_security_groups_on_port). writePort then returns ErrOutdated, so that the caller reads the cloud again.
+// writePort applies changes to the port's latest known state, with one call. On a 404 it returns ErrOutdated, so that
+// the caller reads the cloud again. A 404 does not prove that the port is gone: Neutron also returns it if one of the
+// security groups is (neutron/db/securitygroups_db.py, _get_security_groups_on_port).
 func (a *Applier) writePort(ctx context.Context, portID string, changes []portChange) error {
 	listed, err := a.Inventory.Ports(ctx, inventory.AnyAge, []string{portID}, nil)
 	if err != nil {

@@ -37,8 +37,9 @@ func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) 
 	}
 }
 
-// createSecurityGroup creates the Service's security group. Neutron may ignore the "stateful" attribute and create a
-// group that the ports cannot use. Such a group is deleted at once, so that retries do not pile up unusable groups.
+// createSecurityGroup creates the Service's security group. Some clouds ignore the "stateful" attribute, and create a
+// group of a kind that the nodes' ports cannot use. Such a group is deleted at once, so that retries do not pile up
+// unusable groups.
 func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
 	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
 	if err != nil {
@@ -54,7 +55,7 @@ func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityG
 	return nil
 }
 
-// groupID returns the ID of the security group that ref refers to, which this job may have created.
+// groupID returns the ID in ref or, if that is empty, the ID of the security group that this job has created.
 func (r *jobRun) groupID(ref plan.GroupRef) string {
 	if ref.ID == "" && r.group != nil {
 		return r.group.ID
@@ -71,7 +72,7 @@ func (r *jobRun) refreshCachedSecurityGroup(ctx context.Context) {
 		r.group = &groups[0]
 	}
 	if r.group != nil {
-		// The error can be ignored, because the cache is then invalidated below.
+		// If the read fails, found is empty, and the cache is invalidated instead of updated.
 		found, _ := r.Cloud.SecurityGroups(ctx, r.group.Name)
 		if at := slices.IndexFunc(found, func(g tree.SecurityGroup) bool { return g.ID == r.group.ID }); at >= 0 {
 			r.Inventory.Groups.Put(found[at])

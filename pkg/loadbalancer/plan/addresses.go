@@ -46,8 +46,8 @@ func (pl *planner) planFloatingIP() []step.Step {
 		why = "the Service no longer exists"
 	}
 	unattached := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
-		// The cleanup of a Service does not wait until a previous load balancer in PENDING_DELETE is gone. Treat the
-		// floating IP of that load balancer as already detached, so that this plan still handles it.
+		// A deleted Service does not wait for a previous load balancer in PENDING_DELETE to disappear, so no later plan
+		// would handle that load balancer's floating IP. Treat the floating IP as already detached.
 		cannotWait := pl.desired.Gone && a.PreviousBalancer != nil && a.PreviousBalancer.Provisioning == tree.PendingDelete
 		free := a.PreviousBalancer == nil || cannotWait
 		return a.Attachment != address.Attached && free
@@ -97,7 +97,8 @@ func detachSteps(all []*address.FloatingIPState, why string) []step.Step {
 	})
 }
 
-// releaseSteps is the only function that plans the deletion of a floating IP.
+// releaseSteps returns the steps that delete the floating IPs whose action is address.Release. No other function plans
+// the deletion of a floating IP.
 func releaseSteps(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	for _, a := range all {
 		if a.Action == address.Release {
@@ -145,7 +146,8 @@ func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
 }
 
 // cleanUpPreviousFloatingIPs returns the steps that release the floating IPs of the previous load balancer b, or update
-// their descriptions. They run before b is deleted, because a user-created VIP port would keep its floating IPs.
+// their descriptions. They run before b is deleted, because deleting b does not detach the floating IPs if the user
+// created its VIP port.
 func (pl *planner) cleanUpPreviousFloatingIPs(b *tree.Balancer) []step.Step {
 	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment == address.Vacated && a.PreviousBalancer != nil && a.PreviousBalancer.ID == b.ID

@@ -10,8 +10,8 @@ import (
 )
 
 // AddressesOf returns the IP addresses and VIP port IDs that a step uses, sorted, so that the caller can lock them.
-// guarded is true if another Service could take one of them first, or if the step writes any floating IP. The caller
-// must then call StillRight just before it applies the step.
+// guarded is true if the caller must call StillRight just before it applies the step. That applies to a step that
+// writes a floating IP, or that requests an address or port that another Service could take first.
 func AddressesOf(desired *tree.Desired, s step.Step) (addresses []string, guarded bool) {
 	if create, ok := s.(CreateLoadBalancer); ok {
 		for _, vip := range create.Desired.VIPs() {
@@ -20,8 +20,8 @@ func AddressesOf(desired *tree.Desired, s step.Step) (addresses []string, guarde
 	}
 	address, floating := floatingIPOf(s)
 	if floating && desired.FloatingIP != nil {
-		// The step also depends on the requested address: the old floating IP must not be removed while another Service
-		// is taking the requested one.
+		// Lock the floating IP that the Service requests, even if the step writes a different one. Otherwise the
+		// Service could give up its old floating IP just as another Service takes the requested one.
 		addresses = append(addresses, desired.FloatingIP.Address)
 	}
 	addresses = lists.Filter(append(addresses, address), func(address string) bool { return address != "" })
@@ -49,9 +49,9 @@ func floatingIPOf(s step.Step) (address string, ok bool) {
 	}
 }
 
-// StillRight reports whether a step is still valid, given that another Service may have taken one of its addresses
-// since it was planned. planned is the state from which the step was computed, and now is the latest state. Call it
-// only for steps that AddressesOf reports as guarded.
+// StillRight reports whether a step is still valid. It is not if, for example, another Service has taken one of its
+// addresses since it was planned. planned is the state from which the step was computed, and now is the latest state.
+// Call it only for steps that AddressesOf reports as guarded.
 func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) bool {
 	if step.Is[CreateLoadBalancer](s) {
 		addresses, _ := AddressesOf(&desired, s)
@@ -77,7 +77,8 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 	case DeleteFloatingIP:
 		return a.Action == address.Release
 	case DescribeFloatingIP:
-		// The step stays valid if the floating IP has moved, but it must not overwrite a newer description.
+		// The step is valid only if nobody has changed the description since the plan was computed. It does not matter
+		// whether the floating IP has moved to another port.
 		return slices.ContainsFunc(planned.FloatingIPs, func(f tree.FloatingIP) bool { return f.ID == a.ID && f.Description == a.Description })
 	default:
 		return false

@@ -58,8 +58,8 @@ func (pl *planner) creationReason() string {
 }
 
 // needsSeparateCreate reports whether a listener must be created after the load balancer, in its own call. Some
-// providers require that for all listeners. A TLS listener whose certificates or ciphers may be invalid is also created
-// separately: if Octavia rejected it in the same call, the whole load balancer would fail and leak a VIP port.
+// providers require that for all listeners. It is also true for a TLS listener whose certificates or ciphers might be
+// invalid: rejecting that listener would make Octavia fail the whole load balancer and leak a VIP port.
 func (pl *planner) needsSeparateCreate(l tree.Listener) bool {
 	unchecked := func(ref string) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(pl.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
@@ -118,7 +118,8 @@ func replacementVIPs(desired, old *tree.Balancer) (tree.VIP, []tree.VIP) {
 func (pl *planner) updateBalancer() []step.Step {
 	b := pl.balancer
 	if taken := len(pl.portConflicts()); !pl.actual.Owned && taken > 0 && taken == len(pl.desired.Balancer.Listeners) {
-		// The Service cannot join this shared load balancer, because all of its ports are taken. Do not add its tag.
+		// Other listeners on this shared load balancer already use every port that the Service needs. The Service
+		// cannot join, so do not add its tag.
 		return nil
 	}
 	update, d := UpdateLoadBalancer{ID: b.ID, Label: pl.balancer.Label()}, differences{}
@@ -148,9 +149,9 @@ func (pl *planner) updateBalancer() []step.Step {
 
 // desiredBalancerTags returns the tags that the load balancer should have.
 //
-// If someone has removed this Service's tag, they may have removed the tags of other Services too, so those are copied
-// back from the listeners. A Service that has moved to another load balancer needs its tag on this one to find and
-// delete its old listeners.
+// If this Service's tag has disappeared, the tags of other Services might be gone too, so they are restored from the
+// tags of the listeners. Without its tag here, a Service that has moved to another load balancer could not find and
+// delete the listeners that it left behind.
 func (pl *planner) desiredBalancerTags() []string {
 	tags := pl.balancer.Tags
 	if !slices.ContainsFunc(tags, pl.isOwnName) && (pl.actual.Owned || len(pl.ownListeners()) > 0) {

@@ -57,7 +57,7 @@ func (pl *planner) withCertificateSteps(steps []step.Step) []step.Step {
 		}
 		used.Insert(ref)
 	}
-	// Keep all desired certificates, even if only a later plan will use them.
+	// Count every desired certificate as used, so that it is not deleted even if this plan sets it on no listener.
 	used.Insert(Refs(CreateLoadBalancer{Desired: pl.desired.Balancer})...)
 	used.Insert(pl.actual.ServedElsewhere...)
 	for _, b := range append(lists.Pointers(pl.actual.Former), pl.actual.Balancer) {
@@ -78,9 +78,9 @@ func (pl *planner) withCertificateSteps(steps []step.Step) []step.Step {
 	return slices.Concat(store, steps, drop)
 }
 
-// deletesSupersededCertificate reports whether a step deletes a certificate that is safe to delete even after other
-// steps have failed: no listener uses it, and it is not the oldest certificate of its Secret. The oldest is kept
-// because it may be the last that worked. Deleting the others keeps renewed certificates from piling up in Barbican.
+// deletesSupersededCertificate reports whether a step deletes a certificate that no listener uses and that is not the
+// oldest of its Secret. Such a step runs even after other steps have failed, so that renewed certificates do not pile
+// up in Barbican. The oldest certificate is excluded because it might be the last one that worked.
 func deletesSupersededCertificate(s step.Step, actual *tree.Actual, targets Targets) bool {
 	drop, ok := s.(DeleteCertificate)
 	if !ok || targets.certificates.Has(drop.Ref) {

@@ -57,7 +57,8 @@ func (pl *planner) portConflicts() []error {
 	return problems
 }
 
-// checkVIPs returns an error if the load balancer would be created with an address that the Service may not use.
+// checkVIPs returns an error if the load balancer would be created with an address that the Service is not allowed to
+// use.
 func (pl *planner) checkVIPs() error {
 	for _, vip := range pl.desired.Balancer.VIPs() {
 		if why := pl.actual.Claims.To[vip.Address].Denied; why != "" {

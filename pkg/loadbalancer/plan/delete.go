@@ -10,9 +10,10 @@ import (
 // cleanupSteps returns the steps that delete all cloud resources of the Service. The load balancer is deleted before
 // the floating IP, so that the Service keeps its address if Octavia rejects the deletion.
 func (pl *planner) cleanupSteps() []step.Step {
-	// The Service may also have resources on previous load balancers. Clean up those that are healthier than the
-	// current one first, so that their cleanup does not wait for its repair. Compare the child resources too, because a
-	// load balancer with a dead amphora can be ACTIVE while its child resources are PENDING or in ERROR.
+	// cleanUpFirst selects the previous load balancers to clean up before the current one. If the current one is broken
+	// and has to be repaired first, the cleanup of a healthy previous one should not wait for that.
+	// A load balancer also counts as broken if a child resource is PENDING or in ERROR, because a load balancer with a
+	// dead amphora can itself still be ACTIVE.
 	cleanUpFirst := func(b *tree.Balancer) bool {
 		if pl.balancer == nil || pl.deletesBalancerWithService() || b.Provisioning == tree.Failed {
 			return false
@@ -24,9 +25,9 @@ func (pl *planner) cleanupSteps() []step.Step {
 		pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !cleanUpFirst(b) }))
 }
 
-// removeFromBalancer returns the steps that delete the load balancer or, if it has to stay, only this Service's
-// listeners and pools. The Service's tag is removed last, because the tag shows that the cleanup is unfinished. why is
-// the reason that the step that deletes the load balancer shows in messages.
+// removeFromBalancer returns the steps that delete the load balancer, with why as the reason shown in messages. If the
+// load balancer has to stay, the steps delete only this Service's listeners and pools, and then its tag. The tag goes
+// last, because it shows that the cleanup is unfinished.
 func (pl *planner) removeFromBalancer(why string) []step.Step {
 	switch {
 	case pl.balancer == nil:
@@ -75,8 +76,10 @@ func (pl *planner) failoverIfNeeded() []step.Step {
 }
 
 // removeFromPreviousBalancers returns the steps that remove the Service's resources from each previous load balancer
-// for which matches returns true. A load balancer that is in ERROR and is not deleted with the Service would need a
-// failover first, so it is skipped until the Service is deleted or no longer needs a load balancer.
+// for which matches returns true.
+//
+// Removing listeners from a load balancer in ERROR requires a failover first. That cleanup is postponed until the
+// Service is deleted or no longer needs a load balancer. Deleting a whole load balancer is not postponed.
 func (pl *planner) removeFromPreviousBalancers(matches func(*tree.Balancer) bool) []step.Step {
 	var steps []step.Step
 	for i := range pl.actual.Former {

@@ -79,9 +79,9 @@ func (pl *planner) updateMembersOnly() []step.Step {
 	return slices.Concat(onlyPortGroupUpdates(pl.ensureSecurityGroup()), members, onlyPortGroupUpdates(pl.pruneSecurityGroups()))
 }
 
-// withCurrentMemberSettings returns the desired members, changed so that only the weight of an existing member is
-// updated. Existing members keep their name and subnet. Every member that specifies a monitor port, including a new
-// one, gets the monitor port that the pool's first member has.
+// withCurrentMemberSettings returns the desired members with the settings that the pool already has, so that an update
+// only adds members, removes members and changes weights. Existing members keep their name and subnet. Each desired
+// monitor port is replaced with that of the pool's first existing member.
 func withCurrentMemberSettings(want, have []tree.Member) []tree.Member {
 	want = slices.Clone(want)
 	for i := range want {
@@ -105,9 +105,9 @@ func onlyPortGroupUpdates(steps []step.Step) []step.Step {
 
 // restrictListeners returns the steps that update the allowed CIDRs of the Service's listeners.
 //
-// The listener of a port that the Service no longer has is deleted if none of its members uses a desired member port,
-// because it then no longer forwards to the Service. Otherwise that listener stays until the listener for the new port
-// works, and its allowed CIDRs are updated too.
+// That includes the listeners of ports that were removed from the Service, which stay until the listeners for the new
+// ports work. If such a listener forwards to none of the desired member ports, it cannot reach the Service, and is
+// deleted instead.
 func (pl *planner) restrictListeners() []step.Step {
 	targets := map[int]bool{}
 	var ranges []string // All listeners of a Service have the same source ranges.

@@ -10,8 +10,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Runnable does not treat these errors as failures that block later steps. The one exception is that a security group
-// is not deleted after a postponed step.
+// A step that returns one of these errors does not block later steps in Runnable, except that ErrPostponed blocks the
+// deletion of a security group.
 var (
 	// ErrPartial means that Octavia accepted only some of the members in a step.
 	ErrPartial = errors.New("only some of the members are accepted by Octavia")
@@ -27,7 +27,7 @@ var (
 //	write the load balancer itself          every later step
 //	remove a floating IP                    every later step
 //	write a pool, its members or monitor    the pool's listener
-//	set up a Service port                   deleting resources that it may replace, except to free quota
+//	set up a Service port                   deleting old listeners, pools and rules, except to free quota
 //	create a security group rule            adding a monitor to a pool that serves traffic
 //	restrict access                         changes to floating IPs
 //	apply any step                          deleting a security group, and cleaning up a previous load balancer
@@ -65,15 +65,15 @@ type failureTracker struct {
 	newListeners map[tree.Key]bool
 
 	// blockAll is true if a failure blocks every later step. postponed is true if a step returned ErrPostponed.
+	blockAll, anyFailed, postponed bool
 	// failedListeners contains the ports for which a step on the listener, pool, members or monitor has failed.
-	blockAll, anyFailed, postponed        bool
 	failedListeners                       map[tree.Key]bool
 	floatingIPFailed, securityGroupFailed bool
 	rulesFailed                           bool
 	// restrictionFailed is true if a step that restricts access has failed or is blocked.
 	restrictionFailed bool
-	// listenerQuotaHit is true if an Octavia quota was exceeded, and ruleQuotaHit is true if the quota of security
-	// group rules was. Obsolete listeners or rules are then deleted despite the failure, because that may free quota.
+	// These flags are true if a step failed on an Octavia quota (listenerQuotaHit) or on the quota of security group
+	// rules (ruleQuotaHit). The failure then does not block deleting obsolete listeners or rules, which can free quota.
 	listenerQuotaHit, ruleQuotaHit bool
 }
 
@@ -118,7 +118,8 @@ func (b *failureTracker) blocks(s step.Step) bool {
 	case DeleteListener:
 		return b.failedListeners[key] || !b.newListeners[key] && len(b.failedListeners) > 0 && !b.listenerQuotaHit
 	case UpdateLoadBalancer:
-		// The update may remove the Service's tag, which must stay until the earlier steps have succeeded.
+		// After any failure, do not update the load balancer. The update might remove the Service's tag, which marks
+		// its cleanup as unfinished.
 		return b.anyFailed
 	case DeletePool:
 		return b.anyFailed && b.targets.defaultPools[s.ID]
@@ -127,7 +128,8 @@ func (b *failureTracker) blocks(s step.Step) bool {
 	case CreateRules, SetPortGroups, DeleteRule, DeleteSecurityGroup:
 		return b.blocksSecurityGroupStep(s)
 	case CreateMonitor:
-		// Without the security group rules, health checks may not reach the members, and would mark them all as down.
+		// Do not add a monitor to a pool in use while security group rules are missing. Its health checks might not
+		// reach the members, and would then mark them all as down.
 		mayMarkAllDown := b.rulesFailed && b.targets.defaultPools[s.Pool.ID]
 		return mayMarkAllDown || b.failedListeners[key]
 	case DeleteCertificate:
@@ -138,8 +140,8 @@ func (b *failureTracker) blocks(s step.Step) bool {
 }
 
 // blocksPreviousBalancerStep reports whether s must wait because it changes a previous load balancer of the Service, or
-// takes its floating IP. After any failure the current load balancer may be incomplete, so the previous one has to keep
-// working.
+// takes that load balancer's floating IP. After any failure the current load balancer might be incomplete, so the
+// previous one has to keep working.
 func (b *failureTracker) blocksPreviousBalancerStep(s step.Step) bool {
 	attach, _ := s.(AttachFloatingIP)
 	takesFromPrevious := attach.Moves || b.targets.Former(s)
@@ -176,11 +178,12 @@ func listenerKeyOf(s step.Step) (key tree.Key, ok bool) {
 	return pool.Key, ok && pool.Key != tree.Key{}
 }
 
-// Undo returns the step that reverts s, a change of a listener's TLS settings, if s failed. HAProxy has one
-// configuration for all ports, so one rejected setting blocks every other change to the load balancer.
+// Undo checks whether s, a change of a listener's TLS settings, has left the listener in ERROR (failed). If so, it
+// returns the step that reverts s, or nil if there is nothing to revert. before and after are the states of the load
+// balancer before and after s.
 //
-// before and after are the states of the load balancer before and after s. failed is true if s left the listener in
-// ERROR. undo is nil if there is nothing to revert.
+// Reverting is necessary because HAProxy has one configuration for all ports, so one rejected setting blocks every
+// other change to the load balancer.
 func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed bool) {
 	key, _ := listenerKeyOf(s)
 	if after == nil || after.Listener(key) == nil || after.Listener(key).Provisioning != tree.Failed {
@@ -225,7 +228,7 @@ func Closes(desired *tree.Desired, s step.Step) bool {
 	}
 }
 
-// WritesTLS reports whether a step writes TLS settings of a listener. HAProxy may reject such settings after the
+// WritesTLS reports whether a step writes TLS settings of a listener. HAProxy can reject such settings after the
 // Octavia API has accepted them.
 func WritesTLS(s step.Step) bool {
 	switch s := s.(type) {

@@ -49,8 +49,8 @@ func (pl *planner) updateAllowedCIDRs() (steps []step.Step) {
 	return steps
 }
 
-// setAllowedCIDRs returns the step that updates the allowed CIDRs of a listener, if they differ. They are also
-// rewritten on a listener in ERROR, for which Octavia may report a restriction that is not in effect.
+// setAllowedCIDRs returns the step that updates the allowed CIDRs of a listener, if they differ. For a listener in
+// ERROR it writes a non-empty list even if it is unchanged, because Octavia can report CIDRs that it failed to apply.
 func setAllowedCIDRs(l *tree.Listener, allowed []string) []step.Step {
 	d, mayNotBeInEffect := differences{}, len(allowed) > 0 && l.Provisioning == tree.Failed
 	if changedSet(&d, "allowed CIDRs", allowed, l.Settings.AllowedCIDRs) == nil && !mayNotBeInEffect {
@@ -68,8 +68,8 @@ func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) [
 	case existing.Protocol != want.Protocol:
 		drop := DeleteListener{ID: existing.ID, Key: existing.Key(), Why: fmt.Sprintf(
 			"its protocol changes from %s to %s, which cannot be updated in place", existing.Protocol, want.Protocol)}
-		// Only Octavia can tell whether it can read the certificates. Setting For makes package apply test the request
-		// for the new listener before it deletes the old listener.
+		// The new listener fails if Octavia cannot read its certificates, which only a request can reveal. Setting For
+		// makes package apply test that request before it deletes the old listener.
 		if want.Protocol == tree.TerminatedHTTPS {
 			drop.For = &create
 		}
@@ -169,8 +169,8 @@ func (pl *planner) deleteObsoleteChildren() []step.Step {
 	return steps
 }
 
-// usedByL7Policy reports whether an L7 policy may redirect to the pool. It assumes so if a listener on a desired port
-// has L7 policies and uses the pool, but not as its default pool.
+// usedByL7Policy reports whether an L7 policy might redirect to the pool. It assumes so if a listener that stays has L7
+// policies and refers to the pool other than as its default pool.
 func (pl *planner) usedByL7Policy(p *tree.Pool) bool {
 	return slices.ContainsFunc(pl.listenersByPool[p.ID], func(l *tree.Listener) bool { return l.L7Policies > 0 && !isDefaultPool(l, p) && pl.isPortDesired(l) })
 }

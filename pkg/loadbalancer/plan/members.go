@@ -40,14 +40,14 @@ func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID st
 	return append(removeMembersChangingSubnet(ref, want, have, moved), set)
 }
 
-// removeMembersChangingSubnet returns the steps that remove the members in moved, whose subnet changes. The subnet of a
-// member is immutable, so the member is removed and the following step adds it again. If all members move and there are
-// several, they move in two halves, so that the pool is never empty.
+// removeMembersChangingSubnet returns the steps that remove the members in moved, whose subnet changes. A member's
+// subnet is immutable, so the caller adds them again in a following step. If every member of the pool changes subnet,
+// half of them are replaced first, so that a pool with several members is never empty.
 func removeMembersChangingSubnet(ref PoolRef, want, have []tree.Member, moved []tree.Target) []step.Step {
 	without := func(removed, movedLater []tree.Target) step.Step {
 		var members []tree.Member
 		for _, m := range want {
-			// A member that moves in a later step keeps its old subnet for now.
+			// A member that a later step moves to the new subnet keeps its old subnet in this step.
 			if _, stays := slices.BinarySearchFunc(movedLater, m.Target, tree.Target.Compare); stays {
 				m.SubnetID = findMember(have, m.Target).SubnetID
 			}
@@ -77,9 +77,9 @@ func subnetDiffers(want, existing *tree.Member, vipSubnetID string) bool {
 	return want.SubnetID != nil && existing.SubnetID != nil && cmp.Or(*want.SubnetID, vipSubnetID) != cmp.Or(*existing.SubnetID, vipSubnetID)
 }
 
-// memberDiffers reports whether a member has to be updated. The actual name only has to contain the desired name,
-// because kubernetes/cloud-provider-openstack names members member_NODE_ADDRESS_PORT when it creates them one by one
-// (pkg/openstack/loadbalancer_serial.go).
+// memberDiffers reports whether a member has to be updated. Names match if the actual name contains the desired one
+// (NODE). That avoids renaming the members that kubernetes/cloud-provider-openstack created one by one, which it names
+// member_NODE_ADDRESS_PORT (pkg/openstack/loadbalancer_serial.go).
 func memberDiffers(want, existing *tree.Member) bool {
 	otherWeight := differ(want.Weight, existing.Weight) || want.DrainedFrom != existing.DrainedFrom
 	otherSetting := otherWeight || differ(want.MonitorPort, existing.MonitorPort)

@@ -16,7 +16,8 @@ import (
 // therefore ignores minor differences: tags, names, members that are not drained yet, and leftover settings such as an
 // extra header.
 //
-// A listener in ERROR counts as present, because a failed update of the load balancer puts every listener in ERROR.
+// The status ERROR alone does not make a listener count as missing. A failed update of the load balancer puts every
+// listener in ERROR, so the status does not show that this listener is broken.
 func Lacks(desired tree.Desired, actual tree.Actual) string {
 	pl := newPlanner(desired, actual)
 	if pl.balancer == nil {
@@ -63,8 +64,9 @@ func (pl *planner) missingFromListener(want *tree.Listener) string {
 	}
 }
 
-// sourceRangesMayDiffer reports whether a listener may allow different clients than desired. If an update of the
-// listener has failed, Octavia may report a restriction that is not in effect.
+// sourceRangesMayDiffer reports whether the clients that a listener allows might differ from the desired ones. It is
+// true if the reported CIDRs differ. It is also true if a restriction is desired and the listener's own update has
+// failed, because Octavia can then report CIDRs that are not in effect.
 func (pl *planner) sourceRangesMayDiffer(want []string, existing *tree.Listener) bool {
 	if want == nil || existing.Settings.AllowedCIDRs == nil {
 		return false
@@ -118,8 +120,9 @@ func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
 	return !reflect.ValueOf(change).IsZero()
 }
 
-// monitorMismatchAffectsTraffic reports whether a wrong or missing health monitor can affect clients. It can if a member
-// is marked as down, or if the monitor has to find the nodes that have a pod (externalTrafficPolicy: Local).
+// monitorMismatchAffectsTraffic reports whether the health monitor differs from the desired one in a situation where
+// that affects clients: a member is marked as down, or the monitor is what selects the nodes that have a pod
+// (externalTrafficPolicy: Local).
 func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
 	asksKubeProxy := slices.ContainsFunc(want.Members, func(m tree.Member) bool { return isNonZero(m.MonitorPort) })
 	if !existing.HasMemberDown() && !asksKubeProxy {

@@ -22,9 +22,10 @@ func (pl *planner) identifiesService(tags []string, name string) bool {
 // isOwnName reports whether a name or tag, such as kube_service_<cluster>_<namespace>_<name>, refers to this Service.
 func (pl *planner) isOwnName(name string) bool { return slices.Contains(pl.ownNames, name) }
 
-// ownsListener reports whether the listener belongs to this Service, according to the listener's tags or name. If those
-// refer to no Service, the listener still belongs to this Service if the Service owns the load balancer and the
-// listener's default pool, and no other listener uses that pool.
+// ownsListener reports whether the listener belongs to this Service. That is true in two cases:
+//   - The listener's tags or name identify this Service.
+//   - They identify no Service, but this Service owns both the load balancer and the listener's default pool, and no
+//     other listener uses that pool.
 func (pl *planner) ownsListener(l *tree.Listener) bool {
 	if pl.identifiesService(l.Tags, l.Name) {
 		return true
@@ -40,8 +41,8 @@ func (pl *planner) ownListeners() []*tree.Listener {
 	return lists.Filter(lists.Pointers(pl.balancer.Listeners), pl.ownsListener)
 }
 
-// mayUseListener reports whether this Service may change an existing listener. The Service that owns the load balancer
-// may also take over listeners that belong to no Service.
+// mayUseListener reports whether this Service is allowed to change an existing listener. It can change its own
+// listeners and, if it owns the load balancer, the listeners that belong to no Service.
 func (pl *planner) mayUseListener(l *tree.Listener) bool {
 	return pl.ownsListener(l) || pl.actual.Owned && len(pl.owningServices(l.Tags, l.Name)) == 0
 }

@@ -17,8 +17,8 @@ import (
 type planner struct {
 	desired tree.Desired
 	actual  tree.Actual
-	// balancer is the Service's load balancer, or nil if there is none or it is being deleted. deleting is the load
-	// balancer that is being deleted, if any. It still matters because its VIP port may still exist.
+	// At most one of these is set. The Service's load balancer is in deleting if Octavia is deleting it, and otherwise
+	// in balancer. A load balancer that is being deleted is tracked because its VIP port might still exist.
 	balancer, deleting *tree.Balancer
 	// decision caches the result of floatingIPActions. It is nil before the first call.
 	decision *address.Decision
@@ -34,9 +34,9 @@ type planner struct {
 	listenersByPool map[string][]*tree.Listener
 	// neverCreated contains the IDs of the child resources that are stuck in PENDING_CREATE.
 	neverCreated sets.Set[string]
-	// assignedPools maps each desired listener to the existing pool that it will use. assignedPoolIDs contains the IDs
-	// of these pools.
-	assignedPools   map[tree.Key]*tree.Pool
+	// assignedPools maps each desired listener to the existing pool that it will use.
+	assignedPools map[tree.Key]*tree.Pool
+	// assignedPoolIDs contains the IDs of the pools in assignedPools.
 	assignedPoolIDs map[string]bool
 }
 
@@ -56,8 +56,9 @@ func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
 	if actual.Owned && pl.desired.Service.MatchesBalancerName(b.Name) {
 		pl.ownNames = append(pl.ownNames, b.Name)
 	}
-	// --cluster-name may have changed since the load balancer was created. Recognize listeners and pools that are tagged
-	// with the old cluster name too, even if another Service owns the load balancer.
+	// The load balancer's name contains the value that --cluster-name had when it was created. The flag might have
+	// changed since, so accept the Service's name under that cluster name too when matching listeners and pools. Do so
+	// even if another Service owns the load balancer.
 	if clusterName := owner.ClusterOfBalancerName(b.Name); clusterName != "" && pl.createdByCluster(b) {
 		pl.ownNames = append(pl.ownNames, owner.Cluster{Name: clusterName}.BalancerName(desired.Service))
 	}

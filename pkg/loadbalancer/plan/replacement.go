@@ -72,8 +72,9 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 	if len(desired.Balancer.Listeners) == 0 {
 		desired.Balancer.Listeners = wanted
 	}
-	// With the same provider and VIP subnet, traffic reaches the nodes from the same source ranges as before, so a
-	// missing security group rule is no reason to keep the old load balancer.
+	// A missing security group rule delays the replacement only if the new load balancer needs different rules than the
+	// old one. With the same provider and VIP subnet it does not: traffic reaches the nodes from the same source
+	// ranges.
 	sameSources := actual.Balancer.Provider == old.Provider && actual.Balancer.VIP.SubnetID == old.VIP.SubnetID
 	if !sameSources && len(newPlanner(desired, actual).allowTrafficToNodes()) > 0 {
 		return "the rules of the security group"
@@ -82,11 +83,12 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 }
 
 // MarkFloatingIPs returns the steps that write the owning Service into the descriptions of its floating IPs. Apply them
-// before replacing the load balancer. If another controller created a floating IP, only its attachment to the old load
-// balancer shows that it belongs to the Service.
+// before replacing the load balancer. Without that description, a floating IP that another controller created can be
+// traced to the Service only while it is attached to the old load balancer.
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
-	// Plan as if the load balancer were about to be deleted and recreated. That has an effect only if the Service owns
-	// the load balancer and does not share it (see shouldRecreate).
+	// Pretend that the load balancer is broken and will be recreated, because the planner marks floating IPs only
+	// before a deletion. If the Service shares or does not own the load balancer, this has no effect (see
+	// shouldRecreate).
 	desired.Recreate, actual.Unresponsive = true, true
 	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
 }

@@ -49,9 +49,9 @@ func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
 	return group == nil || len(pl.createRules(group)) > 0
 }
 
-// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider, the rules
-// enforce the Service's source ranges, so the steps also delete the rules of removed ranges. Other obsolete rules are
-// deleted later, by pruneSecurityGroups.
+// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider, the steps
+// also delete the rules for source ranges that the Service no longer allows, because those rules still admit clients.
+// pruneSecurityGroups deletes the other obsolete rules later.
 func (pl *planner) updateRules() []step.Step {
 	group := pl.managedGroups().keep
 	if group == nil {
@@ -72,8 +72,8 @@ func (pl *planner) createRules(group *tree.SecurityGroup) []step.Step {
 	return []step.Step{CreateRules{Group: GroupRef{ID: group.ID}, Description: pl.desired.Cluster.Tag(), Rules: slices.SortedFunc(maps.Keys(missing), tree.RuleMatch.Compare)}}
 }
 
-// ensureSecurityGroup lets the load balancer reach the nodes: it creates a missing group with its rules, and adds the
-// group to the ports.
+// ensureSecurityGroup returns the steps that let the load balancer reach the nodes. They create the security group with
+// its rules if it is missing, and add it to the nodes' ports.
 func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	intent := pl.desired.SecurityGroup
 	if intent == nil {
@@ -156,9 +156,10 @@ func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
 	return remove
 }
 
-// deleteObsoleteRules returns the steps that delete the controller's obsolete security group rules, in two lists. sources
-// deletes the rules of removed source ranges (ovn provider only), and others deletes the rest. Rules that users added are
-// preserved.
+// deleteObsoleteRules returns the steps that delete the controller's obsolete security group rules. Rules that users
+// added are preserved. The steps are in two lists:
+//   - sources deletes the rules for source ranges that the Service no longer allows (ovn provider only).
+//   - others deletes the remaining obsolete rules.
 func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, others []step.Step) {
 	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
 	wanted := sets.New(pl.desired.SecurityGroup.Rules...)
@@ -190,12 +191,12 @@ func (pl *planner) ownsSecurityGroup(g *tree.SecurityGroup) bool {
 		pl.desired.Cluster.CreatedSecurityGroup(pl.desired.Service, g.Description)
 }
 
-// MatchGroups makes the desired security group (intent) stateful or stateless, like the other groups on the nodes'
-// ports. Neutron allows no port to have both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port).
+// MatchGroups makes the desired security group (intent) stateful or stateless, to match the other groups on the nodes'
+// ports. Neutron rejects a port with both kinds (neutron/db/securitygroups_db.py, _validate_sgs_for_port). The argument
+// all lists the project's security groups.
 //
-// If some ports have stateful groups and others stateless ones, it selects the kind that more ports have. It removes
-// the ports of the other kind from intent, and returns their IDs in leftOut. The argument all lists the security groups
-// of the project.
+// If the ports differ in kind, the majority decides. The other ports cannot get the group, so MatchGroups removes them
+// from intent and returns their IDs in leftOut.
 func MatchGroups(intent *tree.DesiredSecurityGroup, actual *tree.Actual, all []*tree.SecurityGroup) (leftOut []string) {
 	ours := func(id string) bool {
 		return slices.ContainsFunc(actual.SecurityGroups, func(g tree.SecurityGroup) bool { return g.ID == id })

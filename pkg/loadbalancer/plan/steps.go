@@ -140,7 +140,8 @@ type (
 	// AttachFloatingIP attaches a floating IP to the VIP port. ID is empty if an earlier step creates the floating IP.
 	AttachFloatingIP struct {
 		ID, Address, NetworkID string
-		// Moves is true if the floating IP is taken from an old load balancer that may still serve the Service.
+		// Moves is true if the floating IP is taken from a previous load balancer that still has a listener of the
+		// Service.
 		Moves bool
 	}
 	// DetachFloatingIP detaches a floating IP from its port.

@@ -16,8 +16,9 @@ type Targets struct {
 	current string
 	// parents maps the ID of each listener, pool and floating IP to the ID of its load balancer.
 	parents map[string]string
-	// listeners contains all listeners by ID, and defaultPools the IDs of their default pools.
-	listeners    map[string]*tree.Listener
+	// listeners contains all listeners by ID.
+	listeners map[string]*tree.Listener
+	// defaultPools contains the IDs of the pools that are the default pool of a listener.
 	defaultPools map[string]bool
 	// memberPorts contains the port numbers that existing members receive traffic on.
 	memberPorts map[int]bool
@@ -108,7 +109,7 @@ func PoolOf(s step.Step) (pool PoolRef, ok bool) {
 	}
 }
 
-// Beside returns the steps that can run while the Service's current load balancer must stay unchanged. It drops the
+// Beside returns the steps that are safe to run without changing the Service's current load balancer. It drops the
 // Octavia calls for that load balancer, and all deletions of certificates.
 func Beside(steps []step.Step, actual *tree.Actual) []step.Step {
 	targets := NewTargets(actual)
