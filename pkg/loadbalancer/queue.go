@@ -18,8 +18,9 @@ import (
 const (
 	// workersPerPriority limits how many Services of each priority are processed at the same time.
 	workersPerPriority = 128
-	// A failed reconcile is retried with exponential backoff, starting at firstRetryDelay. After maxRetries, further
-	// retries are left to the periodic resync, unless the cloud is down.
+	// firstRetryDelay is the first delay of the exponential backoff for a failed reconcile.
+	// maxRetries limits the retries with that backoff. After them, the Service waits for the periodic resync or, while
+	// the cloud is down, is retried every outageRetryPeriod.
 	firstRetryDelay = 5 * time.Second
 	maxRetries      = 3
 	// outageRetryPeriod is the time between retries while the cloud is down. It is short enough that a change is applied
@@ -38,12 +39,12 @@ var queueNames = [cloud.Priorities]string{
 // namespace/name. Each priority has its own workers. A task releases its worker while it waits.
 type queue struct {
 	newTask func(key string, r request) *task
-	// inlineLocks has a lock for each Service. Until run is called there are no workers, so submit runs tasks on its
-	// caller's goroutine, and holds this lock meanwhile.
+	// inlineLocks keeps two callers of submit from running the same Service's task at once. It is needed before run has
+	// started the workers, when submit runs tasks on its caller's goroutine.
 	inlineLocks keylock.Locks
 	stopped     chan struct{}
-	// created is the queue's creation time. During an outage, all Services are retried at the same moments: at
-	// multiples of outageRetryPeriod after this time.
+	// created is the queue's creation time. Retries during a cloud outage are due at multiples of outageRetryPeriod after
+	// this time, so that all Services retry together and share their list calls.
 	created time.Time
 
 	mu sync.Mutex
@@ -55,7 +56,7 @@ type queue struct {
 
 // queueEntry holds the requests and the running task of one Service.
 type queueEntry struct {
-	// current is the request being processed. next combines all requests that arrived since. Either may be nil.
+	// current is the request being processed, or nil. next is the merged result of all later requests, or nil.
 	current, next *request
 	task          *task
 	// busy is true while the task is running on a worker or is blocked in a wait.
@@ -90,7 +91,8 @@ func (q *queue) put(key string, r request) {
 	q.schedule(key, e)
 }
 
-// raisePriority gives the key's current task at least this priority. It is used when another Service waits for that task.
+// raisePriority gives the key's current task at least this priority. It is called when another Service waits for a load
+// balancer lock behind that task.
 func (q *queue) raisePriority(key string, priority cloud.Priority) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -107,8 +109,9 @@ func (e *queueEntry) raisePriority(priority cloud.Priority) {
 	}
 }
 
-// schedule adds the key to the workqueue of its request's priority, unless its task is busy or the queue has not
-// started. It drops the entry if there is no request and no retry count to remember. The caller must hold q.mu.
+// schedule adds the key to the workqueue that matches the priority of its request, unless its task is busy or the queue
+// has not started. If e has no request and its retry count is 0, schedule deletes e from q.entries. The caller must
+// hold q.mu.
 func (q *queue) schedule(key string, e *queueEntry) {
 	r := cmp.Or(e.current, e.next)
 	switch {
@@ -163,8 +166,8 @@ func (q *queue) removeWaiter(key string, done chan taskResult) {
 	}
 }
 
-// hasWaiters reports whether a caller of submit waits for the result of the Service's current reconcile, and whether
-// one waits for its next reconcile. Call it only while the Service's task is running.
+// hasWaiters reports whether any caller of submit is waiting for the Service's running reconcile (current), or for the
+// reconcile queued after it (next). Call hasWaiters only while the Service's task is running.
 func (q *queue) hasWaiters(key string) (current, next bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

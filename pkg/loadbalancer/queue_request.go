@@ -10,7 +10,8 @@ import (
 	"underlay/internal/cloud"
 )
 
-// The priority of a request depends on its cause. It selects the worker pool and orders the API calls.
+// A request's cause determines its priority. The priority selects the worker pool, and decides whose API calls are sent
+// first.
 const (
 	// priorityPods is for changes to pods that are pool members. It is urgent because a terminating pod exits within
 	// seconds, and has to be removed from its pool before then.
@@ -35,14 +36,15 @@ type request struct {
 	hasFinalizer bool
 	// serviceToCleanUp is the Service that was passed to EnsureLoadBalancerDeleted, or nil.
 	serviceToCleanUp *v1.Service
-	// waiters has a channel for each call from the service controller that waits for the result. If there is a waiter,
-	// the service controller reports errors and retries the call. Only the queue reads this field.
+	// waiters has a channel for each call from the service controller that waits for the result. The service controller
+	// reports and retries its own failed calls, so the queue skips its usual retry if there is a waiter. Only the queue
+	// reads this field.
 	waiters []chan taskResult
 }
 
 func (r request) isDue() bool { return !r.due.After(time.Now()) }
 
-// merge combines r with an earlier request, which may be nil.
+// merge combines r with an earlier request. earlier can be nil.
 func (r request) merge(earlier *request) *request {
 	if earlier == nil {
 		return &r
@@ -64,8 +66,7 @@ func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.
 // taskResult is the outcome of a task. The queue sends it to the request's waiters.
 type taskResult struct {
 	service *v1.Service
-	// needsBalancer is true if the task tried to ensure a load balancer, and false if it only cleaned up. status is the
-	// Service's load balancer status, or nil.
+	// needsBalancer is true if the task tried to ensure a load balancer, and false if it only cleaned up.
 	needsBalancer bool
 	status        *v1.LoadBalancerStatus
 	err           error

@@ -14,21 +14,23 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// task processes one request for a namespace/name. All writes happen in its two phases:
+// task processes one request for a Service key (namespace/name). It has two phases, because a deleted Service and a new
+// one can have the same key. All writes happen in these phases:
 //  1. Delete the cloud resources of a Service that no longer needs them.
-//  2. Reconcile the Service that has this name now.
+//  2. Reconcile the Service that currently has the key.
 type task struct {
 	controller *Controller
 	key        string
 	request    request
 	started    bool
-	// cleanup is the reconcile of the first phase, and ensuring is that of the second. At most one of them is non-nil.
+	// cleanup deletes the resources of a Service that no longer needs them, and ensuring reconciles the current Service.
+	// At most one of the two is non-nil.
 	cleanup, ensuring *reconcile
 }
 
 func (c *Controller) newTask(key string, req request) *task {
-	// For a retry, since is the time at which the retry is due. That time is still in the future if the retry was
-	// merged with a request that was due earlier.
+	// req.since must not be in the future. A retry sets it to the retry's due time, and the retry starts before that time
+	// if it was merged with a request that was due earlier.
 	req.since = earliest(req.since, time.Now())
 	return &task{controller: c, key: key, request: req}
 }
@@ -90,8 +92,8 @@ func (t *task) beginCleanup() *reconcile {
 	switch listed := services.byKey[t.key]; {
 	case state != nil:
 	case t.request.serviceToCleanUp != nil && !assign.Wants(t.request.serviceToCleanUp):
-		// EnsureLoadBalancerDeleted is also called for a Service that was lost in an etcd restore, whose resources must
-		// be kept. assign.Wants is still true for such a Service, so this case excludes it.
+		// Clean up only if the Service is being deleted or needs no load balancer. The service controller calls
+		// EnsureLoadBalancerDeleted even for a Service that vanished in an etcd restore, whose resources must be kept.
 		state = c.newServiceState(t.request.serviceToCleanUp)
 	case listed != nil && movedToOtherClass(listed):
 		state = c.newServiceState(listed)
@@ -137,14 +139,14 @@ func (t *task) beginEnsure() *reconcile {
 	return newReconcile(state, t.request)
 }
 
-// hasOrHadFinalizer reports whether the finalizer was ever added to the Service. No cloud resource is created before
-// the finalizer is added, so an address in the status shows that the Service once had it.
+// hasOrHadFinalizer reports whether the finalizer was ever added to the Service. An address in the status counts as
+// proof, because the controller creates a load balancer only for a Service that has the finalizer.
 func hasOrHadFinalizer(service *v1.Service, req request) bool {
 	return req.hasFinalizer || helpers.HasLBFinalizer(service) || len(service.Status.LoadBalancer.Ingress) > 0
 }
 
-// movedToOtherClass reports whether a Service got a loadBalancerClass before this controller cleaned it up. The service
-// controller does not detect this case.
+// movedToOtherClass reports whether a Service that this controller managed has a loadBalancerClass, and so belongs to
+// another controller, but has not been cleaned up. The service controller requests no cleanup in this case.
 func movedToOtherClass(service *v1.Service) bool {
 	wasManaged := helpers.HasLBFinalizer(service) && service.Annotations[spec.LoadBalancerSettings] != ""
 	return wasManaged && service.Spec.LoadBalancerClass != nil && service.DeletionTimestamp == nil

@@ -14,16 +14,15 @@ import (
 // maxListAge is the maximum age of the cached lists of cloud resources that a reconcile uses.
 const maxListAge = time.Minute
 
-// reconcile is the state of one reconcile of a Service, which may read, plan and apply several times.
+// reconcile is the state of one reconcile of a Service. A reconcile can read, plan and apply several times.
 type reconcile struct {
 	state   *serviceState
 	request request
 	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
 	since time.Time
-	// backends holds the nodes and endpoints. After the first write, they are normally not read again, because any
-	// later change to them enqueues the Service anyway.
-	// backendsStale forces a new read. It is set after a node has left, and after a failover or replacement job, which
-	// can be slow.
+	// backends holds the nodes and endpoints. After the reconcile's first write, they are read again only if the Service
+	// is edited or backendsStale is set; any other change to them enqueues a new reconcile.
+	// backendsStale is set after a node has left, and after a failover or replacement job, which can be slow.
 	backends      backends
 	backendsStale bool
 	attempts      attempts
@@ -31,8 +30,8 @@ type reconcile struct {
 	job *job
 	// lock is the load balancer lock that this reconcile holds or waits for, or nil.
 	lock *lockRequest
-	// pending tracks the waits outside of a job, for example for a load balancer that was already PENDING when it was
-	// read.
+	// pending tracks the waits for operations that no job of this reconcile is applying, such as the wait for a load
+	// balancer that was already PENDING when it was read.
 	pending waitState
 	// adoptingID is the ID of the existing load balancer to which this reconcile is adding the cluster tag, or "".
 	adoptingID string
@@ -56,8 +55,8 @@ type job struct {
 func newReconcile(state *serviceState, req request) *reconcile {
 	listAge := inventory.Recent
 	if req.hasFinalizer && req.priority == priorityBackground {
-		// This is an EnsureLoadBalancer call for an unchanged Service, as in the initial sync after a restart. That
-		// sync takes minutes, so reuse the cached lists for longer.
+		// A background request with hasFinalizer is an EnsureLoadBalancer call for an unchanged Service, as in the initial
+		// sync after a restart. That sync takes minutes, so accept older cached lists to save list calls.
 		listAge *= 2
 	}
 	return &reconcile{state: state, request: req, since: req.since.Add(-listAge), attempts: newAttempts(&state.retries)}
@@ -65,10 +64,11 @@ func newReconcile(state *serviceState, req request) *reconcile {
 
 // iterationResult is the outcome of one iteration of a reconcile. The zero value starts the next iteration immediately.
 type iterationResult struct {
-	// wait, if set, must return before the next iteration starts.
+	// wait is a function that the queue calls before the next iteration, or nil.
 	wait waitFunc
-	// observed is the state after all writes. It is set only if the reconcile ran until no step was left that could
-	// run. err explains why the desired state was not reached. If either field is set, the reconcile ends.
+	// observed is the state after all writes. It is set only when the reconcile has no runnable steps left.
+	// err explains why the desired state was not reached.
+	// The reconcile ends if either field is set.
 	observed *observation
 	err      error
 }
@@ -101,15 +101,15 @@ func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(co
 	return outcome
 }
 
-// listCacheCutoff returns the time of the oldest cached resource list that the reconcile may use. Older lists must be
-// read again.
+// listCacheCutoff returns the time before which a cached resource list is too old for this reconcile, and must be read
+// again.
 func (r *reconcile) listCacheCutoff() time.Time {
 	r.since = latest(r.since, time.Now().Add(-maxListAge))
 	return r.since
 }
 
-// requireFreshLists makes the reconcile stop using resource lists that were cached before it was requested. It returns
-// true if the reconcile accepted those older lists before this call, so that its last observation may be outdated.
+// requireFreshLists makes the reconcile ignore resource lists that were cached before the reconcile was requested. It
+// returns true if such lists were accepted until this call, in which case the last observation might be outdated.
 func (r *reconcile) requireFreshLists() bool {
 	older := r.since.Before(r.request.since)
 	r.since = latest(r.since, r.request.since)
@@ -123,14 +123,15 @@ func (r *reconcile) requeueAfter(delay time.Duration) {
 	}
 }
 
-// forgetFailedSteps clears the backoff of steps that ended in ERROR or had no effect. It is called when the Service has
-// new amphorae, on which these steps may succeed.
+// forgetFailedSteps clears the backoff of steps that ended in ERROR or had no effect. It is called after a failover or
+// a replacement, because these steps might succeed on the new amphorae.
 func (r *reconcile) forgetFailedSteps() {
 	r.state.retries.Release(func(err error) bool { return errors.Is(err, errLeftInError) || errors.Is(err, errNoEffect) })
 	r.attempts.forgetApplied()
 }
 
-// handleReadError retries a failed observation with fresh lists if that may help. Otherwise it fails the reconcile.
+// handleReadError handles an error from reading the cloud. If outdated cached lists might be the cause, it starts
+// another iteration with fresh lists. Otherwise it fails the reconcile.
 func (r *reconcile) handleReadError(err error) iterationResult {
 	if !r.attempts.shouldReplan("read", err) {
 		return failed(err)
@@ -144,9 +145,11 @@ func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.
 	return c.startJob(r, &job{observed: observed, steps: steps})
 }
 
-// startJob makes job the reconcile's current job, which converge then applies. If the reconcile does not hold the lock
-// of the load balancer that the job changes, startJob requests the lock and discards the job. The next iteration plans
-// again, because another Service may have changed the load balancer in the meantime.
+// startJob makes job the reconcile's current job, which converge then applies.
+//
+// If the reconcile does not yet hold the lock of the load balancer that the job changes, startJob requests the lock and
+// discards the job instead. Another Service can change the load balancer before the lock is granted, so the next
+// iteration has to plan again.
 func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	observed, steps := job.observed, job.steps
 	r.attempts.plans++

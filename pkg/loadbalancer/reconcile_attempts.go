@@ -15,15 +15,16 @@ import (
 )
 
 const (
-	// maxReplans limits how often one reconcile plans again after a call failed because of stale state or got no response.
+	// maxReplans limits how often one reconcile plans again for the same call, after the call has got no response or has
+	// failed because the cached cloud state was outdated.
 	maxReplans = 5
-	// maxTransientFailures is the number of steps that may fail with a transient error before the reconcile assumes that
-	// the cloud is down and stops.
+	// maxTransientFailures is the number of transient step failures at which a reconcile assumes that the cloud is down,
+	// and stops.
 	maxTransientFailures = 4
-	// maxProviderFailures is how often creating a load balancer may fail before the controller suspects its address.
-	// From then on, after an Octavia provider error, it stops requesting the Service's previous address.
+	// maxProviderFailures is the number of failed creates after which the requested address is suspected as the cause. If
+	// the last failure was an Octavia provider error, the next create omits the Service's previous address.
 	maxProviderFailures = 3
-	// maxPreemptions is how often one reconcile may interrupt its API calls to plan again because a node has left.
+	// maxPreemptions limits how often one reconcile interrupts its API calls to plan again because a node has left.
 	maxPreemptions = 10
 	// securityGroupGracePeriod is how long a node keeps the security group after its member is removed, so that open
 	// connections can finish.
@@ -60,7 +61,8 @@ func newAttempts(memory *retry.Memory) attempts {
 	return attempts{memory: memory, applied: map[string]int{}, replans: map[string]int{}}
 }
 
-// forgetApplied resets the success counts, so that steps can run again after the Service or its amphorae have changed.
+// forgetApplied resets the count of each step's successes. Call it when the Service or its amphorae have changed, so
+// that checkBackoff does not mistake a repeated step for one that has no effect.
 func (a *attempts) forgetApplied() { clear(a.applied) }
 
 // runnableSteps returns the steps that can run now, and an error that explains why the other steps are blocked.
@@ -95,8 +97,8 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	return err
 }
 
-// updatesOwnBalancer reports whether s updates the load balancer resource itself, and the Service owns that load
-// balancer and is not being cleaned up.
+// updatesOwnBalancer reports whether s is an UpdateLoadBalancer step for a load balancer that the Service owns. It
+// returns false during a cleanup.
 func (observed *observation) updatesOwnBalancer(s step.Step) bool {
 	update, ok := s.(plan.UpdateLoadBalancer)
 	stays := observed.actual.Owned && !observed.kube.cleaningUp
@@ -113,8 +115,9 @@ func (a *attempts) setCreateFallbacks(job *apply.Job) {
 	}
 }
 
-// recordDone records the steps that succeeded, which are a prefix of planned. If they removed members, it postpones the
-// remaining steps that remove the security group from nodes, for securityGroupGracePeriod.
+// recordDone records the steps that succeeded; done is a prefix of planned. If a completed step removed members, the
+// remaining steps that take the security group off nodes are postponed for securityGroupGracePeriod, so that open
+// connections can finish.
 func (a *attempts) recordDone(planned, done []step.Step) {
 	a.done = append(a.done, done...)
 	membersRemoved := false

@@ -72,8 +72,8 @@ func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult 
 }
 
 // cleanupMustWaitForRepair reports whether the cleanup has to postpone its next step until a broken, shared load
-// balancer is repaired. A write would keep the load balancer PENDING, and so block the other Services on it too.
-// Deleting the whole load balancer never has to wait.
+// balancer is repaired. A write would keep the broken load balancer PENDING, which blocks every Service that shares it.
+// A step that deletes the whole load balancer never has to wait.
 func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	if len(steps) == 0 || !observed.health.Broken {
 		return false
@@ -89,8 +89,9 @@ func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 }
 
 // beginDeletingSpare starts deleting observed.actual.Balancer, an unused load balancer that a replacement left behind.
-// The cleanup deletes it before the serving load balancer, because only the names and tags on the serving one show that
-// no other Service is left that could need the unused one.
+//
+// Only the last Service to leave deletes unused load balancers. The serving load balancer's names and tags are the only
+// record of which Services are left, so the cleanup deletes the unused ones first.
 func (c *Controller) beginDeletingSpare(r *reconcile, observed *observation) iterationResult {
 	b := observed.actual.Balancer
 	if b.Provisioning.Pending() {
@@ -125,9 +126,9 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 	return kube, nil
 }
 
-// waitForEarlierCreate returns a function that waits until Octavia has finished any request to create the Service's
-// load balancer that was sent before the controller restarted. Without this wait, the load balancer could appear after
-// the cleanup and leak. The result is nil if no wait is needed.
+// waitForEarlierCreate returns a function that waits for a create request that Octavia might still be processing from
+// before the controller restarted. Without this wait, the Service's load balancer could appear after the cleanup and
+// leak. The result is nil if no wait is needed.
 func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc {
 	if r.pending.awaitedCreate || assign.Served(kube.Service) {
 		return nil

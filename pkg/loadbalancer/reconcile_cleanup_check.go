@@ -21,7 +21,8 @@ import (
 // errCleanupNotAllowed stops a cleanup if the Service needs its load balancer again, or vanished without being deleted.
 var errCleanupNotAllowed = errors.New("the Service still needs its load balancer")
 
-// maxHandlerLag is how long ServiceHandler may be behind the informer's cache.
+// maxHandlerLag is how long to wait for ServiceHandler to receive the delete event of a Service that is already gone
+// from the informer's cache.
 const maxHandlerLag = time.Second
 
 // mayCleanUp reports whether the Service is known to be deleted or to no longer need a load balancer.
@@ -35,15 +36,15 @@ func (c *Controller) mayCleanUp(service *v1.Service) bool {
 	return couldHaveBeenDeleted(service)
 }
 
-// couldHaveBeenDeleted reports whether a Service that disappeared may have been deleted normally, judging by its last
-// known version. A Service with the finalizer gets a deletion timestamp before it disappears. So the result is false if
-// the last version has the finalizer and still needs a load balancer.
+// couldHaveBeenDeleted reports whether a Service that disappeared might have been deleted normally, rather than lost in
+// an etcd restore. It returns false if last, the last known version, has the finalizer and still needs a load balancer:
+// a normal deletion would have set a deletion timestamp on that Service first.
 func couldHaveBeenDeleted(last *v1.Service) bool {
 	return !assign.Wants(last) || !helpers.HasLBFinalizer(last)
 }
 
-// isOlder reports whether the first Service has a lower resourceVersion than the second. The informer goes back to an
-// older version only after an etcd restore.
+// isOlder reports whether the first Service has a lower resourceVersion than the second. Callers use it to detect an
+// etcd restore, the only case in which the informer goes back to an older version.
 func isOlder(version, than *v1.Service) bool {
 	order, err := resourceversion.CompareResourceVersion(version.ResourceVersion, than.ResourceVersion)
 	return err == nil && order < 0
@@ -62,7 +63,8 @@ func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
 	return func(ctx context.Context) { r.pending.err = poll.Sleep(ctx, maxHandlerLag) }
 }
 
-// abortCleanup stops a cleanup and leaves the cloud resources in place. It forgets a Service that has vanished.
+// abortCleanup stops a cleanup and leaves the cloud resources in place. Unless the Service needs its load balancer
+// again, abortCleanup drops the Service's in-memory state.
 func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
 	state.retries.End(false)
 	if c.services.current().needsBalancer(state.service) {

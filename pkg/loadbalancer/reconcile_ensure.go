@@ -55,8 +55,8 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 	}
 	c.recordObservationEvents(ctx, r, observed)
 	routine := failure == nil && repair == nil && plan.Routine(steps)
-	// Only routine steps may be planned from older cached lists. Otherwise plan again from fresh lists, because the
-	// Service may refer to a resource that is newer than the cache.
+	// Cached lists from before the request are good enough only for low-risk steps (see plan.Routine). In any other case,
+	// plan again from fresh lists, because the Service might refer to a resource that is newer than the cache.
 	if !routine && r.requireFreshLists() {
 		return nextIteration()
 	}
@@ -126,7 +126,7 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 	return c.newKubeState(state, cluster, services, r.backends, r.listCacheCutoff()), nil
 }
 
-// invalidError wraps the validation errors of a Service that were found without reading the cloud.
+// invalidError wraps the errors that validateNewService finds in a Service's settings without reading the cloud.
 type invalidError struct{ error }
 
 func (e invalidError) Unwrap() error { return e.error }
@@ -163,8 +163,8 @@ func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState,
 	return c.readPorts(ctx, observed)
 }
 
-// planNextSteps returns the steps that can run now, and an error for the settings that cannot be applied. If the full
-// plan is blocked or the Service is invalid, it still restricts access and updates the members.
+// planNextSteps returns the steps that can run now, and an error for the settings that cannot be applied. Even if the
+// full plan is blocked or the Service is invalid, it returns the steps that restrict access and update the members.
 func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.Step, error) {
 	if undo := r.state.tls.undo; undo != nil {
 		return []step.Step{undo}, nil

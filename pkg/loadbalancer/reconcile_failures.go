@@ -90,9 +90,11 @@ func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.C
 	})
 }
 
-// backOff delays the retry of a failed step according to schedule. The zero schedule stands for a transient error: the
-// step is retried in the next reconcile or, if a stale cache may be the cause, at once after reading the cloud again.
-// The reconcile fails after maxTransientFailures transient errors.
+// backOff delays the retry of a failed step according to schedule.
+//
+// A zero schedule means that the error is transient. If a stale cache might be the cause, the reconcile reads the cloud
+// again and retries at once; otherwise the next reconcile retries the step. The reconcile fails after
+// maxTransientFailures transient errors.
 func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule retry.Schedule) iterationResult {
 	key := retry.Key(s)
 	rejected := schedule != retry.Schedule{}
@@ -100,7 +102,7 @@ func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule re
 		r.since = time.Now()
 		return nextIteration()
 	}
-	// Log the full error if events show less of it. They omit the request ID, which the cloud's operators need.
+	// Events omit details such as the request ID, which the cloud's operators need. Log the full error if it has any.
 	if cloud.Text(err) != text.Message(err.Error()) {
 		log.Error(err, "The cloud refused a request")
 	}

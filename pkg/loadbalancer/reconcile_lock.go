@@ -8,9 +8,9 @@ import (
 	"underlay/pkg/loadbalancer/spec"
 )
 
-// balancerLocks has a FIFO lock for each load balancer, which serializes the Services that share it. Octavia accepts
-// one change at a time, and each Service's plan must account for the other Services' writes. A Service whose job has
-// ended releases the lock while it waits for a load balancer that is still PENDING. The zero value is ready to use.
+// balancerLocks has a FIFO lock for each load balancer, so that the Services that share one reconcile one at a time.
+// Octavia accepts one change at a time, and each Service's plan must account for the other Services' writes. Between
+// jobs, a Service releases the lock while it waits for a PENDING load balancer. The zero value is ready to use.
 type balancerLocks struct {
 	mu         sync.Mutex
 	byBalancer map[string][]*lockRequest

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// pendingTimeout is how long a load balancer may stay PENDING before the reconcile fails. Meanwhile the reconcile
-	// plans again every pendingRecheckPeriod, in case other steps can run.
+	// pendingTimeout is how long a reconcile waits for a PENDING load balancer before it fails.
+	// pendingRecheckPeriod is how often the reconcile plans again during that wait, in case other steps can run.
 	pendingTimeout       = 20 * time.Minute
 	pendingRecheckPeriod = time.Minute
 	// editPollPeriod is how often a waiting reconcile checks whether its Service was edited.
@@ -43,8 +43,8 @@ func (e stuckError) Error() string {
 	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, pendingTimeout)
 }
 
-// pendingBalancerID returns the ID of the load balancer that the reconcile has to wait for before it runs the steps or
-// finishes, or "". The reconcile waits while that load balancer or its child resources are PENDING.
+// pendingBalancerID returns the ID of a load balancer that is PENDING or has PENDING child resources, if the reconcile
+// must wait for it before running steps or finishing. Otherwise it returns "".
 func (observed *observation) pendingBalancerID(steps []step.Step) string {
 	if observed.removesFloatingIPFirst(steps) {
 		return ""
@@ -96,7 +96,8 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 	}))
 }
 
-// cancelOnEdit wraps w so that it also returns when the Service is edited, because the new plan may not have to wait.
+// cancelOnEdit returns a waitFunc that runs w, but returns early if the Service is edited. The edit can make the wait
+// unnecessary.
 func (c *Controller) cancelOnEdit(state *serviceState, w waitFunc) waitFunc {
 	if !c.services.recent().needsBalancer(state.service) {
 		return w

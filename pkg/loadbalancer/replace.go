@@ -53,7 +53,7 @@ type replacer struct {
 
 // repairJob holds the next steps of a failover or a replacement.
 type repairJob struct {
-	// observed describes the load balancer that the steps modify, which may be the old or the new one.
+	// observed describes the load balancer that the steps modify: either the old or the new one.
 	observed *observation
 	steps    []step.Step
 	// noWait is true if the job does not wait for Octavia to finish the operation.
@@ -75,7 +75,7 @@ func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, obse
 		history.forgetFailures()
 	}
 	if b := observed.actual.Balancer; b != nil && b.Provisioning == tree.Active && slices.Contains(history.failedIDs, b.Origin().Replaces) {
-		// b is the working replacement of a load balancer that failed to start.
+		// b is ACTIVE and has replaced a load balancer that failed to start, which shows that creates work again.
 		history.failedIDs = nil
 		p.limiter.recordSuccess(kindOf(b))
 	}
@@ -109,7 +109,8 @@ func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, obse
 	return false
 }
 
-// findNewCreateFailure returns a load balancer that went to ERROR during creation and is not in history yet, or nil.
+// findNewCreateFailure returns a load balancer that went to ERROR during creation, and whose ID is not yet in
+// history.failedIDs. It returns nil if there is none.
 func (observed *observation) findNewCreateFailure(history *replacementHistory) *tree.Balancer {
 	failed := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
 		return b.Provisioning == tree.Failed && b.Origin().Replaces == observed.balancerID()
@@ -205,9 +206,9 @@ func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repair
 	return nil
 }
 
-// reclaimQuotaJob returns a job if a deleted load balancer cannot be recreated because failure is a quota error, and
-// otherwise nil. The job frees quota by deleting the temporary test load balancer (see trialBalancer), and then retries
-// the create.
+// reclaimQuotaJob handles a quota error that prevents recreating the Service's deleted load balancer. The returned job
+// frees quota by deleting the temporary test load balancer (see trialBalancer), and then retries the create. The result
+// is nil if failure is not such an error.
 func (p *replacer) reclaimQuotaJob(r *reconcile, observed *observation, failure error) *repairJob {
 	trial := observed.trialBalancer()
 	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.planSteps()) {
@@ -233,7 +234,8 @@ func (p *replacer) configureReplacementJob(r *reconcile, observed *observation) 
 	rejected := failure != nil && !isOutage(failure)
 	switch {
 	case len(steps) > 0 && spec.UsesPodMembers(observed.kube.Service):
-		// Apply one step at a time, so that a member update on the serving load balancer waits for at most one write.
+		// Pod members of the serving load balancer must be updated quickly, and that happens only between jobs. Limit this
+		// job to one step, so that such an update waits for at most one write.
 		return &repairJob{observed: onCandidate, steps: steps[:1]}
 	case len(steps) > 0:
 		return &repairJob{observed: onCandidate, steps: steps}
@@ -260,15 +262,15 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 	case a.hasTooManySpares(), restores && a.balancerWithOriginalVIP() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
-		// Skip the backoff and the limiter, so that the load balancer is created before another port takes the original
-		// VIP.
+		// The new load balancer is to get the Service's original VIP back. Skip the backoff and the limiter, so that no
+		// other port has time to take that address.
 		return true
 	}
 	service, neverStarted := observed.kube.Service, a.evidence.State == repair.NeverStarted
 	var pause time.Duration
-	// Pause after a failure, so that other Services can use the quota that the failed load balancer frees. No pause is
-	// needed to recreate a load balancer that never started: it still holds its quota, and deleting it takes long
-	// enough.
+	// After a failed attempt, pause so that other Services can use the quota that deleting the failed load balancer
+	// frees. Skip the pause if the Service's own load balancer never started: that one is deleted only when it is
+	// recreated, so a pause would free no quota, and the deletion itself takes long enough.
 	if !neverStarted {
 		pause = p.limiter.pauseAfterFailure(keyOf(service))
 	}
@@ -328,8 +330,8 @@ func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
 	return job
 }
 
-// recordResult records the outcome of a repairJob. It returns true if a step failed and needs no further handling.
-// Otherwise the caller handles any failure as it does for regular steps.
+// recordResult records the outcome of a repairJob. It returns true if it has fully handled a failed step. If it returns
+// false, the caller passes any failed step to handleStepFailure.
 func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
 		p.recordCompletedStep(r, job, s)
@@ -342,7 +344,8 @@ func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (ha
 	case plan.CreateLoadBalancer:
 		p.limiter.recordCreateCall(keyOf(r.state.service))
 		if a.Action != repair.PrepareReplacement {
-			// The old load balancer is already deleted, so the create is retried in the same way as for a new Service.
+			// This create follows the deletion of the old load balancer. The Service has none, like a new Service, so let the
+			// caller retry the create in the usual way.
 			return false
 		}
 		p.recordCreateFailure(r, a, errors.Unwrap(result.Err))
@@ -362,7 +365,7 @@ func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
 	history, policy := &r.state.replacements, a.replacement.balancer.VIPQoSPolicyID
 	rejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
 	switch {
-	// If the project cannot read the QoS policy, Octavia's error message contains the policy's ID.
+	// Octavia rejects a QoS policy that the project cannot read, and names the policy's ID in the error message.
 	case policy != "" && strings.Contains(err.Error(), policy):
 		history.rejectedQoSPolicy = policy
 	case rejected && a.Reason == repair.RestoreAddress:
@@ -392,7 +395,8 @@ func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 			p.reportReplaced(state, a, a.candidate.ID)
 		}
 	case plan.DeleteLoadBalancer:
-		// Back off although Octavia accepted the call: the deletion can still fail and leave the load balancer in ERROR.
+		// Octavia has accepted the deletion, but it can still fail and leave the load balancer in ERROR. Start a backoff,
+		// so that the deletion is not repeated immediately in that case.
 		state.retries.Hold(retry.Key(s), plan.ErrPostponed, retry.Lacking)
 		if a.replacement != nil && observed.actual.Balancer.HasVIP(a.replacement.old.Origin().Restores) {
 			p.limiter.reserveFreedAddress(keyOf(state.service))

@@ -26,19 +26,19 @@ import (
 type assessment struct {
 	repair.Decision
 	evidence repair.Evidence
-	// replacement describes the load balancer that would replace the current one. It is nil if no decision was needed, or
-	// if the assessment failed with assessErr.
+	// replacement describes the load balancer that would replace the current one. It is nil if there is no reason to
+	// consider a repair, or if assessErr is set.
 	replacement *replacementSpec
 	assessErr   error
 	// leadsReplacement is true if this Service creates the new load balancer and deletes the old one. Other Services that
 	// share the load balancer only add their own listeners and pools.
 	leadsReplacement bool
 	// candidate is the new load balancer that is being prepared to replace the current one, or nil.
-	// missing describes the configuration that the candidate still needs, or is empty.
-	// guestTimedOut is true if a Service other than the one that leads the replacement has not added its listeners to
-	// the candidate within guestTimeout.
-	candidate     *tree.Balancer
-	missing       string
+	candidate *tree.Balancer
+	// missing describes the configuration that the candidate still needs, or is "".
+	missing string
+	// guestTimedOut is true if a Service that shares the load balancer, and does not lead the replacement, has not added
+	// its listeners to the candidate within guestTimeout.
 	guestTimedOut bool
 	// failingPort is a port whose members all fail their health checks on the new load balancer, or nil. If it is set,
 	// traffic is not moved to the new load balancer.
@@ -56,8 +56,8 @@ func (c *Controller) assessRepair(ctx context.Context, state *serviceState, obse
 		return
 	}
 	if observed.children.Failed && observed.managedByCluster() {
-		// Start reading the traffic statistics now, so that the time without traffic (health.GracePeriod) counts from
-		// the first failure of a child resource, even if the load balancer is found to be broken only later.
+		// A child resource has failed, so the load balancer might be found to be broken later. Start tracking its traffic
+		// now, so that the wait to confirm that it has no traffic (health.GracePeriod) starts at this first failure.
 		c.readTraffic(ctx, b, false)
 	}
 	inProgress := len(observed.assigned.Standby) > 0 || hasTemporaryVIP(b)
@@ -93,8 +93,8 @@ func (c *Controller) assessForAllServices(ctx context.Context, state *serviceSta
 }
 
 // repairGoesFirst reports whether the automatic repair runs before the replacement that the user requested. If both can
-// proceed, the one whose new load balancer is already created goes first. If neither has one, they take turns, so that
-// one that keeps failing does not block the other.
+// proceed, the one that already has a new load balancer goes first. If neither has a new load balancer, they take
+// turns, so that repeated failures of one do not block the other.
 func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHistory) bool {
 	switch {
 	case !autoRepair.canProceed():
@@ -135,7 +135,8 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 		e.CanFailOver = observed.health.CanFailOver && b.Provider != tree.OVN
 		e.NewAmphoraeUntested = hasMonitor(b) && history.needsAmphoraTest()
 	}
-	// The old load balancer has no clients, so stop waiting for a Service that is late with adding its listeners.
+	// If the old load balancer has no clients, switching to the candidate cannot hurt anyone. Treat the candidate as
+	// complete, although a Service that shares it has not added its listeners in time.
 	if a.guestTimedOut && e.ServesNobody() {
 		a.missing = ""
 	}
@@ -150,8 +151,8 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 	e.Replacement = a.replacementProgress(history)
 	a.Decision = repair.Decide(*e)
 	if a.Action == repair.Keep {
-		// An invalid Service on the load balancer would block a replacement that the user requests. Set unsafeErr, so
-		// that the message to the user does not advise requesting one.
+		// The message about a kept load balancer normally suggests requesting a replacement. That request would be blocked
+		// if an invalid Service shares the load balancer, so set unsafeErr to suppress the suggestion.
 		rs.unsafeErr = cmp.Or(rs.unsafeErr, rs.invalidGuests.err)
 	}
 	if a.Action == repair.Keep || e.State == repair.NeverStarted {
@@ -186,7 +187,8 @@ func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree
 	return tree.Statistics{}, cloud.ErrUnsupported
 }
 
-// managedByCluster reports whether the load balancer belongs to this cluster. No other load balancer is repaired.
+// managedByCluster reports whether the load balancer belongs to this cluster. The controller repairs only load
+// balancers that do.
 func (observed *observation) managedByCluster() bool {
 	b := observed.actual.Balancer
 	return observed.actual.Owned || observed.kube.Cluster.Marked(b.Tags, b.Description)
@@ -208,8 +210,8 @@ func hasTemporaryVIP(b *tree.Balancer) bool {
 	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
 }
 
-// isOutdatedFor reports whether the running configuration of observed's load balancer lacks something that service
-// needs. service is observed itself, or another Service on that load balancer. It returns false for an invalid Service.
+// isOutdatedFor reports whether the configuration that the load balancer runs lacks something that service needs.
+// service can be any Service on the load balancer, including observed. The result is false for an invalid Service.
 func (observed *observation) isOutdatedFor(service *observation) bool {
 	served := service.actual
 	if observed.health.Unresponsive || observed.children.Failed {
@@ -245,9 +247,10 @@ func membersOf(b *tree.Balancer) (members []tree.Member) {
 	return members
 }
 
-// mayUpdateBalancer reports whether it is safe to send an update now. Updating an unresponsive load balancer keeps it
-// PENDING for minutes, during which nobody can fail it over or delete it. So it is updated only while writes are not
-// paused (health.Status.Paused) and no replacement is being prepared. One in ERROR is never updated.
+// mayUpdateBalancer reports whether it is safe to send an update now. A load balancer in ERROR is never updated.
+//
+// An update keeps an unresponsive load balancer PENDING for minutes, during which nobody can fail it over or delete it.
+// It is therefore not updated while writes are paused (health.Status.Paused) or a replacement is being prepared.
 func (observed *observation) mayUpdateBalancer() bool {
 	retry := observed.health.Unresponsive && !observed.health.Paused && observed.repair.candidate == nil
 	return !observed.health.Broken || retry
@@ -275,8 +278,8 @@ func (c *Controller) recordProbeResult(r *reconcile, observed *observation) {
 	}
 	failed := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.ID == probed.ID && l.Provisioning == tree.Failed })
 	goodTLS := observed.children.TLSProven || certificates.AllStored(observed.actual.Certificates, b)
-	// A failed update may be caused by a bad certificate instead of the amphora. Count the failure only if TLS cannot
-	// be the cause, or if a new load balancer could fall back to older certificates.
+	// A bad certificate can fail the update even if the amphora works, and a replacement would then fail in the same way.
+	// So record a failure only if TLS cannot be the cause, or if a replacement could fall back to older certificates.
 	if !failed || goodTLS {
 		c.health.RecordProbe(b.ID, failed)
 		observed.health = c.health.Observe(b)

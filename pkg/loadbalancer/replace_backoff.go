@@ -17,18 +17,19 @@ const (
 	failurePause = 15 * time.Second
 	// createBackoffResetAfter is the time without an attempt after which the backoff is reset.
 	createBackoffResetAfter = 30 * time.Minute
-	// stalledAfter is the time after which an unfinished replacement is given up and created again. Octavia waits ten
-	// minutes for a new amphora.
+	// stalledAfter is how long to wait for an unfinished replacement before creating another one. It matches the ten
+	// minutes that Octavia waits for a new amphora.
 	stalledAfter = 10 * time.Minute
-	// slowAfter is how long an unfinished attempt to create a replacement holds up other attempts: those of other
-	// Services (see createLimiter), and those of the same Service with other settings (see isUserRequestNext).
+	// slowAfter is how long an unfinished attempt to create a replacement blocks other attempts. After this time, other
+	// Services can create their replacements (see createLimiter), and the same Service can switch between an automatic
+	// repair and a replacement that the user requested (see isUserRequestNext).
 	slowAfter = 3 * time.Minute
 )
 
 // These schedules space out the attempts to create a replacement load balancer:
-//   - urgentReplaceBackoff: the Service may be down.
-//   - repairReplaceBackoff: the old load balancer still serves traffic.
-//   - neverServedBackoff: the Service has never had an address.
+//   - urgentReplaceBackoff applies if the Service might be down.
+//   - repairReplaceBackoff applies if the old load balancer still serves traffic.
+//   - neverServedBackoff applies if the Service has never had an address.
 var (
 	urgentReplaceBackoff = retry.Schedule{First: failurePause, Limit: time.Minute}
 	repairReplaceBackoff = retry.Schedule{First: time.Minute, Limit: 5 * time.Minute}
@@ -39,14 +40,15 @@ var (
 type replacementHistory struct {
 	// count is the number of attempts since the backoff was last reset.
 	count int
-	// began and failed are the times at which the last attempt started and failed, or zero. requested is true if the user
-	// requested that replacement.
+	// began and failed are the times at which the last attempt started and failed, or zero.
 	began, failed time.Time
-	requested     bool
+	// requested is true if the last attempt was for a replacement that the user requested.
+	requested bool
 	// edited is true if the Service has changed since the last attempt began.
 	edited bool
-	// err is the last failure, or nil. notCreated is true if Octavia rejected or could not start the new load balancer.
-	err        error
+	// err is the last failure, or nil.
+	err error
+	// notCreated is true if, in the last failure, Octavia rejected or could not start the new load balancer.
 	notCreated bool
 	// addressRejections counts how often in a row Octavia has refused to create a load balancer with the private VIP
 	// that the Service had before the replacement.
@@ -58,12 +60,13 @@ type replacementHistory struct {
 	// failedIDs are the IDs of new load balancers that have failed and must not be used.
 	failedIDs []string
 
-	// candidate is the ID of the new load balancer, which the other fields in this group describe.
-	// updatedAt is its updated_at value in Octavia, and changed is when the controller first observed that value.
-	// started is true once the load balancer has been ACTIVE.
-	// completeSince is when it got all the configuration that its Services need, or zero.
-	candidate, updatedAt   string
-	started                bool
+	// candidate is the ID of the new load balancer that is being prepared, and updatedAt is its updated_at value in
+	// Octavia.
+	candidate, updatedAt string
+	// started is true once the candidate has been ACTIVE.
+	started bool
+	// changed is when the controller first observed the candidate's current updatedAt value.
+	// completeSince is when the candidate got all the configuration that its Services need, or zero.
 	changed, completeSince time.Time
 }
 
@@ -92,9 +95,9 @@ func (h *replacementHistory) timeUntilNextAttempt(schedule retry.Schedule, pause
 	return time.Until(due)
 }
 
-// isUserRequestNext reports whether it is the turn of the replacement that the user requested, rather than of an
-// automatic repair, which keeps the old load balancer's settings. The user's request goes first. The turn passes to the
-// other whenever an attempt fails or takes longer than slowAfter.
+// isUserRequestNext reports whether the next attempt is for the replacement that the user requested, rather than for an
+// automatic repair with the old load balancer's settings. The user's request goes first. After that, the two alternate
+// whenever an attempt fails or takes longer than slowAfter.
 func (h *replacementHistory) isUserRequestNext() bool {
 	if h.edited || h.began.IsZero() && h.failed.IsZero() {
 		return true
@@ -103,8 +106,8 @@ func (h *replacementHistory) isUserRequestNext() bool {
 	return h.requested != over
 }
 
-// needsAmphoraTest reports whether to create a load balancer before a failover, just to test that new amphorae work.
-// The test is unnecessary if a replacement was recently ready, and impossible after a quota error.
+// needsAmphoraTest reports whether to create a test load balancer before a failover, to check that Octavia can start
+// new amphorae. It returns false if a recent replacement has already shown that, or if the last attempt hit a quota.
 func (h *replacementHistory) needsAmphoraTest() bool {
 	return time.Since(h.lastReady) > createSuccessTTL && !errors.Is(h.err, cloud.ErrQuota)
 }
@@ -139,8 +142,8 @@ func (h *replacementHistory) recordCandidateState(a *assessment) (started bool) 
 	switch complete := a.missing == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
-	// If the configuration becomes incomplete again, the wait for the first health checks starts over, but only until
-	// the attempt is stalledAfter old. Otherwise pod churn could delay the switch to the new load balancer forever.
+	// The candidate lacks some configuration, so restart the wait for its first health checks. Stop restarting that wait
+	// once the attempt is older than stalledAfter, or frequent pod changes could delay the switch forever.
 	case !complete && time.Since(h.began) < stalledAfter:
 		h.completeSince = time.Time{}
 	}

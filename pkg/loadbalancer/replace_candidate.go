@@ -17,9 +17,9 @@ import (
 // A candidate is a new load balancer that will replace an old one. Each Service on the old load balancer adds its own
 // listeners and pools to the candidate. The first Service in sharingServices decides when the candidate is ready.
 
-// guestTimeout is how long the Service that replaces a shared load balancer waits for the other Services to add their
-// listeners, counted from the last change to the new load balancer. It applies only if the old load balancer has no
-// clients.
+// guestTimeout limits how long the replacement of a shared load balancer waits for the other Services to add their
+// listeners to the new one. It counts from the last change to the new load balancer, and applies only if the old one
+// has no clients.
 const guestTimeout = 90 * time.Second
 
 // findCandidate sets a.candidate to the new load balancer, if one exists, and a.missing to the configuration it lacks.
@@ -42,7 +42,7 @@ func (a *assessment) findCandidate(observed *observation, history *replacementHi
 	}
 	for i, service := range rs.services {
 		if i > 0 && !plan.Serves(service.desired, service.actual) {
-			// Do not wait for this Service, because it has no listener on the old load balancer either.
+			// This Service has no listener on the old load balancer, so it loses nothing if the candidate has none for it.
 			continue
 		}
 		onSpare := a.observationOnCandidate(service)
@@ -63,7 +63,8 @@ func (a *assessment) candidateCreated() bool {
 }
 
 // withoutCertificateRefs returns l without its certificates, so that a comparison ignores them. It is used for other
-// Services' listeners, because this reconcile does not know which of their certificates were rejected.
+// Services' listeners: this reconcile does not know which of their certificates were rejected, so it cannot tell which
+// ones those listeners should have.
 func withoutCertificateRefs(l tree.Listener) tree.Listener {
 	l.Settings.DefaultTLSContainerRef, l.Settings.SNIContainerRefs = nil, nil
 	return l
@@ -73,8 +74,8 @@ func withoutCertificateRefs(l tree.Listener) tree.Listener {
 func (a *assessment) observationOnCandidate(service *observation) *observation {
 	onSpare := service.withBalancer(a.candidate)
 	onSpare.desired = a.replacement.desired[slices.Index(a.replacement.services, service)]
-	// Leave out the TLS listeners that the old load balancer does not run; they are added after traffic has moved. If
-	// HAProxy rejected their untested settings now, the whole new load balancer would be discarded.
+	// Leave out the TLS listeners that are not running on the old load balancer; they are added after traffic has moved.
+	// Their settings are untested, and if HAProxy rejected them now, the whole candidate would be discarded.
 	onSpare.desired.Balancer.Listeners = lists.Filter(onSpare.desired.Balancer.Listeners, func(l tree.Listener) bool {
 		return l.Protocol != tree.TerminatedHTTPS || a.replacement.inEffect.Listener(l.Key()) != nil
 	})
@@ -89,7 +90,7 @@ func (observed *observation) withBalancer(b *tree.Balancer) *observation {
 	onSpare.actual.Balancer, onSpare.actual.Former, onSpare.actual.NeverCreated = nil, nil, nil
 	if b != nil {
 		onSpare.actual.Balancer = new(*b)
-		// The old and the new load balancer can have the same name. Clear it, so that messages show the ID.
+		// Clear the name so that messages show the ID, because the old and the new load balancer can have the same name.
 		onSpare.actual.Balancer.Name = ""
 		onSpare.actual.Aliases = map[string][]string{b.ID: observed.actual.Aliases[observed.balancerID()]}
 	}

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// heartbeatPeriod is how long an amphora may take to report its health checks.
+	// heartbeatPeriod is the time allowed for an amphora to report the results of its health checks to Octavia.
 	heartbeatPeriod = 10 * time.Second
-	// maxWarmUp limits the wait for the first health checks.
+	// maxWarmUp limits the wait for a new load balancer's first health checks.
 	maxWarmUp = 2 * time.Minute
 )
 
@@ -122,8 +122,8 @@ func summarizeHealth(members []tree.Member) portHealth {
 	}
 }
 
-// failingPorts returns the sorted ports whose members all fail their health checks. old is the health of the old load
-// balancer, or nil. If it is given, only ports that may still work on the old load balancer are returned.
+// failingPorts returns the ports whose members all fail their health checks, in sorted order. If old, the health of the
+// old load balancer, is not nil, it omits the ports that already fail or have no members there.
 func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
@@ -139,15 +139,15 @@ func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
 // findRegressedPort returns a port that switching to the new load balancer would break, or nil. old and next are the
 // health results of the old and the new load balancer.
 //
-// If the old load balancer has no clients, its health results are outdated, and the check is relaxed. The result is nil
-// despite failing ports if:
-//   - the old load balancer has no traffic, and one Service gets a healthy port and loses none; or
-//   - all members of the old load balancer are gone, and the new one has at least one healthy port.
+// Failing ports are tolerated if the old load balancer has no clients and the switch helps at least one Service.
 func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
 	lost := next.failingPorts(old)
 	if len(lost) == 0 {
 		return nil
 	}
+	// The health results of an old load balancer without clients are outdated. Allow the switch in two cases:
+	//   - All its members are gone, and a Service gets a healthy port.
+	//   - It has no traffic, and a Service gets a healthy port without losing another port.
 	for _, desired := range a.replacement.desired {
 		ports := lists.Map(desired.Balancer.Listeners, func(l tree.Listener) tree.Key { return l.Key() })
 		gains := slices.ContainsFunc(ports, func(port tree.Key) bool { return next[port] == somePass })

@@ -111,7 +111,8 @@ func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	return &in
 }
 
-// simulateJoining returns the state that this Service would have if it shared b, a load balancer yet to be created.
+// simulateJoining returns the observation that the Service would have if another Service created load balancer b, and
+// this Service shared it.
 func (observed *observation) simulateJoining(b tree.Balancer) *observation {
 	old := observed.actual.Balancer
 	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
@@ -224,7 +225,8 @@ func (c *Controller) checkNodeSecurityGroups(ctx context.Context, current, next 
 // evaluateNodeSecurityGroups checks whether the nodes' security groups allow the load balancer's traffic. It returns
 // the most restrictive verdict and the traffic that it applies to, or neutron.Unseen if the groups cannot be read.
 func (c *Controller) evaluateNodeSecurityGroups(ctx context.Context, observed observation) (worst neutron.Verdict, flow neutron.Flow) {
-	// Compute, on this copy, the rules that a managed security group would have. They describe the traffic to check.
+	// To find out which traffic must reach the nodes, compute the rules that a managed security group would have.
+	// observed is a copy, so the caller's configuration does not change.
 	observed.kube.Config.ManageSecurityGroups = true
 	groups, err := c.inventory.Groups.Since(ctx, observed.kube.since)
 	if err != nil || c.buildDesiredState(ctx, c.newServiceState(observed.kube.Service), &observed) != nil || observed.desired.SecurityGroup == nil {

@@ -9,7 +9,8 @@ import (
 // invalidGuests describes how replacing a shared load balancer affects those Services on it that have invalid settings.
 // It does not cover the Service that leads the replacement.
 type invalidGuests struct {
-	// err describes an invalid Service that has a listener on the old load balancer, or is nil.
+	// err names an invalid Service that has a listener on the old load balancer, and says what is wrong with it. It is
+	// nil if there is no such Service.
 	err error
 	// losePorts is true if an invalid Service gets no listeners on the new load balancer until it is corrected.
 	losePorts bool
@@ -21,8 +22,8 @@ func (rs *replacementSpec) isInvalidSharingService(i int) bool {
 }
 
 // planListenersOfInvalidServices decides which listeners each invalid Service gets on the replacement of a shared load
-// balancer. The Service keeps its current listeners if its invalid setting does not affect them, and otherwise gets
-// none.
+// balancer. If the invalid setting does not affect the Service's current listeners, it keeps them. Otherwise it gets no
+// listeners.
 func (rs *replacementSpec) planListenersOfInvalidServices() {
 	for i, guest := range rs.services {
 		if !rs.isInvalidSharingService(i) {
@@ -66,9 +67,10 @@ func withoutMembersAndStatus(listeners []tree.Listener) []tree.Listener {
 	})
 }
 
-// blockingError returns an error if replacing the load balancer must wait until the invalid Services on it are
-// corrected. A replacement that the user requested waits, whereas an automatic repair waits only if a Service would
-// lose its ports. Neither waits if the old load balancer serves no clients (servesNobody).
+// blockingError returns an error if the replacement must wait until the invalid Services are corrected:
+//   - If the old load balancer has no clients (servesNobody), the replacement never waits.
+//   - Otherwise, a replacement that the user requested always waits.
+//   - An automatic repair waits only if an invalid Service would lose its ports.
 func (g invalidGuests) blockingError(requested, servesNobody bool) error {
 	if servesNobody || !requested && !g.losePorts {
 		return nil

@@ -13,32 +13,33 @@ import (
 const (
 	// createSuccessTTL is how long a successful create counts as proof that Octavia can create similar load balancers.
 	createSuccessTTL = 5 * time.Minute
-	// reservationTTL is how long the limiter keeps a reservation for a Service: either its turn to create a load
-	// balancer, or the VIP of a load balancer that it has deleted.
+	// reservationTTL is how long the limiter reserves something for a Service: its turn to create a load balancer, or a
+	// VIP that it has freed in order to reuse it.
 	reservationTTL = time.Minute
-	// waiterTTL is how long a Service counts as waiting for the limiter or for quota. A Service that still waits retries
-	// within this time.
+	// waiterTTL is how long the limiter remembers that a Service is waiting for its turn or for quota. A waiting Service
+	// retries before this time is over, which renews the entry.
 	waiterTTL = 90 * time.Second
 	// pendingTTL is how long the limiter remembers when a replacement entered PENDING_CREATE.
 	pendingTTL = 24 * time.Hour
 )
 
-// balancerKind holds the settings that determine whether Octavia can start a load balancer. A failure to create one kind
-// says nothing about other kinds.
+// balancerKind groups load balancers by the settings that determine whether Octavia can start them. If creating one
+// kind fails, other kinds can still work.
 type balancerKind struct{ provider, flavor, zone, subnet string }
 
 func kindOf(b *tree.Balancer) balancerKind {
 	kind := balancerKind{provider: b.Provider, flavor: b.FlavorID, zone: b.AvailabilityZone, subnet: b.VIP.SubnetID}
 	if tree.IsAmphora(b.Provider) {
-		// Treat all aliases of the amphora provider like an unset provider, because it is the usual default.
+		// An unset provider usually defaults to amphora, so give the amphora provider and its aliases the same kind as an
+		// unset one.
 		kind.provider = ""
 	}
 	return kind
 }
 
-// createLimiter limits the concurrent creation of replacement load balancers. For each balancerKind, Services create
-// theirs one at a time, in order of arrival. Once a replacement of that kind has become ACTIVE, all Services may create
-// that kind at once. Services are identified by namespace/name. The limiter is safe for concurrent use.
+// createLimiter limits the concurrent creation of replacement load balancers. Replacements of the same balancerKind are
+// created one at a time, in order of arrival, until one of them becomes ACTIVE. After that, the limit is lifted for
+// that kind. Services are identified by namespace/name. The limiter is safe for concurrent use.
 type createLimiter struct {
 	// wake is called for a waiting Service when it should call allow again.
 	wake func(service string)
@@ -47,8 +48,8 @@ type createLimiter struct {
 	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
 	lastSuccess map[balancerKind]time.Time
 	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
-	// waiting holds the Services for which allow last returned false, and granted those for which it returned true.
-	pending          map[string]time.Time
+	pending map[string]time.Time
+	// waiting holds the Services whose last call to allow returned false, and granted holds those that got true.
 	waiting, granted map[string]createTicket
 	// addressFreedAt records when each Service deleted its load balancer in order to reuse the VIP.
 	addressFreedAt map[string]time.Time
@@ -70,9 +71,11 @@ func newCreateLimiter(wake func(service string)) *createLimiter {
 	}
 }
 
-// allow reports whether the Service may create a load balancer now. pendingIDs are the replacements of this kind that
-// other Services are creating. anyAddress is true if Neutron picks the VIP. Such a create waits while another Service
-// has reserved a VIP with reserveFreedAddress, because Neutron might pick that address.
+// allow reports whether the Service is allowed to create a load balancer now. pendingIDs are the replacements of this
+// kind that other Services are creating.
+//
+// anyAddress is true if the create lets Neutron pick the VIP. allow refuses such a create while another Service has
+// reserved a VIP with reserveFreedAddress, because Neutron might pick the reserved address.
 func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,8 +158,8 @@ func (l *createLimiter) recordQuotaExceeded(service string) {
 	l.withoutQuota[service] = time.Now()
 }
 
-// pauseAfterFailure returns how long the Service waits after a failed create. The pause is longer if other Services are
-// waiting for quota and this Service is not, so that they can use the quota that its failed load balancer frees.
+// pauseAfterFailure returns how long the Service waits after a failed create. Deleting its failed load balancer frees
+// quota. If other Services are waiting for quota and this one is not, the pause is longer, so that they get it first.
 func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,15 +170,17 @@ func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	return failurePause
 }
 
-// reserveFreedAddress protects the VIP of a load balancer that the Service deletes in order to reuse that VIP. Until
-// the Service sends its create request, other Services may not create a replacement whose VIP Neutron picks.
+// reserveFreedAddress keeps other Services from taking a VIP that this Service frees, by deleting a load balancer, in
+// order to reuse it. Until this Service sends its create request, allow refuses other creates that let Neutron pick the
+// VIP.
 func (l *createLimiter) reserveFreedAddress(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.addressFreedAt[service] = time.Now()
 }
 
-// recordCreateCall ends the Service's VIP reservation and its wait for quota, once it has sent its create request.
+// recordCreateCall records that the Service has sent its create request. This ends the Service's VIP reservation (see
+// reserveFreedAddress) and its wait for quota.
 func (l *createLimiter) recordCreateCall(service string) {
 	l.updateAndWake(func() bool {
 		_, had := l.addressFreedAt[service]

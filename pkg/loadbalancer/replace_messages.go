@@ -19,7 +19,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// repairReasonTexts holds the text that follows "because" in the message for each reason.
+// repairReasonTexts explains each repair.Reason to the user. Messages insert the text after the word "because".
 var repairReasonTexts = map[repair.Reason]string{
 	repair.NothingToDo:       "this Service is not allowed to replace it",
 	repair.HasTraffic:        "it accepts connections",
@@ -85,7 +85,7 @@ func (observed *observation) describeBrokenState() string {
 // explainRepair adds a message to observed that tells the user whether the load balancer is being repaired, and why.
 func (observed *observation) explainRepair(history *replacementHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
-	// advice is true if the warning is only informational (see spec.Notice).
+	// notReplaced adds a NotReplaced warning. advice is true if the warning is only informational (see spec.Notice).
 	notReplaced := func(advice bool, format string, args ...any) {
 		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
@@ -139,8 +139,9 @@ func (a *assessment) oldBalancerBlocksVIP(history *replacementHistory) bool {
 	return held && time.Since(history.changed) > 3*time.Minute
 }
 
-// adviceSuffix returns the end of a sentence that asks the user to fix whatever blocks a replacement. It offers to
-// withdraw the user's request, or else names the address that the replacement would restore.
+// adviceSuffix returns the text that follows advice such as "Fix this" in a warning about a blocked replacement. If the
+// user requested the replacement, the text suggests removing the annotation instead. Otherwise it names the address
+// that the replacement would restore.
 func (a *assessment) adviceSuffix() string {
 	if a.evidence.Requested {
 		return ", or remove the annotation " + spec.Replace
@@ -192,7 +193,8 @@ func (a *assessment) adviceForBroken(lastFailure error) string {
 	}
 }
 
-// kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the request would not be carried out.
+// kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the controller would refuse
+// that request.
 func (a *assessment) kubectlReplaceCommand() text.Command {
 	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
 		return ""
@@ -218,8 +220,8 @@ func (observed *observation) servesDespiteError() bool {
 	if a.evidence.State != repair.Broken || a.evidence.Requested || observed.isOutdatedFor(observed) {
 		return false
 	}
-	// A failed update of the load balancer puts all its listeners into ERROR, but the amphora keeps running with its
-	// previous configuration.
+	// If all listeners are in ERROR, assume that an update of the load balancer has failed. In that case the amphora
+	// keeps serving with its previous configuration.
 	updateFailed := observed.health.Unresponsive || !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return l.Provisioning != tree.Failed })
 	presumed := a.evidence.Traffic == repair.NotReported || a.evidence.Traffic == repair.Unknown && updateFailed
 	return a.evidence.Traffic == repair.Flowing || presumed && !a.evidence.Offline

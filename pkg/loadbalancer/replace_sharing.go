@@ -66,7 +66,7 @@ func (all sharingServices) anyHasAddressInStatus(address string) bool {
 	return slices.ContainsFunc(all, func(obs *observation) bool { return slices.Contains(spec.ShownAddresses(obs.kube.Service), address) })
 }
 
-// has reports whether s is one of the Services. s may be nil.
+// has reports whether s is one of the Services. It returns false if s is nil.
 func (all sharingServices) has(s *v1.Service) bool {
 	return s != nil && slices.ContainsFunc(all, func(obs *observation) bool { return obs.kube.Service.UID == s.UID })
 }
@@ -106,9 +106,10 @@ func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	return all
 }
 
-// unknownServiceOn returns the name of a Service that has a listener on b and may belong to another cluster, or "". It
-// ignores a listener that a deleted Service of this cluster left behind. Such a listener is labeled with this cluster's
-// name, and has either no members or a member that is one of this cluster's nodes.
+// unknownServiceOn returns the name of a Service that has a listener on b and might belong to another cluster, or "".
+//
+// It ignores listeners left behind by deleted Services of this cluster. A listener counts as left behind if its name or
+// tags contain this cluster's name, and its pool is empty or includes one of this cluster's nodes.
 func (observed *observation) unknownServiceOn(b *tree.Balancer) string {
 	nodes := spec.NodeAddresses(observed.kube.Nodes)
 	for _, l := range lists.Pointers(b.Listeners) {

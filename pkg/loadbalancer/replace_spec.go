@@ -25,14 +25,14 @@ type replacementSpec struct {
 	services      sharingServices
 	// userVIPPortID is the ID of the old load balancer's VIP port if a user created that port, and otherwise "".
 	userVIPPortID string
-	// balancer is the new load balancer with its final addresses and without listeners. desired[i] is the desired state of
-	// services[i] on it.
+	// balancer is the new load balancer with its final addresses and without listeners.
 	balancer tree.Balancer
-	desired  []tree.Desired
-	// request is the digest of the last value of the replace annotation that the new load balancer fulfills. It is
-	// stored there, so that the same value does not cause another replacement.
-	// requested is true if that annotation caused this replacement, and false for an automatic repair.
-	request   string
+	// desired[i] is the desired state of services[i] on the new load balancer.
+	desired []tree.Desired
+	// request is the digest of the replace annotation's value. The new load balancer stores it to mark that value as
+	// handled, so that the same value does not cause another replacement.
+	request string
+	// requested is true if the replace annotation caused this replacement, and false for an automatic repair.
 	requested bool
 	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
 	unsafeErr error
@@ -56,7 +56,8 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices
 	if err != nil && !cloud.Forbidden(err) {
 		return nil, err
 	}
-	// The VIP port's name shows whether Octavia or a user created it, but only with the amphora and ovn providers.
+	// Only the amphora and ovn providers name their VIP ports in a known way, so only for them does the port's name show
+	// whether a user created the port.
 	knownNames := tree.IsAmphora(old.Provider) || old.Provider == tree.OVN
 	if rs.balancer.VIP.PortID == old.VIP.PortID || knownNames && slices.ContainsFunc(ports, tree.OutlivesBalancer) {
 		rs.userVIPPortID = old.VIP.PortID
@@ -172,8 +173,9 @@ func checkAccessNotWidened(current *observation, next *tree.Balancer, desired tr
 	checked.Listeners = desired.Balancer.Listeners
 	allowsAll := func(rule tree.RuleMatch) bool { return tree.ParseRange(rule.RemotePrefix).Bits() == 0 }
 	if group := desired.SecurityGroup; next.Provider == tree.OVN && group != nil && !slices.ContainsFunc(group.Rules, allowsAll) {
-		// With ovn, the security group enforces the source ranges instead of the listeners. This group restricts the
-		// sources, so check the Service's current desired listeners rather than the new ones.
+		// With ovn, source ranges are enforced by the security group, so the new listeners have none. The new group does
+		// restrict the sources. Check the listeners desired on the old load balancer instead, so that the ranges are not
+		// reported as lost.
 		checked.Listeners = current.desired.Balancer.Listeners
 	}
 	if what := plan.Opens(current.desired, current.actual, &checked); what != "" {
@@ -205,8 +207,8 @@ func (rs *replacementSpec) desiredWithOldVIPs() tree.Desired {
 }
 
 // desiredWithTemporaryVIP describes a new load balancer whose VIPs Neutron chooses, so that it can coexist with the old
-// one. If clients use the old VIPs, it cannot take over, and is named as a temporary test load balancer (see
-// trialBalancer).
+// one. If clients connect to the old VIPs directly, the new load balancer cannot take over their traffic. It then only
+// tests that a create works, and its name marks it as a test (see trialBalancer).
 func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
 	desired := rs.desiredWithOldVIPs()
 	b, private := &desired.Balancer, rs.old.Public().Address
@@ -227,8 +229,8 @@ func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
 	return desired
 }
 
-// desiredWithOriginalVIP describes the second new load balancer of a replacement. The first new one (rs.old) got a
-// temporary VIP, because the original VIP was still in use. The second one gets the original VIP back.
+// desiredWithOriginalVIP describes a load balancer that gets the Service's original private VIP back. It replaces
+// rs.old, an earlier replacement that got a temporary VIP because the original one was still in use.
 func (rs *replacementSpec) desiredWithOriginalVIP() tree.Desired {
 	desired := rs.desiredWithOldVIPs()
 	desired.Balancer.VIP.Address, desired.Balancer.VIP.Kept = rs.old.Origin().Restores, false
@@ -236,8 +238,9 @@ func (rs *replacementSpec) desiredWithOriginalVIP() tree.Desired {
 	return desired
 }
 
-// newOrigin returns the history to store on the new load balancer: its predecessors' IDs and the replace annotations
-// already handled. restores is the private VIP to get back later, or "".
+// newOrigin returns the history to store on the new load balancer: the IDs of the load balancers that it succeeds, and
+// the values of the replace annotation that are already handled. restores is the private VIP that a later replacement
+// should get back, or "".
 func (rs *replacementSpec) newOrigin(restores string) owner.Origin {
 	origin := rs.services[0].replacementOrigin(rs.old.Origin(), rs.old.ID)
 	origin.Restores = restores
@@ -279,9 +282,11 @@ func (observed *observation) trialBalancer() *tree.Balancer {
 	return lists.Find(observed.assigned.Standby, func(b *tree.Balancer) bool { return owner.IsTrialName(b.Name) && b.Provisioning == tree.Active })
 }
 
-// inheritFromDeletedBalancer completes the desired state of a load balancer that is about to be created. It records the
-// IDs of the Service's earlier load balancers, and marks the replace annotation as handled. If a temporary test load
-// balancer exists (see trialBalancer), these records, the private VIP and the QoS policy are taken from it.
+// inheritFromDeletedBalancer adds the Service's history to the desired state of a load balancer that is about to be
+// created: the IDs of earlier load balancers, and a mark that the replace annotation is handled.
+//
+// If a temporary test load balancer exists (see trialBalancer), the history is copied from it, along with the private
+// VIP and the QoS policy that it has recorded.
 func (observed *observation) inheritFromDeletedBalancer() {
 	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
 	if trial := observed.trialBalancer(); trial != nil {

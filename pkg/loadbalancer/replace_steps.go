@@ -18,8 +18,8 @@ import (
 // the request exceeds a quota.
 const maxListenersAddedSeparately = 4
 
-// steps returns an outline of all steps of the failover or replacement, as shown in a dry run. For a failover, it is
-// the single step that is actually applied.
+// steps returns an outline of the whole failover or replacement, as shown in a dry run. A failover has only one step,
+// so nextJob applies this outline directly.
 func (a *assessment) steps() (steps []step.Step) {
 	if !a.leadsReplacement || a.Action == repair.Keep {
 		return nil
@@ -99,8 +99,8 @@ func (a *assessment) recreateSteps() []step.Step {
 
 // sparesToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
 func (observed *observation) sparesToDelete() []*tree.Balancer {
-	// Besides the Service that leads a replacement, two others delete unused load balancers: a Service that has no load
-	// balancer and cannot create one, and the last Service to leave a load balancer.
+	// A Service deletes unused load balancers in three cases: it leads the replacement, it has no load balancer and
+	// cannot create one, or it is the last Service to leave its load balancer.
 	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
 	lastToLeave := observed.kube.cleaningUp && (observed.actual.Balancer == nil || len(observed.servicesOn(observed.actual.Balancer)) == 1)
 	if !observed.repair.leadsReplacement && !createsNone && !lastToLeave {
