@@ -40,13 +40,12 @@ type Input struct {
 	Services []*v1.Service
 	Nodes    []*v1.Node
 	// Balancers are all load balancers of the project, and any other load balancer that a Service refers to.
-	// Trees maps the ID of each load balancer that Candidates returned to that load balancer with its listeners, pools
-	// and members.
+	// Trees has the load balancers that Candidates returned, with their listeners, pools and members, keyed by ID.
 	Balancers []*tree.Balancer
 	Trees     map[string]*tree.Balancer
 	// FloatingIPs are all floating IPs of the project.
-	// Unlisted are the floating IPs that the caller found on the ports that DoubtfulPorts returned. They may belong to
-	// other projects, and so be missing from FloatingIPs.
+	// Unlisted adds those that might belong to other projects: the caller finds them by querying each port that
+	// DoubtfulPorts returns.
 	FloatingIPs, Unlisted []*tree.FloatingIP
 	Groups                []*tree.SecurityGroup
 	// Ports and Subnets are used to check whether pool members are nodes of this cluster. They are required only if
@@ -57,9 +56,9 @@ type Input struct {
 	Index *Index
 }
 
-// Grant describes the cloud resources that are assigned to one Service, which the Service may use and change.
+// Grant describes the cloud resources that are assigned to one Service, which the Service is allowed to use and change.
 type Grant struct {
-	// Actual has the Service's load balancers, floating IPs and security groups, and says which addresses it may use.
+	// Actual has the Service's load balancers, floating IPs and security groups, and says which addresses it can use.
 	tree.Actual
 	// Input is the state from which this result was computed.
 	Input *Input
@@ -71,33 +70,33 @@ type Grant struct {
 	// Service uses: the new one before it takes over, the old one afterwards, or a temporary one that tests whether
 	// creation works. The name is unrelated to the ACTIVE_STANDBY topology.
 	Standby []*tree.Balancer
-	// Unproven are load balancers that are named after the Service, but may belong to another cluster. They are never
+	// Unproven are load balancers that are named after the Service, but might belong to another cluster. They are never
 	// changed.
 	Unproven []*tree.Balancer
 	// Copied is true if the annotation load-balancer-id was copied from another Service, and is therefore not a request
 	// to share that load balancer.
 	Copied bool
 	// Outside is true if the Service shares a load balancer that restrict=sharing in cloud.conf would not let it join.
-	// The Service may stay because it already uses that load balancer.
+	// The Service is allowed to stay because it already uses that load balancer.
 	Outside bool
-	// Exposed is true if the Service is internal, but its load balancer has a floating IP that the Service may not
-	// remove.
+	// Exposed is true if the Service is internal, but its load balancer has a floating IP that the Service is not
+	// allowed to detach.
 	Exposed bool
-	// Reserved has the ports on which the Service may not create a listener, because another Service on the load balancer
-	// has priority. Each value is the kube_service_* tag of that Service.
+	// Reserved has the ports on which the Service must not create a listener, because another Service on the load
+	// balancer has priority. Each value is the kube_service_* tag of that Service.
 	Reserved map[tree.Key]string
 	// Known is the address at which clients reach the Service, or "". It is the address in the Service's status, or
 	// else the floating IP in the status of the Services that share its load balancer.
 	Known string
 	// Lost are the addresses that are still in the Service's status, but no longer belong to the Service.
 	Lost []string
-	// ExemptAddresses are floating IPs that violate restrict=addresses in cloud.conf. The Service may keep them because it
-	// already uses them.
+	// ExemptAddresses are floating IPs that violate restrict=addresses in cloud.conf. The Service is allowed to keep
+	// them because it already uses them.
 	ExemptAddresses []string
 	// Departing are the kube_service_* tags of the Services that are still on the load balancer, but no longer need it.
 	Departing []string
-	// Neighbours are the Services that may be waiting for this one, because they share its load balancer or need one of
-	// its addresses.
+	// Neighbours are the Services that might be waiting for this one, because they share its load balancer or need one
+	// of its addresses.
 	Neighbours []*v1.Service
 }
 
@@ -105,8 +104,8 @@ type Grant struct {
 type Role int
 
 const (
-	// Member is the default role: the Service neither waits for another Service nor acts in its place. The name is
-	// unrelated to pool members.
+	// Member is the default role: the Service neither waits for another Service to restore a shared load balancer or
+	// its floating IP, nor reattaches that floating IP for the owner. The name is unrelated to pool members.
 	Member Role = iota
 	// Deputy is a Service that reattaches the floating IP of a shared load balancer in place of the owner, because the
 	// owner no longer uses the load balancer.
@@ -129,7 +128,7 @@ type assigner struct {
 	// usedBalancers are the load balancers that the Service owns, or on which it has a tag or child resources. The
 	// Service's own load balancer comes first.
 	usedBalancers []*tree.Balancer
-	// nodeSubnets returns the subnet IDs for each node address.
+	// nodeSubnets returns a map from each node IP address to the subnet IDs of its Neutron ports.
 	nodeSubnets func() map[string][]string
 	// assigned is the result that is being built.
 	assigned Grant
@@ -151,13 +150,13 @@ func Wants(service *v1.Service) bool {
 }
 
 // Served reports whether a Service has ever had a load balancer address, judging by its status and its
-// load-balancer-address annotation. The annotation may have been copied from another Service.
+// load-balancer-address annotation. The result is also true if the annotation was only copied from another Service.
 func Served(service *v1.Service) bool {
 	return len(service.Status.LoadBalancer.Ingress) > 0 || service.Annotations[spec.LoadBalancerAddress] != ""
 }
 
-// Candidates returns the load balancers that may be relevant to the Service. The caller must read their child resources
-// into Input.Trees before it calls Of.
+// Candidates returns the load balancers that the Service might own, share or have left behind. The caller must read
+// their child resources into Input.Trees before it calls Of.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	a := newAssigner(newLookup(in), service)
 	found := lists.Filter(a.matchingBalancers(), func(b *tree.Balancer) bool {
@@ -259,9 +258,8 @@ func (a *assigner) otherServiceByName(name string) *claimant {
 	return lists.Find(a.otherClaimants(keyOfName(name)), func(c *claimant) bool { return c.serviceRef.MatchesBalancerName(name) })
 }
 
-// addSharingServices adds the Services that share a load balancer with this Service to Grant.Neighbours. It also
-// searches by the IDs of replaced load balancers, because a Service's annotation load-balancer-id may not be updated
-// yet.
+// addSharingServices adds the Services that share a load balancer with this Service to Grant.Neighbours. That includes
+// Services whose annotation load-balancer-id still has the ID from before the load balancer was replaced.
 func (a *assigner) addSharingServices() {
 	keys := []key{{byBalancer, a.assigned.MissingID}}
 	for _, b := range a.Trees {

@@ -50,8 +50,9 @@ func (a *assigner) chooseBalancer() {
 	}
 }
 
-// findUsedBalancers sets a.usedBalancers and Grant.Aliases. If the Service still uses the load balancer that was
-// created for it, findUsedBalancers also sets Grant.Balancer to that load balancer.
+// findUsedBalancers stores the load balancers that the Service uses in a.usedBalancers, and the Service's tags on each
+// load balancer in Grant.Aliases. If the Service still uses the load balancer that was created for it,
+// findUsedBalancers also sets Grant.Balancer to that load balancer.
 func (a *assigner) findUsedBalancers() {
 	g := &a.assigned
 	g.Aliases = map[string][]string{}
@@ -72,9 +73,9 @@ func (a *assigner) findUsedBalancers() {
 	}
 }
 
-// balancersByPreference returns the load balancers in Input.Trees, sorted so that the best of several duplicates comes
-// first. PENDING_CREATE, ERROR and PENDING_DELETE come last, in that order. Among equals, a load balancer whose address
-// is in the Service's status comes first.
+// balancersByPreference returns the load balancers in Input.Trees, in the order in which to choose one if the Service
+// has several. Those in PENDING_CREATE, ERROR and PENDING_DELETE come last, in that order. Among equals, a load
+// balancer whose address is in the Service's status comes first.
 func (a *assigner) balancersByPreference() []*tree.Balancer {
 	order := func(b *tree.Balancer) int {
 		penalty := 2 * slices.Index([]tree.Provisioning{tree.PendingCreate, tree.Failed, tree.PendingDelete}, b.Provisioning)
@@ -86,7 +87,8 @@ func (a *assigner) balancersByPreference() []*tree.Balancer {
 	return slices.SortedFunc(maps.Values(a.Trees), func(x, y *tree.Balancer) int { return cmp.Or(order(x)-order(y), strings.Compare(x.ID, y.ID)) })
 }
 
-// recordUnprovenBalancers records the load balancers that are named after the Service but may belong to another cluster.
+// recordUnprovenBalancers records the load balancers that are named after the Service but might belong to another
+// cluster.
 func (a *assigner) recordUnprovenBalancers() {
 	for _, b := range a.matchingBalancers() {
 		referencedAndMatching := b.ID == a.balancerID && a.matchesServiceName(b.Name)
@@ -128,8 +130,8 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 		g.Copied = !a.wasGuest()
 		return nil
 	case a.cleaningUp && !usesBalancer:
-		// hasCopiedAnnotations compares the Service with the original from which it was copied. It can miss a copy
-		// during cleanup, because the original may be being deleted too.
+		// hasCopiedAnnotations can recognize a copied manifest by the ports that the original Service has on b. It can
+		// miss a copy during cleanup, because the original might have been deleted at the same time.
 		g.Copied = !a.wasGuest() && !a.hasStatus()
 		return nil
 	}
@@ -172,7 +174,7 @@ func (a *assigner) wasGuestOnMissingBalancer() bool {
 	return a.wasGuest() || otherRecreates
 }
 
-// possibleReplacements returns the load balancers that may have been created in place of the deleted one that the
+// possibleReplacements returns the load balancers that might have been created in place of the deleted one that the
 // Service shared.
 func (a *assigner) possibleReplacements() []*tree.Balancer {
 	keys := []key{keyOfName(a.claim.SharedWith), {byAddress, a.claim.Shown}}
@@ -193,8 +195,8 @@ func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
 	return sameAddress || a.hasSameOwner(b)
 }
 
-// replacesShared reports whether b was created in place of the deleted load balancer that the Service shared. An equal
-// VIP alone does not prove that, because Neutron may have given the address to an unrelated load balancer.
+// replacesShared reports whether b was created in place of the deleted load balancer that the Service shared. Having
+// the same VIP does not prove that, because Neutron might have given the address to an unrelated load balancer.
 func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	switch {
 	case !a.mayReplaceShared(b):
@@ -225,7 +227,7 @@ func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 }
 
 // otherRecreatingService returns the other Service that has to recreate a deleted shared load balancer, preferably the
-// previous owner. It returns nil if no other Service is going to, which leaves the task to this Service.
+// previous owner. It returns nil if there is none; this Service then has to recreate the load balancer itself.
 func (a *assigner) otherRecreatingService() *claimant {
 	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreateBalancer(previousOwner) {
 		return previousOwner
@@ -266,8 +268,8 @@ func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
 	publishesOtherAddress := a.claim.Shown != "" && !a.hasAddress(b, a.claim.Shown)
 	appliedOverStatus := recordsOriginal && publishesOtherAddress
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
-	// Even if the annotated address is on the Service's own load balancer, the annotation may be a copy: the original
-	// Service may have released the address, and this Service may have received it, on request or by chance.
+	// The annotation load-balancer-address can be a copy even if the Service's own load balancer has that address. That
+	// happens if the original Service released the address and this Service then received it.
 	tookFromOriginal := !a.hasStatus() && (a.claim.FloatingIP == recorded || samePort)
 	switch {
 	case a.assigned.Owned && recordsOriginal:

@@ -40,14 +40,13 @@ const (
 	publishedAndRequested
 	// publishedByOwner means that the address is in the status of a Service that had its own load balancer.
 	publishedByOwner
-	// publishedByGuest means that the address is in the status of a Service that shared another Service's load
-	// balancer, or whose floating IP was created for another Service or cluster.
-	// A requestedByService
-	// requestedByService means that the Service requests the address, but does not have it in its status.
+	// publishedByGuest means that the address is in the Service's status, but came from elsewhere: the Service shared
+	// another Service's load balancer, or the floating IP was created for another Service or cluster.
 	publishedByGuest
-	// publishedButCannotRestore means that the Service had the address on a shared load balancer, but could not create its
-	// own load balancer with it.
+	// publishedButCannotRestore means that the Service had the address on a shared load balancer, but cannot take it to
+	// a load balancer of its own: the Service is invalid, requests another address, or would become public.
 	publishedButCannotRestore
+	// requestedByService means that the Service requests the address, but does not have it in its status.
 	requestedByService
 	// createdForService means that the Service's only right to the floating IP is that it was created for the Service.
 	createdForService
@@ -67,7 +66,7 @@ func (l *lookup) bestClaimant(target claimTarget, claimants []*claimant) *claima
 	})
 }
 
-// claimants returns the Services that may compete for an address.
+// claimants returns the Services that might compete for an address. priorityOf decides whether they really do.
 func (l *lookup) claimants(target claimTarget) []*claimant {
 	keys := []key{{byAddress, target.name}}
 	if target.floatingIP != nil && strings.HasPrefix(target.floatingIP.Description, owner.FloatingIPPrefix) {
@@ -178,8 +177,8 @@ func (l *lookup) hasOwnBalancer(c *claimant) bool {
 	})
 }
 
-// canSatisfyRequest reports whether a Service could be given the address that it requests. A request that cannot be
-// satisfied must not block other Services.
+// canSatisfyRequest reports whether a Service could be given the address that it requests. If not, its request is
+// ignored, so that it does not keep other Services from getting the address.
 func (l *lookup) canSatisfyRequest(c *claimant, target claimTarget) bool {
 	switch {
 	case !c.claim.Valid, !l.mayUseFloatingIP(c, target.floatingIP):
@@ -207,8 +206,8 @@ func (c *claimant) reportedInvalid() bool {
 	return ready != nil && ready.Reason == "Invalid"
 }
 
-// mayUseFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP. A Service may
-// always use a floating IP that it has had before. The result is true if f is nil.
+// mayUseFloatingIP reports whether restrict=addresses in cloud.conf lets a Service use a floating IP. A floating IP
+// that the Service has had before is always allowed. The result is true if f is nil.
 func (l *lookup) mayUseFloatingIP(c *claimant, f *tree.FloatingIP) bool {
 	return l.mayAcquireFloatingIP(c, f) || spec.HadAddress(c.service, f.Address)
 }

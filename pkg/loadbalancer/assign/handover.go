@@ -24,9 +24,10 @@ func (a *assigner) useIncomingBalancer() {
 	}
 }
 
-// recordHandedOver handles a Service whose load balancer b was handed over to another cluster. Unless the Service has
-// another load balancer or is being cleaned up, it gets the role Retired, which stops all changes, because b may still
-// use the Service's security group and certificates. b's certificates are always protected from deletion.
+// recordHandedOver handles a Service whose load balancer b was handed over to another cluster. b might still use the
+// Service's security group and certificates. So the function protects b's certificates from deletion, and stops all
+// changes for the Service with the role Retired. It does not set that role if the Service has another load balancer or
+// is being cleaned up.
 func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	g := &a.assigned
 	for i := range b.Listeners {
@@ -38,9 +39,9 @@ func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	}
 }
 
-// mayBeHandedAway reports whether this cluster may have handed b over to another cluster: b has changed clusters, and
-// nothing shows that this cluster received it. The caller is still looking for this cluster's UID, so b's tags are
-// compared with the cluster's alternative ID, which is the UID of the Service default/kubernetes.
+// mayBeHandedAway reports whether this cluster might have handed b over to another cluster: b has changed clusters, and
+// its tags do not name this cluster. It is called while the cluster's UID is still unknown, so it looks in the tags for
+// the cluster's alternative ID, the UID of the Service default/kubernetes.
 func (a *assigner) mayBeHandedAway(b *tree.Balancer) bool {
 	return owner.HandedOver(b.Tags) && !slices.ContainsFunc(a.services.find(key{byName, metav1.NamespaceDefault + "/kubernetes"}), func(s *v1.Service) bool {
 		return slices.Contains(b.Tags, owner.Cluster{Alias: string(s.UID)}.Tag())

@@ -85,8 +85,8 @@ func keysOfService(ref owner.Service) []key {
 	return []key{{byName, name}, {byName, name[:namePrefixLength] + "~"}}
 }
 
-// keyOfDescription returns the key of the Service that a resource's description refers to. If the namespace/name in the
-// description was truncated, which "~" marks, the key is the shortened one that keysOfService returns.
+// keyOfDescription returns the key of the Service that a resource's description refers to. A truncated namespace/name,
+// marked by "~", is cut to namePrefixLength so that it matches a key from keysOfService.
 func keyOfDescription(description string) key {
 	service := owner.ServiceOfDescription(description)
 	if strings.IndexByte(service, '~') >= namePrefixLength {

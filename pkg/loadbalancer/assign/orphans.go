@@ -182,7 +182,7 @@ func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
 	}
 	staleTags, used := o.tagsOfDeletedServices(b, hasClusterTag)
 	generated := service != "" || strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name)
-	// A shared load balancer keeps the name of the Service for which it was created.
+	// b's name or description identifies the Service for which b was created, even if other Services share b.
 	ownerExists := o.services.HasBalancerName(b.Name) || o.services.Has(service)
 	claimed := published || o.published[b.VIP.Address] || o.requested[b.ID]
 	wanted := used || ownerExists || claimed
@@ -199,8 +199,8 @@ func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
 // tagsOfDeletedServices returns the tags that deleted Services of this cluster left on b, and whether b is still in
 // use.
 //
-// A tag contains the cluster name, but another cluster may have the same name. If b lacks this cluster's tag, a
-// Service's tag is therefore returned only if that Service is in o.deletedServices.
+// A Service's tag contains only the cluster name, which another cluster might share. So if b lacks the tag with this
+// cluster's UID, a Service's tag is returned only if that Service is in o.deletedServices.
 func (o *orphanSearch) tagsOfDeletedServices(b *tree.Balancer, hasClusterTag bool) (staleTags []string, used bool) {
 	servicesOfChildren := b.ServicesOfParts()
 	names := []string{o.cluster.Name}

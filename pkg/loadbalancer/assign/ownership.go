@@ -53,8 +53,8 @@ func (a *assigner) ownerOf(b *tree.Balancer) ownership {
 }
 
 // hasOwnershipProof reports whether a load balancer without a cluster tag was created for this Service. Its name does
-// not prove that, because another cluster may have a Service of the same name. So the function checks the pool members,
-// and the Service's status and annotation load-balancer-id.
+// not prove that, because another cluster might have a Service of the same name. So the function checks the pool
+// members, and the Service's status and annotation load-balancer-id.
 func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	switch {
 	case a.membersAreNodes(b, b.Name):
@@ -68,14 +68,14 @@ func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 	case b.Name == a.generatedName:
 		return true
 	default:
-		// b's name contains a different cluster name, so b may belong to a Service of the same name in that cluster.
-		// The annotation load-balancer-id would then be only a request to share b.
+		// b's name contains a different cluster name, so b might belong to a Service of the same name in that cluster.
+		// This Service's annotation load-balancer-id would then mean that it shares b, not that it owns b.
 		return a.hasAddress(b, a.claim.Shown) && !a.isGuestOfSameNamedService(b)
 	}
 }
 
 // isGuestOfSameNamedService reports whether this Service only shares b, although b seems to be named after it. For
-// example, default/web of cluster A may share kube_service_B_default_web.
+// example, default/web of cluster A can share kube_service_B_default_web.
 func (a *assigner) isGuestOfSameNamedService(b *tree.Balancer) bool {
 	for name := range servicesOn(b) {
 		if name != b.Name && a.matchesServiceName(name) {
@@ -150,8 +150,8 @@ func (a *assigner) isOwnTagOn(b *tree.Balancer, name string) bool {
 	}
 }
 
-// usesBalancerUnderTag reports whether the listeners and pools with the tag name match this Service. All of these must
-// hold:
+// usesBalancerUnderTag reports whether the listeners and pools with this kube_service_* tag match this Service. All of
+// these must hold:
 //   - the Service refers to b, and has b's address in its status and its address annotation
 //   - one of the listeners has a port of the Service
 //   - the members include a node of this cluster, unless there are no members or the Service uses pods as members
@@ -181,8 +181,8 @@ func (a *assigner) isTagFromOtherCluster(b *tree.Balancer, name string) bool {
 // statusHasAddressOf reports whether the Service's status has an address of b. That suggests that the Service really
 // uses b, because copying a manifest copies the annotations but not the status.
 //
-// A status with only host names cannot be compared. It matches any b, until the Service has a load balancer with this
-// cluster's tag.
+// If the status has only host names, there is no address to compare. The result is then true unless the Service already
+// has a load balancer with this cluster's tag.
 func (a *assigner) statusHasAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
@@ -201,14 +201,15 @@ func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 	return members
 }
 
-// membersAreNodes reports whether the pools with the tag name have members, and all of them are nodes of this cluster.
+// membersAreNodes reports whether the pools with this kube_service_* tag have members, and all of them are nodes of
+// this cluster.
 func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
 }
 
-// hasMemberInCluster reports whether the pools with the tag name contain a node or pod of this cluster. One such member
-// is enough, because the nodes or pods of the other members may have been deleted.
+// hasMemberInCluster reports whether the pools with this kube_service_* tag contain a node or pod of this cluster. One
+// such member is enough, because the nodes or pods of the other members might have been deleted.
 //
 // Clusters in different networks can have the same pod CIDRs, so a pod counts only if its node is in the VIP's subnet.
 func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
@@ -232,8 +233,9 @@ func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
 	})
 }
 
-// nodesAmong returns the members that are nodes of this cluster. It also compares subnets, because another cluster may use
-// the same addresses. A member that is reached through a router is compared by address only.
+// nodesAmong returns the members that are nodes of this cluster. Another cluster can use the same addresses, so a
+// member must match a node in both address and subnet. If the member's address lies outside its subnet, it is reached
+// through a router, and only the address is compared.
 func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Member {
 	ours, subnetsOf := spec.NodeAddresses(a.Nodes), a.nodeSubnets()
 	return slices.DeleteFunc(slices.Clone(members), func(m tree.Member) bool {
@@ -257,8 +259,8 @@ func (a *assigner) alreadyShares(b *tree.Balancer) bool {
 }
 
 // ClusterUID infers the cluster UID from load balancer tags, for a process that is not allowed to read the UID from
-// Kubernetes. Among the Services' load balancers that have a cluster UID, more than half must have the same one.
-// Otherwise it returns "".
+// Kubernetes. It returns the UID on more than half of the Services' tagged load balancers, or "" if there is no such
+// majority.
 //
 // A load balancer counts only if its address is in its Service's status. That excludes Services whose manifest was
 // copied from another cluster.

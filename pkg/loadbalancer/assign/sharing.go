@@ -25,7 +25,8 @@ var (
 	errSharingForbidden = errors.New("restrict=sharing in cloud.conf allows only load balancers of Services in this namespace")
 )
 
-// checkSharing returns an error if the Service may not share b. Most checks apply only when the Service first joins b.
+// checkSharing returns an error if the Service is not allowed to share b. Most checks apply only when the Service first
+// joins b.
 func (a *assigner) checkSharing(b *tree.Balancer) error {
 	names, hasChildren := a.ownTagsOn(b)
 	// others are the other Services on b. A deleted Service that has no listener left, only its tag, does not count.
@@ -61,9 +62,9 @@ func listenersOf(b *tree.Balancer, name string) []*tree.Listener {
 	return lists.Filter(lists.Pointers(b.Listeners), func(l *tree.Listener) bool { return slices.Contains(owner.ServicesOfPart(l.Tags, l.Name), name) })
 }
 
-// checkPortConflicts returns an error if the Service cannot join b because its ports are taken there: either all of
-// them, or one that the Service serves on another load balancer and would lose by moving. If canWait is true, a port
-// counts as free if the Service that has a listener on it no longer needs it.
+// checkPortConflicts returns an error if the Service cannot join b because its ports are taken there. That is the case
+// if all its ports are taken, or if moving to b would cost it a port that it serves on another load balancer.
+// If canWait is true, a listener that its Service no longer needs does not count as taking a port.
 func (a *assigner) checkPortConflicts(b *tree.Balancer, canWait bool) error {
 	reserved := a.reservedPorts(b)
 	taken := lists.Filter(a.claim.Keys, func(port tree.Key) bool {
@@ -136,16 +137,16 @@ func (a *assigner) isPublic(b *tree.Balancer) bool {
 	if c == nil || c.claim.Internal || isIPv6(b.Public().Address) {
 		return false
 	}
-	// The owner is not internal, so it is expected to attach a floating IP, unless it has b's VIP in its status. Even
-	// then b becomes public if this Service's status has a detached floating IP that the owner still has to reattach.
+	// The owner is not an internal Service. It is expected to attach a floating IP in two cases: this Service's status
+	// has a detached floating IP of the owner, or the owner's status does not have b's VIP.
 	f := a.floatingIP(a.claim.Shown)
 	reattaches := a.isFloatingIPOf(c.serviceRef, f) && f.PortID == "" && c.claim.PortID == ""
 	return reattaches || !b.HasVIP(spec.ShownAddress(c.service))
 }
 
 // reservedPorts returns the Service's ports that have no listener on b yet, but that another Service on b has priority
-// for. Each value is the tag of that Service. The owner of b comes first, then the Services already on b from oldest to
-// newest.
+// for. Each value is the tag of that Service. The owner of b has the highest priority, followed by the Services already
+// on b from oldest to newest.
 func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
 	if a.ownerOf(b) == ownedByService {
 		return nil
@@ -172,7 +173,7 @@ func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
 }
 
 // applySharingRules records how the other Services on the load balancer affect this Service: which ports are reserved,
-// whether a floating IP may be attached, and which Service attaches it.
+// whether attaching a floating IP is allowed, and which Service attaches it.
 func (a *assigner) applySharingRules() {
 	g, b := &a.assigned, a.assigned.Balancer
 	if b == nil {
@@ -218,7 +219,7 @@ func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
 	}
 }
 
-// reasonToStayPrivate returns why no floating IP may be attached to a shared load balancer yet, or "". The floating IP
+// reasonToStayPrivate returns why a shared load balancer must not get a floating IP yet, or "". The floating IP
 // must not expose other Services:
 //   - If b has been internal so far, the internal Services on b must leave it first.
 //   - If b was public and has lost its floating IP, the internal Services must first restrict their allowed CIDRs.
@@ -261,10 +262,11 @@ func hasErrorState(b *tree.Balancer) bool {
 // departingServices returns the tags of the Services that are still on b but no longer need it. Normally these are
 // deleted Services that have left only a tag behind.
 //
-// Services cannot remove their listeners while b or one of its child resources is in ERROR. If this Service is being
-// cleaned up in that state, the result can therefore also include Services that still have listeners. A Service that is
-// itself waiting for cleanup is included only if this Service owns b, or the owner is already deleted, because the
-// owner may have to keep b's address.
+// An ERROR state keeps Services from removing their listeners. So while this Service is being cleaned up, the result
+// includes these Services even if they still have listeners:
+//   - deleted Services, if b is in ERROR
+//   - Services that wait for cleanup, if b or a child resource is in ERROR. This applies only if this Service owns b or
+//     the owner is deleted, because it is the owner that might have to keep b's address.
 func (a *assigner) departingServices(b *tree.Balancer) []string {
 	hasChildren := servicesOn(b)
 	stuck := a.cleaningUp && b.Provisioning == tree.Failed

@@ -27,15 +27,15 @@ func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
 	case l.hasFloatingIP(b):
 		return true
 	case old == nil:
-		// The old load balancer is deleted, so normally b has taken over. But if Octavia was slow to create b, a second
-		// new load balancer may have taken over first.
+		// The old load balancer is deleted, so normally b has taken over. The exception is that Octavia was slow to
+		// create b, and another replacement got the floating IP first.
 		return l.isReferenced(b.ID) || !slices.ContainsFunc(l.balancersWithSameName(b), func(other *tree.Balancer) bool {
 			overtook := other.Origin().Replaces == b.Origin().Replaces || !l.isReferenced(b.Origin().Replaces)
 			return overtook && other.Origin().Replaces != "" && l.hasFloatingIP(other)
 		})
 	default:
-		// Both load balancers exist, and b has no floating IP. b has still taken over if the old one has none either
-		// and a Service refers to b: somebody may have detached the floating IP after it was moved to b.
+		// Both load balancers exist, and b has no floating IP. Somebody might have detached it after it was moved to b.
+		// So b counts as having taken over if the old one has no floating IP either and a Service refers to b.
 		return !l.hasFloatingIP(old) && l.isReferenced(b.ID)
 	}
 }

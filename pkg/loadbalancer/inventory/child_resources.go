@@ -37,16 +37,17 @@ const listIntervalPerBalancer = 10 * time.Millisecond
 type childResources struct {
 	listeners []tree.Listener
 	pools     map[string]*tree.Pool // keyed by ID, including members and health monitors
-	// balancerUpdatedAt is the load balancer's updated_at before the read. A pool with a later updated_at changed after
-	// that, and possibly again within the same second, which its updated_at would not show. Such a pool is read again.
+	// balancerUpdatedAt is the load balancer's updated_at from before these resources were read. A cached pool with a
+	// later updated_at is not reused: it changed around the time of the read, and a second change within the same
+	// second would not show in its updated_at.
 	balancerUpdatedAt string
 }
 
 // recordUpdatedAt stores b's updated_at, and invalidates the cached child resources if the value has changed. It
 // returns false, and stores nothing, if b is older than the cached state.
 //
-// began is when the read of b began, or zero if that is unknown. If a read began after the cached state was recorded
-// and still has an earlier updated_at, Octavia's clock was set back, and the value is accepted.
+// began is when the read of b began, or zero if that is unknown. If it is after the cached state was recorded, b cannot
+// be older: an earlier updated_at then means that Octavia's clock was set back, and is stored.
 func (i *Inventory) recordUpdatedAt(b *tree.Balancer, began time.Time) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -68,9 +69,9 @@ func (e *cacheEntry) invalidateChildren() {
 
 // Created caches a load balancer whose creation Octavia has just accepted.
 //
-// With the amphora provider it also caches the members, which saves reading them. That is safe because creation either
-// makes them all ACTIVE or puts the load balancer in ERROR (octavia/controller/worker/v2/tasks/database_tasks.py,
-// MarkLBActiveInDB).
+// With the amphora provider it also caches the members as ACTIVE, which saves reading them. That is safe because
+// creation either makes them all ACTIVE or puts the load balancer in ERROR
+// (octavia/controller/worker/v2/tasks/database_tasks.py, MarkLBActiveInDB).
 func (i *Inventory) Created(b tree.Balancer) {
 	i.Put(b)
 	members := map[string][]tree.Member{}
@@ -222,7 +223,8 @@ func (i *Inventory) addReader(priority cloud.Priority, n int) (manyReaders bool)
 	return i.readers[priority] > 1+len(i.entries)/minPageSize
 }
 
-// throttleProjectList waits until the listeners and pools of the whole project may be listed again.
+// throttleProjectList waits until the listeners and pools of the whole project can be listed again without exceeding
+// the rate that listIntervalPerBalancer sets.
 func (i *Inventory) throttleProjectList(ctx context.Context, since time.Time) {
 	priority, hurry := cloud.PriorityOf(ctx)
 	if _, cached := i.listeners.Peek(maxAgeSince(since)); cached || priority == cloud.Urgent {
@@ -245,10 +247,11 @@ func (i *Inventory) throttleProjectList(ctx context.Context, since time.Time) {
 
 // readOptions determine whether the child resources of one load balancer are taken from project-wide lists.
 type readOptions struct {
-	// since is the earliest time at which an acceptable read may have begun.
+	// since limits the age of a cached list: it is used only if its read began at this time or later.
 	since time.Time
 	// inProject is true if the load balancer belongs to this project, so that the project-wide lists include its child
-	// resources. manyReaders is the result of addReader.
+	// resources.
+	// manyReaders is true if so many callers are reading that listing the whole project takes fewer requests.
 	inProject, manyReaders bool
 }
 

@@ -24,7 +24,8 @@ const (
 	// Recent is the maximum age at which a cached list still counts as fresh.
 	Recent = 5 * time.Second
 	// exposureCheckMaxAge is the maximum cache age of ports and security groups when checking which clients can reach a
-	// load balancer. If the controller manages security groups, it refreshes both lists more often than this anyway.
+	// load balancer. It has no effect if the controller manages security groups, because both lists are then refreshed
+	// more often.
 	exposureCheckMaxAge = 10 * time.Minute
 )
 
@@ -84,7 +85,8 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 	} else if checks.Filters {
 		maxAge = exposureCheckMaxAge
 	}
-	// UsableNetworks includes external networks. Without ExternalNetworks, they would be mistaken for internal ones.
+	// UsableNetworks includes external networks. Read it only if ExternalNetworks is known, because otherwise the
+	// external networks would be mistaken for internal ones.
 	if checks.UsableNetworks && facts.UsableNetworks == nil && facts.ExternalNetworks != nil {
 		facts.UsableNetworks = i.neutron.usableNetworks.get(ctx, i.cloud.UsableNetworks)
 	}
@@ -110,8 +112,8 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 // list up to maxAge old is used, unless it lacks a node's port or userPortID. userPortID is the VIP port that the
 // Service specifies, or "".
 //
-// A node's port without a device counts as missing: it may have been listed before it was attached to its server or
-// trunk.
+// A node's port without a device ID counts as missing, because the cached list might date from before the port was
+// attached to its server or trunk.
 func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {
@@ -146,13 +148,14 @@ func (i *Inventory) Ports(ctx context.Context, maxAge time.Duration, ids []strin
 	return lists.Values(slices.SortedFunc(maps.Keys(found), func(a, b *tree.Port) int { return strings.Compare(a.ID, b.ID) })), nil
 }
 
-// CreateTimeout is how long Octavia may work on a request to create a load balancer.
+// CreateTimeout is the longest time that Octavia is expected to work on a request to create a load balancer.
 const CreateTimeout = 3 * time.Minute
 
 // AwaitCreate waits, at most until deadline, for Octavia to finish an earlier request to create the named load balancer.
 //
-// Octavia creates the VIP port first, and may list the load balancer only long after the client gave up
-// (octavia/api/v2/controllers/load_balancer.py, post). So a VIP port without a load balancer indicates such a request.
+// Octavia creates the VIP port first, and the load balancer might not appear in lists until long after the client has
+// timed out (octavia/api/v2/controllers/load_balancer.py, post). So a VIP port without a load balancer indicates an
+// unfinished request.
 func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.Time) error {
 	for began := time.Now(); time.Now().Before(deadline); {
 		ports, err := i.cloud.Ports(ctx, min(time.Since(began), Recent/2)) // An older list may be missing ports.

@@ -60,9 +60,10 @@ type Inventory struct {
 	// untagged are the load balancers without the cluster tag, as of the project-wide list at fullListAt.
 	untagged   []tree.Balancer
 	fullListAt time.Time
-	// readers counts the callers that are reading child resources, by priority.
+	// readers counts the running readChildren calls for each request priority.
 	readers [cloud.Priorities]int
-	// childListAt is the time of the latest project-wide list of child resources, or of the next one if it is scheduled.
+	// childListAt is when the listeners and pools of the whole project were last listed. It is in the future while
+	// callers wait for the next such list.
 	childListAt time.Time
 	// gateways has a cache for each subnet that was queried, keyed by subnet ID.
 	gateways map[string]*gatewayCache
@@ -73,8 +74,8 @@ type cacheEntry struct {
 	// used is true if a caller has requested the load balancer, so every refresh of the list must include it.
 	// otherProject is true if the load balancer can be read by ID, but is missing from the project's list.
 	used, otherProject bool
-	// updatedAt is the latest updated_at of the load balancer. Child resources that are read at validFrom or later stay
-	// valid until updatedAt changes.
+	// updatedAt is the latest updated_at of the load balancer.
+	// validFrom is the earliest time at which its child resources can be read for caching; see timestampResolution.
 	updatedAt string
 	validFrom time.Time
 	// children are the child resources from the last read. valid is true if they are current as of updatedAt.
@@ -172,8 +173,9 @@ func (i *Inventory) Put(b tree.Balancer) {
 // Invalidate makes the next caller list the load balancers again.
 func (i *Inventory) Invalidate() { i.balancers.Invalidate() }
 
-// readBalancers lists the load balancers of the project. If many of them lack the cluster tag, it usually lists only the
-// tagged ones. Load balancers that callers use but that the list omits are read by ID.
+// readBalancers lists the load balancers of the project. If many of them lack the cluster tag, it lists them all only
+// occasionally, and in between filters by the tag. It reads a load balancer by ID if a caller has requested it and the
+// list omits it.
 func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) {
 	i.mu.Lock()
 	tag, untagged := i.clusterTag, i.untagged

@@ -48,7 +48,8 @@ func (l *List[T]) without(all []*T, id string) []*T {
 	return slices.DeleteFunc(slices.Clone(all), func(object *T) bool { return l.id(object) == id })
 }
 
-// edit replaces the cached object with this ID by a copy to which change was applied. Earlier results are not modified.
+// edit calls change on a copy of the object with this ID, and caches the copy. Objects that Since has already returned
+// are not modified.
 func (l *List[T]) edit(id string, change func(*T)) {
 	l.value.Update(func(all []*T) []*T {
 		if at := slices.IndexFunc(all, func(object *T) bool { return l.id(object) == id }); at >= 0 {

@@ -19,7 +19,8 @@ import (
 const (
 	// stallTimeout is how long AwaitParts keeps waiting while no member leaves its PENDING state.
 	stallTimeout = 30 * time.Second
-	// maxMemberPollInterval limits the delay that a wrong estimate of the remaining time can cause.
+	// maxMemberPollInterval is the longest time between two polls of PENDING members, in case nextPollDelay
+	// overestimates how long they need.
 	maxMemberPollInterval = 20 * time.Second
 	// deletionTimeout is how long an accepted deletion of a member is assumed to be in progress.
 	deletionTimeout = 10 * time.Minute
@@ -52,9 +53,9 @@ func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
 	}
 }
 
-// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. If members are PENDING, it polls until
-// none is, or until none has finished for stallTimeout. Otherwise it waits one poll interval. began is when the caller
-// started waiting.
+// AwaitParts waits for the PENDING child resources of an ACTIVE load balancer. It polls until no member is PENDING, and
+// gives up if stallTimeout passes without any member finishing. If no member is PENDING at the start, it just waits one
+// poll interval. began is when the caller started waiting.
 func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time.Time) {
 	progress := memberProgress{began: began, measuredFrom: time.Now(), lastFinished: time.Now()}
 	for _, pool := range b.AllPools() {
@@ -73,7 +74,8 @@ func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time
 		}
 		progress.update(pending, time.Now())
 		if pending == 0 || time.Since(progress.lastFinished) >= stallTimeout {
-			// Refresh the load balancer's updated_at first, so that its child resources have to be read only once.
+			// Make the caller fetch the load balancer's new updated_at before it reads the child resources. Fetching it
+			// afterwards would invalidate them and cause a second read.
 			i.Invalidate()
 			return
 		}
@@ -86,7 +88,8 @@ func countPending(members []tree.Member) int {
 
 // memberProgress estimates when the last pending member finishes.
 type memberProgress struct {
-	// pending and finished count members. began is when the caller started waiting.
+	// pending is the number of members that are still PENDING, and finished the number that have left that state.
+	// began is when the caller started waiting.
 	pending, finished int
 	began             time.Time
 	// measuredFrom is the last time at which all members were still pending. lastFinished is when a poll last found fewer

@@ -39,8 +39,8 @@ func (n *neutronCache) portIndexFor(ports []tree.Port) *neutron.PortIndex {
 	return n.portIndex
 }
 
-// filtersOf returns the evaluator of security group rules for these lists. It reuses the last one if neither list
-// changed.
+// filtersOf returns a tree.Filters, which evaluates the rules of these security groups. It reuses the previous result
+// if neither ports nor groups has changed.
 func (n *neutronCache) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup) *tree.Filters {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -31,8 +31,8 @@ func (o *optionalList[T]) get(ctx context.Context, read func(context.Context) ([
 	return all
 }
 
-// read is like get, but also reports whether the result is current. current is false if the read failed, or was skipped
-// because of an earlier error.
+// read returns the list, or the last successful result if the list cannot be read. current is false if the read failed,
+// or was skipped because of an earlier error.
 func (o *optionalList[T]) read(ctx context.Context, read func(context.Context) ([]T, error)) (all []T, current bool) {
 	o.mu.Lock()
 	last := o.last

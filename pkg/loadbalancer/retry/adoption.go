@@ -18,17 +18,19 @@ const adoptionPause = 15 * time.Minute
 // Services are identified by namespace/name. The zero value is ready to use, and safe for concurrent use.
 type Adoptions struct {
 	mu sync.Mutex
-	// current is the Service that may tag its load balancer now, or "".
+	// current is the Service that is allowed to tag its load balancer now, or "".
 	current string
 	// waiting are the Services that Begin has turned away because another Service was tagging, in the order of their
 	// last calls.
 	waiting []string
-	// pausedBy is the ID of the load balancer passed to Pause. No other load balancer may be tagged before pausedUntil.
+	// pausedBy is the ID of the load balancer passed to Pause. Until pausedUntil, only that load balancer can be
+	// tagged.
 	pausedBy    string
 	pausedUntil time.Time
 }
 
-// Begin reports whether the Service may tag its load balancer now. If it returns true, the caller must call End.
+// Begin reports whether the Service is allowed to tag its load balancer now. If it returns true, the caller must call
+// End.
 func (a *Adoptions) Begin(service, balancerID string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -57,7 +59,7 @@ func (a *Adoptions) End() (next string) {
 }
 
 // Pause suspends the tagging of all other load balancers for adoptionPause. Call it if the load balancer with this ID
-// is in ERROR, or may soon be.
+// is in ERROR, or might soon be.
 func (a *Adoptions) Pause(balancerID string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

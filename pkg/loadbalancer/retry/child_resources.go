@@ -7,12 +7,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// childResourceTimeout is how long a listener, pool, member or health monitor may be PENDING or in ERROR before it counts
-// as stuck.
+// childResourceTimeout is how long a listener, pool, member or health monitor can be PENDING or in ERROR before it
+// counts as stuck.
 //
 // It cannot be shorter, because the ovn provider reports a load balancer as ACTIVE while its child resources still wait
 // in the driver's queue (ovn_octavia_provider/helper.py, request_handler). On a busy cloud they wait for more than a
-// minute. A resource that is deleted while it is queued is still created in OVN, and leaks.
+// minute. If a queued resource were taken for stuck and deleted, the driver would still create it in OVN, where it
+// would leak.
 const childResourceTimeout = 2 * time.Minute
 
 // childResourceWatch records when each child resource became PENDING or ERROR, and the last TLS settings that worked.
@@ -32,7 +33,8 @@ type Parts struct {
 	// Failed is true if a child resource is in ERROR. Suspect is true if the ERROR has lasted for childResourceTimeout,
 	// which suggests that the amphora is dead. Suspect is never true for the ovn provider.
 	Failed, Suspect bool
-	// TLSProven is true if TLS cannot be the cause of a failure: it is unused, or the same settings worked before.
+	// TLSProven is true if TLS cannot be the cause of a failure: no listener terminates TLS, or the same TLS settings
+	// worked before.
 	TLSProven bool
 }
 

@@ -59,8 +59,9 @@ type Memory struct {
 
 type requestBackoff struct {
 	backoff.Entry
-	// failedThisReconcile prevents a retry within the same reconcile. neededThisReconcile is true if this reconcile has
-	// sent the request or checked its backoff. Memory.End drops the backoffs of the other requests as obsolete.
+	// failedThisReconcile prevents a retry within the same reconcile.
+	// neededThisReconcile is true if this reconcile has sent the request or checked its backoff. If it stays false,
+	// Memory.End drops the backoff as obsolete.
 	failedThisReconcile, neededThisReconcile bool
 }
 
@@ -95,7 +96,7 @@ func (m *Memory) Hold(key string, err error, schedule Schedule) {
 	h.Fail(err, backoff.Delay(schedule.First, schedule.Limit, h.Count))
 }
 
-// Held returns the last error of a request that is still backing off, or nil if the request may be sent.
+// Held returns the last error of a request that is still backing off, or nil if the request can be sent.
 func (m *Memory) Held(key string) error {
 	h := m.backoffs[key]
 	if h == nil {
@@ -107,7 +108,7 @@ func (m *Memory) Held(key string) error {
 	return nil
 }
 
-// StepHeld returns the last error of a planned API call that is still backing off, or nil if it may be sent.
+// StepHeld returns the last error of a planned API call that is still backing off, or nil if it can be sent.
 func (m *Memory) StepHeld(s step.Step) error {
 	if len(m.backoffs) == 0 {
 		return nil
@@ -123,7 +124,7 @@ func (m *Memory) Failures(key string) (int, error) {
 	return 0, nil
 }
 
-// Release clears the backoff of each request for whose last error matches returns true.
+// Release calls matches with the last error of each request, and clears the request's backoff if it returns true.
 func (m *Memory) Release(matches func(error) bool) {
 	maps.DeleteFunc(m.backoffs, func(_ string, h *requestBackoff) bool { return matches(h.Err) })
 }

@@ -20,10 +20,10 @@ const (
 	maxRepairDelay   = 2 * time.Hour
 	// recentCreate is how long a successful create counts as proof that Octavia can create load balancers.
 	recentCreate = 2 * time.Minute
-	// maxRecreations is how many load balancers may be recreated concurrently after a recent successful create.
+	// maxRecreations is how many load balancers can be recreated concurrently after a recent successful create.
 	maxRecreations = 2
-	// stalledAfter is the age at which an unfinished recreation stops blocking others, once Octavia has created another
-	// load balancer.
+	// stalledAfter is the age at which an unfinished recreation counts as stalled. When Octavia next creates a load
+	// balancer, stalled recreations stop blocking new ones.
 	stalledAfter = 10 * time.Minute
 	// repairResetAfter is the time without an attempt after which the backoff is reset.
 	repairResetAfter = 6 * time.Hour
@@ -43,7 +43,8 @@ type Repairs struct {
 	// recreating holds when each Service, identified by its Memory, began to recreate its load balancer. The nil key
 	// stands for an attempt from before the controller restarted.
 	recreating map[*Memory]time.Time
-	// failedTrials counts the timed-out attempts to recreate a load balancer. Each doubles the wait for the next.
+	// failedTrials counts the timed-out attempts to recreate a load balancer. Each one doubles the timeout of the next
+	// attempt.
 	failedTrials int
 	// created is when Octavia last created a load balancer.
 	created time.Time
@@ -63,7 +64,7 @@ func (r *Repairs) Choose(m *Memory, b *tree.Balancer) (recreate bool, err error)
 	if m.repair.Count == 0 {
 		return r.failoverDenied[b.Provider], nil
 	}
-	// Retry early if Octavia has created any load balancer since the last attempt: the fault may be fixed.
+	// Retry early if Octavia has created any load balancer since the last attempt: the fault might have been fixed.
 	if m.repair.Wait() == 0 || r.created.After(m.repair.Last) && time.Since(m.repair.Last) >= firstRepairDelay {
 		return true, nil
 	}
@@ -103,9 +104,9 @@ func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 	return nil
 }
 
-// InheritTrial keeps each controller restart from deleting one more load balancer while Octavia cannot create any. Call
-// it on finding a load balancer whose creation failed, and pass the start time of this process as started.
-// AllowRecreate then assumes that a trial recreation from before the restart has been running since that time.
+// InheritTrial makes AllowRecreate assume that a recreation from before the controller restarted is still running.
+// Otherwise each restart would delete one more load balancer while Octavia cannot create any. Call it on finding a load
+// balancer whose creation failed. started is the start time of this process.
 func (r *Repairs) InheritTrial(started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +143,7 @@ func (r *Repairs) Attempted(m *Memory, b *tree.Balancer, failoverDenied bool, er
 	m.repair.Fail(err, backoff.Delay(firstRepairDelay, maxRepairDelay, m.repair.Count))
 	switch {
 	case err == nil:
-		// Requests that failed on the old amphorae may succeed now.
+		// The repair replaces the amphorae, so requests that failed before might succeed. Clear their backoffs.
 		m.backoffs, m.childResources.since = nil, nil
 	case b.Serves() && !errors.Is(err, cloud.ErrAmbiguous):
 		// The load balancer was not deleted, so no recreation is running.

@@ -1,8 +1,8 @@
 // Package address decides whether an address is attached, detached, kept or deleted. An address is a floating IP, a VIP,
 // or a user-created port. The package makes no API calls.
 //
-// An address belongs jointly to all Services that share a load balancer. Package assign decides which Service may use it,
-// this package selects an action for it, and package plan turns the action into API calls.
+// An address belongs jointly to all Services that share a load balancer. Package assign decides which Service can use
+// it, this package selects an action for it, and package plan turns the action into API calls.
 package address
 
 // Attachment says what an address is attached to, from the point of view of one Service.
@@ -13,10 +13,11 @@ const (
 	Unattached Attachment = iota
 	// Attached means that the address is attached to the Service's load balancer.
 	Attached
-	// Vacated means that the address is attached to a load balancer that is going to be deleted, or to a user-created
-	// load balancer or port that the last Service on it is leaving.
+	// Vacated means that the address is attached to something that no Service is going to use: a load balancer that is
+	// going to be deleted, or a user-created load balancer or port whose last Service is leaving.
 	Vacated
-	// Elsewhere means that the address is attached to any other port.
+	// Elsewhere means that the address is attached to a port for which neither Attached nor Vacated applies, such as a
+	// server's port.
 	Elsewhere
 )
 

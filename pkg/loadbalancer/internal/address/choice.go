@@ -10,10 +10,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// choice describes the floating IP selected for the Services that share a load balancer. Each pointer may be nil.
+// choice describes the floating IP selected for the Services that share a load balancer. Each pointer can be nil.
 type choice struct {
-	// current is attached to the VIP now, requested has the address that the Service specifies, and chosen is the
-	// selected floating IP.
+	// current is the floating IP on the VIP, requested is the one that the Service specifies, and chosen is the one
+	// that the VIP should have.
 	current, requested, chosen *tree.FloatingIP
 	// create is true if a new floating IP has to be created.
 	create bool
@@ -37,8 +37,8 @@ func (c choice) providesFloatingIP() bool {
 //	the floating IP in the status of the Service, or of the Services that share its load balancer
 //	if no address is requested, an unattached floating IP of the Service, or a new one
 //
-// A Service that does not own the load balancer attaches only the floating IP in its status, because any other would make
-// the ports of other Services public.
+// A Service that does not own the load balancer can only reattach the floating IP in its status. Attaching a different
+// one would expose the ports of the other Services at a new public address.
 func (in *Input) chooseFloatingIP() choice {
 	all, desired := in.floatingIPs(), in.Desired.FloatingIP
 	attached := lists.Filter(all, func(f *tree.FloatingIP) bool { return in.attachment(f) == Attached })
@@ -80,8 +80,8 @@ func (in *Input) chooseInitial(c choice) choice {
 		return in.canAttach(f) && !slices.Contains(desired.Unreachable, f.NetworkID)
 	})
 	published := lists.Find(usable, in.isPublished)
-	// A requested floating IP is missing from usable if Neutron has rejected its network as unreachable. It is then
-	// tried again only if the Service's status has no usable floating IP.
+	// If Neutron has rejected the network of the requested floating IP as unreachable, prefer the floating IP in the
+	// Service's status. Try the requested one again only if the status has no usable one.
 	worthTrying := published == nil || slices.Contains(usable, c.requested)
 	switch {
 	case !in.ownsBalancer() && !in.Actual.Claims.Leads:

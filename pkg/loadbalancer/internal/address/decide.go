@@ -75,8 +75,9 @@ func Decide(in Input) Decision {
 // facts collects the inputs from which ActionFor selects the action for f.
 func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
 	retained := in.Desired.KeepFloatingIP || in.isPinned(f)
-	// A deleted Service may have to keep a floating IP that another Service is about to get. The floating IP then does
-	// not count as denied, so that its description is first changed to protect it from deletion.
+	// A Service that is being cleaned up must mark a retained floating IP in its description, so that no Service
+	// deletes it later. ActionFor ignores denied addresses, so do not set Denied even if another Service has priority
+	// for f.
 	mustMarkRetained := in.Desired.Gone && retained && in.createdForService(f)
 	return Facts{
 		Attachment: in.attachment(f),
@@ -98,7 +99,8 @@ func (in *Input) isPinned(f *tree.FloatingIP) bool {
 
 func (in *Input) floatingIPs() []*tree.FloatingIP { return lists.Pointers(in.Actual.FloatingIPs) }
 
-// claim returns what package assign has determined about f: whether the Service may use it, and whether others need it.
+// claim returns what package assign has determined about f: whether the Service is allowed to use it, and whether
+// others need it.
 func (in *Input) claim(f *tree.FloatingIP) tree.Claim { return in.Actual.Claims.To[f.Address] }
 
 // balancer returns the Service's load balancer, or nil if there is none or it is going to be deleted.
@@ -112,8 +114,8 @@ func (in *Input) balancer() *tree.Balancer {
 // ownsBalancer reports whether the Service owns its load balancer, or is going to create its own.
 func (in *Input) ownsBalancer() bool { return in.Actual.Owned || in.balancer() == nil }
 
-// isSoleUser reports whether the Service owns the load balancer and shares it with no other Service. Only then may it
-// detach a floating IP.
+// isSoleUser reports whether the Service owns the load balancer and shares it with no other Service. Only such a
+// Service is allowed to detach a floating IP.
 func (in *Input) isSoleUser() bool { return in.ownsBalancer() && len(in.OtherServices) == 0 }
 
 func (in *Input) attachment(f *tree.FloatingIP) Attachment {
@@ -190,7 +192,7 @@ func (in *Input) isNeeded(f *tree.FloatingIP, c choice) bool {
 }
 
 // replacedManually reports whether a user has detached f, which is still in the Service's status, and attached another
-// floating IP. A duplicate that the controller created for the Service does not count.
+// floating IP. The result is false if the controller created that other floating IP for the Service.
 func (in *Input) replacedManually(f *tree.FloatingIP, c choice) bool {
 	if c.current == nil || in.Desired.FloatingIP == nil || in.Desired.FloatingIP.Address != "" {
 		return false
@@ -199,8 +201,8 @@ func (in *Input) replacedManually(f *tree.FloatingIP, c choice) bool {
 }
 
 // replacedByHandover reports whether the Service is receiving a load balancer from another cluster, and f is not
-// attached to that load balancer. f is then obsolete, but must not be deleted. The handover records that in f's
-// description, but the cached description may be outdated.
+// attached to that load balancer. f is then obsolete, but must not be deleted. Checking f's description is not enough:
+// the handover marks f there as kept, but the cache might not have that change yet.
 func (in *Input) replacedByHandover(f *tree.FloatingIP) bool {
 	b := in.Actual.Balancer
 	return b != nil && in.Desired.Cluster.Awaits(b.Tags) && !b.Behind(*f)

@@ -11,8 +11,8 @@ func (in *Input) descriptionHasClusterUID(f *tree.FloatingIP) bool {
 	return in.Desired.Cluster.Marked(nil, f.Description)
 }
 
-// belongsToService reports whether f is managed by this cluster for the Service. It may originally have been created for
-// another Service.
+// belongsToService reports whether f is managed by this cluster for the Service. That includes a floating IP that the
+// Service has taken over from another Service.
 func (in *Input) belongsToService(f *tree.FloatingIP) bool {
 	cluster, service := in.Desired.Cluster, in.Desired.Service
 	switch in.claim(f).Title {
@@ -25,7 +25,8 @@ func (in *Input) belongsToService(f *tree.FloatingIP) bool {
 	}
 }
 
-// createdForService is like belongsToService, but returns false if the description of f marks it as kept (see Keep).
+// createdForService reports whether this cluster manages f for the Service (see belongsToService), and f's description
+// does not protect it from deletion (see Keep).
 func (in *Input) createdForService(f *tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) && in.belongsToService(f)
 }
@@ -38,8 +39,8 @@ func (in *Input) isPublished(f *tree.FloatingIP) bool {
 }
 
 // createdByCluster reports whether this cluster created f for a Service on the load balancer, which allows releasing f.
-// The description alone is not enough if it refers to another Service, or was written by cloud-provider-openstack. The
-// result then depends on the port to which f is attached, and on whether f is in the Service's status.
+// Normally f's description proves that. If the description names another Service or was written by
+// cloud-provider-openstack, the function also checks f's port and the Service's status.
 func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	from := in.abandonedBalancerOf(f)
 	switch {
@@ -50,7 +51,8 @@ func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	case in.Desired.Gone && in.isPublished(f), in.Desired.FloatingIP == nil && in.claim(f).Title == tree.Holder:
 		return true
 	case in.attachment(f) == Attached:
-		// If the Service only changes its address, clients may still use the old floating IP, so it must not be released.
+		// Allow releasing f only if the Service wants no floating IP at all. If it is changing to another address,
+		// clients might still use f.
 		return in.Desired.FloatingIP == nil
 	case from != nil:
 		return !from.Owned
@@ -61,9 +63,9 @@ func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	}
 }
 
-// mayBelongToCluster reports whether the description of f is consistent with this cluster having created f. A cluster
-// UID in the description must be this cluster's. Without a UID, a cluster name must be the current one, or the one in
-// the load balancer's name or description.
+// mayBelongToCluster reports whether the description of f is consistent with this cluster having created f. If the
+// description has a cluster UID, it must be this cluster's. If it has only a cluster name, that must equal
+// --cluster-name, or the cluster name in the load balancer's name or description.
 func (in *Input) mayBelongToCluster(f *tree.FloatingIP) bool {
 	if uid := owner.DescribedCluster(f.Description); uid != "" {
 		return uid == in.Desired.Cluster.UID
@@ -91,8 +93,8 @@ func (in *Input) newDescription(a *FloatingIPState) string {
 	// outlives its load balancer gets the Service's description.
 	releasedFirst := a.PreviousBalancer != nil && a.Action == Release
 	outlivesBalancer := a.Attachment == Vacated && !releasedFirst
-	// A deleted Service may leave its floating IP on a shared load balancer. Unless the description says to keep it, the
-	// last Service to leave deletes it.
+	// When the owner of a shared load balancer is deleted, its floating IP stays attached for the other Services. The
+	// last of them deletes the floating IP, unless its description marks it as kept.
 	leftToGuests := in.Desired.Gone && in.Actual.Owned && a.Attachment == Elsewhere && onPortOf(in.Actual.Balancer, a.FloatingIP)
 	switch {
 	case leftToGuests && a.Created && in.isPinned(a.FloatingIP):
