@@ -2,7 +2,7 @@
 //
 // Every method makes one API call unless documented otherwise, except that lists of over 1,000 objects are paginated.
 // Errors are classified by package internal/cloud. A write to a load balancer that is not ACTIVE returns cloud.ErrBusy.
-// The caller may modify all results unless documented otherwise.
+// The caller is allowed to modify all results unless documented otherwise.
 package cloudapi
 
 import (
@@ -80,8 +80,8 @@ type Cloud interface {
 	FloatingIPs(ctx context.Context, portID string) ([]tree.FloatingIP, error)
 	// CreateFloatingIP creates a floating IP on the requested port. If SubnetID or Address is empty, Neutron chooses it.
 	CreateFloatingIP(ctx context.Context, intent FloatingIPRequest) (tree.FloatingIP, error)
-	// UpdateFloatingIP attaches a floating IP to the VIP to. If to has no PortID, the floating IP is detached. If to is
-	// nil, the attachment is unchanged. The description is written unless it is nil.
+	// UpdateFloatingIP changes the attachment and the description of a floating IP. A nil argument leaves that property
+	// unchanged. The argument "to" is the VIP to attach the floating IP to; a VIP without a PortID detaches it.
 	UpdateFloatingIP(ctx context.Context, id string, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteFloatingIP(ctx context.Context, id string) error
 	// ExternalNetworks lists router:external networks; cached for ten minutes.
@@ -114,8 +114,9 @@ type Cloud interface {
 	DescribePort(ctx context.Context, portID, description string) error
 }
 
-// ConditionalCloud is a Cloud that can update or delete a floating IP only if it has not changed since it was observed.
-// If it has changed, the methods return cloud.ErrBusy. They may make extra calls to read the floating IP's revision.
+// ConditionalCloud is a Cloud that can update or delete a floating IP on the condition that it has not changed since it
+// was observed. If it has changed, the methods return cloud.ErrBusy. They might make extra calls to read the floating
+// IP's revision.
 type ConditionalCloud interface {
 	UpdateUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP, to *tree.VIP, description *string) (tree.FloatingIP, error)
 	DeleteUnchangedFloatingIP(ctx context.Context, observed tree.FloatingIP) error

@@ -60,8 +60,9 @@ func (s *Source) Cluster(ctx context.Context) (owner.Cluster, error) {
 	return *s.cached, nil
 }
 
-// refreshIdentity reads the UID of kube-system into s.cached. If the first read is forbidden, it uses the fallbacks in
-// the package comment. Once an identity is cached, a failed read is not an error.
+// refreshIdentity reads the UID of kube-system into s.cached. If that read is forbidden and nothing is cached yet, it
+// falls back to the UID on the cluster's load balancers, and then to the UID of the Service default/kubernetes. Once an
+// identity is cached, a failed read is not an error.
 func (s *Source) refreshIdentity(ctx context.Context) error {
 	uid, err := s.ReadUID(ctx)
 	if s.retryAt = (time.Time{}); err != nil {

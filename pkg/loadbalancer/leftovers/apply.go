@@ -87,9 +87,11 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 	})
 }
 
-// recheck checks that a step is still needed and safe, because the cloud may have changed since the job was planned. It
-// returns the step to apply, nil if nothing is left to do, or an error if the step is unsafe. b is the current state of
-// the job's load balancer, or nil. A DeleteStrayPort step is not returned: recheck deletes the port itself.
+// recheck checks that a step is still needed and safe, because the cloud might have changed since the job was planned.
+// It returns the step to apply, nil if nothing is left to do, or an error if the step is unsafe. b is the current state
+// of the job's load balancer, or nil.
+//
+// For a DeleteStrayPort step, which the applier does not support, recheck deletes the port itself and returns no step.
 func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Balancer) (step.Step, error) {
 	switch s := s.(type) {
 	case plan.DeleteFloatingIP:
@@ -115,8 +117,8 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 }
 
 // checkStillDeletable returns an error if somebody has attached the floating IP to another port, or marked it as kept,
-// since it was listed. vipPortID is the VIP port of the deleted load balancer that the floating IP was attached to, or
-// "".
+// since it was listed. vipPortID, if not empty, is the one port to which it is allowed to be attached: the VIP port of
+// the load balancer that the job deletes.
 func checkStillDeletable(ctx context.Context, c Cloud, id, vipPortID string) error {
 	all, err := c.FloatingIPs(ctx, "")
 	if err != nil {

@@ -24,7 +24,7 @@ type Project struct {
 	Groups      []tree.SecurityGroup
 	Ports       []tree.Port
 
-	// ReadProject does not fill in the following fields, or the members of Pools.
+	// ReadProject leaves the following fields, and the members of Pools, for its caller to fill in.
 
 	// Servers maps the ID of each existing server, whether or not it is running, to its name.
 	Servers map[string]string
@@ -34,13 +34,13 @@ type Project struct {
 	// its address range.
 	Created map[string]time.Time
 	CIDRs   map[string]netip.Prefix
-	// Unread is the error, if any, from reading Created or CIDRs. These maps tell apart servers with the same IP
-	// address, so after an error a pool member may be wrongly matched to a server of another cluster.
+	// Unread is the error, if any, from reading Created or CIDRs. Without these maps, servers with the same IP address
+	// cannot be told apart, so a pool member might be wrongly matched to a server of another cluster.
 	Unread error
-	// Spared maps the ID of each resource that must not be deleted to the reason. The function Spare computes it.
+	// Spared has the resources that must not be deleted, as a map from ID to reason. The function Spare computes it.
 	Spared map[string]string
-	// Keep maps the ID of each floating IP that is marked as kept, instead of being deleted, to the reason. The
-	// function Keep computes it.
+	// Keep has the floating IPs that the cleanup marks as kept instead of deleting them, as a map from ID to reason.
+	// The function Keep computes it.
 	Keep map[string]string
 }
 
@@ -72,8 +72,8 @@ type Job struct {
 	Steps                 []step.Step
 }
 
-// Kept describes a resource that may belong to the cluster but is not removed. What names the resource and Why gives
-// the reason, both as text for the user. Left is true if the cleanup counts as incomplete because the resource remains.
+// Kept describes a resource that is not removed, although it might belong to the cluster. What names the resource and
+// Why gives the reason, both as text for the user. Left is true if the resource makes the cleanup count as incomplete.
 type Kept struct {
 	What, Why string
 	Left      bool
@@ -81,17 +81,17 @@ type Kept struct {
 	FloatingIP bool
 }
 
-// Found is the plan for a cleanup: the jobs to run, and the resources that are not removed. Each field of jobs is one
-// phase. The jobs of a phase are independent of each other, but must not start until the preceding phases have
+// Found is the plan for a cleanup: the jobs to run, and the resources that are not removed. Each field of type []Job is
+// one phase. The jobs of a phase are independent of each other, but must not start until the preceding phases have
 // finished.
 type Found struct {
 	// Shared are the jobs that remove the listeners of deleted Services from shared load balancers, or mark floating
-	// IPs as kept. They run before Groups, because a Service's security group may be the only resource that shows which
-	// cluster the listeners belong to.
+	// IPs as kept. They run before the security groups are deleted. Otherwise an interrupted cleanup could lose the
+	// only resource that shows which cluster the listeners belong to: their Service's security group.
 	Shared []Job
 	// Ports are the jobs that remove security groups from ports, with one write per port. Groups are the jobs that
-	// delete the security groups. Both run before Balancers: a group without a cluster UID can be traced to its cluster
-	// only while its Service's load balancer exists.
+	// delete the security groups. Both run before the load balancers are deleted. Otherwise an interrupted cleanup
+	// could not find a group that has no cluster UID, because only its Service's load balancer links it to the cluster.
 	Ports, Groups        []Job
 	Balancers, Addresses []Job
 	Kept                 []Kept
@@ -157,8 +157,8 @@ func (f *finder) planBalancerCleanup(b *tree.Balancer) {
 	case f.protectionReason(b) != "":
 		f.planRemovalFromShared(b, children)
 	default:
-		// Delete the cluster's floating IPs with the load balancer. That includes one that cloud-provider-openstack
-		// created, whose description has the load balancer's cluster name but no UID.
+		// Delete the cluster's floating IPs with the load balancer. A floating IP that cloud-provider-openstack created
+		// has no cluster UID, so it is matched by the load balancer's cluster name instead.
 		f.planBalancerDeletion(b, func(a *tree.FloatingIP) bool {
 			ipOwner := f.uidsByService.withClusterUID(ownerOfFloatingIP(a))
 			return ipOwner.belongsTo(f.selector) || len(ipOwner.uids) == 0 && ipOwner.clusterName != "" && ipOwner.clusterName == info.clusterName
@@ -200,8 +200,9 @@ func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.Floa
 	f.found.Balancers = append(f.found.Balancers, job)
 }
 
-// planFloatingIPCleanup adds a job for each selected floating IP that is unattached and may be deleted, and reports the
-// ones that stay in Found.Kept. Call it after the deletions of load balancers have been planned.
+// planFloatingIPCleanup adds a deletion job for each selected floating IP that is unattached and not protected. It
+// lists the floating IPs that are not deleted in Found.Kept. Call it after the deletions of load balancers have been
+// planned.
 func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {

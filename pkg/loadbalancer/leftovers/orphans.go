@@ -16,14 +16,15 @@ import (
 // Running describes a running cluster with all its Services. Read the Services after the project's resources. Otherwise
 // the resources of a Service that is created between the two reads would look like orphans.
 type Running struct {
-	// Cluster identifies the cluster. Its Name may be empty.
+	// Cluster identifies the cluster. Its Name is optional.
 	owner.Cluster
 	Services []*v1.Service
-	// ByName is true if no other cluster in the project has the same name, so resources may be selected by name alone.
+	// ByName is true if no other cluster in the project has the same name, so it is safe to select resources by cluster
+	// name alone.
 	ByName bool
 }
 
-// FindOrphans returns the resources that deleted Services of a running cluster left behind, and the jobs that remove
+// FindOrphans returns the resources that a running cluster's deleted Services left behind, and the jobs that remove
 // them. Certificates are listed but get no job. Unlike assign.Orphans, FindOrphans also finds resources that
 // cloud-provider-openstack created, which have no cluster UID. It makes no API calls.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
@@ -35,7 +36,8 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 		f.selector.Name = r.Name
 	}
 	orphans := assign.Orphans(r.Cluster, r.Services, f.objectsWithClusterTag(r, certificates))
-	// The keys are {kind, ID} or, for listeners, {load balancer ID, Service tag}.
+	// isOrphan has two forms of key: {kind, ID} for an orphaned resource, and {load balancer ID, Service tag} for the
+	// listeners that a deleted Service left on a load balancer.
 	isOrphan := map[[2]string]bool{}
 	for _, o := range orphans {
 		isOrphan[[2]string{o.Kind, o.ID}], isOrphan[[2]string{o.ID, o.Name}] = true, true
@@ -73,8 +75,8 @@ func (f *finder) planOrphanedListenerRemoval(b *tree.Balancer, p selectedChildre
 	}
 }
 
-// objectsWithClusterTag returns a copy of the project's resources as input for assign.Orphans, which recognizes a
-// cluster's resources only by the cluster UID. In the copy, the UID is added to this cluster's resources that lack it.
+// objectsWithClusterTag returns a copy of the project's resources in which all of this cluster's resources have the
+// cluster UID. The copy is the input for assign.Orphans, which would overlook resources without the UID.
 func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificate) assign.Objects {
 	in := assign.Objects{Balancers: f.balancersWithChildren(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {

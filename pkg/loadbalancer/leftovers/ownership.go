@@ -10,11 +10,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Selector selects a cluster. Either field may be empty, not both.
+// Selector selects a cluster. At least one field must be set.
 type Selector struct {
 	// UID identifies the cluster. It is the UID of the kube-system namespace.
 	UID string
-	// Name additionally selects the resources that have no cluster UID but have this --cluster-name.
+	// Name is a --cluster-name value. If it is set, resources with this cluster name and no cluster UID are selected.
 	Name string
 }
 
@@ -81,9 +81,9 @@ func servicesOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
 }
 
-// clusterUIDsByService maps a Service's kube_service_* tag to the cluster UID on the Service's load balancer. The value
-// is nil if several load balancers have the tag, or if the load balancer has several UIDs. The map identifies the
-// cluster of floating IPs and security groups that cloud-provider-openstack created without a UID.
+// clusterUIDsByService finds the cluster of floating IPs and security groups that cloud-provider-openstack created
+// without a cluster UID. It maps a Service's kube_service_* tag to the cluster UID on that Service's load balancer. The
+// value is nil if the UID is ambiguous: several load balancers have the tag, or the load balancer has several UIDs.
 type clusterUIDsByService map[string][]string
 
 func indexClusterUIDs(balancers []tree.Balancer) clusterUIDsByService {

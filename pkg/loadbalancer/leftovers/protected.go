@@ -13,8 +13,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Spare returns the resources that must not be deleted because another cluster may need them, as a map from ID to reason.
-// The result is meant for Project.Spared. Spare makes no API calls.
+// Spare computes Project.Spared: the resources that must not be deleted because another cluster might need them, as a
+// map from ID to reason. It makes no API calls.
 func Spare(p Project, owners Owners) map[string]string {
 	s := &protectionSearch{
 		Project: p, owners: owners, index: indexServers(p), reasons: map[string]string{},
@@ -32,16 +32,16 @@ func Spare(p Project, owners Owners) map[string]string {
 	return s.reasons
 }
 
-// protectionSearch collects the resources that must not be deleted because another cluster may need them.
+// protectionSearch collects the resources that must not be deleted because another cluster might need them.
 type protectionSearch struct {
 	Project
 	owners  Owners
 	index   *serverIndex
 	reasons map[string]string
-	// sharedNames are the cluster names that another cluster may also be using.
+	// sharedNames are the cluster names on protected resources. More than one cluster might be using each of them.
 	sharedNames sets.Set[string]
-	// These sets hold kube_service_* tags. A Service is in protected if its load balancer or one of its pools must
-	// stay, and in deletable if one of them may be deleted. A Service can be in both sets.
+	// protected has the kube_service_* tags of the Services whose load balancer or pool must stay. deletable has the
+	// tags of those whose load balancer or pool can be deleted. A Service with resources of both kinds is in both sets.
 	protected, deletable sets.Set[string]
 	// unreadable has the kube_service_* tags of the Services whose pool members could not be read.
 	unreadable sets.Set[string]
@@ -49,8 +49,8 @@ type protectionSearch struct {
 
 const onlyByNamePrefix = "it matches only by cluster name, and "
 
-// checkBalancer records whether another cluster may need the load balancer, or one of its pools. Only resources without
-// a cluster UID can be protected in this way.
+// checkBalancer protects the load balancer and its pools from deletion if another cluster might need them. It never
+// protects a resource that has a cluster UID, because the UID proves which cluster the resource belongs to.
 func (s *protectionSearch) checkBalancer(b *tree.Balancer) {
 	info := ownerOfBalancer(b)
 	for _, pool := range lists.Pointers(b.Pools) {
@@ -76,7 +76,7 @@ func (s *protectionSearch) checkBalancer(b *tree.Balancer) {
 	s.record(b.ID, why, info.clusterName, b.Name)
 }
 
-// record stores why the resource with this ID is protected from deletion. An empty why means that the resource may be
+// record stores why the resource with this ID is protected from deletion. An empty why means that the resource can be
 // deleted. cluster is the resource's cluster name, and services are the kube_service_* tags of its Services.
 func (s *protectionSearch) record(id, why, cluster string, services ...string) {
 	if why == "" {
@@ -107,7 +107,7 @@ func (s *protectionSearch) otherServersReason(otherServers sets.Set[string]) str
 	return onlyByNamePrefix + "it serves " + s.DescribeServers(otherServers) + ". They may belong to another cluster"
 }
 
-// checkSecurityGroup protects a security group from deletion if servers of another cluster may depend on it.
+// checkSecurityGroup protects a security group from deletion if servers of another cluster might depend on it.
 func (s *protectionSearch) checkSecurityGroup(group *tree.SecurityGroup) {
 	info := ownerOfSecurityGroup(group)
 	if len(info.uids) > 0 || info.clusterName == "" {
@@ -123,8 +123,9 @@ func (s *protectionSearch) checkSecurityGroup(group *tree.SecurityGroup) {
 	}
 }
 
-// checkFloatingIP protects a floating IP from deletion if a Service of another cluster may request it. It also protects
-// an unattached floating IP that has only a cluster name, if another cluster may have the same name.
+// checkFloatingIP protects a floating IP from deletion in two cases:
+//   - A Service of another cluster requests it, or that cluster's Services could not be read.
+//   - It is unattached and has no cluster UID, and another cluster might be using its cluster name.
 func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
 	info := ownerOfFloatingIP(address)
 	unattached := len(info.uids) == 0 && address.PortID == ""
@@ -135,9 +136,10 @@ func (s *protectionSearch) checkFloatingIP(address *tree.FloatingIP) {
 	}
 }
 
-// serviceUsing returns the Service that uses b, or nil. A Service uses b if it refers to b's ID, or has b's floating IP
-// in its status. A matching name counts only if b has no pool members, because members are a better way to tell which
-// cluster b belongs to.
+// serviceUsing returns the Service that uses b, or nil. A Service uses b if any of these holds:
+//   - It refers to b's ID.
+//   - It has b's floating IP in its status.
+//   - b is named after it and has no pool members. If b has members, they identify its cluster better than a name.
 func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Service {
 	hasMembers := slices.ContainsFunc(b.Pools, func(pool tree.Pool) bool { return len(pool.MemberIDs) > 0 })
 	public := lists.First(p.FloatingIPs, b.Behind)
@@ -148,9 +150,9 @@ func (p Project) serviceUsing(b *tree.Balancer, services []*v1.Service) *v1.Serv
 	})
 }
 
-// NamesOnly reports whether a cluster name is used only by the cluster with these nodes (server IDs) and Services. That
-// is the case if each load balancer that matches only by that name is used by one of the Services, or has one of the
-// nodes as a member. It returns false if there is no such load balancer.
+// NamesOnly reports whether a cluster name identifies only one cluster: the one with the given nodes (server IDs) and
+// Services. It examines the load balancers that have this cluster name and no cluster UID. There must be at least one,
+// and each must be used by one of the Services or have one of the nodes as a member.
 func NamesOnly(p Project, name string, nodes sets.Set[string], services []*v1.Service) bool {
 	index, found := indexServers(p), false
 	for _, b := range lists.Pointers(p.balancersWithChildren()) {

@@ -10,8 +10,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Keep returns the floating IPs that another cluster requests, as a map from ID to reason for Project.Keep. If
-// reasonForAll is not empty, all other floating IPs are included with that reason. Keep makes no API calls.
+// Keep computes Project.Keep: the floating IPs to keep instead of deleting, as a map from ID to reason. A floating IP
+// is kept if a Service of another cluster requests it. If reasonForAll is not empty, all other floating IPs are kept
+// with that reason. Keep makes no API calls.
 func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	reasons := map[string]string{}
 	for _, address := range p.FloatingIPs {
@@ -24,9 +25,9 @@ func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	return reasons
 }
 
-// planRetention adds a job that marks the floating IP as kept if it is in Project.Keep, and reports whether it added
-// one. A floating IP without a known cluster UID may belong to another cluster, so it is marked only if the cleanup
-// would otherwise delete it.
+// planRetention adds a job that marks the floating IP as kept if it is in Project.Keep, and reports whether it added a
+// job. A floating IP without a known cluster UID might belong to another cluster, so its description is changed only if
+// that is necessary to save it from deletion.
 func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	info := ownerOfFloatingIP(address)
 	identified := len(f.uidsByService.withClusterUID(info).uids) > 0
@@ -44,7 +45,8 @@ func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	return true
 }
 
-// reportRetainedFloatingIPs adds the cluster's floating IPs whose description says to keep them to Found.Kept.
+// reportRetainedFloatingIPs adds an entry to Found.Kept for each of the cluster's floating IPs that is already marked
+// as kept in its description.
 func (f *finder) reportRetainedFloatingIPs() {
 	for _, address := range f.FloatingIPs {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {

@@ -22,8 +22,8 @@ type Life struct {
 	// Members are the servers behind the cluster's pool members. Carriers are the servers that have one of the cluster's
 	// security groups on a port.
 	Members, Carriers sets.Set[string]
-	// Heirs are servers that have a pool member's IP address but were created after the member was added. They have
-	// only reused the address, so they are not in Members.
+	// Heirs are servers that have a pool member's IP address but were created after the member was added. They are not
+	// in Members, because the member was added for an earlier server with that address.
 	Heirs sets.Set[string]
 	// HadServers is true if the cluster has a pool member or a security group, so it must once have had servers.
 	HadServers bool
@@ -34,8 +34,8 @@ type Life struct {
 // Servers returns the IDs of the cluster's existing servers.
 func (l Life) Servers() sets.Set[string] { return l.Members.Union(l.Carriers) }
 
-// backendServers returns the servers that receive traffic from the load balancers, including those that have only
-// reused a member's IP address.
+// backendServers returns the servers to which the load balancers send traffic: Members, and the newer servers that have
+// taken over a member's IP address (Heirs).
 func (l Life) backendServers() sets.Set[string] { return l.Members.Union(l.Heirs) }
 
 func (l Life) merge(other Life) Life {
@@ -51,8 +51,8 @@ func (l Life) merge(other Life) Life {
 	return l
 }
 
-// Lives returns, for each cluster in the project, the facts that indicate whether it still exists. The keys are the
-// results of Cluster.Selector.
+// Lives returns, for each cluster in the project, the facts that indicate whether the cluster still exists. To look up
+// a cluster in the map, use Cluster.Selector or Selector.Key.
 func Lives(p Project) map[Selector]Life {
 	lives, uidsByService, index := map[Selector]Life{}, indexClusterUIDs(p.Balancers), indexServers(p)
 	add := func(info ownerInfo, life Life) {
@@ -76,9 +76,9 @@ func Lives(p Project) map[Selector]Life {
 	return lives
 }
 
-// ownerOfPool returns the cluster that a pool belongs to. A Service that shares another Service's load balancer may be
-// in a different cluster, so its pool gets only the cluster name from its own tags or name, not the load balancer's
-// UID.
+// ownerOfPool returns the cluster that a pool belongs to. That is normally the load balancer's cluster. For the pool of
+// a Service that shares another Service's load balancer, the result has only the cluster name in the pool's tags or
+// name, and no UID, because the two Services might be in different clusters.
 func ownerOfPool(b *tree.Balancer, pool *tree.Pool) ownerInfo {
 	services := servicesOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
@@ -146,9 +146,11 @@ func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	return life
 }
 
-// portsOf returns the server ports that have the IP address member, as a fixed IP or else in an allowed address pair (a
-// pod CIDR). subnet is the ID of the member's subnet. Different networks can use the same addresses, so ports in other
-// networks count only if the subnet's network has no match and the address is outside the subnet.
+// portsOf returns the server ports that have a pool member's IP address. It looks at fixed IPs first, and then at
+// allowed address pairs, which hold pod CIDRs. member is the address, and subnet is the ID of the member's subnet.
+//
+// Different networks can use the same addresses, so the search is limited to the subnet's network. If that finds
+// nothing and the address is outside the subnet, the fixed IPs of all networks are searched.
 func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
 	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]

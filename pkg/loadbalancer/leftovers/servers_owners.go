@@ -15,27 +15,28 @@ import (
 )
 
 // Witness holds the nodes and Services that were read from a Kubernetes API server. They show which cluster a server or
-// resource belongs to. Any field may be empty.
+// resource belongs to. All fields are optional.
 type Witness struct {
 	// Nodes are the server IDs of the selected cluster's nodes.
 	Nodes sets.Set[string]
 	// OtherNodes and OtherServices belong to another cluster, whose resources must not be deleted.
 	OtherNodes    sets.Set[string]
 	OtherServices []*v1.Service
-	// OtherNodesErr and OtherServicesErr are the errors from reading OtherNodes and OtherServices. After an error, the
-	// other cluster must be assumed to have any node or Service.
+	// OtherNodesErr and OtherServicesErr are the errors from reading OtherNodes and OtherServices. After an error, any
+	// server might be a node of the other cluster, or any resource might be used by one of its Services.
 	OtherNodesErr, OtherServicesErr error
 }
 
 // Owners says which existing servers belong to the selected cluster, and which to other clusters.
 type Owners struct {
 	// Own has the servers that are proven to belong to the selected cluster, and Others has the servers of other
-	// clusters. A server may be in neither set.
+	// clusters. A server whose cluster is unknown is in neither set.
 	Own, Others sets.Set[string]
-	// Twins is true if two clusters seem to use the selected name, so that the cleanup could hit the wrong one.
+	// Twins is true if two clusters seem to use the selected cluster name, so that the cleanup might delete the
+	// resources of the wrong cluster.
 	Twins bool
-	// Unread is set if data that is needed to infer the servers' clusters could not be read. Own then has only servers
-	// from Witness.Nodes.
+	// Unread is the error, if any, from reading the data that shows which cluster a server belongs to. After an error,
+	// Own has only servers from Witness.Nodes.
 	Unread error
 
 	kubeEvidence Witness
@@ -47,8 +48,9 @@ func (o Owners) Foreign(server string) bool { return !o.Own.Has(server) }
 
 var errMembersUnreadable = errors.New("the members of a pool could not be read")
 
-// FindOwners determines which cluster each existing server belongs to. If the signs conflict, being a node of a cluster
-// counts most, then having its security group, and then being a member of its pools. FindOwners makes no API calls.
+// FindOwners determines which cluster each existing server belongs to. It makes no API calls. From strongest to
+// weakest, the indications are that the server is a node of the cluster, has one of its security groups, or is a member
+// of one of its pools.
 func FindOwners(p Project, selector Selector, w Witness) Owners {
 	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, kubeEvidence: w}
 	if selector == (Selector{}) {
@@ -56,7 +58,7 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	}
 	lives := Lives(p)
 	names := sets.New(newFinder(p, selector).clusterNames...).Insert(selector.Name)
-	// These collect the servers of the other clusters, with and without a cluster UID.
+	// The other clusters' servers are collected in othersByUID if the cluster has a UID, and in othersByName if not.
 	var othersByUID, othersByName Life
 	for cluster, life := range lives {
 		switch {
@@ -70,9 +72,9 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	if o.Unread = cmp.Or(o.Unread, p.Unread); life.Unread || othersByUID.Unread || othersByName.Unread {
 		o.Unread = cmp.Or(o.Unread, errMembersUnreadable)
 	}
-	// A server is inferred to be the cluster's if it is a pool member or has one of the cluster's security groups. The
-	// groups do not count on a server that has only reused a member's address (Heirs): it may have received the port of
-	// a deleted node, with the groups still on it.
+	// A server is inferred to belong to the cluster if it is a pool member or has one of the cluster's security groups.
+	// The groups prove nothing on a newer server that has taken over a member's address (Heirs), because that server
+	// might have been given a deleted node's port with the groups still on it.
 	inferred := life.Members.Difference(othersByUID.Servers()).Union(life.Carriers.Difference(life.Heirs)).Difference(w.OtherNodes)
 	if o.Unread != nil {
 		inferred = nil
@@ -103,8 +105,8 @@ func (o Owners) describeRequester(address string) string {
 	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
 }
 
-// unknownUsageReason returns a reason not to delete resources if the other cluster's Services (Witness.OtherServices)
-// could not be read, because any of them might use the resources. Otherwise it returns "".
+// unknownUsageReason returns a reason not to delete any resource if the other cluster's Services could not be read
+// (Witness.OtherServicesErr), because one of those Services might use it. If they were read, it returns "".
 func (o Owners) unknownUsageReason() string {
 	if o.kubeEvidence.OtherServicesErr == nil {
 		return ""
@@ -119,8 +121,8 @@ func (p Project) serversNamedAfter(servers sets.Set[string], cluster string) boo
 	return cluster != "kubernetes" && !slices.ContainsFunc(p.ServerNames(servers), lacksName)
 }
 
-// nameMatchesTwoClusters reports whether two clusters appear to use the selected name: two pools with that cluster name
-// have members, but no existing server in common.
+// nameMatchesTwoClusters reports whether two clusters appear to use the selected cluster name. It concludes so if two
+// non-empty pools with that cluster name have no existing server in common.
 func (p Project) nameMatchesTwoClusters(cluster Selector) bool {
 	var pools []sets.Set[string]
 	var largest sets.Set[string]

@@ -121,9 +121,10 @@ func (p selectedChildren) removalJob(b *tree.Balancer, moreTags ...string) Job {
 	return job
 }
 
-// unprovenClusterName returns the selected cluster's name if one of p.otherServices has that name in its tag, and the
-// load balancer has no cluster UID. Such a Service may belong to this cluster or to another with the same name.
-// Otherwise it returns "". info is the owner of the load balancer.
+// unprovenClusterName returns the selected cluster's name if that name is the only link between the cluster and a
+// Service on the load balancer: the load balancer has no cluster UID, and a tag in p.otherServices contains the name.
+// Otherwise it returns "". The name proves nothing, because another cluster can have the same one. info is the owner of
+// the load balancer.
 func (f *finder) unprovenClusterName(info ownerInfo, p selectedChildren) string {
 	if len(info.uids) > 0 {
 		return ""

@@ -13,8 +13,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// skipIfBlocked adds a resource to Found.Kept and returns true if why, the reason not to delete it, is not empty. what
-// names the resource for the user.
+// skipIfBlocked reports whether a resource must be skipped, which is the case if why, the reason not to delete it, is
+// not empty. It adds a skipped resource to Found.Kept. what names the resource for the user.
 func (f *finder) skipIfBlocked(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
@@ -38,9 +38,9 @@ func (f *finder) protectionReason(b *tree.Balancer) string {
 	return why
 }
 
-// withoutProtected returns p without the Services whose load balancer or pool is in Project.Spared. why is the reason
-// for the first Service that is left out, or "". A pool without a Service tag belongs to the Service that b is named
-// after.
+// withoutProtected removes from the selection p every Service whose load balancer or pool must not be deleted
+// (Project.Spared). why explains the first such removal, and is "" if there is none. A pool without a Service tag is
+// attributed to the Service that b is named after.
 func (f *finder) withoutProtected(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
 	reasons := map[string]string{b.Name: f.Spared[b.ID]}
 	for _, pool := range b.Pools {
@@ -82,17 +82,17 @@ func (f Found) KeptListeners(p Project) []tree.Listener {
 	return lists.Filter(p.Listeners, func(l tree.Listener) bool { return !deleted.HasAny(l.ID, l.BalancerID) })
 }
 
-// ListenerWith returns a listener that uses the certificate with this Barbican reference, or nil. A certificate in use
-// must not be deleted, because Octavia could then not repair the load balancer. Only the ID at the end of a reference
-// is compared, because the host in the URL depends on the endpoint that returned it.
+// ListenerWith returns a listener that uses the certificate with this Barbican reference, or nil. Callers must not
+// delete such a certificate, because Octavia needs it to repair the load balancer. Only the ID at the end of a
+// reference is compared, because the host in the URL depends on the endpoint that returned it.
 func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener {
 	return lists.First(listeners, func(l tree.Listener) bool {
 		return slices.Contains(lists.Map(l.Settings.Refs(), path.Base), path.Base(certificate))
 	})
 }
 
-// neededGroups returns the security groups that a remaining load balancer needs, on its VIP port or to reach its members.
-// The result maps each ID to a reason.
+// neededGroups returns the security groups that must stay, as a map from ID to reason. A group must stay if a load
+// balancer that is not deleted has the group on its VIP port, or needs it to reach its members.
 func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
 	needed, deleted, index := map[string]string{}, f.found.deletedIDs(), indexServers(f.Project)
 	for _, b := range lists.Pointers(f.balancersWithChildren()) {
@@ -121,7 +121,8 @@ func isPoolOf(pool *tree.Pool, service owner.Service) bool {
 }
 
 // handoverReason returns a reason to keep an unattached floating IP, or "". The floating IP is kept if its Service's
-// load balancer was handed over to another cluster and has no floating IP, because that cluster may still attach it.
+// load balancer was handed over to another cluster and has no floating IP yet, because the other cluster might be about
+// to attach this one.
 func (f *finder) handoverReason(address *tree.FloatingIP) string {
 	service, cluster := parseServiceName(ownerOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
 	for _, b := range lists.Pointers(f.Balancers) {

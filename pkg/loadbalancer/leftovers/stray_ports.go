@@ -16,8 +16,8 @@ import (
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip.
 const vipDevicePrefix = "lb-"
 
-// minStrayPortAge is how old a VIP port without a load balancer must be before it is deleted. Octavia creates the port
-// before its load balancer becomes visible.
+// minStrayPortAge is how old a VIP port without a load balancer must be before it is deleted. A newer port might belong
+// to a load balancer that is still being created, because Octavia creates the port first.
 const minStrayPortAge = 10 * time.Minute
 
 // DeleteStrayPort deletes a VIP port whose load balancer was never created. Octavia leaves such a port behind whenever it
@@ -46,8 +46,9 @@ func StrayPorts(p Project) []DeleteStrayPort {
 	return strays
 }
 
-// createdByOctavia reports whether an Octavia provider created the port. For ovn, the name is checked too, because the
-// device owner alone does not rule out a user-created port (ovn_octavia_provider/helper.py, create_vip_port).
+// createdByOctavia reports whether an Octavia provider created the port. A user-created VIP port can have the ovn
+// provider's device owner, so for ovn the port's name must match as well (ovn_octavia_provider/helper.py,
+// create_vip_port).
 func createdByOctavia(port tree.Port) bool {
 	if port.DeviceOwner == "ovn-lb:vip" {
 		return strings.HasPrefix(port.Name, tree.OVNPort)
@@ -55,16 +56,17 @@ func createdByOctavia(port tree.Port) bool {
 	return port.DeviceOwner == "Octavia"
 }
 
-// MayBeOf reports whether the port may have been created for the cluster. The port does not record its cluster, so the
-// result is true unless another cluster has a load balancer on the port's network. It is false for an empty selector.
+// MayBeOf reports whether the port might have been created for the cluster. The port does not record its cluster, so
+// this is a guess: the result is false only if the selector is empty, or if another cluster has a load balancer on the
+// port's network.
 func (s DeleteStrayPort) MayBeOf(p Project, cluster Selector) bool {
 	return cluster != Selector{} && !slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool {
 		return b.VIP.NetworkID == s.NetworkID && createdByCluster(&b) && !ownerOfBalancer(&b).belongsTo(cluster)
 	})
 }
 
-// deleteStrayPort deletes the port after checking that it is old enough and still has no load balancer, because Octavia
-// may still have been creating the load balancer when the port was listed.
+// deleteStrayPort deletes the port after checking that it is old enough and still has no load balancer. The checks
+// protect the port of a load balancer that Octavia was still creating when the ports were listed.
 func deleteStrayPort(ctx context.Context, c Cloud, s DeleteStrayPort) error {
 	age, err := c.PortAge(ctx, s.PortID)
 	if err != nil {

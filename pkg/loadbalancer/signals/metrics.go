@@ -15,7 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The first three metrics have the same names as in openstack-cloud-controller-manager.
+// reconcileDuration, reconcileTotal and reconcileErrors have the same metric names as in
+// openstack-cloud-controller-manager.
 var (
 	reconcileDuration = declareMetric(telemetry.Metric{
 		Name: "cloudprovider_openstack_reconcile_duration_seconds", Type: "histogram", Labels: []string{"operation"},
@@ -106,8 +107,9 @@ func CountRepair() { balancersRepaired.Inc() }
 // CountGroupRepair increments the metric of security groups that the controller repaired.
 func CountGroupRepair() { groupsRepaired.Inc() }
 
-// SetNotReady updates the underlay_service_not_ready gauge of a Service. It removes the series for the previous reason,
-// before, and adds one for reason. An empty reason means that the Service is ready, and adds no series.
+// SetNotReady updates the underlay_service_not_ready gauge of a Service whose reason for not being ready has changed
+// from before to reason. It removes the old series and adds the new one. An empty reason means that the Service is
+// ready, and adds no series.
 func SetNotReady(service owner.Service, before, reason string) {
 	servicesNotReady.DeleteLabelValues(service.Namespace, service.Name, before)
 	if reason != "" {

@@ -65,9 +65,9 @@ func (b *Balancer) HasVIP(address string) bool {
 	return address != "" && slices.ContainsFunc(b.VIPs(), func(vip VIP) bool { return vip.Address == address })
 }
 
-// Public returns the VIP that a floating IP maps to, which is the first IPv4 VIP, with its port ID. The ovn provider
-// gives each VIP its own port (ovn_octavia_provider/helper.py, create_vip_port); other providers use one port for all
-// VIPs.
+// Public returns the VIP to which a floating IP is attached: the first IPv4 VIP, or else the primary VIP. The result
+// includes the ID of that VIP's port. The ovn provider gives each VIP its own port (ovn_octavia_provider/helper.py,
+// create_vip_port); other providers use one port for all VIPs.
 func (b *Balancer) Public() VIP {
 	for _, vip := range b.VIPs() {
 		if address, err := netip.ParseAddr(vip.Address); err == nil && address.Unmap().Is4() {
@@ -78,8 +78,9 @@ func (b *Balancer) Public() VIP {
 	return b.VIP
 }
 
-// Behind reports whether the floating IP is attached to a VIP of the load balancer. Besides the port, it compares the
-// floating IP's fixed IP, because a user-created VIP port may also have addresses that are not VIPs.
+// Behind reports whether the load balancer is behind the floating IP f, that is, whether f is attached to one of its
+// VIPs. Both the port and the fixed IP must match, because a user-created VIP port can have addresses that are not
+// VIPs.
 func (b *Balancer) Behind(f FloatingIP) bool {
 	return f.PortID != "" && f.PortID == b.Public().PortID && (f.FixedIP == "" || b.VIP.Address == "" || b.HasVIP(f.FixedIP))
 }
@@ -90,8 +91,8 @@ func (b Balancer) WithoutKeptAddresses() (Balancer, bool) {
 	return b.WithoutKeptAddressesIn(func(string) bool { return true })
 }
 
-// WithoutKeptAddressesIn is like WithoutKeptAddresses, but clears only the VIPs for whose subnet ID the function subnet
-// returns true.
+// WithoutKeptAddressesIn is like WithoutKeptAddresses, but clears only the VIPs in selected subnets. subnet reports
+// whether the subnet with the given ID is selected.
 func (b Balancer) WithoutKeptAddressesIn(subnet func(id string) bool) (_ Balancer, dropped bool) {
 	b.AdditionalVIPs = slices.Clone(b.AdditionalVIPs)
 	for _, vip := range append(lists.Pointers(b.AdditionalVIPs), &b.VIP) {

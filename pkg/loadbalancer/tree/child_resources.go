@@ -26,9 +26,8 @@ func (b *Balancer) AllPools() []*Pool {
 	return append(pools, lists.Pointers(b.Pools)...)
 }
 
-// ServicesOfParts returns, for each listener and pool, the Services that it belongs to according to its tags or name.
-// Each Service is given by its Desired.BalancerName. known lists further tags that identify a Service although they do
-// not start with kube_service_.
+// ServicesOfParts returns one list for each listener and pool: the kube_service_* tags of the Services that it belongs
+// to, according to its tags or name. The tags in known are treated as Service tags even though they lack that prefix.
 func (b *Balancer) ServicesOfParts(known ...string) [][]string {
 	return append(lists.Map(b.Listeners, func(l Listener) []string { return owner.ServicesOfPart(l.Tags, l.Name, known...) }),
 		lists.Map(b.AllPools(), func(p *Pool) []string { return owner.ServicesOfPart(p.Tags, p.Name, known...) })...)

@@ -12,7 +12,7 @@ type Desired struct {
 	Capabilities Capabilities
 
 	// Balancer is the desired load balancer. Its Listeners field has only this Service's listeners. Its Tags field has
-	// the required tags; the actual load balancer may have more.
+	// the required tags; the actual load balancer is allowed to have more.
 	Balancer Balancer
 	// ReplacementListeners, if not nil, are the listeners for the replacement of a load balancer in ERROR.
 	//
@@ -21,7 +21,8 @@ type Desired struct {
 	// Gone is true if the Service is deleted or no longer needs a load balancer. Balancer then holds only the ID of a
 	// user-created VIP port, if any. Such a port and its floating IP outlive the load balancer.
 	Gone bool
-	// DepartingServices are the other Services that are being removed from the load balancer, each by its BalancerName.
+	// DepartingServices has the kube_service_* tags of the other Services that are being removed from the load
+	// balancer.
 	DepartingServices []string
 	// Recreate allows the plan to delete the Service's own load balancer in ERROR and to
 	// recreate it with the same VIP and floating IP. Without it the plan uses a failover.
@@ -63,16 +64,16 @@ type Desired struct {
 
 // DesiredFloatingIP describes the floating IP that a Service requests.
 type DesiredFloatingIP struct {
-	// NetworkID is the external network. It is empty if no suitable network is visible to the project. No floating IP
-	// is created then, but an existing one is kept.
+	// NetworkID is the external network, or "" if no suitable network is visible to the project. Without a network, no
+	// floating IP is created, but an existing one is kept.
 	NetworkID string
 	// BlockedReason explains why no floating IP can be created. It is empty if creation is possible.
 	BlockedReason string
 	// Unusable is true if no floating IP can reach the load balancer, or if clients use its VIP directly. No floating
 	// IP is attached then, but an existing one is kept.
 	Unusable bool
-	// Optional is true if the VIP may itself be a public address, so that the Service can do without a floating IP. The
-	// VIP is then used if no router leads to the external network.
+	// Optional is true if the Service can do without a floating IP, because the VIP might itself be a public address.
+	// If no router leads to the external network, such a Service uses the VIP instead.
 	Optional bool
 	// Unreachable lists the external networks whose floating IPs cannot be attached to the load balancer.
 	Unreachable []string
@@ -109,22 +110,22 @@ type Actual struct {
 	// NeverCreated are the IDs of listeners, pools and health monitors that are stuck in PENDING_CREATE on an ACTIVE
 	// load balancer. They will never work.
 	NeverCreated []string
-	// Owned is true if the Service owns the load balancer, and may change and delete it as a whole. Otherwise the
-	// Service owns only the listeners whose tags or names identify it.
+	// Owned is true if the Service owns the load balancer, and is allowed to change or delete all of it. Otherwise the
+	// Service owns only the listeners whose tags or names identify the Service.
 	Owned bool
-	// Aliases maps the ID of a load balancer to the kube_service_* tags and names on it that refer to this Service, but
-	// were written with a different --cluster-name.
+	// Aliases has the Service's kube_service_* tags and names that were written under a different --cluster-name. The
+	// key is the ID of the load balancer on which they were found.
 	Aliases map[string][]string
-	// Former are other load balancers on which the Service still has resources to clean up. Each is one that the
-	// Service used to share, or a duplicate that was created because the response to a create call was lost. All their
-	// listeners and pools are included.
+	// Former are the load balancers, other than Balancer, on which the Service still has resources to clean up. They
+	// include all their listeners and pools. Each is either a load balancer that the Service has stopped sharing, or a
+	// duplicate that was created because the response to a create call was lost.
 	Former []Balancer
 	// FloatingIPs contains every floating IP that:
 	//   - is attached to the VIP port (even a user-created port without a load balancer),
 	//   - refers to this Service in its description, or
 	//   - has the requested address or Desired.KnownAddress.
 	FloatingIPs []FloatingIP
-	// Claims says which addresses this Service may use, given what other Services use or request.
+	// Claims says which addresses this Service is allowed to use, given what other Services use or request.
 	Claims Claims
 	// SecurityGroups are the managed security groups of this Service. There is usually one.
 	SecurityGroups []SecurityGroup

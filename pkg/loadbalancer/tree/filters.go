@@ -55,8 +55,8 @@ func ParseRange(text string) netip.Prefix {
 // Adopted reports whether a Service's security group was created by openstack-cloud-controller-manager.
 func (g *SecurityGroup) Adopted() bool { return !owner.HasClusterMark(g.Description) }
 
-// Manages reports whether a rule in a Service's security group was created by a controller rather than a user, and so
-// may be deleted. That is the case for:
+// Manages reports whether a controller, rather than a user, created a rule in a Service's security group. Only such
+// rules are allowed to be deleted. They are:
 //   - a rule whose description is the cluster's tag, which this controller writes;
 //   - a single-port ingress rule without a description, in a group that openstack-cloud-controller-manager created.
 func (g *SecurityGroup) Manages(cluster owner.Cluster, r *Rule) bool {

@@ -17,8 +17,8 @@ type Pool struct {
 	// Members are sorted by Target. A pool returned by a list call has only MemberIDs.
 	Members   []Member
 	MemberIDs []string
-	// MonitorID is empty if the pool has no health monitor. In an actual pool, Monitor is nil until it has been read.
-	// In a desired pool, a nil Monitor means that the pool should have none.
+	// MonitorID is empty if the pool has no health monitor. The meaning of a nil Monitor depends on the pool: in an
+	// actual pool the monitor is absent or has not been read, and in a desired pool no monitor is wanted.
 	MonitorID string
 	Monitor   *Monitor
 	// ListenerIDs are the IDs of the listeners that use the pool.
@@ -77,8 +77,8 @@ type Member struct {
 	// DrainedFrom is the weight that the member had before the controller set it to 0 to drain the member. It allows
 	// the weight to be restored. It is 0 unless the controller is draining the member.
 	DrainedFrom int
-	// The controller never updates a member just because Disabled, Backup or MonitorAddress differs. However, a batch
-	// update of the pool's members resets these fields, so a desired member must repeat the values to keep.
+	// A difference in Disabled, Backup or MonitorAddress does not cause a member update. A desired member must still
+	// carry the current values, because a batch update for any other reason would reset them.
 	Disabled, Backup bool
 	MonitorAddress   string
 
@@ -93,7 +93,7 @@ type Monitor struct {
 	Type             string // TCP, HTTP, HTTPS, UDP-CONNECT, SCTP, PING, TLS-HELLO
 	// Delay and Timeout are in seconds; Timeout must be below Delay.
 	Delay, Timeout, MaxRetries, MaxRetriesDown *int
-	// The HTTP fields are nil for other types.
+	// The HTTP fields are nil unless the monitor makes HTTP requests.
 	HTTPMethod, URLPath, ExpectedCodes *string
 	// Disabled is true if the monitor is administratively down. The controller never writes this setting.
 	Disabled bool

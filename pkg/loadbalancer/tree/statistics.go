@@ -10,7 +10,8 @@ type Statistics struct {
 	Open int64
 }
 
-// ShowTraffic reports whether a client is connected, or whether one of the totals differs from that in earlier.
+// ShowTraffic reports whether the statistics indicate traffic: a client is connected, or a total has changed since the
+// earlier statistics were read.
 func (s Statistics) ShowTraffic(earlier Statistics) bool {
 	earlier.Open = 0
 	return s != earlier

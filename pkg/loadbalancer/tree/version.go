@@ -20,7 +20,7 @@ type Capabilities struct {
 	Provider string // "amphora", "ovn", …
 }
 
-// OVN is the provider that balances in Open vSwitch, layer 4 only.
+// OVN is the name of the ovn provider, which balances traffic in Open vSwitch and supports only layer 4.
 // Source: ovn-octavia-provider, ovn_octavia_provider/driver.py.
 const OVN = "ovn"
 
@@ -42,12 +42,13 @@ type Feature struct {
 	//   - amphoraFixedIn is set if the feature is broken in the amphora provider from Xena (2.24) on. It is the first
 	//     version in which the feature works again.
 	since, ovnSince, amphoraFixedIn int
-	// amphoraOnly is true if the feature is not used with third-party providers, which may accept it without applying
-	// it.
+	// amphoraOnly is true if the feature is not used with third-party providers, because they might accept the setting
+	// without applying it.
 	amphoraOnly bool
 }
 
-// xena is the minor API version of the Wallaby and Xena releases, when the amphora v2 driver became the default.
+// xena is the minor API version that both Wallaby and Xena report. The amphora v2 driver became the default while the
+// API had this version.
 const xena = 24
 
 // always and never stand in for a minor API version in a Feature: every version supports the feature, or none does.
@@ -76,21 +77,24 @@ var (
 	// Weights is support for member weights. Open vSwitch has none, so a member with weight 0 would still get traffic
 	// (ovn_octavia_provider/driver.py, member_create). The drivers of A10 and VMware NSX ignore or reject weight 0.
 	Weights = Feature{since: always, ovnSince: never, amphoraOnly: true}
-	// AdditionalVIPs are dropped by the provider ovn before its release 6.0.0 (ovn_octavia_provider/driver.py,
-	// create_vip_port).
+	// AdditionalVIPs is support for more than one VIP. The ovn provider ignores additional VIPs before its release
+	// 6.0.0 (ovn_octavia_provider/driver.py, create_vip_port).
 	AdditionalVIPs = Feature{since: 26, ovnSince: 28}
-	// SessionPersistence is ignored by the provider ovn before its release 5.0.0 (ovn-octavia-provider, commit 382ddb0).
+	// SessionPersistence is support for session persistence on pools. The ovn provider ignores the setting before its
+	// release 5.0.0 (ovn-octavia-provider, commit 382ddb0).
 	SessionPersistence = Feature{since: always, ovnSince: 27}
-	// FullyPopulatedCreate creates a load balancer together with its listeners and pools. Before Yoga the ovn provider
-	// ignores these child resources, and they stay in PENDING_CREATE (https://bugs.launchpad.net/neutron/+bug/1958964).
-	// The amphora provider without a jobboard has the same bug in Xena, 10.0.0 and 11.0.0 (octavia, commit 216cce39).
-	// The API does not report the patch level, so these release series are excluded entirely.
+	// FullyPopulatedCreate is support for creating a load balancer with its listeners and pools in one request. These
+	// releases ignore the child resources, which then stay in PENDING_CREATE:
+	//   - the ovn provider before Yoga (https://bugs.launchpad.net/neutron/+bug/1958964)
+	//   - the amphora provider without a jobboard in Xena, 10.0.0 and 11.0.0 (octavia, commit 216cce39)
+	//
+	// The API does not show whether a patch release has fixed the bug, so these release series are excluded entirely.
 	FullyPopulatedCreate = Feature{since: always, ovnSince: 25, amphoraFixedIn: 27}
 	// DualStackCIDRs is support for allowed CIDRs of both IP families on a dual-stack load balancer. Octavia 12.0.0 and
 	// releases before 11.0.2 reject CIDRs of the second family (octavia, commit 60f579b6).
 	DualStackCIDRs = Feature{since: 27, ovnSince: never}
-	// MonitorsInFullyPopulatedCreate includes health monitors in the request that creates a load balancer. The ovn
-	// provider still ignores them in the first releases of Yoga and Zed
+	// MonitorsInFullyPopulatedCreate is support for health monitors in the request that creates a load balancer. The
+	// ovn provider ignores such monitors up to the first releases of Yoga and Zed
 	// (https://bugs.launchpad.net/neutron/+bug/1997094).
 	MonitorsInFullyPopulatedCreate = Feature{since: always, ovnSince: 27}
 )

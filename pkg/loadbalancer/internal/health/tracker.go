@@ -1,6 +1,6 @@
 // Package health tracks facts about a load balancer that Octavia does not report: whether its amphora accepts changes,
-// which configuration is in effect, and whether it has traffic. The state is kept in memory per load balancer, not per
-// Service. After a restart, the controller collects it again before it acts.
+// which configuration is in effect, and whether it has traffic. The facts are kept in memory per load balancer, not per
+// Service. After a restart, the controller collects them again before it acts.
 package health
 
 import (
@@ -36,7 +36,7 @@ type Status struct {
 	// Paused is true while the controller suspends writes to an unresponsive load balancer. Each write would keep the
 	// load balancer PENDING for minutes, during which an administrator could not fail it over.
 	Paused bool
-	// CanFailOver is false if the credentials may not request a failover, or if one was requested recently.
+	// CanFailOver is false if the cloud has denied a failover for this provider, or if one was requested recently.
 	CanFailOver bool
 	// InEffect is the configuration that the amphora is assumed to run: the last observed state in which nothing was
 	// PENDING or in ERROR, or else the first state observed. Octavia's API does not show the running configuration,
@@ -75,7 +75,7 @@ func (t *Tracker) update(id string, change func(*balancerState)) {
 	change(t.entries[id])
 }
 
-// Observe records the current state of a load balancer and its child resources, and returns its health. b may be nil.
+// Observe records the current state of a load balancer and its child resources, and returns its health. b can be nil.
 func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	if b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete {
 		return Status{InEffect: b}
@@ -94,9 +94,9 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	return s
 }
 
-// updateFrom updates the state from an observation of b. The amphora counts as unresponsive if a slow update (see
-// SlowWrite) leaves child resources in ERROR, or if they are in ERROR and the next update stays PENDING for twice as
-// long.
+// updateFrom updates the state from an observation of b. It marks the amphora as unresponsive in two cases:
+//   - An update took at least SlowWrite, and left child resources in ERROR.
+//   - Child resources were already in ERROR, and another update has been PENDING for twice SlowWrite.
 func (e *balancerState) updateFrom(b *tree.Balancer) {
 	if b.Provisioning.Pending() {
 		e.markPending(time.Now())
@@ -132,9 +132,9 @@ func (t *Tracker) RecordPending(id string, d time.Duration) {
 	t.update(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
 }
 
-// RestoreUnresponsive restores the Unresponsive status, which is lost when the controller restarts. Call it before
-// Observe if a replacement for b already exists. If b has not been observed since the restart and has child resources
-// in ERROR, it is marked as unresponsive without another test of the amphora.
+// RestoreUnresponsive marks b as unresponsive again after a controller restart, without testing the amphora. It does so
+// only if b has child resources in ERROR and has not been observed since the restart. Call it before Observe if a
+// replacement for b already exists.
 func (t *Tracker) RestoreUnresponsive(b *tree.Balancer) {
 	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }

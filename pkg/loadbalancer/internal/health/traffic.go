@@ -16,10 +16,11 @@ const (
 	// GracePeriod is how long to wait before concluding that a load balancer has no traffic, or that its statistics are
 	// unreadable.
 	GracePeriod = 5 * time.Minute
-	// busyGracePeriod replaces GracePeriod for unreadable statistics if the last successful reads showed traffic.
+	// busyGracePeriod is how long to wait, instead of GracePeriod, before concluding that the statistics are unreadable
+	// if the load balancer had traffic when they were last read.
 	busyGracePeriod = 12 * time.Minute
-	// statisticsPeriod is the minimum time between two reads of the statistics. An amphora reports every ten seconds by
-	// default.
+	// statisticsPeriod is the minimum time between two reads of the statistics. It spans several updates, which an
+	// amphora sends every ten seconds by default.
 	statisticsPeriod = 30 * time.Second
 )
 
@@ -50,7 +51,8 @@ func (w *trafficWatch) recordStatistics(stats tree.Statistics) {
 }
 
 // recordReadFailure records that the statistics could not be read. The previous result stays valid for a grace period,
-// and then becomes repair.Unreadable. Only repair.Silent is discarded at once, because clients may have returned since.
+// and then becomes repair.Unreadable. A result of repair.Silent gets no grace period: it justifies replacing the load
+// balancer, and clients might have returned since the last successful read.
 func (w *trafficWatch) recordReadFailure() {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
@@ -64,8 +66,8 @@ func (w *trafficWatch) recordReadFailure() {
 	}
 }
 
-// Traffic returns whether the load balancer has traffic according to its statistics, which read fetches. It calls read
-// at most once per statisticsPeriod, and otherwise returns the previous result. If fresh is true, it always calls read.
+// Traffic classifies the load balancer's client activity according to its statistics, which it fetches by calling read.
+// Unless fresh is true, it calls read at most once per statisticsPeriod, and returns the previous result in between.
 func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statistics, error)) repair.Traffic {
 	var result repair.Traffic
 	t.update(b.ID, func(e *balancerState) {
@@ -85,7 +87,8 @@ func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statis
 			result = e.traffic.result
 		})
 	}
-	// Only the amphora provider has reliable statistics: ovn, for example, may report zeros despite traffic.
+	// With providers other than amphora, statistics that show no traffic prove nothing: ovn, for example, can report
+	// zeros despite traffic.
 	if result != repair.Flowing && !tree.IsAmphora(b.Provider) {
 		return repair.NotReported
 	}

@@ -8,7 +8,7 @@ type State int
 const (
 	// Healthy means that the load balancer accepts changes.
 	Healthy State = iota
-	// Broken means that the load balancer is in ERROR, or that its amphora accepts no changes. It may still forward
+	// Broken means that the load balancer is in ERROR, or that its amphora accepts no changes. It might still forward
 	// traffic.
 	Broken
 	// NeverStarted means that the load balancer has been in ERROR since its creation.
@@ -29,7 +29,7 @@ const (
 	Silent
 	// Unreadable means that reads of the statistics fail, and the last result can no longer be trusted.
 	Unreadable
-	// NotReported means that the provider is not known to count connections.
+	// NotReported means that the statistics show no traffic, but the provider is not known to count connections.
 	NotReported
 )
 
@@ -51,7 +51,7 @@ type Evidence struct {
 	Traffic Traffic
 	// Outdated is true if the load balancer is missing a change that one of its Services needs.
 	Outdated bool
-	// Offline is true if the operating status says that the load balancer serves no traffic. That status may be stale.
+	// Offline is true if the operating status says that the load balancer serves no traffic. That status can be stale.
 	Offline bool
 	// OnlyStaleMembers is true if all members point to nodes or pods that no longer exist.
 	OnlyStaleMembers bool
@@ -70,7 +70,7 @@ type Evidence struct {
 	// CanFailOver is true if the cloud has not denied a failover, and none was tried recently.
 	CanFailOver bool
 	// NewAmphoraeUntested is true if it is not known whether newly created amphorae can reach the members. A failover
-	// to amphorae that cannot reach them could not be undone, so a second load balancer is first created as a test.
+	// cannot be undone, so this is first tested by creating a second load balancer.
 	NewAmphoraeUntested bool
 	Replacement         ReplacementState
 }
@@ -94,7 +94,8 @@ func (e Evidence) MayBeDown() bool {
 type Action int
 
 const (
-	// Keep leaves the load balancer in place, and deletes any that was created to replace it.
+	// Keep leaves the load balancer in place. If a second load balancer was created to replace it, the second is
+	// deleted.
 	Keep Action = iota
 	// FailOver makes Octavia replace the load balancer's amphorae.
 	FailOver
@@ -102,7 +103,7 @@ const (
 	PrepareReplacement
 	// MoveFloatingIP attaches the floating IP to the new load balancer. The old one is deleted afterwards.
 	MoveFloatingIP
-	// Recreate deletes the load balancer, and creates another at its addresses.
+	// Recreate deletes the load balancer, and then creates a new one with the same addresses.
 	Recreate
 )
 
@@ -139,8 +140,8 @@ const (
 	NoTraffic
 	// NeedsChange means that the load balancer is broken, and is missing a change that a Service needs.
 	NeedsChange
-	// MayBeDown means that the load balancer is broken, and may have stopped serving clients. It is also the reason for
-	// every failover.
+	// MayBeDown means that the load balancer is broken, and might have stopped serving clients. Every FailOver decision
+	// has this reason.
 	MayBeDown
 )
 
@@ -190,8 +191,8 @@ func (e Evidence) needsTestBeforeFailover() bool {
 	return e.NewAmphoraeUntested && mayForward && canBuild
 }
 
-// reasonForTestBalancer returns the reason to report for creating a load balancer that tests new amphorae. Its
-// arguments are the results of needsReplacement.
+// reasonForTestBalancer returns the reason to report when a second load balancer is created to test new amphorae before
+// a failover. Its arguments are the results of needsReplacement.
 func reasonForTestBalancer(reason Reason, wanted bool) Reason {
 	if wanted {
 		return reason

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// AnnotationKey identifies a Service annotation whose last applied value is saved in Settings. For load balancers that
-// another controller created, release 0.3.0 saved the literal text "named" instead of the annotation's value.
+// AnnotationKey identifies a Service annotation whose last applied value is saved in Settings. If Underlay 0.3.0 wrote
+// the settings for a load balancer that another controller created, the saved value is the literal text "named".
 type AnnotationKey struct {
 	// Port is the port name or number as written in the annotation key. It is empty for a Service-wide annotation.
 	Port string

@@ -16,7 +16,8 @@ func Parse(text string) Settings {
 	return s
 }
 
-// SharedWith returns Parse(text).SharedWith as a string. It skips parsing in the usual case that the key is absent.
+// SharedWith returns the Settings.SharedWith entry of a load-balancer-settings annotation, or "". It is faster than
+// Parse in the usual case that the entry is absent.
 func SharedWith(text string) string {
 	if !strings.Contains(text, sharedWithKey) {
 		return ""

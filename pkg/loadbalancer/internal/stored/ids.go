@@ -10,8 +10,8 @@ import (
 )
 
 // ConditionReplaced is the type of the Service condition that stores the current and previous load balancer IDs. The
-// IDs determine which load balancer a Service uses, so they are kept in the status: unlike an annotation, it cannot be
-// changed by applying a manifest.
+// IDs determine which load balancer a Service uses, so applying a manifest must not be able to change them. That is why
+// they are in the status and not in an annotation.
 const ConditionReplaced = "LoadBalancerReplaced"
 
 const idsSeparator = " replaces "

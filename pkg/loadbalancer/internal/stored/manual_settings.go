@@ -16,14 +16,15 @@ type ManualSettings map[ManualSettingKey]string
 
 // ManualSettingKey identifies a value that was set directly in Octavia.
 type ManualSettingKey struct {
-	// Name is the name of the setting. If an annotation exists for the setting, it has the same name.
+	// Name is the name of the setting. For a setting that an annotation can specify, it is the annotation's name.
 	Name string
 	// Port has the format of tree.Key.String, such as "TCP/80". It is empty for a Service-wide setting.
 	Port string
 }
 
-// These are values of ManualSettingKey.Name. Each records how a load balancer was configured when this controller took
-// it over. A Name can also be the name of an annotation, or of an entry of portSettings in package spec.
+// These are values of ManualSettingKey.Name. Each records how a load balancer was configured at the takeover, that is,
+// when this controller began to manage it. The other valid names are those of annotations, and of the entries of
+// portSettings in package spec.
 const (
 	// SourceRanges holds a listener's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
 	SourceRanges = "source-ranges"
@@ -33,12 +34,14 @@ const (
 	TunedMembers = "members"
 	// UnwatchedPorts means that the load balancer had no health monitor, despite externalTrafficPolicy=Local.
 	UnwatchedPorts = "no-health-monitor"
-	// WithoutFloatingIP means that the load balancer of an external, IPv6-first Service had no floating IP.
+	// WithoutFloatingIP means that the load balancer had no floating IP at the takeover, although its Service is
+	// external. It is recorded only if the Service's first IP family is IPv6.
 	WithoutFloatingIP = "no-floating-ip"
-	// OnlyNamedSources means that the Service's security group already enforced its source ranges. The controller then
-	// adds no rules for other sources, such as the pod CIDR.
+	// OnlyNamedSources means that, at the takeover, the Service's security group already enforced its source
+	// ranges. To avoid widening access, the controller adds no rules for other sources, such as the pod CIDR.
 	OnlyNamedSources = "no-cluster-sources"
-	// PaddedKeys lists the annotations that had no effect because of white space around their values.
+	// PaddedKeys lists the annotations that had no effect at the takeover, because their values had leading or trailing
+	// white space.
 	PaddedKeys = "white-space"
 )
 

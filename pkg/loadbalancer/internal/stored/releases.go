@@ -2,38 +2,41 @@ package stored
 
 import "slices"
 
-// The load-balancer-settings annotation has no version. These methods infer from its keys which release wrote it.
+// The load-balancer-settings annotation has no version field. The methods in this file infer from its keys which
+// Underlay release wrote it.
 
-// PredatesAdoptedEntry reports whether release 0.2.0 wrote the settings, which it infers from a missing Adopted entry.
-// Call it only for a load balancer that another controller created, because later releases set Adopted only for those.
+// PredatesAdoptedEntry reports whether Underlay 0.2.0 wrote the settings, which it infers from a missing Adopted entry.
+// Call it only for a load balancer that another controller created. For any other load balancer, the entry is missing
+// in every release.
 func (s Settings) PredatesAdoptedEntry() bool { return s.exists && !s.Adopted.HasValue() }
 
-// PredatesIPv6State reports whether release 0.2.0 wrote the settings. That release never restricted access to global
+// PredatesIPv6State reports whether Underlay 0.2.0 wrote the settings. That release never restricted access to global
 // IPv6 addresses. Call it only for a Service with such an address.
 //
-// It also returns true, wrongly, for an internal Service with source ranges that release 0.3.0 reconciled last.
+// There is one false positive: settings that Underlay 0.3.0 wrote for an internal Service with source ranges.
 func (s Settings) PredatesIPv6State() bool {
 	hasState := s.GlobalIPv6.HasValue() || s.IPv6Clients.HasValue()
 	return s.PredatesAdoptedEntry() && !hasState
 }
 
-// WrittenSince040 reports whether the settings have an entry that only release 0.4.0 or later writes. Those releases
-// always write one for an internal Service with a global IPv6 address. For other Services, false does not prove that an
-// older release wrote the settings.
+// WrittenSince040 reports whether the settings have an entry that only Underlay 0.4.0 or later writes. A false result
+// proves that an older release wrote the settings only for an internal Service with a global IPv6 address, because only
+// that kind of Service always gets such an entry.
 func (s Settings) WrittenSince040() bool {
 	return s.LimitedBy.HasValue() || s.IPv6Clients.HasValue() || s.NotedFor.HasValue()
 }
 
-// MayPredateLimitedBy reports whether LimitedBy is absent. Either a release before 0.4.0 wrote the settings, or the
-// listeners allowed all clients.
+// MayPredateLimitedBy reports whether the settings might come from a release before Underlay 0.4.0, which introduced
+// LimitedBy. A missing entry does not prove that, because later releases omit it if the listeners allow all clients.
 func (s Settings) MayPredateLimitedBy() bool { return !s.LimitedBy.HasValue() }
 
 // ControllerSetRanges reports whether this controller, rather than a user, wrote the allowed CIDRs of a load balancer
 // that it took over. listenersCanRestrict is true if allowed CIDRs work for all of the load balancer's IP families.
 //
-// The SourceRanges entry records this, but release 0.4.0 did not write that entry. Without it, the result is true if
-// LimitedBy is ByListeners. The exception is an internal Service for which 0.4.0 may have set LimitedBy only because
-// the Service has a global IPv6 address.
+// The result is true if either of these holds:
+//   - The SourceRanges entry is set. Underlay 0.4.0 did not write this entry.
+//   - LimitedBy is ByListeners, and the IPv6 entries offer no other explanation for it. Underlay 0.4.0 also wrote
+//     ByListeners for an internal Service merely because the Service had a global IPv6 address.
 func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	if s.SourceRanges.HasValue() {
 		return true
@@ -43,17 +46,17 @@ func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	return s.LimitedBy.Is(ByListeners) && !forIPv6
 }
 
-// NeverAppliedPadded reports whether an annotation with white space around its value, such as " true", has always been
-// ignored. key is the annotation's full key, and entry is its parsed form.
+// NeverAppliedPadded reports whether an annotation has never taken effect because its value has leading or trailing
+// white space, as in " true". key is the annotation's full key, and entry is its parsed form.
 func (s Settings) NeverAppliedPadded(key string, entry AnnotationKey) bool {
 	switch {
 	case !s.exists:
 		return true
-	// Since release 0.4.0, PaddedKeys lists the annotations that were ignored.
+	// Underlay 0.4.0 and later set NotedFor, and list the ignored annotations under PaddedKeys.
 	case s.NotedFor.HasValue():
 		return slices.Contains(List(s.notes[PaddedKeys]).Items(), key)
-	// On a load balancer created by another controller, release 0.3.0 saved each annotation that it applied. Release
-	// 0.2.0 applied all annotations.
+	// Underlay 0.2.0 or 0.3.0 wrote the settings. 0.2.0 applied all annotations, and never set Adopted. 0.3.0 saved
+	// each annotation that it applied to an adopted load balancer, so an annotation that was not saved was ignored.
 	default:
 		applied, _ := s.Annotation(entry)
 		return s.Adopted.HasValue() && applied == ""

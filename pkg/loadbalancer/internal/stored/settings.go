@@ -25,13 +25,13 @@ type Settings struct {
 
 	// SharedWith is the name of the load balancer, if the Service uses one that it does not own.
 	SharedWith Entry[string]
-	// SharedPortID is the VIP port of a load balancer that this Service shares. It is set once this Service has become
-	// the owner of the floating IP, in place of the Service that the load balancer was created for.
+	// SharedPortID is the VIP port of a shared load balancer that another Service created. It is set only after this
+	// Service has inherited the load balancer's floating IP from that Service.
 	SharedPortID Entry[string]
 	// Replaces is the ID of a shared load balancer that was deleted externally, and that this Service has recreated.
 	Replaces Entry[string]
 	// FulfilledRequest is a hash of the last value of the "replace" annotation for which the load balancer was
-	// replaced. It keeps the same value from causing a second replacement.
+	// replaced. It prevents a second replacement for the same value.
 	FulfilledRequest Entry[string]
 	// EarlierRequests are the previous values of FulfilledRequest, oldest first.
 	EarlierRequests Entry[List]
@@ -39,22 +39,23 @@ type Settings struct {
 	// LimitedBy records how access to the Service was restricted, so that this is still known if the load balancer is
 	// deleted externally.
 	LimitedBy Entry[AccessControl]
-	// Either GlobalIPv6 or IPv6Clients records who may connect to a global IPv6 address. They are separate entries to
-	// make a rollback safe: release 0.3.0 blocks outside clients of every internal Service that has a GlobalIPv6 entry,
-	// so an internal Service that may have outside clients uses IPv6Clients instead.
+	// GlobalIPv6 and IPv6Clients record who is allowed to connect to the Service's global IPv6 address. Only one of
+	// them is set: IPv6Clients for an internal Service that outside clients might use, and GlobalIPv6 otherwise. With a
+	// single entry, a rollback would cut off those clients, because Underlay 0.3.0 blocks them for every internal
+	// Service that has a GlobalIPv6 entry.
 	GlobalIPv6  Entry[IPv6State]
 	IPv6Clients Entry[IPv6Clients]
-	// ConfinedPorts lists the ports that stay closed to the IPv6 internet because release 0.3.0 closed them. The item
+	// ConfinedPorts lists the ports that stay closed to the IPv6 internet because Underlay 0.3.0 closed them. The item
 	// EveryPort stands for all ports.
 	ConfinedPorts Entry[List]
-	// ConfinedRanges holds those of the Service's source ranges, such as ::/0, that covered the IPv6 internet when the
-	// controller was upgraded from 0.3.0. It may be empty. Once the user changes these ranges, ConfinedPorts is
-	// ignored.
+	// ConfinedRanges is used to detect that the user has edited the source ranges since the upgrade from Underlay
+	// 0.3.0. It holds the ranges that covered the IPv6 internet at that upgrade, such as ::/0, and can be empty. Once
+	// the user changes these ranges, ConfinedPorts is ignored.
 	ConfinedRanges Entry[List]
 
 	// FloatingIPRequest records whether the Service last requested a floating IP, and on which network. It is set only
-	// for a VIP on a shared public subnet. Such a Service may have the VIP itself in its status, and then gets a
-	// floating IP only if its request changes.
+	// if the VIP is on a shared public subnet. A Service that publishes such a VIP directly is not given a floating IP
+	// unless its request changes, and this entry is needed to detect the change.
 	FloatingIPRequest Entry[FloatingIPRequest]
 
 	// Adopted is the ID of the load balancer, if another controller created it.
@@ -66,11 +67,12 @@ type Settings struct {
 	// NotedFor is the namespace/name of the Service that the "manual.*" keys were saved for. If it differs from the
 	// Service's own name, the annotation was copied from another Service's manifest.
 	NotedFor Entry[string]
-	// NotedPorts lists the Service's ports with their NodePorts, to tell a new port from one that was renumbered or has
-	// lost its listener. It is set only while the controller keeps allowed CIDRs that were set directly in Octavia.
+	// NotedPorts lists the Service's ports with their NodePorts. It is set only while the controller keeps allowed
+	// CIDRs that were set directly in Octavia. For a port without a listener, it shows whether the port is new, was
+	// renumbered (same NodePort), or has lost its listener.
 	NotedPorts Entry[NodePorts]
-	// HealthCheckNodePort is the Service's spec.healthCheckNodePort. Only release 0.3.0 writes it, for load balancers
-	// that it took over.
+	// HealthCheckNodePort is the Service's spec.healthCheckNodePort. Only Underlay 0.3.0 writes it, for load balancers
+	// that it took over from another controller.
 	HealthCheckNodePort Entry[Number]
 
 	// notes holds the "manual.*" keys: values that were set directly in Octavia.

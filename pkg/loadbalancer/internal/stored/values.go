@@ -28,16 +28,16 @@ type IPv6State string
 const (
 	// Public means that the Service is not internal.
 	Public IPv6State = "public"
-	// Confined means that the controller restricts access to the project's internal clients.
+	// Confined means that the controller allows only clients inside the project to connect.
 	Confined IPv6State = "confined"
 )
 
-// IPv6Clients records why outside clients may be able to reach the global IPv6 address of an internal Service.
+// IPv6Clients records why outside clients might be able to reach the global IPv6 address of an internal Service.
 type IPv6Clients string
 
 // The values of Settings.IPv6Clients.
 const (
-	// Open means that the address is open to all clients, because it already was before the controller began to
+	// Open means that the address stays open to all clients. It was already open under an Underlay release that did not
 	// restrict access to the global IPv6 addresses of internal Services.
 	Open IPv6Clients = "open"
 	// AsAsked means that the Service's own source ranges or security groups determine who can connect.
