@@ -46,7 +46,7 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observation, 
 }
 
 // guardCleanup wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
-// may still be deleted, and returns apply.ErrOutdated if they may not.
+// are still allowed to be deleted. If they are not, it returns apply.ErrOutdated.
 func (c *Controller) guardCleanup(observed *observation, call func() error) func() error {
 	return func() error {
 		if observed.kube.cleaningUp && !c.mayCleanUp(observed.kube.Service) {
@@ -56,9 +56,9 @@ func (c *Controller) guardCleanup(observed *observation, call func() error) func
 	}
 }
 
-// recomputeAssignment decides again which cloud resources the Service may use, just before step s runs. The cached
-// resource lists are recent enough for that, because they include every write that this process has made for other
-// Services.
+// recomputeAssignment decides again which cloud resources the Service is allowed to use, just before step s runs. The
+// cached resource lists are recent enough for that, because they include every write that this process has made for
+// other Services.
 func (c *Controller) recomputeAssignment(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
 	kube, in := &observed.kube, *observed.assigned.Input
 	in.Services = c.services.current().all

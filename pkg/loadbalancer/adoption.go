@@ -38,8 +38,11 @@ func (c *Controller) savePreexistingSettings(ctx context.Context, state *service
 }
 
 // throttleTagging filters steps so that load balancers created by cloud-provider-openstack get this cluster's tag one
-// at a time (see retry.Adoptions). While a load balancer waits for its turn, it is updated only if the Service was
-// edited, this reconcile has already changed it, its members must change, or it lacks a requested resource or setting.
+// at a time (see retry.Adoptions). While a load balancer waits for its turn, its other updates wait with it, unless:
+//   - the Service was edited,
+//   - this reconcile has already changed the load balancer,
+//   - its members must change, or
+//   - it lacks a requested resource or setting.
 func (c *Controller) throttleTagging(r *reconcile, observed *observation, steps []step.Step) []step.Step {
 	b := observed.actual.Balancer
 	isTagUpdate := func(s step.Step) bool {
@@ -58,9 +61,10 @@ func (c *Controller) throttleTagging(r *reconcile, observed *observation, steps 
 }
 
 // needsThrottledTagging reports whether the Service's load balancer lacks the cluster tag and must wait for its turn to
-// get it. Adding a tag reconfigures the amphora, which can put the load balancer into ERROR. There are two exceptions:
-//   - The ovn provider has no amphora that could fail.
-//   - A load balancer is being handed over to this cluster, and "underlay handover" is waiting for the tag.
+// get it. Load balancers take turns because adding a tag reconfigures the amphora, which can end in ERROR.
+//
+// The result is false for the ovn provider, which has no amphora. It is also false during a handover of the load
+// balancer to this cluster, because the command "underlay handover" is waiting for the tag.
 func (observed *observation) needsThrottledTagging() bool {
 	b, tag := observed.actual.Balancer, observed.kube.Cluster.Tag()
 	if b == nil || !observed.actual.Owned || observed.desired.Gone {
@@ -97,17 +101,17 @@ func (c *Controller) tryBeginTagging(r *reconcile, observed *observation) bool {
 }
 
 // findClusterBalancer returns a non-OVN load balancer with the cluster tag and the given status, or nil. project lists
-// all load balancers of the project. The search also finds a load balancer whose tag update is pending or has failed,
-// because Octavia stores tags before it calls the amphora.
+// all load balancers of the project. Octavia stores tags before it calls the amphora, so a load balancer has the tag
+// even if the update that added it is pending or has failed.
 func findClusterBalancer(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
 	return lists.Find(project, func(b *tree.Balancer) bool {
 		return b.Provisioning == status && b.Provider != tree.OVN && cluster.Marked(b.Tags, b.Description)
 	})
 }
 
-// endTagging ends the turn that tryBeginTagging started, if any, and enqueues the next Service that waits for its tag.
-// Unless the tagged load balancer is ACTIVE, it pauses the tagging of the others. observed is nil if the cloud could
-// not be read.
+// endTagging ends the turn that tryBeginTagging started, if any, and enqueues the next Service that waits for the
+// cluster tag. If the load balancer is not ACTIVE after its turn, the tagging of all other load balancers is paused.
+// observed is nil if the cloud could not be read.
 func (c *Controller) endTagging(r *reconcile, observed *observation) {
 	active := observed != nil && observed.actual.Balancer != nil && observed.actual.Balancer.Provisioning == tree.Active
 	if active {

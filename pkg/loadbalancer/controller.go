@@ -44,7 +44,8 @@ type Options struct {
 	// Pods is the client that reads pods and sets their load balancer readiness gates. If it is nil, readiness gates are
 	// disabled.
 	Pods kubernetes.Interface
-	// Certificates is the Barbican API. Services need it, and Secrets, to use certificates from TLS Secrets.
+	// Certificates is the Barbican API. Services can use certificates from TLS Secrets only if both Certificates and
+	// Secrets are set.
 	Certificates cloudapi.Certificates
 	// Secrets returns a Kubernetes Secret, or nil if the Secret does not exist.
 	Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, error)
@@ -68,8 +69,8 @@ type Controller struct {
 	health    health.Tracker
 	replacer  *replacer
 	adoptions retry.Adoptions
-	// firstAdoption runs one check after startup: whether Octavia is still processing a tag update that the previous
-	// controller process sent. See tryBeginTagging.
+	// firstAdoption makes tryBeginTagging check once whether Octavia is still adding the cluster tag to a load
+	// balancer, as requested before this process started.
 	firstAdoption     sync.Once
 	locks             balancerLocks
 	serviceWorkers    *workerCounter
@@ -80,8 +81,8 @@ type Controller struct {
 	gates             *readiness.Gates
 	events            *telemetry.DedupRecorder
 	identity          *identity.Source
-	// startedAt is the time of the service controller's first call. While it is nil, the service controller may not be
-	// running, so no Service is reconciled.
+	// startedAt is when the service controller first called this Controller. No Service is reconciled while it is nil,
+	// because the service controller might not be running at all.
 	startedAt atomic.Pointer[time.Time]
 	// lastUpdate is when UpdateLoadBalancer last returned, or nil.
 	lastUpdate   atomic.Pointer[time.Time]

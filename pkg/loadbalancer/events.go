@@ -41,7 +41,7 @@ func (c *Controller) recordObservationEvents(ctx context.Context, r *reconcile, 
 		return
 	}
 	if observed.refersToReplacedBalancer() && b.Provisioning == tree.Active {
-		// Check this before the status is updated, while it still has the address of the replaced load balancer.
+		// Check for changed VIPs now, while the Service's status still has the address of the replaced load balancer.
 		c.warnOfChangedVIPs(ctx, observed, nil)
 	}
 	// Report a failed change without waiting for the reconcile to end, because with a dead amphora each retry takes ten
@@ -179,7 +179,8 @@ func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
 	}
 }
 
-// expiryWarningPeriod is the longest time before a certificate's expiry at which the Service gets a Warning event.
+// expiryWarningPeriod is how long before a certificate expires the Service gets a Warning event. A short-lived
+// certificate gets the event closer to its expiry.
 const expiryWarningPeriod = 14 * 24 * time.Hour
 
 // warnOfExpiringCertificates records one event when a certificate in use is about to expire, and another when it has

@@ -38,7 +38,7 @@ func (c *Controller) warnOfChangedVIPs(ctx context.Context, observed *observatio
 }
 
 // previousVIPs returns the VIPs at which clients could reach the Service before its load balancer was recreated. That
-// includes the private VIP behind a floating IP, which other servers in the network may use.
+// includes the private VIP behind a floating IP, which other servers in the network might use.
 func (observed *observation) previousVIPs(done []step.Step) (all []string) {
 	published := spec.ShownAddresses(observed.kube.Service)
 	for _, s := range done {
@@ -57,8 +57,8 @@ func (observed *observation) previousVIPs(done []step.Step) (all []string) {
 	return lists.Unique(all)
 }
 
-// refersToReplacedBalancer reports whether the Service still has the ID of the load balancer that its current one
-// replaced.
+// refersToReplacedBalancer reports whether the Service's load balancer is a replacement, and the Service still has the
+// ID of the previous one.
 func (observed *observation) refersToReplacedBalancer() bool {
 	id := spec.BalancerID(observed.kube.Service)
 	return id != "" && observed.actual.Balancer != nil && observed.actual.Balancer.Origin().Replaces == id
@@ -91,8 +91,8 @@ func (c *Controller) reportUnreleasedFloatingIPs(observed *observation) {
 	}
 }
 
-// retainedFloatingIPAdvice returns the openstack command to suggest for a floating IP that was not released. The
-// command deletes the floating IP only if it belongs to this cluster.
+// retainedFloatingIPAdvice suggests an openstack command for a floating IP that was not released: "delete" if the
+// floating IP belongs to this cluster, and "show" otherwise.
 func (observed *observation) retainedFloatingIPAdvice(f tree.FloatingIP) string {
 	if observed.kube.Cluster.Marked(nil, f.Description) {
 		return "If you no longer need it, run: " + string(text.Commandf("openstack floating ip delete %s", f.Address))

@@ -17,17 +17,17 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// securityGroupTracker detects outside changes to a Service's managed security group. It remembers which desired rules
-// it has observed in the group, and on which ports it has observed the group. If the controller has to add one of those
-// rules again, or add the group to one of those ports again, someone else removed it.
+// securityGroupTracker detects outside changes to a Service's managed security group. It remembers the desired rules
+// that the group had, and the ports that had the group. If the controller later has to restore one of these, then
+// someone else must have removed it.
 type securityGroupTracker struct {
 	id string
 	// ports are the sorted IDs of the ports on which the group was observed.
 	ports []string
 	// rules are the desired rules that were observed in the group.
 	rules []tree.RuleMatch
-	// rewritten holds the controller's attempts to restore the security group. A request may have got no response, so
-	// detectRestored checks in the next observation whether the attempts worked.
+	// rewritten holds the controller's attempts to restore the security group. They include requests that got no
+	// response, so detectRestored checks in the next observation which attempts worked.
 	rewritten securityGroupChanges
 }
 
@@ -39,7 +39,7 @@ type securityGroupChanges struct {
 	rules     []tree.RuleMatch
 }
 
-// recordWrites remembers the API calls that may have restored the security group, its rules or its ports.
+// recordWrites remembers the API calls that might have restored the security group, its rules or its ports.
 func (t *securityGroupTracker) recordWrites(observed *observation, result apply.Result) {
 	if t.id == "" {
 		return

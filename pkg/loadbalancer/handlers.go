@@ -121,7 +121,7 @@ func statusOverwritten(old, current *v1.Service) bool {
 	return assign.Wants(current) && hadAddress && !helpers.LoadBalancerStatusEqual(&old.Status.LoadBalancer, &current.Status.LoadBalancer)
 }
 
-// nodeChangeAffectsMembers reports whether the update of a node may change the pool members of any Service.
+// nodeChangeAffectsMembers reports whether the update of a node can change the pool members of any Service.
 func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	for _, state := range []func(*v1.Node) bool{spec.Excluded, spec.Draining, spec.Down} {
 		if state(old) != state(current) {

@@ -38,7 +38,7 @@ type kubeState struct {
 // observation is the actual and the desired state of one Service.
 type observation struct {
 	kube kubeState
-	// assigned describes the cloud resources that the Service may use.
+	// assigned describes the cloud resources that the Service is allowed to use.
 	assigned assign.Grant
 	// intent holds the Service's parsed settings, from which desired is computed.
 	intent  spec.Intent
@@ -50,7 +50,8 @@ type observation struct {
 	notices []spec.Notice
 	// invalidErr describes the Service's invalid settings.
 	invalidErr error
-	// certain tells whether the desired members and source ranges are reliable despite invalidErr.
+	// certain says whether the desired members and source ranges can still be applied when other settings are invalid
+	// (see invalidErr).
 	certain    plan.Certain
 	references referenceChecker
 	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.
@@ -94,8 +95,8 @@ func (observed *observation) planSteps() []step.Step {
 	case observed.mayUpdateBalancer(), observed.desired.Gone:
 		return steps
 	case observed.isOutdatedFor(observed):
-		// The load balancer cannot be updated, and lacks some of the Service's settings. Attaching a floating IP or a
-		// security group could expose a port whose restrictions have not been applied.
+		// Some of the Service's settings are not applied yet, and the load balancer cannot be updated. Skip all other
+		// steps as well: attaching a floating IP or a security group could expose a port that is not restricted yet.
 		return nil
 	default:
 		return plan.Beside(steps, &observed.actual)
@@ -107,7 +108,8 @@ func (observed *observation) planSteps() []step.Step {
 func (observed *observation) restrictionAndMemberSteps() (restrictions, members []step.Step) {
 	actual := observed.actual
 	if !observed.mayUpdateBalancer() {
-		// Plan with a copy that is marked as ERROR, so that the load balancer itself gets no updates.
+		// The load balancer must not be updated. The planner does not update one that is in ERROR, so give it a copy
+		// with that status.
 		actual.Balancer = new(*actual.Balancer)
 		actual.Balancer.Provisioning = tree.Failed
 	}

@@ -28,7 +28,7 @@ type addressConflictState struct {
 }
 
 // observeAssignedResources reads the project's cloud resources, and returns an observation with those that the Service
-// may use. The observation has no desired state yet.
+// is allowed to use. The observation has no desired state yet.
 func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeState) (*observation, error) {
 	in, err := c.readAssignmentInput(ctx, kube)
 	if err != nil {
@@ -39,16 +39,18 @@ func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeStat
 	return &observation{kube: kube, assigned: assigned, actual: assigned.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}, nil
 }
 
-// dropUnavailableAddresses removes two kinds of address from the Service's parsed settings. Call it before
-// Intent.Resolve.
+// dropUnavailableAddresses removes these addresses from the Service's parsed settings:
 //   - An address that is still in the Service's status, but no longer belongs to the Service.
-//   - A spec.loadBalancerIP that cloud-provider-openstack ignored. Applying it would change the address that clients use.
+//   - A spec.loadBalancerIP that cloud-provider-openstack ignored. Applying it would change the address that clients
+//     use.
+//
+// Call it before Intent.Resolve.
 func (observed *observation) dropUnavailableAddresses() {
 	observed.intent = observed.intent.WithoutKnownAddresses(observed.assigned.Lost).KeepingAddress(observed.actual)
 }
 
 // isInternalButExposed reports whether the Service is internal, but its load balancer has a floating IP that the
-// Service may not remove.
+// Service is not allowed to remove.
 func (observed *observation) isInternalButExposed() bool { return observed.assigned.Exposed }
 
 // relatedServices returns the other Services that use or request this Service's load balancer or address.
@@ -107,15 +109,16 @@ func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (i
 }
 
 // canPlanFully reports whether all changes can be planned for the Service. It is false if the Service is invalid, or
-// waits for a shared load balancer to be recreated. Only access restrictions and member updates are applied then.
+// waits for a shared load balancer to be recreated. In those cases, only access restrictions and member updates are
+// applied.
 func (observed *observation) canPlanFully() bool {
 	valid := observed.invalidErr == nil || observed.desired.Gone
 	waits := observed.assigned.Role != assign.Member && observed.actual.Balancer == nil
 	return valid && !waits
 }
 
-// limitToAssignedResources removes the addresses and ports that the Service may not use from the desired state.
-// internalOnly is true if the Service's listeners are restricted to internal clients.
+// limitToAssignedResources removes from the desired state the addresses and ports that the Service is not allowed to
+// use. internalOnly is true if the Service's listeners are restricted to internal clients.
 func (observed *observation) limitToAssignedResources(internalOnly bool) {
 	g, b, want := &observed.assigned, observed.actual.Balancer, &observed.desired.Balancer
 	observed.desired.KnownAddress = cmp.Or(observed.desired.KnownAddress, g.Known)
@@ -145,8 +148,10 @@ func (observed *observation) limitToAssignedResources(internalOnly bool) {
 }
 
 // handleExposedService warns that an internal Service shares a load balancer that has a floating IP. internalOnly is
-// true if the Service's listeners are restricted to internal clients. If they cannot be, a Service that is new to the
-// load balancer gets no listeners and an error instead.
+// true if the Service's listeners accept only internal clients.
+//
+// If internalOnly is false and the Service does not use this load balancer yet, the Service gets an error instead of
+// the warning, and no listeners.
 func (observed *observation) handleExposedService(internalOnly bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)

@@ -54,7 +54,8 @@ var referenceKinds = map[string]objectKind{
 // advance, because some clouds let a project use objects that it cannot list.
 type referenceChecker struct {
 	annotations map[string]string
-	// facts holds the networks, subnets and ports that were listed for the Service. Any list may be missing.
+	// facts holds the networks, subnets and ports that were listed for the Service. Not all three lists are always
+	// read.
 	facts spec.Facts
 }
 

@@ -70,9 +70,9 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 
 // checkCertificates returns an error if the Service refers to a certificate of another namespace.
 //
-// If Barbican fails, the listeners that could not be checked are removed from the desired state, so that the others can
-// be created. If that would delete an existing listener or leave no listener, the desired state stays unchanged and the
-// Barbican error is returned.
+// If a Barbican call fails, checkCertificates removes the unchecked listeners from the desired state, so that the other
+// listeners can still be created. But if the plan would then delete a listener, or no listener would remain, it returns
+// the Barbican error and leaves the desired state unchanged.
 func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
 	var barbicanErr error
 	checked := observed.desired

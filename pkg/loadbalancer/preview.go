@@ -44,8 +44,10 @@ func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
 	return c.previewServices(ctx, c.listServices())
 }
 
-// PlanOnce is like Plan, but covers only the given Services. It is for a process that plans once and exits: it skips a
-// wait of up to a second that makes cached reads safe, so the Controller must not be used for anything else.
+// PlanOnce is like Plan, but covers only the given Services. It is for a process that plans once and exits.
+//
+// Do not use the Controller afterwards. PlanOnce skips a wait of up to a second that is needed to cache listeners and
+// pools safely, so later reads could be stale.
 func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	c.inventory.Once = true
 	return c.previewServices(ctx, services)

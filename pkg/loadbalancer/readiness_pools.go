@@ -20,11 +20,12 @@ func portsByPool(b *tree.Balancer) map[string]int {
 	return ports
 }
 
-// withoutUnrelatedPools returns pools without those that are empty and belong to a port that the Service does not have,
-// such as another Service's port on a shared load balancer. poolPorts is the result of portsByPool.
+// withoutUnrelatedPools filters out the empty pools of ports that the Service does not have, such as another Service's
+// port on a shared load balancer. poolPorts is the result of portsByPool.
 //
-// The readiness gate skips a port that has no pool because it waits for its certificate. It would take an unrelated
-// empty pool for the pool of that port, and wait forever for the pod to become a member.
+// The readiness gate needs this when a port of the Service is waiting for its certificate, and so has no pool. The gate
+// normally skips that port. But it would mistake any empty pool for that port's pool, and wait forever for the pod to
+// become a member.
 func withoutUnrelatedPools(pools map[string][]tree.Member, poolPorts map[string]int, service *v1.Service) map[string][]tree.Member {
 	related := maps.Clone(pools)
 	maps.DeleteFunc(related, func(id string, members []tree.Member) bool {
@@ -32,8 +33,8 @@ func withoutUnrelatedPools(pools map[string][]tree.Member, poolPorts map[string]
 		return known && len(members) == 0 && !slices.ContainsFunc(service.Spec.Ports, func(p v1.ServicePort) bool { return int(p.Port) == port })
 	})
 	if len(related) == 0 {
-		// Keep the unrelated pools. With no pools at all, the readiness gate could let pods become ready before the
-		// Service has joined the load balancer.
+		// The Service has no pool on this load balancer yet, so its pods must wait. Keep the unrelated pools, because
+		// the readiness gate could let the pods become ready if it saw no pools at all.
 		return pools
 	}
 	return related

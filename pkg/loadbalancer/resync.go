@@ -24,7 +24,7 @@ const (
 	// resyncPeriod is the time between drift checks of all Services. It is chosen so that drift is repaired within 90
 	// seconds, including the time for the repair. Up to 10% of jitter keeps clusters from checking at the same time.
 	resyncPeriod = 50 * time.Second
-	// maxResyncPause is the longest pause while the cloud cannot be read.
+	// maxResyncPause is the longest time between two resyncs while the cloud cannot be read.
 	maxResyncPause = 5 * time.Minute
 	// idleOrphanCheckPeriod is how often to look for orphaned cloud resources while the cluster has no LoadBalancer
 	// Service.

@@ -28,8 +28,10 @@ var (
 )
 
 // EnsureLoadBalancer reconciles the Service and waits for the result. The error describes the settings that could not
-// be applied. If there is no result yet, it returns ImplementedElsewhere, so that the service controller reports
-// nothing. The Controller then writes the Service's status later.
+// be applied.
+//
+// If it stops waiting before there is a result, it returns ImplementedElsewhere, so that the service controller reports
+// neither success nor failure. The Controller writes the Service's status itself when the reconcile ends.
 func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (_ *v1.LoadBalancerStatus, err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return nil, cloudprovider.ImplementedElsewhere
@@ -49,9 +51,8 @@ func (c *Controller) EnsureLoadBalancer(ctx context.Context, _ string, service *
 	return result.status, nil
 }
 
-// UpdateLoadBalancer waits until the pool members match the nodes. The service controller has only one worker for node
-// changes, and cannot report further changes while that worker waits here. NodeHandler therefore enqueues the Services
-// for those changes.
+// UpdateLoadBalancer waits until the pool members match the nodes. The wait blocks the service controller's only worker
+// for node changes. Further node changes are not delayed by that, because NodeHandler enqueues the Services directly.
 func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *v1.Service, _ []*v1.Node) (err error) {
 	if service.Spec.LoadBalancerClass != nil {
 		return cloudprovider.ImplementedElsewhere
@@ -94,7 +95,7 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 	return nil
 }
 
-// GetLoadBalancer reports whether the Service may have cloud resources. It makes no API call: the service controller
+// GetLoadBalancer reports whether the Service might have cloud resources. It makes no API call: the service controller
 // only uses it to decide whether to call EnsureLoadBalancerDeleted, which does read the cloud.
 func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Service) (*v1.LoadBalancerStatus, bool, error) {
 	if !c.mayHaveBalancer(service) {
@@ -103,9 +104,9 @@ func (c *Controller) GetLoadBalancer(_ context.Context, _ string, service *v1.Se
 	return service.Status.LoadBalancer.DeepCopy(), true, nil
 }
 
-// mayHaveBalancer reports whether this controller may have created resources for the Service. If the Service has a
-// loadBalancerClass, the finalizer does not show that, because other controllers use the same finalizer. The
-// load-balancer-settings annotation does, because only this controller writes it.
+// mayHaveBalancer reports whether this controller might have created resources for the Service. For a Service with a
+// loadBalancerClass, it ignores the finalizer, which other controllers also use. It checks the load-balancer-settings
+// annotation instead, which only this controller writes.
 func (c *Controller) mayHaveBalancer(service *v1.Service) bool {
 	if c.states.summary(keyOf(service)).service != nil || service.Annotations[spec.LoadBalancerSettings] != "" {
 		return true
@@ -132,9 +133,11 @@ func (c *Controller) priorityOf(service *v1.Service) cloud.Priority {
 // minResultWait is how long a call from the service controller waits for its result even if all workers are busy.
 const minResultWait = 30 * time.Second
 
-// enqueueAndWait enqueues the Service and waits for the result. After minResultWait, it stops waiting as soon as
-// allBusy signals that the service controller has no free worker. The result then has errStillInProgress, and the
-// reconcile finishes in the background. If allBusy is nil, it never stops waiting for that reason.
+// enqueueAndWait enqueues the Service and waits for the result.
+//
+// allBusy signals that the service controller has no free worker. Once minResultWait has passed, that signal ends the
+// wait with errStillInProgress, and the reconcile finishes in the background. Pass nil to wait regardless of the
+// workers.
 func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r request, allBusy <-chan struct{}) taskResult {
 	c.startedAt.CompareAndSwap(nil, new(time.Now()))
 	done := c.queue.submit(ctx, keyOf(service), r)
@@ -157,8 +160,8 @@ func (c *Controller) enqueueAndWait(ctx context.Context, service *v1.Service, r 
 	}
 }
 
-// workerCounter counts the service controller's free workers, which are those that are not waiting in enqueueAndWait.
-// If none were free, a new Service would not get its finalizer, and so no load balancer.
+// workerCounter counts the service controller's workers that are not waiting in enqueueAndWait. One must stay free to
+// add the finalizer to new Services, because a Service gets no load balancer without the finalizer.
 type workerCounter struct {
 	// allBusy holds a value while no worker is free.
 	allBusy chan struct{}

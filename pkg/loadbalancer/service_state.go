@@ -16,14 +16,13 @@ import (
 
 // serviceState is the in-memory state of a Service between reconciles. Only that Service's reconcile accesses it.
 type serviceState struct {
-	// service is the last version of the Service that needed a load balancer. It is kept so that the cleanup can use
-	// it.
-	// listed is the same version as the informer delivered it, without this controller's later patches.
+	// service is the last version of the Service that needed a load balancer. The cleanup uses it.
+	// listed is that version as it came from the informer, before this controller patched it.
 	service, listed *v1.Service
 	// settings is a copy of the load-balancer-settings annotation, in case someone removes or reverts the annotation.
 	settings string
 	// settingsUnsaved is true if savePreexistingSettings failed to write the load-balancer-settings annotation, and
-	// must retry. The write at the end of a reconcile is not enough, because it is skipped for an invalid Service.
+	// must retry. A reconcile normally writes the annotation when it ends, but not if the Service is invalid.
 	settingsUnsaved bool
 	retries         retry.Memory
 	certificates    certificates.Set
@@ -38,9 +37,9 @@ type serviceState struct {
 
 // reportedState remembers the events, logs and metrics that were emitted for a Service, to avoid repeating them.
 type reportedState struct {
-	// failed is true if the last reconcile failed. serviceControllerError is the error message for which the service
-	// controller has recorded an event, or "".
-	failed                 bool
+	// failed is true if the last reconcile failed.
+	failed bool
+	// serviceControllerError is the error message for which the service controller has recorded an event, or "".
 	serviceControllerError string
 	// conditionOutdated is true if the Service was edited after its LoadBalancerReady condition was set.
 	conditionOutdated bool
@@ -48,7 +47,8 @@ type reportedState struct {
 	notReadyReason string
 	// warnings lists the reasons of the last reconcile's Warning events.
 	warnings []string
-	// loggedBalancerName is the load balancer name that logOtherClusterName last handled.
+	// loggedBalancerName is the last load balancer name that logOtherClusterName checked, so that it logs a name only
+	// once.
 	loggedBalancerName string
 	// operating is the load balancer's operating status at the last call of warnIfUnhealthy.
 	operating tree.Operating
@@ -56,7 +56,7 @@ type reportedState struct {
 	expiries map[string]bool
 }
 
-// serviceSummary is the part of a Service's in-memory state that other goroutines may read.
+// serviceSummary is the part of a Service's in-memory state that other goroutines are allowed to read.
 type serviceSummary struct {
 	service    *v1.Service
 	balancerID string
@@ -150,9 +150,9 @@ func (c *Controller) newServiceState(service *v1.Service) *serviceState {
 	return state
 }
 
-// updateService stores the informer's version of the Service, and reports whether its load balancer settings changed. A
-// change clears all backoffs, so that failed steps are retried at once, unless only the load-balancer-id annotation
-// changed.
+// updateService stores the informer's version of the Service, and reports whether its load balancer settings changed.
+// If a setting other than the load-balancer-id annotation changed, it clears all backoffs, so that failed steps are
+// retried at once.
 func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	if listed == state.listed {
 		return false
@@ -172,8 +172,8 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 	return changed
 }
 
-// newEditDetector returns a function that reports whether a snapshot shows the Service as edited or deleted, compared
-// with the version that state has now.
+// newEditDetector remembers the current version of the Service. The returned function reports whether a later list of
+// Services shows that the Service has since been edited or deleted.
 func (state *serviceState) newEditDetector() func(serviceList) bool {
 	service, known := state.service, state.listed
 	return func(services serviceList) bool {
@@ -185,8 +185,8 @@ func (state *serviceState) newEditDetector() func(serviceList) bool {
 	}
 }
 
-// checkTLSChanges handles failures that TLS may have caused. It has the certificates listed again if the load balancer
-// is in ERROR, and prepares a rollback if the last TLS change put a listener into ERROR.
+// checkTLSChanges handles failures that TLS might have caused. If the load balancer is in ERROR, it invalidates the
+// cached list of certificates. If the last TLS change put a listener into ERROR, it prepares a rollback.
 func (state *serviceState) checkTLSChanges(observed *observation) {
 	b := observed.actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {

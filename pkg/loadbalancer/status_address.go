@@ -13,8 +13,10 @@ import (
 )
 
 // statusToPublish returns the Service's new load balancer status and IP address. failure is the reconcile's error, if
-// any. If the failure prevents publishing, the address is "". The status then keeps the addresses that still belong to
-// the Service, because nothing else records them.
+// any.
+//
+// If the failure prevents publishing, the returned address is "". The returned status then keeps the published
+// addresses that still belong to the Service, because the status is the only record of them.
 func (observed *observation) statusToPublish(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
 	address := observed.intent.Address(observed.desired, observed.actual)
 	if failure == nil || observed.canPublishDespiteFailure(service, address) {
@@ -40,8 +42,8 @@ func (observed *observation) canPublishDespiteFailure(service *v1.Service, addre
 	if observed.invalidErr == nil {
 		return true
 	}
-	// An invalid Service gets a new status only if its status is empty or wrong. An address that was not published
-	// before also requires that the Service's source ranges could be determined.
+	// An invalid Service gets a new status only if its status is empty or wrong. If its source ranges are unknown, only
+	// the address that it has published before is allowed.
 	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusIsMisleading(service)
 	safe := observed.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
@@ -61,8 +63,8 @@ func (observed *observation) statusIsMisleading(service *v1.Service) bool {
 	return observed.assigned.Exposed || slices.Contains(observed.assigned.Lost, cmp.Or(spec.ShownAddresses(service)...))
 }
 
-// dropMisleadingAnnotations adds the removal of the stale address and ID annotations to the patch. It applies to a
-// Service that may not use the load balancer or VIP port that it specifies, and whose new status is empty.
+// dropMisleadingAnnotations makes the patch remove the Service's stale address and ID annotations. It does so only if
+// the Service is not allowed to use the load balancer or VIP port that it specifies, and its new status is empty.
 func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, service *v1.Service, status *v1.LoadBalancerStatus) {
 	if observed.assigned.Refused == nil || len(status.Ingress) > 0 {
 		return
@@ -72,8 +74,8 @@ func (observed *observation) dropMisleadingAnnotations(patch *servicePatch, serv
 	if len(service.Status.LoadBalancer.Ingress) == 0 && !evicted {
 		return
 	}
-	// Remove the address annotation together with the status. Otherwise the next reconcile would conclude that the
-	// annotations were copied from another Service's manifest.
+	// Remove the address annotation together with the status. If only the annotation had an address, the next reconcile
+	// would conclude that the annotations were copied from another Service's manifest.
 	patch.annotate(service, spec.LoadBalancerAddress, nil)
 	if observed.actual.MissingID != "" && !wasGuest {
 		patch.annotate(service, spec.LoadBalancerID, nil) // the ID alone would look like a request to share a load balancer

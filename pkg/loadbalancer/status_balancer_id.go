@@ -28,9 +28,9 @@ func annotatedID(service *v1.Service) string {
 	return id
 }
 
-// setBalancerID adds the ID of the observed load balancer to the patch. It writes the load-balancer-id annotation,
-// unless the user has set that to the ID of a load balancer that the observed one replaced. The condition
-// stored.ConditionReplaced maps such earlier IDs to the current one.
+// setBalancerID adds the current load balancer's ID to the patch, normally as the load-balancer-id annotation. If the
+// user set the annotation and that load balancer has since been replaced, the annotation stays unchanged. The condition
+// stored.ConditionReplaced maps the IDs of replaced load balancers to the current ID.
 func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation) {
 	b, referenced, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedID(service)
 	ids := stored.IDs{Current: b.ID, Former: b.Origin().Predecessors()}
@@ -82,24 +82,27 @@ func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servic
 	}
 }
 
-// replacementOrigin returns the owner.Origin for the load balancer that replaces the one with this origin and id. The
-// result lists the IDs of the earlier load balancers, and always keeps those that are still in a related Service's
-// annotation.
+// replacementOrigin returns the owner.Origin to store on a new load balancer. origin and id describe the load balancer
+// that it replaces. The result lists a limited number of earlier load balancer IDs, but never drops an ID that is still
+// in the load-balancer-id annotation of this Service or a related one.
 func (observed *observation) replacementOrigin(origin owner.Origin, id string) owner.Origin {
 	inUse := append(lists.Map(observed.relatedServices(), annotatedID), annotatedID(observed.kube.Service))
 	return origin.Successor(id, inUse...)
 }
 
-// originForRecreation returns the IDs of the earlier load balancers, to store on one that is recreated at the same
-// address. They lead a Service that still has an old ID to the new load balancer. The result is empty for a Service
-// without an address in its status, because its annotations may be copied from another Service's manifest.
+// originForRecreation returns the owner.Origin to store on a load balancer that is recreated at the same address. It
+// lists the IDs of the earlier load balancers, so that a Service that still has an old ID can find the new one.
+//
+// The result is empty if the Service has no address in its status. The IDs cannot be trusted then, because the
+// annotations might have been copied from another Service's manifest.
 func (observed *observation) originForRecreation() (origin owner.Origin) {
 	lost, claim := observed.actual.MissingID, spec.ClaimOf(observed.kube.Input)
 	switch {
 	case claim.Shown == "", len(observed.assigned.Lost) > 0:
 		return origin
 	case lost == "", !claim.Recorded: // the Service's annotations were removed
-		// Leave Origin.Replaces empty: it would allow deleting a load balancer that another Service refers to.
+		// Leave Origin.Replaces empty. These IDs come from other Services, and the controller is allowed to delete the
+		// load balancer that Replaces names.
 		return owner.Origin{FormerIDs: owner.NewHistory(observed.danglingIDsOfSharingServices())}
 	}
 	if ids := stored.IDsOf(observed.kube.Service); ids.Current == lost {
@@ -108,8 +111,9 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 	return observed.replacementOrigin(origin, lost)
 }
 
-// danglingIDsOfSharingServices returns the load-balancer-id annotations of the Services that shared this Service's load
-// balancer. It includes only IDs for which neither the load balancer nor a replacement exists.
+// danglingIDsOfSharingServices returns the IDs of deleted load balancers that other Services shared with this Service,
+// and still have in their load-balancer-id annotation. It omits an ID if an existing load balancer has replaced that
+// one.
 func (observed *observation) danglingIDsOfSharingServices() (ids []string) {
 	self := spec.ServiceOf(observed.kube.Service)
 	for _, s := range observed.kube.services {

@@ -23,8 +23,8 @@ import (
 // of the Service's settings are applied. It stays True while node and pod changes are being applied.
 const ConditionReady = "LoadBalancerReady"
 
-// These are the reasons of ConditionReady. If the load balancer works but deviates from the Service's settings, the
-// condition has the reason of the Warning event instead.
+// These are the reasons of ConditionReady. There is no constant for a load balancer that works but deviates from the
+// Service's settings: the condition then uses the reason of the Warning event that reports the deviation.
 const (
 	reasonServed          = "Served"
 	reasonProvisioning    = "Provisioning"
@@ -135,7 +135,8 @@ func (state *serviceState) setNotReadyMetric(reason string) {
 }
 
 // reportProgress sets the LoadBalancerReady condition's reason to Provisioning before a load balancer is created or an
-// edit of the Service is applied. A retry without an edit leaves the reason Failed in place. observed may be nil.
+// edit of the Service is applied. If the reason is Failed and the Service has not been edited since, the reason stays
+// Failed during the retry. observed may be nil.
 func (c *Controller) reportProgress(ctx context.Context, state *serviceState, observed *observation) {
 	message := "the load balancer is being updated"
 	retrying := hasFailed(state.service) && !state.reported.conditionOutdated

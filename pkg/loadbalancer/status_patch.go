@@ -112,18 +112,19 @@ func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *ob
 // one.
 var errMoving = errors.New("the Service is leaving another load balancer")
 
-// patchStatusEarly updates the Service's status and annotations before steps are applied, in the two cases in which
-// waiting for the end of the reconcile would be too late.
+// patchStatusEarly updates the Service's status and annotations before steps are applied, if the Service is about to
+// leave its previous load balancer, or has no address and is about to lose its cloud resources. In both cases, an
+// update at the end of the reconcile would be too late.
 func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, observed *observation, steps []step.Step) {
 	var patch servicePatch
 	switch b := observed.actual.Balancer; {
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
-		// The first step is not for the Service's ACTIVE load balancer, so it may remove the Service from its previous
-		// one. Publish the new address before the old one stops working.
+		// The Service's load balancer is ACTIVE, and the first step targets something else. That step might remove the
+		// Service from its previous load balancer, so publish the new address before the old one stops working.
 		patch.setStatusAndAnnotations(state, observed, errMoving)
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
-		// The Service has no address and is about to lose its resources. Remove its stale annotations first, or they
-		// would later seem to be copied from another Service.
+		// The Service has no address, and its cloud resources are about to be deleted. Remove its stale annotations
+		// first. Otherwise a later reconcile would conclude that they were copied from another Service's manifest.
 		patch.setStatusAndAnnotations(state, observed, observed.assigned.Refused)
 	}
 	c.tryPatchService(ctx, state, &patch)
@@ -173,8 +174,8 @@ func (c *Controller) tryPatchService(ctx context.Context, state *serviceState, p
 }
 
 // patchService patches the Service, unless it was deleted or recreated. It uses the status subresource even for
-// annotations, because the service account may write no other part of a Service. The service controller writes its
-// finalizer in the same way.
+// annotations, because the service account is not allowed to write any other part of a Service. The service controller
+// writes its finalizer in the same way.
 func (c *Controller) patchService(ctx context.Context, state *serviceState, p *servicePatch) error {
 	if p.isEmpty() {
 		return nil

@@ -96,9 +96,9 @@ func (r *reconcile) shouldReportResult(outcome iterationResult) bool {
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }
 
-// recordFailure records an event for a failed reconcile. It leaves the event to the service controller if one of that
-// controller's calls is waiting for the result. reported is true if the service controller has already recorded an
-// event for the same error.
+// recordFailure records an event for a failed reconcile. If a call from the service controller is waiting for the
+// result, recordFailure records nothing, because the service controller records its own event for the returned error.
+// reported is true if the service controller has already done so for the same error.
 func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome iterationResult) (reported bool) {
 	state := r.state
 	state.reported.failed = outcome.err != nil
@@ -125,7 +125,7 @@ func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome it
 	return false
 }
 
-// enqueueRelatedServices enqueues the Services that may be waiting for this reconcile's changes. observed may be nil.
+// enqueueRelatedServices enqueues the Services that might be waiting for this reconcile's changes. observed may be nil.
 func (c *Controller) enqueueRelatedServices(r *reconcile, observed *observation) {
 	if observed == nil || len(r.attempts.done) == 0 {
 		return

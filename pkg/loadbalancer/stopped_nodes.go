@@ -44,8 +44,8 @@ type amphoraWait struct {
 	running         bool
 }
 
-// mustWaitForAmphora reports whether the steps must wait because the amphora may have stopped together with a node. If
-// so, it schedules the next check.
+// mustWaitForAmphora reports whether the steps must wait because the amphora might have stopped together with a node.
+// If so, it schedules the next check.
 func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
 	if b == nil || !tree.IsAmphora(b.Provider) || !onlyAffectStoppedNodes(steps, &observed.kube) {

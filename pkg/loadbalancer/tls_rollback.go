@@ -20,15 +20,16 @@ var errTLSReverted = errors.New("the load balancer refuses these TLS settings, s
 // tlsRollback tracks a change of TLS settings so that it can be reverted. Octavia may accept settings that HAProxy then
 // rejects.
 type tlsRollback struct {
-	// unverified is the last step that changed TLS settings, until its result is known. undo is the step that reverts
-	// that change if it failed. Each may be nil.
+	// unverified is the last step that changed TLS settings. It is nil once the result of that step is known.
+	// undo is the step that reverts a failed TLS change. It is nil if no rollback is pending.
 	unverified, undo step.Step
-	// before is the load balancer as it was before the unverified step, or nil.
+	// before is the state of the load balancer before the last TLS change (t.unverified), or nil.
 	before *tree.Balancer
 }
 
-// recordWrites remembers a TLS change that was just sent to Octavia. If a rollback is pending, it instead marks the
-// rollback as done, unless an outage kept all steps from succeeding.
+// recordWrites updates t after steps were applied. Normally, it remembers the last step that changed TLS settings.
+// During a rollback, it marks the rollback as done instead. The rollback stays pending only if no step succeeded and
+// the cloud was unavailable or did not respond.
 func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 	unanswered := errors.Is(result.Err, cloud.ErrAmbiguous)
 	if t.undo != nil {
@@ -48,8 +49,9 @@ func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 	}
 }
 
-// prepareIfChangeFailed sets t.undo if the last TLS change put a listener into ERROR. It also starts a backoff, so that
-// the same change is not retried at once: in set if a certificate is the likely cause, and otherwise in memory.
+// prepareIfChangeFailed sets t.undo if the last TLS change put a listener into ERROR. To prevent an immediate retry of
+// that change, it starts a backoff: for the certificate (set.Blame) if that is the likely cause, and otherwise for the
+// step (memory.Hold).
 func (t *tlsRollback) prepareIfChangeFailed(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer

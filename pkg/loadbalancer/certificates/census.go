@@ -22,16 +22,15 @@ type Census struct {
 
 	mu     sync.Mutex
 	listed bool
-	// names is the set of Barbican secret names under which the cluster may have certificates.
+	// names is the set of Barbican secret names under which the cluster might have certificates.
 	names map[string]bool
 }
 
-// Take lists the cluster's certificates in Barbican, records their names, and returns them. One listing is enough to
-// know the names, so later calls return nil without an API call, unless:
-//   - again is true, or
-//   - the last listing failed because Barbican was unavailable.
+// Take lists the cluster's certificates in Barbican, records their names, and returns them. The result is empty if the
+// cloud has no Barbican or forbids the listing.
 //
-// The result is empty if the cloud has no Barbican or forbids the listing.
+// Later calls return nil without an API call, because the names are already known. Take lists again only if again is
+// true, or if Barbican was unavailable during the last call.
 func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
 	c.mu.Lock()
 	listed := c.listed
@@ -53,7 +52,7 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	return all
 }
 
-// setMayExist records whether Barbican may have certificates of this cluster under the secret name.
+// setMayExist records whether this cluster might have certificates in Barbican under the given Barbican secret name.
 func (c *Census) setMayExist(name string, mayExist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,8 +28,8 @@ import (
 type Certificate struct {
 	// Digest identifies the public content: the certificate and its chain.
 	Digest string
-	// Issued and Expires are the validity period of the leaf certificate. The periods of the chain are ignored, because
-	// clients may verify the leaf with another chain.
+	// Issued and Expires are the validity period of the leaf certificate. The other certificates of the chain are
+	// ignored, because clients can verify the leaf with another chain.
 	Issued, Expires time.Time
 
 	leaf  *x509.Certificate

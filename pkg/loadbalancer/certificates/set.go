@@ -33,11 +33,11 @@ type Set struct {
 	// Memory holds the backoff for failed Barbican calls, and for certificates that Barbican, Octavia or HAProxy
 	// rejected.
 	Memory *retry.Memory
-	// DefaultRef is the default certificate in cloud.conf. CheckForeign skips it, because the controller may have no
-	// access to its store.
+	// DefaultRef is the default certificate in cloud.conf. CheckForeign skips it, because the controller might have no
+	// access to the place where it is stored.
 	DefaultRef string
-	// ExternalStore is true for container-store=external. CheckForeign then skips all certificates, for the same
-	// reason.
+	// ExternalStore is true for container-store=external. CheckForeign then skips all certificates, because the
+	// controller might have no access to that store.
 	ExternalStore bool
 
 	// stored caches the Service's certificates in Barbican. listed is true while that cache is valid.
@@ -58,7 +58,7 @@ type pendingCertificate struct {
 const listBackoffKey = "list certificates"
 
 // Stored returns the Service's certificates in Barbican. expected is true if the Service's annotations indicate that it
-// has some. If expected is false, Stored calls Barbican only if the Service is known to have had certificates.
+// has some. Stored does not call Barbican if none are expected and the Service is not known to have had any.
 func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) ([]tree.Certificate, error) {
 	switch {
 	case s.listed || !expected && len(s.stored) == 0 && !s.Census.mayHaveCertificates(s.Service):
@@ -146,10 +146,11 @@ func (s *Set) currentRef(ctx context.Context, cluster owner.Cluster, name string
 	return next.PendingRef(), nil
 }
 
-// lastGoodRef returns the certificate to fall back to when the Secret is unusable, or "". In order of preference:
-//   - a certificate that is in use and was not rejected
-//   - the last to expire of those that were not rejected
-//   - a rejected certificate that is still in use
+// lastGoodRef returns the certificate to fall back to when the Secret is unusable, or "". served lists the certificates
+// that the load balancer uses. In order of preference, the result is:
+//   - a served certificate that was not rejected
+//   - any other certificate that was not rejected, preferring the latest expiry
+//   - a served certificate that was rejected
 func (s *Set) lastGoodRef(secret string, served []tree.Certificate) string {
 	var best tree.Certificate
 	bestRank := 0
@@ -176,8 +177,8 @@ func Served(stored []tree.Certificate, b *tree.Balancer) []tree.Certificate {
 }
 
 // AllStored reports whether every certificate that b uses is in stored, which means that all of them come from Secrets.
-// Even if a bad certificate caused b to fail, a new load balancer can then work, because Choose can fall back to an
-// older certificate.
+// If so, replacing b can help even if a bad certificate caused it to fail, because Choose can fall back to an older
+// certificate of the same Secret.
 func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	return !slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.ContainsFunc(l.Settings.Refs(), func(ref string) bool {
@@ -186,9 +187,10 @@ func AllStored(stored []tree.Certificate, b *tree.Balancer) bool {
 	})
 }
 
-// Blame starts a backoff for the certificates in refs that may have caused err, and reports whether there are any. It
-// suspects a certificate if err mentions it, or if the same Secret has another stored certificate that was not
-// rejected, as after a renewal. Choose skips a suspected certificate until its backoff expires.
+// Blame starts a backoff for each certificate in refs that is a likely cause of err, and reports whether it found one.
+// Choose skips the certificate until the backoff expires. A certificate is a likely cause if:
+//   - err mentions it, or
+//   - it seems to be a renewal: another certificate of the same Secret is stored, and was not rejected.
 func (s *Set) Blame(refs []string, err error, schedule retry.Schedule) (blamed bool) {
 	for _, c := range s.stored {
 		replaces := slices.ContainsFunc(s.stored, func(other tree.Certificate) bool {
@@ -215,7 +217,7 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 	case err == nil:
 		s.stored = append(s.stored, next.Certificate)
 	case errors.Is(err, cloud.ErrAmbiguous):
-		// The upload may have succeeded, so list the certificates again.
+		// The upload might have succeeded, so list the certificates again.
 		s.Forget()
 	default:
 		s.Memory.Hold(next.Digest, fmt.Errorf("store it in Barbican: %w", err), barbicanBackoff(err))
@@ -241,9 +243,11 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 	return err
 }
 
-// CheckForeign returns an error if a listener would start to use the certificate of a Service in another namespace.
-// That is not allowed, because the certificate contains the other namespace's private key, and is deleted when the
-// other Service renews it. A failed Barbican lookup is an error too. b is the Service's load balancer, or nil.
+// CheckForeign returns an error if a listener would start to use the certificate of a Service in another namespace, or
+// if the lookup in Barbican fails. b is the Service's load balancer, or nil.
+//
+// Such a certificate is not allowed because it contains the other namespace's private key, and because it is deleted
+// when the other Service renews it.
 func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tree.Balancer) error {
 	if s.Barbican == nil || s.ExternalStore {
 		return nil
@@ -269,9 +273,9 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 
 const lookUpBackoffKey = "look up certificates"
 
-// lookUpOwner finds and caches whether a Service in another namespace owns the certificate. If Barbican forbids the
-// listing, the certificate counts as having no such owner: a controller whose credentials cannot list certificates has
-// not stored any for other Services either.
+// lookUpOwner checks whether a Service in another namespace owns the certificate, and caches the result in
+// s.otherNamespaceOwners. If Barbican forbids the listing, it assumes that there is no such owner, because the
+// controller stores no certificates for any Service without listing them first.
 func (s *Set) lookUpOwner(ctx context.Context, ref string) error {
 	memory := cmp.Or(s.Memory, &retry.Memory{})
 	if err := memory.Held(lookUpBackoffKey); err != nil {

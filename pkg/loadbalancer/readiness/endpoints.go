@@ -15,7 +15,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// unready reports whether an endpoint is neither ready nor terminating, so that its pod may be waiting for the gate.
+// unready reports whether an endpoint is neither ready nor terminating. The pod of such an endpoint might be waiting
+// for the gate.
 func unready(e discovery.Endpoint) bool {
 	return !ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Terminating, false) && e.TargetRef != nil && len(e.Addresses) > 0
 }

@@ -38,7 +38,7 @@ const (
 	// syncTimeout is how long a caller waits for the initial list of pods.
 	syncTimeout = 10 * time.Second
 	// serviceGracePeriod is how long a pod that no Service selects waits before its gate is opened. A pod and its
-	// Service are often created together, so the Service may be about to appear.
+	// Service are often created together, so the Service might be about to appear.
 	serviceGracePeriod = 10 * time.Second
 	// monitorPollInterval is the time between two polls of a health monitor's result.
 	monitorPollInterval = 3 * time.Second
@@ -46,8 +46,9 @@ const (
 	recheckInterval = 30 * time.Second
 	// waitingEventDelay is how long pods must have waited before a Warning event is recorded on their Service.
 	waitingEventDelay = time.Minute
-	// maxReloadWait is how long after a pod becomes a member other member changes can restart its wait for health
-	// checks (see updateMembership). Without this limit, constant member changes would keep the pod unready forever.
+	// maxReloadWait limits how long HAProxy reloads can delay a pod. Each change of members restarts the pod's wait for
+	// health checks (see updateMembership), but only until the pod has been a member for this long. Without the limit,
+	// constant changes would keep the pod unready forever.
 	maxReloadWait = 3 * time.Minute
 	// checkWorkers bounds how many load balancers are read at the same time.
 	checkWorkers = 8
@@ -94,9 +95,9 @@ type Gates struct {
 
 // membership is the state of a waiting pod in the load balancer of one Service.
 type membership struct {
-	// firstObserved is when this process first observed the pod as a member. After a restart the wait begins again, so
-	// a gate never opens too early.
-	// stableSince is when the pod's wait for health checks last started, which is when memberIDs last changed.
+	// firstObserved is when this process first observed the pod as a member. It is not persisted, so a restart can only
+	// delay the gate.
+	// stableSince is when memberIDs last changed. The pod's wait for health checks counts from this time.
 	firstObserved, stableSince time.Time
 	// memberIDs holds the IDs of all members of the load balancer, separated by spaces.
 	memberIDs string
@@ -162,8 +163,8 @@ func (g *Gates) waitForCacheSync(ctx context.Context) bool {
 	return g.informer.HasSynced()
 }
 
-// podChanged handles a pod event. If the pod's readiness apart from the gate has changed, it triggers an update of the
-// members of the pod's Services. before is nil for a new pod, and after is nil for a deleted pod.
+// podChanged handles a pod event. If readyIgnoringGate has changed, it triggers a member update for each Service that
+// selects the pod. before is nil for a new pod, and after is nil for a deleted pod.
 func (g *Gates) podChanged(before, after any) {
 	old, _ := before.(*pod)
 	cur, _ := after.(*pod)
@@ -185,7 +186,8 @@ func (g *Gates) podChanged(before, after any) {
 		g.checks.Add(cur.Namespace + "/")
 	}
 	if old.readyIgnoringGate == cur.readyIgnoringGate || cur.ready {
-		// Either nothing relevant changed, or the pod is ready and the EndpointSlice change triggers the update.
+		// No member update is needed if readyIgnoringGate is unchanged. If the pod is fully ready, the change of its
+		// EndpointSlice triggers the update.
 		return
 	}
 	services := lists.Filter(g.options.Services(), cur.selectedBy)
@@ -341,9 +343,8 @@ func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPo
 	if !known {
 		m.firstObserved, m.stableSince = time.Now(), time.Now()
 	}
-	// Restart the wait for health checks when any member changes. The change reloads HAProxy, and after a reload
-	// HAProxy reports a member as up if the member's first check had not finished. ONLINE is therefore unreliable
-	// again.
+	// Restart the wait for health checks when any member changes, because the change reloads HAProxy. If the pod's
+	// first health check had not finished by then, HAProxy reports the pod as up, so its ONLINE status is unreliable.
 	if m.memberIDs != memberIDs && !m.joined && time.Since(m.firstObserved) < maxReloadWait {
 		m.stableSince, m.memberIDs = time.Now(), memberIDs
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// heartbeatInterval is how long an amphora may take to report a health check result to Octavia.
-	// Source: octavia/common/config.py, heartbeat_interval.
+	// heartbeatInterval is how long an amphora can take to report a health check result to Octavia. Source:
+	// octavia/common/config.py, heartbeat_interval.
 	heartbeatInterval = 10 * time.Second
 	// monitorTimeout is the minimum time that a pod waits for a successful health check. After that, the pod becomes
 	// ready anyway if the health monitor has no result for it, or if no member of the pool passes.
@@ -45,7 +45,7 @@ func (v memberState) String() string {
 	}[v]
 }
 
-// confirmationDelay returns how long Octavia may take to detect a failing member on these ports. Until then, a new
+// confirmationDelay returns how long Octavia can take to detect a failing member on these ports. Until then, a new
 // member's ONLINE status proves nothing.
 func confirmationDelay(ports []spec.PodPort) time.Duration {
 	var longest time.Duration
@@ -75,7 +75,7 @@ func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.M
 	// Match each pool to only one port. Two ports with the same target have separate pools, and the pod must be in
 	// both.
 	unmatched := maps.Clone(pools)
-	// Ports that need a TLS Secret are matched last, because they may not have a pool yet.
+	// Ports that need a TLS Secret are matched last, because they might not have a pool yet.
 	for _, needsSecret := range []bool{false, true} {
 		for _, port := range ports {
 			if port.NeedsSecret != needsSecret {
@@ -110,8 +110,8 @@ func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool str
 	return "", -1
 }
 
-// mayHavePool reports whether one of pools may belong to the port. The port of a pool is not known here, so any pool
-// counts that is empty or has one of the port's targets as a member.
+// mayHavePool reports whether one of pools might belong to the port. The pools do not say which port they belong to, so
+// it assumes that a pool does if the pool is empty, or has one of the port's targets as a member.
 func mayHavePool(pools map[string][]tree.Member, port spec.PodPort) bool {
 	targets := slices.Concat(slices.Collect(maps.Values(port.Targets))...)
 	for _, members := range pools {

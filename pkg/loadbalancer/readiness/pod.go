@@ -21,8 +21,8 @@ const Gate v1.PodConditionType = "loadbalancer.openstack.org/member"
 // Source: https://github.com/kubernetes/kubernetes/blob/v1.34.0/pkg/kubelet/status/generate.go
 const gatesNotReady = "ReadinessGatesNotReady"
 
-// kubeletTimeout is how long a kubelet may take to mark a pod as ready after its gate has opened. After that, the kubelet
-// and its pods are assumed to be down.
+// kubeletTimeout is how long to wait for the kubelet to mark a pod as ready after the pod's gate has opened. After
+// that, the kubelet and its pods are assumed to be down.
 const kubeletTimeout = time.Minute
 
 // pod is the subset of a v1.Pod that the informer caches. For a pod without the gate, it has only identifying metadata.
