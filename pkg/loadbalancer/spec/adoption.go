@@ -17,13 +17,14 @@ import (
 )
 
 // Adoption is the first reconcile of a load balancer that another controller created, usually cloud-provider-openstack.
-// Operators may have tuned it directly in Octavia, for example with a connection limit. If neither the Service nor
-// cloud.conf specifies such a value, adoption saves it in the load-balancer-settings annotation, and later reconciles
-// preserve it. The code calls these values manual settings. Allowed CIDRs have their own rules; see manualRanges.
+// Operators might have tuned that load balancer directly in Octavia, for example with a connection limit. If neither
+// the Service nor cloud.conf specifies such a value, adoption saves it in the load-balancer-settings annotation, and
+// later reconciles preserve it. The code calls these values manual settings. Allowed CIDRs have their own rules; see
+// manualRanges.
 
-// These are the names under which manual settings are saved if they correspond to a field of the Service's spec. Other
-// settings are saved under the name of their annotation. The names must match those that release 0.3.0 wrote to the
-// load-balancer-settings annotation.
+// A manual setting (a value set directly in Octavia) is normally saved under the name of its annotation. These names
+// are for the settings that correspond to a field of the Service's spec instead. They must match the names that
+// Underlay 0.3.0 wrote to the load-balancer-settings annotation.
 const (
 	sourceRangesSetting    = stored.SourceRanges
 	affinitySetting        = "session-affinity"
@@ -66,9 +67,6 @@ func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
 
 // needsAdoption reports whether another controller created b, and the values that were set on it directly in Octavia
 // have yet to be saved. shared is true if the Service does not own b.
-//
-// If the saved values belong to a load balancer with another ID, b's values must be saved too, unless this cluster
-// created b as a replacement. A load balancer that another cluster is handing over is not such a replacement.
 func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	switch {
 	case intent.adopting, len(intent.ports) == 0, !intent.Adopted(b, shared):
@@ -76,6 +74,9 @@ func (intent *Intent) needsAdoption(b *tree.Balancer, shared bool) bool {
 	case intent.manualSettings == nil:
 		return true
 	}
+	// Values are already saved. They count for b if they were read from b, or if this cluster created b as a
+	// replacement. A load balancer that another cluster is handing over is not a replacement, even if it has this
+	// cluster's mark.
 	replacement := intent.cluster.Marked(b.Tags, b.Description) && !intent.cluster.Awaits(b.Tags)
 	return !intent.lastApplied.Adopted.Is(b.ID) && !replacement
 }
@@ -200,7 +201,7 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 	unmonitored := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
 	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.UnwatchedPorts, "true")
 	// With IP mode VIP, kube-proxy sends clients in the cluster straight to the pods, without the load balancer's TLS
-	// termination. Those clients may depend on that, so the Service keeps the mode.
+	// termination. Those clients might rely on connecting without TLS, so the Service keeps that IP mode.
 	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
 	bypassed := builder.publishedIPMode() == "vip" && annotatedMode == ""
 	saveIf(bypassed && slices.ContainsFunc(builder.existing, isTerminatedHTTPS), ipMode, "vip")
@@ -229,7 +230,8 @@ func anyRefreshedFromCloud(all stored.ManualSettings) bool {
 	return false
 }
 
-// refreshManualSettings rereads the saved values that may change in Octavia, such as certificates, from the listeners.
+// refreshManualSettings updates the saved manual settings from the existing listeners. It covers only values that are
+// expected to change in Octavia, such as certificates.
 func (builder *listenerBuilder) refreshManualSettings() {
 	builder.manualSettings = maps.Clone(builder.manualSettings)
 	rows := append(slices.Clone(portSettings()),
@@ -248,8 +250,8 @@ func (builder *listenerBuilder) refreshManualSettings() {
 	}
 }
 
-// ManualSettings describes the port settings that were made manually in Octavia and are preserved, for example
-// "connection-limit=77 (TCP/80)". It returns "" if there are none.
+// ManualSettings returns a summary of the port settings that an operator made directly in Octavia and that the
+// controller preserves, for example "connection-limit=77 (TCP/80)". It returns "" if there are none.
 func (intent Intent) ManualSettings() string {
 	var all []string
 	for _, group := range intent.manualSettings.Grouped() {

@@ -44,12 +44,13 @@ func (intent *Intent) addressRequestWasIgnored() bool {
 }
 
 // addressRequestPredatesAdoption reports whether spec.loadBalancerIP is unchanged since another controller managed the
-// Service. current is the floating IP that clients use. Without a load-balancer-settings annotation there is no earlier
-// value to compare with, so the result is true if another controller created the floating IP or the load balancer.
+// Service. current is the floating IP that clients use.
 func (intent *Intent) addressRequestPredatesAdoption(actual tree.Actual, current *tree.FloatingIP) bool {
 	if intent.lastApplied.Exists() {
 		return intent.addressRequestWasIgnored()
 	}
+	// No earlier value is recorded to compare with. Assume that the field is unchanged if another controller created
+	// the floating IP or the load balancer.
 	unmarkedAddress := strings.HasPrefix(current.Description, owner.FloatingIPPrefix) && !owner.HasClusterMark(current.Description)
 	return unmarkedAddress || intent.Adopted(actual.Balancer, !actual.Owned)
 }

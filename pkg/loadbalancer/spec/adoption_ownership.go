@@ -27,19 +27,20 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	})
 }
 
-// isOwnBalancerName reports whether name is a load balancer name that is generated for this Service, with any value of
-// --cluster-name or in the legacy format.
+// isOwnBalancerName reports whether name is one of the names generated for this Service's load balancer: the standard
+// name with any --cluster-name, or the legacy name.
 func (intent *Intent) isOwnBalancerName(name string) bool {
 	return intent.service.MatchesBalancerName(name) || name == intent.cluster.BalancerName(intent.service) || name == owner.LegacyBalancerName(intent.service)
 }
 
-// ownsChildResource reports whether the listener or pool with the given tags and name belongs to the Service. pool is
-// the listener's pool or the pool itself, and may be nil. If neither tags nor name identify a Service, the pool
-// decides: it must have a name from an old release of cloud-provider-openstack, or forward to the Service's NodePorts.
+// ownsChildResource reports whether the listener or pool with the given tags and name belongs to the Service. For a
+// listener, pass its pool (or nil) as pool. For a pool, pass the pool itself.
 func (intent *Intent) ownsChildResource(tags []string, name string, pool *tree.Pool) bool {
 	if services := owner.ServicesOfPart(tags, name); len(services) > 0 {
 		return slices.ContainsFunc(services, intent.isOwnBalancerName)
 	}
+	// Neither the tags nor the name identify a Service. The resource belongs to this Service if the pool has a name
+	// from an old release of cloud-provider-openstack, or forwards to the Service's NodePorts.
 	return pool != nil && (owner.IsLegacyPoolName(pool.Name) || intent.targetsOwnNodePorts(pool))
 }
 

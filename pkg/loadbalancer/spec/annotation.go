@@ -2,11 +2,11 @@ package spec
 
 import "strings"
 
-// Prefix is the prefix of the key of almost every annotation.
+// Prefix begins the keys of almost all load balancer annotations.
 const Prefix = "loadbalancer.openstack.org/"
 
-// The annotations that the controller writes on a Service. A user may write
-// LoadBalancerID too, to share a load balancer.
+// These are the keys of the annotations that the controller writes on a Service. A user can also set LoadBalancerID, to
+// share an existing load balancer.
 const (
 	LoadBalancerID       = Prefix + "load-balancer-id"
 	LoadBalancerAddress  = Prefix + "load-balancer-address"
@@ -44,16 +44,16 @@ type Annotation struct {
 	Name    string
 	FullKey bool
 	Kind    Kind
-	// Values are the values that an Enum or List accepts, in canonical spelling. Case is ignored unless Exact is true.
-	// Exact is set if cloud-provider-openstack treats the value as case-sensitive.
+	// Values lists what an Enum or List accepts, in canonical spelling.
 	Values []string
-	Exact  bool
+	// Exact is true if a value must match Values in case. It is set where cloud-provider-openstack is case-sensitive.
+	Exact bool
 	// Min and Max are the bounds of an Int. A Max of 0 means no upper bound.
 	Min, Max int
 	// MaxLength is the maximum number of characters that the cloud accepts, or 0 for no limit.
 	MaxLength int
-	// Default tells readers of the annotation reference what applies if the annotation is absent. It is either the
-	// value itself or its source: "`lb-method`", for example, refers to that key of cloud.conf.
+	// Default is the text that the annotation reference shows as the default. It is either a value or the source of the
+	// value. For example, "`lb-method`" means that the default comes from lb-method in cloud.conf.
 	Default string
 	Meaning string
 	// Upstream is true if kubernetes/cloud-provider-openstack has the same annotation with the same meaning.
@@ -98,7 +98,7 @@ var (
 	listenerFieldSettings []portSetting
 )
 
-// declare adds an annotation to the group, and returns the name by which it is read.
+// declare adds an annotation to the group, and returns a.Name, which callers use to look up the annotation's value.
 func (g *Group) declare(a Annotation) string {
 	g.Annotations, Annotations, annotationsByName[a.Name] = append(g.Annotations, a), append(Annotations, a), a
 	return a.Name

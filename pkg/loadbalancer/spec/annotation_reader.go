@@ -42,10 +42,11 @@ type reader struct {
 	// invalid holds the annotations that failed validation in an earlier pass of Read. They are left out of rawValues,
 	// so that the rest of the Service can be applied.
 	invalid invalidAnnotations
-	// blockingKeys lists the annotations that must not be left out if they are invalid. A problem with one of them
-	// makes the whole Service invalid.
+	// blockingKeys lists the keys of the annotations whose problem makes the whole Service invalid. Other invalid
+	// annotations are usually skipped.
 	blockingKeys []string
-	// exemptions are the values that the Service already uses, and may keep despite the restrict option of cloud.conf.
+	// exemptions are values that the restrict option of cloud.conf forbids, but that the Service is allowed to keep
+	// because it already uses them.
 	exemptions exemptions
 	// oversized is true if the Service exceeds a size limit. See checkSize.
 	oversized bool
@@ -78,17 +79,19 @@ type annotationScope struct {
 // setting is a parsed value together with the annotation that set it.
 type setting[T any] struct {
 	value T
-	// key is the key of the annotation that sets the value, or "" if the value is a default. perPort is true if key is
-	// a per-port key.
-	key     string
+	// key is the key of the annotation that sets the value, or "" if the value is a default.
+	key string
+	// perPort is true if that annotation is for a single port.
 	perPort bool
 }
 
 func (r *reader) serviceScope() annotationScope { return annotationScope{reader: r} }
 
 // sanitizeAnnotations trims the values in r.rawValues. It rejects values that are too long, that cloud.conf forbids, or
-// that must stay ignored because of white space. Rejected values are also removed from r.rawValues, because an invalid
-// Service still gets member updates, which must not use them.
+// that must stay ignored because of white space (see isIgnoredForWhitespace).
+//
+// It removes the rejected values from r.rawValues, because the controller still updates the members of an invalid
+// Service, and must not use those values to do so.
 func (r *reader) sanitizeAnnotations(in Input) {
 	texts, remainingBytes := make(map[string]string, len(r.rawValues)), maxRecordedBytes
 	for _, key := range slices.Sorted(maps.Keys(r.rawValues)) {
@@ -135,8 +138,9 @@ func (s annotationScope) text(name, defaultValue string) setting[string] {
 	return setting[string]{value: defaultValue}
 }
 
-// parseAnnotation parses an annotation with convert, and returns the default if it is unset or invalid. convert signals
-// an invalid value by returning advice for the user, which is recorded in a Problem.
+// parseAnnotation parses an annotation with convert, and returns the default if it is unset or invalid. convert's
+// second result is "" for a valid value. Otherwise it tells the user how to correct the value, and is recorded in a
+// Problem.
 func parseAnnotation[T any](s annotationScope, name string, defaultValue T, convert func(text string) (T, string)) setting[T] {
 	found := s.text(name, "")
 	if found.key == "" {
@@ -285,7 +289,8 @@ func (s annotationScope) pattern(name string) setting[string] {
 	})
 }
 
-// labels parses an annotation as a map from label names to values. An empty value matches any value of the label.
+// labels parses an annotation as a node selector: a map from label names to required values. A name that maps to ""
+// matches any value of that label.
 func (s annotationScope) labels(name, defaultValue string) setting[map[string]string] {
 	fallback, _ := parseLabels(defaultValue)
 	return parseAnnotation(s, name, fallback, func(text string) (map[string]string, string) {

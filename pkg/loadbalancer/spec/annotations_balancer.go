@@ -1,7 +1,7 @@
 package spec
 
-// These annotations configure addresses and networks. The next block configures the load balancer as a whole. Each
-// variable holds the name of its annotation.
+// This file declares the annotations for addresses and networks, and for the load balancer as a whole. Each variable
+// holds the name of its annotation.
 
 var (
 	internalLB = addressGroup.declare(Annotation{Name: "service.beta.kubernetes.io/openstack-internal-load-balancer", FullKey: true, Kind: Bool, Default: "`internal-lb`", Upstream: true,

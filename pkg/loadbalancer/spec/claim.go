@@ -15,8 +15,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Claim lists the resources that a Service requests or already uses and that other Services may compete for: addresses,
-// a VIP port, listener ports and a shared load balancer.
+// Claim lists the resources that a Service requests or already uses and that other Services might compete for:
+// addresses, a VIP port, listener ports and a shared load balancer.
 type Claim struct {
 	// Valid is true if Read returns no error for the Service.
 	Valid    bool
@@ -28,21 +28,21 @@ type Claim struct {
 	FloatingIP, VIP, PortID string
 	// VIP6 is the requested IPv6 address, or "".
 	VIP6 string
-	// Ignored is true if the request in FloatingIP has no effect, because the Service keeps a different address that it
-	// got from the controller it was migrated from. See Intent.KeepingAddress.
+	// Ignored is true if the address requested in FloatingIP has no effect. That happens if the Service was migrated
+	// from another controller with a different address, which it keeps. See Intent.KeepingAddress.
 	Ignored bool
-	// HadPortID is the ID of the VIP port that the Service used at its last reconcile, in two cases: the Service
-	// specified the port in port-id, or it shared another Service's load balancer and owned the floating IP on that
-	// load balancer's VIP port. Otherwise it is "".
+	// HadPortID is the ID of the VIP port that the Service used at its last reconcile. It is "" except in these cases:
+	//   - The Service specified the port in its port-id annotation.
+	//   - The Service shared another Service's load balancer, and owned the floating IP on that VIP port.
 	HadPortID string
 	// Shown is the first address in the Service's status (see ShownAddresses), or "".
 	Shown string
 	// Recorded is true if the LoadBalancerAddress annotation matches a published address of the Service.
 	Recorded bool
-	// SharedWith is the name of the load balancer that the Service used but did not own at its last reconcile, or "".
+	// SharedWith is the name of the other Service's load balancer that this Service shared at its last reconcile, or
+	// "".
 	SharedWith string
-	// Replaces is set if the Service shared a load balancer that was deleted, and then created its own. It is the ID of
-	// the deleted load balancer.
+	// Replaces is the ID of a deleted load balancer that the Service shared before it created its own, or "".
 	Replaces string
 }
 
@@ -77,8 +77,8 @@ func ClaimOf(in Input) Claim {
 }
 
 // Mentions holds the addresses, VIP port and shared load balancer that a Service refers to. They serve as index keys,
-// to find the Services that may compete for the same resource. Mentions is much cheaper to compute than a Claim, and
-// may include values that the Claim does not.
+// to find the Services that might compete for the same resource. Mentions is much cheaper to compute than a Claim, and
+// can include values that the Claim does not.
 type Mentions struct {
 	// Addresses contains the Service's published and requested addresses, and the ID of its requested VIP port.
 	Addresses []string

@@ -13,8 +13,8 @@ func declareWarning(e telemetry.Event) string {
 }
 
 // NotAsAsked reports whether the warning means that the Service does not work as requested: clients are affected, or a
-// required feature is missing. It is false if n.Advice is true, for example for a tuning option that has no effect, and
-// for a few reasons regardless of n.Advice.
+// required feature is missing. Informational warnings (n.Advice) never mean that, nor do warnings with one of the
+// reasons listed below.
 func (n Notice) NotAsAsked() bool {
 	switch n.Reason {
 	case UnknownAnnotation, UnwatchedTraffic, SubnetNotFound, SecurityGroupStays, AddressAdmitsNobody:

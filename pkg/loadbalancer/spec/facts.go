@@ -20,17 +20,18 @@ type Facts struct {
 	Balancer *tree.Balancer
 	// Shared is true if the Service uses Balancer but does not own it.
 	Shared bool
-	// Exposed is true if the Service is internal but its load balancer has a floating IP. Intent.Confined then
-	// restricts the Service to internal clients.
+	// Exposed is true if the Service is internal but its load balancer has a floating IP. The method Intent.Confined
+	// then restricts the Service to internal clients.
 	Exposed bool
-	// Intent.Needs says which of the following lists are required. A list that is not required may be nil, in which
-	// case settings are not validated against it. UsableNetworks has the IDs of the networks that the project owns,
-	// that are shared with it, or that are external.
+	// The caller must fill in those of the next four lists that Intent.Needs requires. The others can be nil, and
+	// settings are then not validated against them.
 	ExternalNetworks []tree.Network
-	UsableNetworks   []string
-	Subnets          []tree.Subnet
-	Ports            []tree.Port
-	// PortIndex is an index of Ports that all Services share. If it is nil, Resolve builds the index.
+	// UsableNetworks has the IDs of the networks that the project owns, that are shared with it, or that are external.
+	UsableNetworks []string
+	Subnets        []tree.Subnet
+	Ports          []tree.Port
+	// PortIndex is an index for lookups in Ports, which the caller can reuse for all Services. If it is nil, Resolve
+	// builds the index.
 	PortIndex *neutron.PortIndex
 	// Filters holds the security group rules that apply to Ports. It is nil if they are not needed or cannot be read.
 	Filters *tree.Filters
@@ -40,18 +41,18 @@ type Facts struct {
 	Groups []tree.SecurityGroup
 	// Services lists all Services of the cluster.
 	Services []*v1.Service
-	// Certificates has the certificate of each Secret in Intent.Secrets, by Secret name. StoredCertificates lists all
-	// certificates that the controller has stored in Barbican for the Service.
-	Certificates       map[string]Certificate
+	// Certificates maps the name of each Secret in Intent.Secrets to its certificate.
+	Certificates map[string]Certificate
+	// StoredCertificates lists all certificates that the controller has stored in Barbican for the Service.
 	StoredCertificates []tree.Certificate
 	// Gateways are the external networks that are reachable from the subnet of the IPv4 VIP.
 	Gateways Gateways
 }
 
-// Gateways lists the external networks that a subnet's routers connect to. Refused lists the networks that Neutron
-// reported as unreachable from the subnet.
+// Gateways lists the external networks that a subnet's routers connect to.
 type Gateways struct {
 	tree.Gateways
+	// Refused lists the IDs of the networks that Neutron reported as unreachable from the subnet.
 	Refused []string
 }
 
@@ -80,7 +81,7 @@ func (intent Intent) Needs() Needs {
 	}
 }
 
-// needsPorts reports whether the nodes' ports or a user-created port have to be looked up.
+// needsPorts reports whether the nodes' Neutron ports or a user-created VIP port have to be looked up.
 func (intent Intent) needsPorts() bool {
 	placed := intent.vip.subnet.value != "" || intent.vip.network.value != "" // else the VIP is in the subnet of a node
 	return !intent.hasConfiguredMemberSubnet() || !placed || intent.config.ManageSecurityGroups || intent.needsVIPSubnetSearch() || intent.vip.port.value != ""
@@ -130,8 +131,8 @@ func (f Facts) networkOf(vip tree.VIP) string {
 	return vip.NetworkID
 }
 
-// floatingNetworks returns the IDs of the external networks that may provide floating IPs. Networks with a visible IPv4
-// subnet come first, followed by networks whose subnets are hidden from the project.
+// floatingNetworks returns the IDs of the external networks that might provide floating IPs. Networks with a visible
+// IPv4 subnet come first, followed by networks whose subnets are hidden from the project.
 func (f Facts) floatingNetworks() []string {
 	var visible, hidden []string
 	for _, n := range f.ExternalNetworks {
@@ -146,9 +147,9 @@ func (f Facts) floatingNetworks() []string {
 	return append(lists.Unique(visible), lists.Unique(hidden)...)
 }
 
-// reachable returns those of the given external networks whose floating IPs can reach the load balancer, best first. It
-// uses the gateways of the routers on the VIP's subnet if they are known. Otherwise it returns every network that
-// Neutron has not reported as unreachable.
+// reachable filters the given external networks to those whose floating IPs can reach the load balancer, best first. If
+// the routers on the VIP's subnet are known, these are the routers' gateway networks. Otherwise they are all networks
+// that Neutron has not reported as unreachable.
 func (g Gateways) reachable(networks []string) []string {
 	if g.Complete || len(g.NetworkIDs) > 0 {
 		return lists.Filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })

@@ -8,8 +8,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Checks says which optional parts of Facts the caller should read, besides subnets and external networks. Resolve uses
-// them to validate a Service. Unlike with Needs, the caller may omit whatever it cannot read.
+// Checks says which optional parts of Facts the caller should read so that Resolve can validate a Service. Subnets and
+// external networks are not covered. The caller can omit any part that it fails to read, whereas the parts in Needs are
+// required.
 type Checks struct {
 	// UsableNetworks and Ports are true if the list of the same name in Facts should be read.
 	UsableNetworks, Ports bool
@@ -41,8 +42,8 @@ func (intent Intent) Checks(f Facts) Checks {
 	}
 }
 
-// needsPortsForMemberSubnets reports whether the configured member subnet may be wrong for some nodes, so that their
-// Neutron ports are needed to find the right subnet. See memberSubnet and isWrongMemberSubnet.
+// needsPortsForMemberSubnets reports whether the configured member subnet might be wrong for some nodes. Their Neutron
+// ports are then needed to find the right subnet. See memberSubnet and isWrongMemberSubnet.
 func (r *resolver) needsPortsForMemberSubnets() bool {
 	public := r.facts.isExternalSubnet(r.configuredMemberSubnet()) || r.facts.isSharedPublicSubnet(r.configuredMemberSubnet())
 	chosen := r.facts.subnet(r.configuredMemberSubnet())

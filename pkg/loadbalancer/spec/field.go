@@ -15,10 +15,11 @@ import (
 type field struct {
 	// get returns the value. ok is false if the listener lacks the value, or the controller does not manage it.
 	get func(*tree.Listener) (text string, ok bool)
-	// set writes the value. It replaces a pointer instead of writing through it, because several listeners may point to
+	// set writes the value. It replaces a pointer instead of writing through it, because several listeners can point to
 	// the same value.
 	set func(*tree.Listener, string)
-	// clear sets the value to nil, so that the controller does not manage it. Only listenerFieldSettings need clear.
+	// clear sets the value to nil, so that the controller does not manage it. It is called only for the fields in
+	// listenerFieldSettings.
 	clear func(*tree.Listener)
 }
 
@@ -71,7 +72,7 @@ func sortedListField(locate func(*tree.Listener) *[]string) field {
 }
 
 // structField returns the accessors for one field of a struct that Octavia updates as a whole, such as session
-// persistence. locate returns the address of the pointer to the struct, or nil if the listener cannot have it.
+// persistence. locate returns the address of the pointer to the struct, or nil if the listener cannot have that struct.
 func structField[S any](locate func(*tree.Listener) **S, get func(*S) string, set func(*S, string)) field {
 	return field{
 		get: func(l *tree.Listener) (string, bool) {
@@ -106,7 +107,8 @@ func headerField(header string) field {
 	}
 }
 
-// poolLocator returns a function that finds a setting in a listener's pool, or returns nil if there is no pool.
+// poolLocator adapts locate, which finds a setting in a pool, to take a listener. The returned function yields nil if
+// the listener has no pool.
 func poolLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil {
@@ -116,8 +118,8 @@ func poolLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener
 	}
 }
 
-// monitorLocator returns a function that finds a setting in the health monitor of a listener's pool, or returns nil if
-// there is no monitor.
+// monitorLocator adapts locate, which finds a setting in a health monitor, to take a listener. The returned function
+// yields nil if the listener has no monitor.
 func monitorLocator[T any](locate func(*tree.Monitor) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil || l.Pool.Monitor == nil {

@@ -189,7 +189,7 @@ func (r *resolver) markIfFloatingIPUnusable(desired *tree.DesiredFloatingIP) boo
 	return true
 }
 
-// resolveFloatingSubnets chooses the subnets of the network that the floating IP may come from.
+// resolveFloatingSubnets chooses the subnets of the network that the floating IP is allowed to come from.
 func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	choice, network := r.floating.subnets, desired.NetworkID
 	switch {
@@ -210,8 +210,9 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	}
 }
 
-// rejectSubnetChoice records problem p, which says that the floating subnet settings match no subnet. If the network in
-// the floating-network-id annotation is not external, it records that problem instead, because it is the real cause.
+// rejectSubnetChoice records why the floating subnet settings match no subnet. It normally records p. If the
+// floating-network-id annotation names a network that is not external, it reports that annotation instead, because it
+// is the real cause.
 func (r *resolver) rejectSubnetChoice(desired *tree.DesiredFloatingIP, p Problem) {
 	if configured := r.floating.network; configured.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.isExternalNetwork(desired.NetworkID) {
 		p = Problem{configured.key, desired.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}

@@ -12,11 +12,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// A global IPv6 address is reachable without a floating IP. If an internal Service has such an address and no source
-// ranges, the controller therefore restricts it to internal clients. A Service that was unrestricted before this rule
-// existed may have clients anywhere, so it stays unrestricted and gets a warning.
+// A global IPv6 address is reachable from the internet without a floating IP. If an internal Service has such an
+// address and no source ranges, the controller therefore restricts it to internal clients. The exception is a Service
+// that an older release or another controller left unrestricted: it might have clients anywhere, so it stays
+// unrestricted and gets a warning.
 
-// GlobalIPv6 reports whether the prefix has IPv6 addresses that may be routed on the internet.
+// GlobalIPv6 reports whether the prefix has IPv6 addresses that are routable on the internet, that is, neither private
+// nor link-local.
 func GlobalIPv6(p netip.Prefix) bool {
 	return p.Addr().Is6() && !neutron.Private(p) && !p.Addr().IsLinkLocalUnicast()
 }
@@ -25,7 +27,7 @@ func GlobalIPv6(p netip.Prefix) bool {
 // any global range wider than /16, which is too wide to belong to one organization.
 func IPv6Internet(p netip.Prefix) bool { return GlobalIPv6(p) && p.Bits() < 16 }
 
-// hasGlobalVIP reports whether the load balancer has or may get a global IPv6 address.
+// hasGlobalVIP reports whether the load balancer has or might get a global IPv6 address.
 func (r *resolver) hasGlobalVIP() bool {
 	if !slices.Contains(r.vipFamilies, v1.IPv6Protocol) {
 		return false
@@ -44,17 +46,17 @@ func (r *resolver) hasGlobalVIP() bool {
 }
 
 // needsIPv6Restriction reports whether the Service is internal and has a global IPv6 VIP that should be limited to
-// internal clients. It is false if the Service has its own source ranges, unless a restriction from release 0.3.0 still
-// covers all its ports (see legacyIPv6Restriction).
+// internal clients.
 func (r *resolver) needsIPv6Restriction() bool {
 	if r.hasSourceRanges {
+		// The source ranges decide who can connect, unless all ports keep a restriction from Underlay 0.3.0.
 		return findLegacyIPv6Restriction(r).coversAllPorts()
 	}
 	return r.internal && r.hasGlobalVIP()
 }
 
-// listenersCanRestrictClients reports whether allowed CIDRs can restrict clients in all IP families of the load
-// balancer.
+// listenersCanRestrictClients reports whether the listeners' allowed_cidrs can restrict clients in every IP family of
+// the load balancer.
 func (r *resolver) listenersCanRestrictClients() bool {
 	inAllFamilies := len(r.vipFamilies) == 1 || r.caps.Has(tree.DualStackCIDRs)
 	return r.caps.Has(tree.AllowedCIDRs) && !r.hasVIPSecurityGroups() && inAllFamilies
@@ -68,8 +70,9 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 	neverPublished := !r.hasIngress && (!last.Exists() || last.CopiedTo(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
-		// The load-balancer-settings annotation may be copied from another Service's manifest, so the status or the
-		// existing listeners must confirm it.
+		// The load-balancer-settings annotation says that the Service was open to the IPv6 internet, but it might have
+		// been copied from another Service's manifest. Trust it only if the status or the existing listeners confirm
+		// it.
 		return r.hasIngress || len(listeners) > 0 && r.currentlyAllowsIPv6Internet()
 	case last.IPv6Clients.HasValue(), last.GlobalIPv6.HasValue(), r.hasSourceRanges:
 		return false
@@ -112,8 +115,8 @@ func (r *resolver) restrictsIPv6() bool {
 	return canRestrict && r.needsIPv6Restriction() && !r.keepsPublicIPv6Access()
 }
 
-// recordGlobalIPv6 records who may connect to the load balancer's global IPv6 address, if it has one. applied is the
-// next value of the load-balancer-settings annotation.
+// recordGlobalIPv6 records who is allowed to connect to the load balancer's global IPv6 address, if it has one. applied
+// is the next value of the load-balancer-settings annotation.
 func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
@@ -174,8 +177,8 @@ func (r *resolver) currentlyAllowedSubnets() []netip.Prefix {
 	return cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return slices.Contains(cidrs, s.CIDR) }))
 }
 
-// findGlobalIPv6Leak returns how internet clients can still reach the global IPv6 address of an internal Service after
-// the controller has applied its restrictions.
+// findGlobalIPv6Leak checks whether internet clients can reach the global IPv6 address of an internal Service despite
+// the controller's restrictions. It returns the cause, or the zero value if they cannot.
 func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	ovn := r.caps.Provider == tree.OVN
 	byUsersGroups := !r.managedGroupEnforcesRanges() && (ovn || r.hasVIPSecurityGroups())
@@ -199,8 +202,9 @@ func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	}
 }
 
-// findLeakInVIPSecurityGroups returns how the user's security groups on the VIP port let in IPv6 clients that should be
-// blocked, or the zero value. isAllowed reports whether a rule's source range is acceptable.
+// findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port admit IPv6 clients that should
+// be blocked. It returns the cause, or the zero value if there is none. isAllowed reports whether a rule's source range
+// is acceptable.
 func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
 		return accessLeak{cause: causeNoSecurityGroups}
@@ -244,7 +248,7 @@ func (intent Intent) withoutExposedIPv6(f Facts) Intent {
 }
 
 // restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
-// possible, it warns, or rejects the Service if the Service would be newly exposed.
+// possible, it rejects a Service that would become newly exposed, and otherwise warns.
 func (r *resolver) restrictIPv6Access() {
 	switch found := r.findGlobalIPv6Leak(); {
 	case found.cause == "":

@@ -12,7 +12,7 @@ import (
 
 // httpCheck is the request by which a health monitor checks the members of a port.
 type httpCheck struct {
-	// key is one of the annotations that request the check. protocol is the monitor type, HTTP or HTTPS.
+	// key is the key of an annotation that requests the check, for use in messages. protocol is "HTTP" or "HTTPS".
 	key, protocol       string
 	method, path, codes string
 }

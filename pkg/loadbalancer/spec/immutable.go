@@ -49,7 +49,8 @@ func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] 
 	}[p.name]
 }
 
-// wasRequested reports whether an earlier reconcile recorded p.actual, the value in the cloud, as explicitly requested.
+// wasRequested reports whether the setting's value in the cloud (p.actual) was explicitly requested, according to the
+// load-balancer-settings annotation.
 func (intent *Intent) wasRequested(p immutableSetting) bool {
 	entry := p.storedEntry(&intent.lastApplied)
 	return entry != nil && entry.Is(p.actual)
@@ -66,8 +67,8 @@ func (s setting[T]) describeSource(name string) string {
 }
 
 // warnIfImmutableSettingChanged warns if the setting was changed or removed after the load balancer was created. If the
-// new value comes from cloud.conf, the warning is only informational, because that file merely has the defaults for new
-// load balancers.
+// new value comes from cloud.conf, the warning is only informational, because cloud.conf sets defaults for new load
+// balancers and requests no change to existing ones.
 func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 	sameProvider := p.name == provider && p.requested.key == "" && tree.IsAmphora(p.requested.value) && tree.IsAmphora(p.actual)
 	unknownProvider := p.name == provider && p.actual == ""
@@ -88,7 +89,8 @@ func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 }
 
 // canApplyByReplacingBalancer reports whether replacing the load balancer would apply the setting and keep the
-// published addresses. The controller checks the other preconditions when the user requests the replacement.
+// published addresses. It does not check whether a replacement is possible; the controller does that when the user
+// requests one.
 func (r *resolver) canApplyByReplacingBalancer(name string) bool {
 	ofNetwork := name == subnetID || name == networkID
 	publishesVIP := slices.ContainsFunc(slices.Collect(maps.Values(r.publishedAddresses)), r.facts.Balancer.HasVIP)

@@ -33,7 +33,7 @@ type Input struct {
 	// externalTrafficPolicy=Local they are optional, and show which draining nodes have no pod left.
 	Endpoints []*discovery.EndpointSlice
 	// Settings is the value that the controller last wrote to the load-balancer-settings annotation, or "". Its entries
-	// override those on the Service, where a user may have since removed or reverted the annotation.
+	// take precedence over the annotation on Service, because a user might have removed or reverted that annotation.
 	Settings string
 	// PodRoutes is true if pod addresses are routable from outside the cluster.
 	PodRoutes bool
@@ -57,22 +57,25 @@ type Intent struct {
 	families []v1.IPFamily
 	// prefersDualStack is true if ipFamilyPolicy is PreferDualStack, so that the second family is optional.
 	prefersDualStack bool
-	// hasSourceRanges is true if the Service specifies source ranges. internalBehindFloatingIP is true if the Service
-	// is internal but its load balancer has a floating IP, so that Confined has restricted it to internal clients.
+	// hasSourceRanges is true if the Service specifies source ranges.
+	//
+	// internalBehindFloatingIP is true if the method Confined has restricted an internal Service to internal clients
+	// because its load balancer has a floating IP.
 	hasSourceRanges, internalBehindFloatingIP bool
 	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
 	internetRanges string
 	hostname       string
-	// hasIngress is true if the Service has a load balancer ingress in its status. publishedAddresses holds the
-	// published address of each IP family.
-	hasIngress         bool
+	// hasIngress is true if the Service has a load balancer ingress in its status.
+	hasIngress bool
+	// publishedAddresses holds the address that the Service's status publishes for each IP family.
 	publishedAddresses map[v1.IPFamily]string
 	ipMode             string
 	// publishedIngress is the first load balancer ingress in the Service's status, if there is one.
 	publishedIngress v1.LoadBalancerIngress
-	// annotations looks up the Service-wide annotations. class is the Service's load balancer class, and is never nil.
+	// annotations looks up the Service-wide annotations.
 	annotations annotationScope
-	class       *config.LoadBalancerClass
+	// class is the Service's load balancer class from cloud.conf. It is never nil.
+	class *config.LoadBalancerClass
 
 	creation   creationIntent
 	addedTags  tagsByAnnotation
@@ -86,19 +89,19 @@ type Intent struct {
 	// nodes are the nodes that become members. allNodes also has the nodes that the node selector does not match, and
 	// is used to find the cluster's subnets.
 	nodes, allNodes []node
-	// The next two fields are set only if nodes is empty. noNodesReason tells the user why no node qualifies.
-	// anyNodeInitialized is true if any node of the cluster is initialized, even one that is excluded from load
-	// balancers.
-	noNodesReason      string
+	// noNodesReason tells the user why no node qualifies as a member. It is set only if nodes is empty.
+	noNodesReason string
+	// anyNodeInitialized is true if any node is initialized, even one that is excluded from load balancers. It is set
+	// only if nodes is empty.
 	anyNodeInitialized bool
 	// unroutedPods lists the pods whose address is not routed to their node, whether or not they become members.
 	unroutedPods []unroutedPod
 	// affinitySeconds is the session affinity timeout, or 0 without session affinity.
 	affinitySeconds int
-	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile. manualSettings
-	// are values that were set directly in Octavia and must be preserved.
+	// lastApplied and applied are the load-balancer-settings annotation before and after this reconcile.
 	lastApplied, applied stored.Settings
-	manualSettings       stored.ManualSettings
+	// manualSettings are values that an operator set directly in Octavia, and that the controller must preserve.
+	manualSettings stored.ManualSettings
 	// adopting is true while the load balancer is being taken over from another controller: manualSettings has been
 	// read from Octavia, but not yet saved on the Service.
 	adopting bool
@@ -106,10 +109,11 @@ type Intent struct {
 	manualSettingsCurrent bool
 	// whitespaceIgnoredKeys lists the annotations that are ignored because of white space. See isIgnoredForWhitespace.
 	whitespaceIgnoredKeys []string
-	// exemptions are the values that the Service already uses, and may keep even if they would be rejected for a new
-	// Service. oversized is true if the Service exceeds a size limit; see checkSize.
+	// exemptions are values that would be rejected for a new Service, but that this Service is allowed to keep because
+	// it already uses them.
 	exemptions exemptions
-	oversized  bool
+	// oversized is true if the Service exceeds a size limit. See checkSize.
+	oversized bool
 
 	notices []Notice
 }
@@ -118,7 +122,7 @@ type Intent struct {
 // if the load balancer already has it, but is never added.
 const reservedTagPrefix = "underlay_"
 
-// creationIntent has the settings that are fixed when a load balancer is created, and its tags.
+// creationIntent holds a load balancer's tags, and the settings that are fixed when it is created.
 type creationIntent struct {
 	provider, flavor, zone setting[string]
 	tags                   []string // sorted
@@ -129,7 +133,8 @@ type creationIntent struct {
 
 // Read parses a Service into an Intent. Most invalid values only cause a warning, and their setting keeps its current
 // value. A more serious invalid value, such as one that controls access, is treated as unset and returned as a Problem
-// in the error. After an error, the caller may only restrict access and update members (see plan.Essentials).
+// in the error. After an error, the caller must do no more than restrict access and update members (see
+// plan.Essentials).
 func Read(in Input) (Intent, error) {
 	invalid, exempt := invalidAnnotations{}, in.exemptions()
 	whitespaceIgnoredKeys := lists.Filter(whitespaceSensitiveKeys, func(key string) bool { return isIgnoredForWhitespace(in, key) })
@@ -219,7 +224,7 @@ func serviceFamilies(service *v1.Service) []v1.IPFamily {
 
 // publishedAddresses returns the first address of each IP family in the Service's status. If the status has a hostname
 // instead, the address comes from the LoadBalancerAddress annotation. The annotation is ignored if the status is empty,
-// because it may have been copied from another Service.
+// because it might have been copied from another Service.
 func publishedAddresses(service *v1.Service) map[v1.IPFamily]string {
 	all := map[v1.IPFamily]string{}
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
@@ -285,8 +290,8 @@ func isOwnershipTag(tag string) bool {
 }
 
 // checkUnknownAnnotations reports unknown annotations that have Prefix, and known annotation names with a wrong prefix.
-// An unknown Service-wide key causes only a warning, because other programs may use the prefix. An unknown per-port key
-// makes the Service invalid.
+// An unknown Service-wide key causes only a warning, because other programs might use the same prefix. An unknown
+// per-port key makes the Service invalid.
 func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
 	var names, perPort []string
 	for _, a := range Annotations {
@@ -328,13 +333,14 @@ func (intent *Intent) addAdvice(reason, format string, args ...any) {
 	intent.addWarning(false, reason, format, args...)
 }
 
-// addWarning queues a Warning event. It acts as warn if affectsService is true, and as addAdvice otherwise.
+// addWarning queues a Warning event. affectsService is true if the Service does not work as requested, and false if the
+// event is only informational.
 func (intent *Intent) addWarning(affectsService bool, reason, format string, args ...any) {
 	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
-// warnSingleStack warns that the load balancer has no address of the IP family missing. The warning is only
-// informational if the Service merely prefers dual-stack, and requests no particular address of that family.
+// warnSingleStack warns that the load balancer lacks an address of the given IP family. The warning is only
+// informational if ipFamilyPolicy is PreferDualStack and the Service requests no particular address of that family.
 func (intent *Intent) warnSingleStack(missing v1.IPFamily, format string, args ...any) {
 	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
 	intent.addWarning(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)

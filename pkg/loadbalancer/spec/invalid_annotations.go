@@ -19,7 +19,8 @@ import (
 )
 
 // An invalid annotation normally affects only its own setting. The Service is parsed again without the annotation, and
-// the setting keeps its current value in the cloud until the user corrects it. The lists below are the exceptions.
+// the setting keeps its current value in the cloud until the user corrects it. For the settings in exposureSettings and
+// the lists that follow it, an invalid value has wider effects.
 
 // SettingHeldBack is the event reason for a setting that is left unchanged because its annotation is invalid.
 var SettingHeldBack = declareWarning(telemetry.Event{Reason: "SettingHeldBack",
@@ -35,10 +36,11 @@ var (
 	// addressSettings select the address. An invalid value blocks the creation of a floating IP or load balancer.
 	addressSettings = []string{addressField, balancerIP, floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}
 	// placementSettings select where the load balancer and its members are. An invalid value blocks the creation of a
-	// load balancer, because a wrong guess could not be undone, or would send clients to the wrong nodes.
+	// load balancer, because falling back to a default could put it in the wrong place for good, or send clients to the
+	// wrong nodes.
 	placementSettings = []string{subnetID, networkID, additionalSubnetID, portID, memberSubnetID, provider, flavorID, zone, nodeSelector}
-	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a new port, unless the port can
-	// copy the setting from an existing port.
+	// tlsSecuritySettings control the strength of encryption. While one is invalid, a new Service port gets a listener
+	// only if the setting can be copied from an existing port.
 	tlsSecuritySettings = []string{tlsVersions, tlsCiphers, tlsToMembers}
 )
 
@@ -117,7 +119,7 @@ func (r *reader) canSkipInvalidValue(in Input, key string) bool {
 }
 
 // keepValuesOfInvalidAnnotations warns about each invalid annotation, and gives its setting the previous value. It
-// handles Service-wide settings; listenerBuilder does the same for ports.
+// restores only Service-wide settings; listenerBuilder restores those of the ports.
 func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations) {
 	preserved := map[stored.AnnotationKey]string{}
 	for key, p := range invalid {
@@ -131,7 +133,8 @@ func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations)
 		intent.keepFloatingIP = true
 	}
 	if invalid.has(tags) {
-		// No tag is added. No tag is removed either, because obsoleteTags skips an invalid annotation.
+		// While the tags annotation is invalid, the load balancer keeps its tags: this adds none, and obsoleteTags
+		// removes none.
 		intent.creation.tags = nil
 	}
 	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
@@ -185,7 +188,7 @@ func (r *resolver) blockCreationIfPlacementInvalid() {
 	}
 }
 
-// skipNewNodesIfSelectorInvalid drops the backends that are not yet members if the node-selector annotation is invalid.
+// skipNewNodesIfSelectorInvalid keeps new nodes from becoming members while the node-selector annotation is invalid.
 func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
 	if !builder.annotations.invalid.has(nodeSelector) {
 		return
@@ -203,9 +206,9 @@ func (builder *listenerBuilder) skipNewNodesIfSelectorInvalid() {
 // has leading or trailing white space.
 var whitespaceSensitiveKeys = []string{internalLB, Prefix + proxyProtocol, Prefix + forwardedFor, Prefix + enableMonitor}
 
-// isIgnoredForWhitespace reports whether an annotation must stay ignored because its value has surrounding white space,
-// as in "true ", and has never taken effect. cloud-provider-openstack ignores such values. Trimming and applying one
-// after a migration would change the Service's protocol or remove its public address.
+// isIgnoredForWhitespace reports whether an annotation has a value with surrounding white space, such as "true ", that
+// has never taken effect because cloud-provider-openstack ignores such values. The annotation must stay ignored after a
+// migration: trimming and applying it would change the Service's protocol or remove its public address.
 func isIgnoredForWhitespace(in Input, key string) bool {
 	text := in.Service.Annotations[key]
 	trimmed := strings.TrimSpace(text)
@@ -224,8 +227,8 @@ func isPublicIP(text string) bool {
 	return err == nil && !address.IsPrivate()
 }
 
-// invalidInternalAnnotationWarning tells the user if the Service is still public because the annotation that should
-// make it internal is invalid.
+// invalidInternalAnnotationWarning returns a warning if the Service is still public because its
+// openstack-internal-load-balancer annotation is invalid. Otherwise it returns nil.
 func (intent *Intent) invalidInternalAnnotationWarning(actual tree.Actual) []Notice {
 	invalid := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
 	if invalid == nil || actual.Balancer == nil {

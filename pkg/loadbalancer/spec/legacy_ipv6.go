@@ -15,10 +15,11 @@ import (
 )
 
 // legacyIPv6Restriction lists the ports of an internal Service that stay closed to the IPv6 internet only because
-// release 0.3.0 closed them. Each item is a port, such as "TCP/80", or stored.EveryPort.
+// Underlay 0.3.0 closed them. Each item is a port, such as "TCP/80", or stored.EveryPort.
 //
-// Release 0.3.0 was stricter: it read ::/0 as "clients inside the project", and it closed new ports even if the
-// Service's other ports were open. The restriction ends when the user edits an internet-wide source range such as ::/0.
+// Underlay 0.3.0 was stricter than this release: it read ::/0 as "clients inside the project", and it closed new ports
+// even if the Service's other ports were open. The restriction ends when the user edits an internet-wide source range
+// such as ::/0.
 type legacyIPv6Restriction []string
 
 func (c legacyIPv6Restriction) coversAllPorts() bool { return slices.Contains(c, stored.EveryPort) }
@@ -27,8 +28,8 @@ func (c legacyIPv6Restriction) covers(port tree.Key) bool {
 	return c.coversAllPorts() || slices.Contains(c, port.String())
 }
 
-// findLegacyIPv6Restriction returns the ports that release 0.3.0 closed to the IPv6 internet. The first reconcile after
-// the upgrade finds them in the cloud. Later ones read them from the load-balancer-settings annotation.
+// findLegacyIPv6Restriction returns the ports that Underlay 0.3.0 closed to the IPv6 internet. The first reconcile
+// after the upgrade finds them in the cloud. Later ones read them from the load-balancer-settings annotation.
 func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	if !r.internal || r.hasSourceRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
 		return nil
@@ -53,8 +54,9 @@ func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	return lists.Map(lists.Filter(r.ownListeners(), allowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
 }
 
-// record saves the restricted ports in applied. It also saves internetRanges, the Service's internet-wide source
-// ranges, so that a later reconcile notices when the user edits them and ends the restriction.
+// record saves the restricted ports in applied, the next value of the load-balancer-settings annotation. It also saves
+// internetRanges, the Service's internet-wide source ranges, so that a later reconcile notices when the user edits them
+// and ends the restriction.
 func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
 		applied.ConfinedPorts.Set(stored.ListOf(c))
@@ -91,7 +93,7 @@ func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
 }
 
 // StaysConfined reports whether the controller blocks the IPv6 internet on some ports of a Service, regardless of the
-// source ranges, because release 0.3.0 did so.
+// source ranges, because Underlay 0.3.0 blocked it there and the upgrade preserved that restriction.
 func StaysConfined(service *v1.Service) bool {
 	return Input{Service: service}.lastApplied().ConfinedPorts.HasValue()
 }

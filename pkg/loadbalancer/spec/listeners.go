@@ -70,9 +70,6 @@ func (r *resolver) actualListener(key tree.Key) *tree.Listener {
 
 // preserveNames copies the names of the existing listener and pool into the desired listener l, and leaves an untagged
 // pool untagged. This avoids cosmetic updates, each of which blocks other changes in Octavia.
-//
-// If neither the name nor the tags of the existing pool identify the Service, the desired pool keeps the standard name
-// and tag, which it needs if it is recreated.
 func (r *resolver) preserveNames(l *tree.Listener) {
 	actual := r.actualListener(l.Key())
 	if actual == nil || !slices.Contains(actual.Tags, r.balancerName) && !strings.HasSuffix(actual.Name, "_"+r.balancerName) {
@@ -84,6 +81,8 @@ func (r *resolver) preserveNames(l *tree.Listener) {
 		return
 	}
 	untagged := len(owner.ServicesOfPart(pool.Tags, "", r.balancerName)) == 0
+	// Nothing on the existing pool identifies the Service. Keep the standard name and tag in the desired pool, so that
+	// it can be identified if it is recreated.
 	if untagged && !r.isOwnPoolName(pool.Name) {
 		return
 	}

@@ -16,8 +16,9 @@ import (
 // manualRanges tracks allowed CIDRs that an operator maintains directly in Octavia, on a load balancer that another
 // controller created. It applies only to a Service without source ranges.
 //
-// The CIDRs are saved in the load-balancer-settings annotation. If the operator edits a listener's CIDRs, the saved
-// list is updated. But if the listener then allows all clients, the controller restores the saved list.
+// The CIDRs are saved in the load-balancer-settings annotation. If the operator changes a listener's CIDRs and they
+// still block some clients, the controller saves the new list. If they allow all clients, it writes the saved list back
+// to the listener.
 type manualRanges struct {
 	builder *listenerBuilder
 	// allowed maps each restricted port to its comma-separated CIDRs. It includes ports just removed from the Service.
@@ -26,8 +27,8 @@ type manualRanges struct {
 	previous, current map[string]int
 }
 
-// updateManualRanges updates builder.manualSettings with the allowed CIDRs that were set directly in Octavia. It clones
-// the map first.
+// updateManualRanges updates builder.manualSettings with the allowed CIDRs that were set directly in Octavia. It
+// replaces the map with a copy instead of modifying it.
 func updateManualRanges(builder *listenerBuilder) {
 	m := manualRanges{builder: builder, allowed: map[string]string{}, previous: builder.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(builder.ports)}
 	if !builder.adopting {
@@ -50,8 +51,8 @@ func updateManualRanges(builder *listenerBuilder) {
 	}
 }
 
-// readNodePortsAndCIDRs updates m from the existing listeners. It adds the NodePorts that m.previous lacks, and copies
-// the allowed CIDRs that an operator set into m.allowed.
+// readNodePortsAndCIDRs updates m from the existing listeners. It fills in the NodePorts that m.previous lacks, and
+// stores in m.allowed any allowed CIDRs that an operator set.
 func (m manualRanges) readNodePortsAndCIDRs() {
 	for _, l := range m.builder.existing {
 		if l.Protocol == tree.Prometheus {
@@ -70,8 +71,8 @@ func (m manualRanges) readNodePortsAndCIDRs() {
 	}
 }
 
-// controllerSetRanges reports whether the listeners' allowed CIDRs may have been written by this controller, so that
-// they must not be mistaken for an operator's.
+// controllerSetRanges reports whether this controller might have written the listeners' allowed CIDRs. If so, they must
+// not be saved as an operator's setting.
 func (m manualRanges) controllerSetRanges() bool {
 	builder := m.builder
 	return builder.facts.Exposed || builder.lastApplied.ControllerSetRanges(builder.listenersCanRestrictClients())
@@ -112,8 +113,8 @@ func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	return ""
 }
 
-// findByNodePort returns a port other than port that has the same transport protocol and the given NodePort, or "". all
-// maps ports, such as "TCP/80", to their NodePorts.
+// findByNodePort returns another Service port that has the given NodePort and the same transport protocol as port, or
+// "". Ports are written like "TCP/80", and all maps each one to its NodePort.
 func findByNodePort(all map[string]int, port string, nodePort int) string {
 	transport, _, _ := strings.Cut(port, "/")
 	for _, other := range slices.Sorted(maps.Keys(all)) {
@@ -149,7 +150,7 @@ func (intent *Intent) recordNodePorts(applied *stored.Settings) {
 //   - the allowed CIDRs that were set directly in Octavia
 //   - whether the controller is about to write allowed CIDRs itself
 //
-// It removes no entry, because the Service may be invalid, so that the intent is incomplete.
+// It removes no entry: if the Service is invalid, the intent is incomplete, and can lack entries that are still needed.
 func (intent *Intent) lastAppliedWithRanges() stored.Settings {
 	next := intent.lastApplied
 	notes := next.Notes(intent.namespacedName())

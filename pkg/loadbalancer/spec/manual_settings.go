@@ -57,7 +57,7 @@ func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 }
 
 // controllingSettings returns the names of all settings that can determine the value of the given setting. For example,
-// x-forwarded-for is among those of protocol, because it turns a TCP listener into an HTTP listener.
+// the result for protocol includes x-forwarded-for, because that annotation turns a TCP listener into an HTTP listener.
 func controllingSettings(name string) []string {
 	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
 	switch name {
@@ -95,7 +95,8 @@ func (s annotationScope) annotation(name string) setting[string] {
 	return found
 }
 
-// isSetByConfigOrSpec reports whether cloud.conf, the class or the Service's spec specifies a setting for all ports.
+// isSetByConfigOrSpec reports whether cloud.conf, the load balancer class or the Service's spec specifies a setting for
+// all ports.
 func (intent *Intent) isSetByConfigOrSpec(name string) bool {
 	switch conf := &intent.config; name {
 	case method:

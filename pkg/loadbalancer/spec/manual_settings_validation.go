@@ -11,11 +11,12 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// Values that were set directly in Octavia are saved in the load-balancer-settings annotation, where anyone who may
+// Values that were set directly in Octavia are saved in the load-balancer-settings annotation, where anyone who can
 // edit the Service can forge them. A saved value is therefore validated like user input, unless the load balancer
 // already uses that value.
 
-// isValidManualValue reports whether the annotation of that name would accept the value.
+// isValidManualValue reports whether a saved value is valid for the named setting, by the rules for that setting's
+// annotation.
 func (intent *Intent) isValidManualValue(name, value string) bool {
 	switch name {
 	case tlsContainer, sniContainers:
@@ -55,9 +56,9 @@ func (intent *Intent) invalidManualValues() (all []settingValue) {
 	return all
 }
 
-// checkManualSettings drops invalid values from the load-balancer-settings annotation, with a warning. Values that the
-// load balancer already uses are accepted. An invalid default certificate is an error instead, because dropping it
-// would turn off TLS.
+// checkManualSettings validates the values saved in the load-balancer-settings annotation, except those that the load
+// balancer already uses. It drops an invalid value with a warning. For an invalid default certificate it rejects the
+// Service instead, because dropping the certificate would turn off TLS.
 func (r *resolver) checkManualSettings() {
 	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.ManualSettingGroup) bool {
 		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))

@@ -67,8 +67,8 @@ func withWeights(backends []backend) []backend {
 	return backends
 }
 
-// backendsOf returns a backend for each node that has an address of the IP family. If several nodes have the same
-// address, it prefers the first node that is not being removed or down.
+// backendsOf returns a backend for each node that has an address of the IP family. Nodes with the same address yield
+// one backend, preferably for the first node that is neither down nor being removed.
 func (r *resolver) backendsOf(family v1.IPFamily) []backend {
 	chosen := r.facts.subnet(r.configuredMemberSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
@@ -115,7 +115,7 @@ func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 	return all
 }
 
-// isWrongMemberSubnet reports whether a member in the subnet may fail because its node is on another network. port is
+// isWrongMemberSubnet reports whether a member in the subnet might fail because its node is on another network. port is
 // the node's Neutron port; if it is nil, the result is false. The network matters in two cases:
 //   - The subnet is external, and so usually has no route to the node.
 //   - The provider is ovn, which looks for a monitored member's port in the subnet's network
@@ -131,9 +131,9 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 	return r.caps.Provider == tree.OVN && subnet != nil && subnet.NetworkID != port.NetworkID
 }
 
-// mayLackRouteToNode reports whether the member subnet is a shared subnet with public addresses, and the node's port is
-// neither in that subnet nor on an external network. Like an external subnet, such a subnet may have no route to the
-// node.
+// mayLackRouteToNode reports whether the member subnet might have no route to the node with the given Neutron port.
+// That is assumed if the subnet is shared and has public addresses, and the port is neither in that subnet nor on an
+// external network.
 func (r *resolver) mayLackRouteToNode(subnetID string, port *tree.Port) bool {
 	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
@@ -143,9 +143,9 @@ func outsideSubnet(port *tree.Port, subnetID string) bool {
 	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// mayOverrideMemberSubnet reports whether new members may use their node's subnet if the configured subnet is
-// unsuitable. They may not in these cases:
-//   - The subnet was set explicitly with member-subnet-id.
+// mayOverrideMemberSubnet reports whether new members are allowed to use their node's subnet in place of an unsuitable
+// configured subnet. It is false in these cases:
+//   - No subnet is configured, or it was set explicitly with member-subnet-id.
 //   - Existing members use the configured subnet, and the provider is not ovn. Adding the nodes' subnet would then
 //     change the address from which the load balancer connects to all members.
 func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
@@ -166,8 +166,8 @@ func (r *resolver) existingMembers() (all []*tree.Member) {
 	return all
 }
 
-// checkMemberSubnets warns about the first desired member whose subnet may not reach its node. resolveListeners must
-// have run.
+// checkMemberSubnets warns about the first desired member whose subnet might have no route to its node.
+// resolveListeners must have run.
 func (r *resolver) checkMemberSubnets() {
 	for _, l := range r.desired.Balancer.Listeners {
 		if l.Pool == nil || (r.caps.Provider == tree.OVN && l.Pool.Monitor == nil) {
@@ -186,8 +186,9 @@ func (r *resolver) checkMemberSubnets() {
 	}
 }
 
-// warnAboutWrongMemberSubnet warns that a member may be unreachable from its subnet. To avoid false alarms, it usually
-// stays silent if any existing member is online. The exception is a subnet that is known to be wrong for ovn.
+// warnAboutWrongMemberSubnet warns that backend b might be unreachable from the given subnet. With ovn, it always warns
+// if the subnet is known to be wrong. In all other cases it avoids false alarms by staying silent while any existing
+// member is online.
 func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	existing := r.existingMembers()
 	anyOnline := slices.ContainsFunc(existing, func(m *tree.Member) bool { return m.Operating == tree.Online })
@@ -206,8 +207,9 @@ func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	}
 }
 
-// memberSubnet returns the ID of the configured member subnet if it has the IP family, and "" otherwise. chosen is that
-// subnet, or nil if it is not visible to the project. It is then assumed to have the Service's preferred family.
+// memberSubnet returns the ID of the configured member subnet if it has the IP family, and "" otherwise. chosen is the
+// configured subnet, or nil if the project cannot see it. A subnet that is not visible is assumed to have the Service's
+// preferred family.
 func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
 		return r.configuredMemberSubnet()

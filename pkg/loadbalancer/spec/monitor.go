@@ -11,7 +11,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// monitorIntent is the health check of one port's members.
+// monitorIntent holds the requested health monitor settings of one port.
 type monitorIntent struct {
 	// enabled comes from the enable-health-monitor annotation, or else from create-monitor in cloud.conf.
 	enabled setting[bool]
@@ -34,18 +34,20 @@ func (s annotationScope) readMonitorIntent(conf config.LoadBalancer) monitorInte
 // kubeProxyPath is the URL path that a monitor requests from kube-proxy at healthCheckNodePort.
 const kubeProxyPath = "/healthz"
 
-// canProbeKubeProxy reports whether the monitor can probe kube-proxy, by HTTP on a separate port.
+// canProbeKubeProxy reports whether a health monitor can probe kube-proxy. That takes an HTTP check on a port other
+// than the member's own.
 func canProbeKubeProxy(transport tree.Protocol, caps tree.Capabilities) bool {
 	return caps.Has(tree.MonitorPort) && caps.Has(tree.Layer7) && (transport != tree.UDP || caps.Has(tree.UDPWithHTTPMonitor))
 }
 
-// healthMonitor returns the port's health monitor, or nil. With externalTrafficPolicy=Local, nodes without a pod drop
-// the traffic, so the port gets a monitor by default if kube-proxy can be probed. An annotation can disable it. The ovn
-// provider monitors only TCP and UDP.
-// Source: ovn_octavia_provider/driver.py, _validate_hm_support.
+// healthMonitor returns the port's desired health monitor, or nil. With externalTrafficPolicy=Local, the port gets a
+// monitor by default if kube-proxy can be probed, because nodes without a pod drop the traffic. An annotation can
+// disable that monitor.
 func (p *portIntent) healthMonitor(caps tree.Capabilities) *tree.Monitor {
 	local := p.healthCheckNodePort > 0 && canProbeKubeProxy(p.key.Transport, caps)
 	m := p.monitor
+	// The ovn provider monitors only TCP and UDP.
+	// Source: ovn_octavia_provider/driver.py, _validate_hm_support.
 	if !m.enabled.value && (!local || m.enabled.key != "") || caps.Provider == tree.OVN && p.key.Transport == tree.SCTP {
 		return nil
 	}
@@ -69,17 +71,18 @@ func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 }
 
 // tagIfUnmonitored adds owner.UnwatchedTag to a load balancer that another controller created, if a port with
-// externalTrafficPolicy=Local has no monitor. After a rollback, the tag stops older releases from adding a monitor. The
-// tag is omitted with manage-security-groups, because those releases then ignore it.
+// externalTrafficPolicy=Local has no monitor. If Underlay is downgraded, the tag stops the older release from adding a
+// monitor.
 func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
 	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
+	// Older releases of Underlay ignore the tag if manage-security-groups is enabled.
 	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
 	if builder.adopted && unmonitored && tagHasEffect {
 		builder.desired.Balancer.Tags = append(builder.desired.Balancer.Tags, owner.UnwatchedTag)
 	}
 }
 
-// warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic may be lost because no monitor
+// warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic might be lost because no monitor
 // detects the nodes without a pod.
 func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor) {
 	if monitor == nil && p.monitor.enabled.value {
@@ -108,10 +111,10 @@ func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor)
 	r.warn(UnwatchedTraffic, "port %s: %s, so traffic to nodes without a pod may be lost", p.key, why)
 }
 
-// warnIfNodePortCheckInsufficient warns that traffic may go to nodes without a pod. It is for
-// externalTrafficPolicy=Local on providers that cannot probe kube-proxy. A node without a pod drops packets to the
-// NodePort. A TCP monitor detects that, so it needs no warning. A UDP monitor does not, because it treats a missing
-// reply as success.
+// warnIfNodePortCheckInsufficient warns that traffic might go to nodes without a pod, for a port with
+// externalTrafficPolicy=Local whose monitor cannot probe kube-proxy. Such nodes drop packets to the NodePort. A TCP
+// monitor detects that, so a port that has one gets no warning. A UDP monitor cannot detect it, because it treats a
+// missing reply as success.
 func (r *resolver) warnIfNodePortCheckInsufficient(p *portIntent, monitor *tree.Monitor) {
 	remedy := "use externalTrafficPolicy: Cluster"
 	if p.key.Transport == tree.TCP {

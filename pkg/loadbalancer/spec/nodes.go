@@ -63,7 +63,7 @@ func (intent *Intent) awaitsNodes() bool {
 }
 
 // readNodes sets intent.nodes and intent.allNodes, sorted by name. Nodes that are excluded from load balancers are
-// added to allNodes only if pods are members, because a pod may run on any node.
+// normally left out of both. If the pool members are pods, allNodes includes them, because a pod can run on any node.
 func (intent *Intent) readNodes(s annotationScope, in Input) {
 	selector, usesPods := s.labels(nodeSelector, in.Config.NodeSelector), in.PodRoutes && UsesPodMembers(in.Service)
 	withPods := nodesWithPods(in)
@@ -90,8 +90,8 @@ func (intent *Intent) readNodes(s annotationScope, in Input) {
 	}
 }
 
-// servesLocalPods reports whether the Service has externalTrafficPolicy=Local and may still have pods on n, a node that
-// is being removed. withPods is the result of nodesWithPods.
+// servesLocalPods reports whether the Service has externalTrafficPolicy=Local and might still have pods on n, a node
+// that is being removed. withPods is the result of nodesWithPods.
 //
 // Such a node must not be drained yet: no other node forwards to its pods, and autoscalers taint a node long before
 // they evict the pods. The health monitor or the EndpointSlices show when the pods are gone.
@@ -174,8 +174,8 @@ func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
 }
 
 // Draining reports whether a node is being removed, is shut off or is out of service. A cordon alone does not count,
-// because the pods keep running. With externalTrafficPolicy=Local, a node that is being removed still gets new
-// connections for its own pods.
+// because the pods keep running. A draining node can still get new connections: with externalTrafficPolicy=Local, a
+// node that is being removed gets them while it has pods of the Service.
 func Draining(n *v1.Node) bool {
 	return nodestate.MarkedForRemoval(n) || nodestate.BeingReplaced(n) || Down(n)
 }
@@ -187,8 +187,9 @@ func Down(n *v1.Node) bool { return nodestate.ShutDown(n) || OutOfService(n) }
 // OutOfService reports whether a node has the out-of-service taint.
 func OutOfService(n *v1.Node) bool { return nodestate.OutOfService(n) }
 
-// Excluded reports whether the node has the label that excludes it from all load balancers. The value "false" does not
-// exclude it, as in the service controller (k8s.io/cloud-provider, controllers/service, nodeIncludedPredicate).
+// Excluded reports whether the node has the label that excludes it from all load balancers. A label with the value
+// "false" does not count. The service controller has the same rule (k8s.io/cloud-provider, controllers/service,
+// nodeIncludedPredicate).
 func Excluded(n *v1.Node) bool {
 	value, labelled := n.Labels[v1.LabelNodeExcludeBalancers]
 	excluded, err := strconv.ParseBool(value)
