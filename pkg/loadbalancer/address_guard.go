@@ -25,7 +25,7 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observation, 
 		return call()
 	}
 	for _, address := range addresses {
-		unlock, err := c.claims.locks.Lock(ctx, address)
+		unlock, err := c.addressConflicts.locks.Lock(ctx, address)
 		if err != nil {
 			return err
 		}
@@ -45,9 +45,9 @@ func (c *Controller) guardAddresses(ctx context.Context, observed *observation, 
 	return call()
 }
 
-// guardCleanup wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
+// withCleanupCheck wraps the API call of a step. During a cleanup, the wrapper first checks that the Service's resources
 // are still allowed to be deleted. If they are not, it returns apply.ErrOutdated.
-func (c *Controller) guardCleanup(observed *observation, call func() error) func() error {
+func (c *Controller) withCleanupCheck(observed *observation, call func() error) func() error {
 	return func() error {
 		if observed.kube.cleaningUp && !c.mayCleanUp(observed.kube.Service) {
 			return apply.ErrOutdated
@@ -61,7 +61,7 @@ func (c *Controller) guardCleanup(observed *observation, call func() error) func
 // other Services.
 func (c *Controller) recomputeAssignment(ctx context.Context, observed *observation, s step.Step) (_ assign.Grant, err error) {
 	kube, in := &observed.kube, *observed.assigned.Input
-	in.Services = c.services.current().all
+	in.Services = c.services.currentSnapshot().all
 	if in.FloatingIPs, err = c.inventory.FloatingIPs.Since(ctx, kube.since); err != nil {
 		return assign.Grant{}, fmt.Errorf("list floating IPs: %w", err)
 	}

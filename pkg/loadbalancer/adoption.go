@@ -81,12 +81,12 @@ func (c *Controller) tryBeginTagging(r *reconcile, observed *observation) bool {
 	if b.Provisioning != tree.Active {
 		return false
 	}
-	c.firstAdoption.Do(func() {
-		if busy := findClusterBalancer(observed.kube.Cluster, observed.projectBalancers, tree.PendingUpdate); busy != nil {
+	c.pendingTagCheck.Do(func() {
+		if busy := findTaggedBalancerWithStatus(observed.kube.Cluster, observed.projectBalancers, tree.PendingUpdate); busy != nil {
 			c.adoptions.Pause(busy.ID)
 		}
 	})
-	if failed := findClusterBalancer(observed.kube.Cluster, observed.projectBalancers, tree.Failed); failed != nil {
+	if failed := findTaggedBalancerWithStatus(observed.kube.Cluster, observed.projectBalancers, tree.Failed); failed != nil {
 		c.adoptions.Pause(failed.ID)
 		c.events.Event(observed.kube.Service, signals.AdoptionPaused, failed.ID, fmt.Sprintf(
 			"Load balancer %s serves the Service, but does not get the cluster's tag while load balancer %s is in ERROR: adding a tag reconfigures the amphora, which could fail too", b.ID, failed.ID))
@@ -100,10 +100,10 @@ func (c *Controller) tryBeginTagging(r *reconcile, observed *observation) bool {
 	return true
 }
 
-// findClusterBalancer returns a non-OVN load balancer with the cluster tag and the given status, or nil. project lists
-// all load balancers of the project. Octavia stores tags before it calls the amphora, so a load balancer has the tag
-// even if the update that added it is pending or has failed.
-func findClusterBalancer(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
+// findTaggedBalancerWithStatus returns a non-OVN load balancer with the cluster tag and the given status, or nil.
+// project lists all load balancers of the project. Octavia stores tags before it calls the amphora, so a load balancer
+// has the tag even if the update that added it is pending or has failed.
+func findTaggedBalancerWithStatus(cluster owner.Cluster, project []*tree.Balancer, status tree.Provisioning) *tree.Balancer {
 	return lists.Find(project, func(b *tree.Balancer) bool {
 		return b.Provisioning == status && b.Provider != tree.OVN && cluster.Marked(b.Tags, b.Description)
 	})

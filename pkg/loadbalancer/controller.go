@@ -69,14 +69,14 @@ type Controller struct {
 	health    health.Tracker
 	replacer  *replacer
 	adoptions retry.Adoptions
-	// firstAdoption makes tryBeginTagging check once whether Octavia is still adding the cluster tag to a load
+	// pendingTagCheck makes tryBeginTagging check once whether Octavia is still adding the cluster tag to a load
 	// balancer, as requested before this process started.
-	firstAdoption     sync.Once
+	pendingTagCheck   sync.Once
 	locks             balancerLocks
 	serviceWorkers    *workerCounter
 	services          serviceLister
 	states            stateStore
-	claims            addressConflictState
+	addressConflicts  addressConflictState
 	certificateCensus certificates.Census
 	gates             *readiness.Gates
 	events            *telemetry.DedupRecorder
@@ -84,9 +84,9 @@ type Controller struct {
 	// startedAt is when the service controller first called this Controller. No Service is reconciled while it is nil,
 	// because the service controller might not be running at all.
 	startedAt atomic.Pointer[time.Time]
-	// lastUpdate is when UpdateLoadBalancer last returned, or nil.
-	lastUpdate   atomic.Pointer[time.Time]
-	nodesChanged chan struct{} // holds a value while a node change is waiting to be handled
+	// lastUpdateReturnedAt is when UpdateLoadBalancer last returned, or nil.
+	lastUpdateReturnedAt atomic.Pointer[time.Time]
+	nodesChanged         chan struct{} // holds a value while a node change is waiting to be handled
 }
 
 var _ cloudprovider.LoadBalancer = (*Controller)(nil)

@@ -87,18 +87,18 @@ func (c *Controller) recordEventByReason(service *v1.Service, reason, message st
 
 func hasStep[S step.Step](steps []step.Step) bool { return slices.ContainsFunc(steps, step.Is[S]) }
 
-// recordOutcome records events for the changes that a reconcile has made, and stores the new serviceSummary. failure is
-// the reconcile's error, if any.
-func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *observation, failure error) {
+// recordEventsAndSummary records events for the changes that a reconcile has made, and stores the new serviceSummary.
+// failure is the reconcile's error, if any.
+func (c *Controller) recordEventsAndSummary(ctx context.Context, r *reconcile, observed *observation, failure error) {
 	state := r.state
 	done := r.attempts.done
 	b := observed.actual.Balancer
 	if b == nil {
-		c.states.put(state, serviceSummary{service: state.service})
+		c.states.setStateAndSummary(state, serviceSummary{service: state.service})
 		return
 	}
 	served := certificates.Served(observed.actual.Certificates, b)
-	c.states.put(state, serviceSummary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
+	c.states.setStateAndSummary(state, serviceSummary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
 
 	c.warnOfChangedVIPs(ctx, observed, done)
 	c.warnOfExternalIPs(state.service, done)
@@ -122,12 +122,12 @@ func (c *Controller) recordOutcome(ctx context.Context, r *reconcile, observed *
 // resetResolvedEvents resets event deduplication for resolved problems, so that a recurring problem gets a new event.
 func (c *Controller) resetResolvedEvents(state *serviceState, observed *observation, failure error) {
 	warnings := lists.Map(observed.notices, func(n spec.Notice) string { return n.Reason })
-	resolved := lists.Filter(state.reported.warnings, func(reason string) bool { return !slices.Contains(warnings, reason) })
+	resolved := lists.Filter(state.reported.warningReasons, func(reason string) bool { return !slices.Contains(warnings, reason) })
 	if failure == nil && state.reported.failed {
 		resolved = append(resolved, signals.NotSynced.Reason, signals.Failed.Reason, signals.Incomplete.Reason, signals.MembersRefused.Reason)
 	}
 	c.events.ResetAll(state.service, resolved...)
-	state.reported.warnings = warnings
+	state.reported.warningReasons = warnings
 }
 
 // recordRenewalOrDriftRepair records an event if the reconcile renewed a certificate or repaired drift. These changes
@@ -162,8 +162,8 @@ func usesNodesWithLocalPolicy(service *v1.Service) bool {
 
 // warnIfUnhealthy records an event when the load balancer's operating status changes to one that indicates a problem.
 func (c *Controller) warnIfUnhealthy(state *serviceState, b *tree.Balancer) {
-	before := state.reported.operating
-	state.reported.operating = b.Operating
+	before := state.reported.operatingStatus
+	state.reported.operatingStatus = b.Operating
 	var bad bool
 	switch b.Operating {
 	case tree.Degraded:
@@ -200,11 +200,11 @@ func (c *Controller) warnOfExpiringCertificates(state *serviceState, served []tr
 		}
 		topic := verb + certificate.Ref
 		reported[topic] = true
-		if !state.reported.expiries[topic] {
+		if !state.reported.expiryWarnings[topic] {
 			c.events.Event(state.service, signals.CertificateExpires, topic, fmt.Sprintf(
 				"The certificate that the load balancer serves from Secret %s %s %s, and the Secret has no newer one that can be used",
 				certificate.Secret, verb, certificate.Expires.Format(time.DateTime+" MST")))
 		}
 	}
-	state.reported.expiries = reported
+	state.reported.expiryWarnings = reported
 }

@@ -84,7 +84,7 @@ func (c *Controller) reportUnreleasedFloatingIPs(observed *observation) {
 		claim := observed.actual.Claims.To[f.Address]
 		attached := f.PortID != "" && f.PortID != observed.desired.Balancer.VIP.PortID
 		neededByOthers := attached || claim.Contested || claim.Denied != ""
-		if why := observed.retentionReason(f); why != "" && !neededByOthers {
+		if why := observed.floatingIPRetentionReason(f); why != "" && !neededByOthers {
 			c.events.Event(observed.kube.Service, signals.FloatingIPKept, f.Address, fmt.Sprintf(
 				"Floating IP %s stays in the project, because %s. %s", f.Address, why, observed.retainedFloatingIPAdvice(f)))
 		}
@@ -100,8 +100,9 @@ func (observed *observation) retainedFloatingIPAdvice(f tree.FloatingIP) string 
 	return "To look up its owner, run: " + string(text.Commandf("openstack floating ip show %s", f.Address))
 }
 
-// retentionReason explains why a floating IP was not released. It returns "" if the user has no reason to expect a release.
-func (observed *observation) retentionReason(f tree.FloatingIP) string {
+// floatingIPRetentionReason explains why a floating IP was not released. It returns "" if the user has no reason to
+// expect a release.
+func (observed *observation) floatingIPRetentionReason(f tree.FloatingIP) string {
 	markedAsRetained := strings.HasPrefix(f.Description, owner.KeptPrefix)
 	switch {
 	case markedAsRetained && f.Address == observed.desired.PinnedAddress:

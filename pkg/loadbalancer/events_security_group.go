@@ -26,9 +26,9 @@ type securityGroupTracker struct {
 	ports []string
 	// rules are the desired rules that were observed in the group.
 	rules []tree.RuleMatch
-	// rewritten holds the controller's attempts to restore the security group. They include requests that got no
+	// restoreAttempts holds the controller's attempts to restore the security group. They include requests that got no
 	// response, so detectRestored checks in the next observation which attempts worked.
-	rewritten securityGroupChanges
+	restoreAttempts securityGroupChanges
 }
 
 // securityGroupChanges describes the writes that restore a security group: recreating it, attaching it to ports, and
@@ -51,12 +51,12 @@ func (t *securityGroupTracker) recordWrites(observed *observation, result apply.
 	for _, s := range written {
 		switch s := s.(type) {
 		case plan.CreateSecurityGroup:
-			t.rewritten.recreated = len(observed.actual.SecurityGroups) == 0
+			t.restoreAttempts.recreated = len(observed.actual.SecurityGroups) == 0
 		case plan.CreateRules:
-			t.rewritten.rules = append(t.rewritten.rules, lists.Filter(s.Rules, sets.New(t.rules...).Has)...)
+			t.restoreAttempts.rules = append(t.restoreAttempts.rules, lists.Filter(s.Rules, sets.New(t.rules...).Has)...)
 		case plan.SetPortGroups:
 			if s.Add != nil && t.wasOnPort(s.PortID) {
-				t.rewritten.ports = append(t.rewritten.ports, s.PortID)
+				t.restoreAttempts.ports = append(t.restoreAttempts.ports, s.PortID)
 			}
 		}
 	}
@@ -80,12 +80,12 @@ func (t *securityGroupTracker) detectRestored(observed *observation) (restored s
 	}
 	group := &groups[0]
 	if group.ID != t.id {
-		restored.recreated = t.rewritten.recreated
+		restored.recreated = t.restoreAttempts.recreated
 		*t = securityGroupTracker{id: group.ID}
 	}
 	restored.ports = t.detectRestoredPorts(desired, observed.actual.Ports)
 	restored.rules = t.detectRestoredRules(desired, group)
-	t.rewritten = securityGroupChanges{}
+	t.restoreAttempts = securityGroupChanges{}
 	return restored
 }
 
@@ -109,7 +109,7 @@ func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurity
 		if present || t.wasOnPort(port.ID) {
 			known = append(known, port.ID)
 		}
-		if present && slices.Contains(t.rewritten.ports, port.ID) {
+		if present && slices.Contains(t.restoreAttempts.ports, port.ID) {
 			restored = append(restored, port.ID)
 		}
 	}
@@ -122,7 +122,7 @@ func (t *securityGroupTracker) detectRestoredPorts(desired *tree.DesiredSecurity
 func (t *securityGroupTracker) detectRestoredRules(desired *tree.DesiredSecurityGroup, group *tree.SecurityGroup) (restored []tree.RuleMatch) {
 	present := sets.New(lists.Map(group.Rules, func(r tree.Rule) tree.RuleMatch { return r.RuleMatch })...)
 	t.rules = lists.Filter(desired.Rules, present.Clone().Insert(t.rules...).Has)
-	return lists.Filter(t.rewritten.rules, present.Has)
+	return lists.Filter(t.restoreAttempts.rules, present.Has)
 }
 
 // warnOfRestoredSecurityGroup records an event after the controller has undone an outside change to the group.

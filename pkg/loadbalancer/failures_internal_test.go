@@ -72,7 +72,7 @@ func TestTLSRollback_DeletesFailedListener(t *testing.T) {
 		f.old.Listeners[0].Provisioning = tree.Failed
 		rollback := tlsRollback{unverified: cipherUpdate, before: &tree.Balancer{ID: f.old.ID}}
 		state := c.newServiceState(f.owner.kube.Service)
-		rollback.prepareIfChangeFailed(f.owner, &state.certificates, f.reconcile.attempts.memory)
+		rollback.prepareUndoIfFailed(f.owner, &state.certificates, f.reconcile.attempts.memory)
 		return rollback.undo != nil
 	})
 }
@@ -122,7 +122,7 @@ func TestRecordDone_DelaysRemovalOfSecurityGroup(t *testing.T) {
 		"group is added":               {[]step.Step{removal, plan.SetPortGroups{Add: &plan.GroupRef{ID: "group"}}}, false},
 	} {
 		tried, last := &newSharedFixture().reconcile.attempts, len(tt.steps)-1
-		tried.recordDone(tt.steps, tt.steps[:last])
+		tried.recordCompletedSteps(tt.steps, tt.steps[:last])
 		if err := tried.memory.StepHeld(tt.steps[last]); (err != nil) != tt.want {
 			t.Errorf("%s: got %v, want delayed: %t", name, err, tt.want)
 		}
@@ -176,14 +176,14 @@ func TestTLSRollback_DelaysRejectedSettings(t *testing.T) {
 		f.old.Listeners[0].Provisioning = tree.Failed
 		state := f.reconcile.state
 		state.tls = tlsRollback{unverified: cipherUpdate, before: cmp.Or(state.tls.before, &tree.Balancer{ID: f.old.ID})}
-		state.checkTLSChanges(f.owner)
+		state.handleTLSFailures(f.owner)
 		return state.retries.StepHeld(cipherUpdate) != nil
 	})
 }
 
 func TestTLSRollback_StaysPendingUntilSent(t *testing.T) {
 	state := serviceState{tls: tlsRollback{undo: cipherUpdate}}
-	if state.checkTLSChanges(newSharedFixture().owner); state.tls.undo == nil {
+	if state.handleTLSFailures(newSharedFixture().owner); state.tls.undo == nil {
 		t.Error("the rollback was dropped")
 	}
 }
@@ -216,7 +216,7 @@ func TestRejectedUpdate_DelaysCertificateOrStep(t *testing.T) {
 			}
 			if tt.err == nil {
 				f.old.Listeners[0].Provisioning, state.tls.unverified = tree.Failed, update
-				state.checkTLSChanges(f.owner)
+				state.handleTLSFailures(f.owner)
 			} else {
 				c.handleStepFailure(t.Context(), newReconcile(state, request{}), f.owner, update, tt.err)
 			}

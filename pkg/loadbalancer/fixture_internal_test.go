@@ -42,7 +42,7 @@ type sharedFixture struct {
 	rs   *replacementSpec
 	next *tree.Balancer
 	// repair is the owner's assessment.
-	repair    *assessment
+	repair    *repairAssessment
 	history   *replacementHistory
 	reconcile *reconcile
 	// cloud is set only by runWithController.
@@ -61,8 +61,8 @@ func newSharedFixture() *sharedFixture {
 		observed.kube.services = []*v1.Service{f.owner.kube.Service, f.guest.kube.Service}
 		observed.assigned.Standby = []*tree.Balancer{f.next}
 	}
-	f.rs = &replacementSpec{old: f.old, inEffect: f.old, services: all, balancer: all.baseBalancer(), desired: lists.Map(all, desiredOnReplacement)}
-	f.owner.repair = assessment{replacement: f.rs, leadsReplacement: true}
+	f.rs = &replacementSpec{old: f.old, inEffect: f.old, services: all, balancer: all.replacementWithoutListeners(), desired: lists.Map(all, desiredOnReplacement)}
+	f.owner.repair = repairAssessment{replacement: f.rs, leadsReplacement: true}
 	f.reconcile = newReconcile(&serviceState{service: f.owner.kube.Service}, request{})
 	f.repair, f.history = &f.owner.repair, &f.reconcile.state.replacements
 	return f
@@ -103,8 +103,8 @@ func newTestObservation(b *tree.Balancer, name string, port int) *observation {
 			Cluster: testCluster, Service: spec.ServiceOf(service), BalancerName: testCluster.BalancerName(spec.ServiceOf(service)),
 			Balancer: *desired, FloatingIP: &tree.DesiredFloatingIP{NetworkID: "public"},
 		},
-		certain: plan.Certain{Members: true, Ranges: true},
-		health:  health.Status{InEffect: b},
+		reliableValues: plan.Certain{Members: true, Ranges: true},
+		health:         health.Status{InEffect: b},
 	}
 	setIngress(observed, testFloatingIP)
 	return observed

@@ -135,8 +135,9 @@ func (c *Controller) nodeChangeAffectsMembers(old, current *v1.Node) bool {
 	return !sameServer || c.nodeSelectionChanged(old, current)
 }
 
-// anyNodeLeft reports whether a previously usable node is now deleted, excluded from load balancers, or draining.
-func anyNodeLeft(before, now []*v1.Node) bool {
+// anyNodeBecameUnusable reports whether a previously usable node is now deleted, excluded from load balancers, or
+// draining.
+func anyNodeBecameUnusable(before, now []*v1.Node) bool {
 	serving := func(nodes []*v1.Node) sets.Set[string] {
 		names := sets.New[string]()
 		for _, n := range nodes {

@@ -50,10 +50,10 @@ type observation struct {
 	notices []spec.Notice
 	// invalidErr describes the Service's invalid settings.
 	invalidErr error
-	// certain says whether the desired members and source ranges can still be applied when other settings are invalid
+	// reliableValues says whether the desired members and source ranges can still be applied when other settings are invalid
 	// (see invalidErr).
-	certain    plan.Certain
-	references referenceChecker
+	reliableValues plan.Certain
+	references     referenceChecker
 	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.
 	deniedErr error
 	// projectBalancers lists all load balancers of the project, without their child resources.
@@ -61,7 +61,7 @@ type observation struct {
 	// projectGroups lists all security groups of the project. It is nil if they were not read.
 	projectGroups []*tree.SecurityGroup
 	health        health.Status
-	repair        assessment
+	repair        repairAssessment
 	// brokenErr is set if the load balancer is in ERROR or unresponsive. Its message tells the user what happens next.
 	brokenErr error
 	// replacementProgress explains why a working load balancer is being replaced. Otherwise it is empty.
@@ -94,7 +94,7 @@ func (observed *observation) planSteps() []step.Step {
 	switch {
 	case observed.mayUpdateBalancer(), observed.desired.Gone:
 		return steps
-	case observed.isOutdatedFor(observed):
+	case observed.lacksConfigNeededBy(observed):
 		// Some of the Service's settings are not applied yet, and the load balancer cannot be updated. Skip all other
 		// steps as well: attaching a floating IP or a security group could expose a port that is not restricted yet.
 		return nil
@@ -113,7 +113,7 @@ func (observed *observation) restrictionAndMemberSteps() (restrictions, members 
 		actual.Balancer = new(*actual.Balancer)
 		actual.Balancer.Provisioning = tree.Failed
 	}
-	return plan.Essentials(observed.desired, actual, observed.certain)
+	return plan.Essentials(observed.desired, actual, observed.reliableValues)
 }
 
 // removesFloatingIPFirst reports whether the first step removes the floating IP of a Service that became internal.

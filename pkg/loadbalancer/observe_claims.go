@@ -65,7 +65,7 @@ func (observed *observation) setDepartingServices() {
 func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
 	in = &assign.Input{
 		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
-		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.claims.index,
+		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.addressConflicts.index,
 	}
 	in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), spec.BalancerID(kube.Service))
 	if errors.Is(err, inventory.ErrUnreadable) {
@@ -139,7 +139,7 @@ func (observed *observation) limitToAssignedResources(internalOnly bool) {
 		observed.addDeniedError(fmt.Errorf("the owner of load balancer %s has not attached its floating IP yet", b.ID))
 	}
 	if g.Exposed {
-		observed.handleExposedService(internalOnly)
+		observed.warnOrRejectExposedService(internalOnly)
 	}
 	if g.Outside {
 		observed.notices = append(observed.notices, spec.Notice{Reason: spec.SettingNotSupported, Advice: true, Message: fmt.Sprintf(
@@ -147,12 +147,12 @@ func (observed *observation) limitToAssignedResources(internalOnly bool) {
 	}
 }
 
-// handleExposedService warns that an internal Service shares a load balancer that has a floating IP. internalOnly is
-// true if the Service's listeners accept only internal clients.
+// warnOrRejectExposedService warns that an internal Service shares a load balancer that has a floating IP. internalOnly
+// is true if the Service's listeners accept only internal clients.
 //
 // If internalOnly is false and the Service does not use this load balancer yet, the Service gets an error instead of
 // the warning, and no listeners.
-func (observed *observation) handleExposedService(internalOnly bool) {
+func (observed *observation) warnOrRejectExposedService(internalOnly bool) {
 	b := observed.actual.Balancer
 	cause := fmt.Sprintf("the Service is internal, but shares load balancer %s, which has a floating IP", b.ID)
 	inError := b.Provisioning == tree.Failed || observed.children.Failed

@@ -59,8 +59,8 @@ type referenceChecker struct {
 	facts spec.Facts
 }
 
-// explain returns failure, extended with the annotations that caused it and with advice on how to fix them.
-func (r referenceChecker) explain(failure error) error {
+// addAnnotationAdvice returns failure, extended with the annotations that caused it and with advice on how to fix them.
+func (r referenceChecker) addAnnotationAdvice(failure error) error {
 	var causes []error
 	for _, rejection := range cloud.Refusals(failure) {
 		for _, key := range slices.Sorted(maps.Keys(r.annotations)) {
@@ -84,7 +84,7 @@ func (r referenceChecker) checkAnnotation(key string, rejection *cloud.Error) er
 		if value = strings.TrimSpace(value); value == "" || !kind.isMentionedIn(rejection, value) {
 			continue
 		}
-		if message, advice := r.diagnose(kind, strings.ToLower(value), rejection); message != "" {
+		if message, advice := r.diagnoseID(kind, strings.ToLower(value), rejection); message != "" {
 			return spec.Problem{Key: key, Value: value, Message: message, Advice: advice}
 		}
 	}
@@ -98,21 +98,21 @@ func (k objectKind) isMentionedIn(rejection *cloud.Error, value string) bool {
 	return strings.Contains(strings.ToLower(rejection.Message), strings.ToLower(value))
 }
 
-// diagnose describes what is wrong with an ID and how to fix it. Both results are empty if the object exists and is of
+// diagnoseID describes what is wrong with an ID and how to fix it. Both results are empty if the object exists and is of
 // the right kind, which means that the request was rejected for another reason.
-func (r referenceChecker) diagnose(kind objectKind, id string, rejection *cloud.Error) (message, advice string) {
+func (r referenceChecker) diagnoseID(kind objectKind, id string, rejection *cloud.Error) (message, advice string) {
 	advice = fmt.Sprintf("choose one from `%s`", kind.listCommand)
-	parent, external := r.networkOfSubnet(id), r.isExternal(id)
+	parent, external := r.networkOfSubnet(id), r.isExternalNetwork(id)
 	isNetwork := r.isNetwork(id)
 	switch {
-	case kind == externalNetworkKind && external && r.hasOnlyIPv6(id):
+	case kind == externalNetworkKind && external && r.hasOnlyIPv6Subnets(id):
 		return "has no IPv4 subnet for floating IPs", advice
 	case kind == externalNetworkKind && errors.Is(rejection, cloudapi.ErrNoGateway):
 		return "is not connected to the load balancer's subnet by a router", "use the external network of that subnet's router, or remove the annotation"
 	case r.exists(kind, id):
 		return "", ""
 	case parent != "":
-		if kind == networkKind || kind == externalNetworkKind && r.isExternal(parent) {
+		if kind == networkKind || kind == externalNetworkKind && r.isExternalNetwork(parent) {
 			advice = "use the ID of its network, " + parent
 		}
 		return "is a subnet, not " + kind.noun, advice
@@ -129,7 +129,7 @@ func (r referenceChecker) diagnose(kind objectKind, id string, rejection *cloud.
 func (r referenceChecker) exists(kind objectKind, id string) bool {
 	switch kind {
 	case externalNetworkKind:
-		return r.isExternal(id)
+		return r.isExternalNetwork(id)
 	case networkKind:
 		return r.isNetwork(id)
 	case subnetKind:
@@ -142,7 +142,7 @@ func (r referenceChecker) exists(kind objectKind, id string) bool {
 }
 
 func (r referenceChecker) isNetwork(id string) bool {
-	return r.isExternal(id) || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
+	return r.isExternalNetwork(id) || slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == id })
 }
 
 // networkOfSubnet returns the ID of a subnet's network, or "" if the subnet is unknown. It also searches the external
@@ -157,11 +157,11 @@ func (r referenceChecker) networkOfSubnet(id string) string {
 	return ""
 }
 
-func (r referenceChecker) isExternal(networkID string) bool {
+func (r referenceChecker) isExternalNetwork(networkID string) bool {
 	return slices.ContainsFunc(r.facts.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == networkID })
 }
 
-func (r referenceChecker) hasOnlyIPv6(networkID string) bool {
+func (r referenceChecker) hasOnlyIPv6Subnets(networkID string) bool {
 	subnets := lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID })
 	return len(subnets) > 0 && !slices.ContainsFunc(subnets, func(s tree.Subnet) bool { return !s.IPv6 })
 }

@@ -25,7 +25,7 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	in := observed.kube.Input
 	b := observed.actual.Balancer
 	observed.dropUnavailableAddresses()
-	if trial := observed.trialBalancer(); trial != nil {
+	if trial := observed.findTrialBalancer(); trial != nil {
 		observed.intent = observed.intent.Like(trial)
 	}
 	needs := observed.intent.Needs()
@@ -51,9 +51,9 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	}
 	var problems error
 	observed.desired, observed.notices, problems = observed.intent.Resolve(facts)
-	observed.certain = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalidErr) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalidErr, problems))}
+	observed.reliableValues = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalidErr) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalidErr, problems))}
 	if observed.invalidErr == nil {
-		observed.invalidErr = cloud.Join(problems, observed.checkCertificates(ctx, set))
+		observed.invalidErr = cloud.Join(problems, observed.checkCertificateNamespaces(ctx, set))
 	} else if assign.Served(in.Service) && spec.RangesUndetermined(problems) { // always report that the source ranges cannot be enforced
 		observed.invalidErr = cloud.Join(observed.invalidErr, problems)
 	}
@@ -68,12 +68,12 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	return nil
 }
 
-// checkCertificates returns an error if the Service refers to a certificate of another namespace.
+// checkCertificateNamespaces returns an error if the Service refers to a certificate of another namespace.
 //
-// If a Barbican call fails, checkCertificates removes the unchecked listeners from the desired state, so that the other
-// listeners can still be created. But if the plan would then delete a listener, or no listener would remain, it returns
-// the Barbican error and leaves the desired state unchanged.
-func (observed *observation) checkCertificates(ctx context.Context, set *certificates.Set) error {
+// If a Barbican call fails, checkCertificateNamespaces removes the unchecked listeners from the desired state, so that
+// the other listeners can still be created. But if the plan would then delete a listener, or no listener would remain,
+// it returns the Barbican error and leaves the desired state unchanged.
+func (observed *observation) checkCertificateNamespaces(ctx context.Context, set *certificates.Set) error {
 	var barbicanErr error
 	checked := observed.desired
 	checked.Balancer.Listeners = nil

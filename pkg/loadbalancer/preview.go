@@ -64,20 +64,20 @@ func (c *Controller) previewServices(ctx context.Context, services []*v1.Service
 		return !assign.Wants(s) && !movedToOtherClass(s) && !awaitsCleanUp
 	})
 	slices.SortFunc(services, func(a, b *v1.Service) int { return strings.Compare(keyOf(a), keyOf(b)) })
-	listed := c.services.current()
+	listed := c.services.currentSnapshot()
 	previews := make([]Preview, len(services))
 	workqueue.ParallelizeUntil(ctx, workersPerPriority, len(services), func(i int) {
 		state := c.newServiceState(services[i])
 		kube := c.newKubeState(state, cluster, listed, c.readBackends(ctx, state.service), began)
 		kube.cleaningUp = !assign.Wants(state.service)
-		previews[i] = c.preview(ctx, state, kube)
+		previews[i] = c.previewService(ctx, state, kube)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) preview(ctx context.Context, state *serviceState, kube kubeState) Preview {
+func (c *Controller) previewService(ctx context.Context, state *serviceState, kube kubeState) Preview {
 	p := Preview{Service: spec.ServiceOf(kube.Service)}
-	observed, err := c.observeOnce(ctx, state, kube)
+	observed, err := c.observeWithoutWrites(ctx, state, kube)
 	if observed != nil {
 		p.BalancerID = observed.balancerID()
 	}
@@ -101,7 +101,7 @@ func (c *Controller) preview(ctx context.Context, state *serviceState, kube kube
 	} else {
 		p.Steps = slices.Concat(observed.restrictionAndMemberSteps())
 	}
-	p.Steps = slices.Concat(p.Steps, lists.Map(observed.sparesToDelete(), deleteUnusedBalancerStep), observed.repair.steps())
+	p.Steps = slices.Concat(p.Steps, lists.Map(observed.unusedBalancersToDelete(), deleteUnusedBalancerStep), observed.repair.outlineSteps())
 	if observed.repair.Action != repair.Keep {
 		observed.brokenErr = nil // the planned steps repair the load balancer
 	}
@@ -117,7 +117,7 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 		return err
 	}
 	state := c.newServiceState(service)
-	observed, err := c.observeOnce(ctx, state, c.newKubeState(state, cluster, c.services.current(), c.readBackends(ctx, service), time.Now().Add(-maxListAge)))
+	observed, err := c.observeWithoutWrites(ctx, state, c.newKubeState(state, cluster, c.services.currentSnapshot(), c.readBackends(ctx, service), time.Now().Add(-maxListAge)))
 	switch {
 	case err != nil:
 		return err
@@ -129,7 +129,7 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 		return err
 	}
 	if exposed := lists.Find(all, (*observation).isInternalButExposed); exposed != nil {
-		return wouldNotWorkError(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
+		return serviceWouldBreakError(exposed, errors.New("it is internal, and cannot share a load balancer that has a floating IP"))
 	}
 	decision, err := c.decideRepair(ctx, state, observed, all, true)
 	if err == nil && decision.Action == repair.Keep {
@@ -138,8 +138,8 @@ func (c *Controller) CheckDeletion(ctx context.Context, service *v1.Service) err
 	return err
 }
 
-// observeOnce reads a Service's actual state and computes its desired state, without changing anything.
-func (c *Controller) observeOnce(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
+// observeWithoutWrites reads a Service's actual state and computes its desired state, without changing anything.
+func (c *Controller) observeWithoutWrites(ctx context.Context, state *serviceState, kube kubeState) (*observation, error) {
 	buildDesired := c.buildDesiredState
 	if kube.cleaningUp {
 		buildDesired = c.buildCleanupState

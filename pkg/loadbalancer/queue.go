@@ -74,11 +74,11 @@ func newQueue(newTask func(string, request) *task) *queue {
 // drift check (see request.changed).
 func (q *queue) add(key string, priority cloud.Priority, after time.Duration) {
 	now := time.Now()
-	q.put(key, request{priority: priority, since: now, due: now.Add(after), changed: true})
+	q.mergeAndSchedule(key, request{priority: priority, since: now, due: now.Add(after), changed: true})
 }
 
-// put merges r into the key's pending request, and schedules the key.
-func (q *queue) put(key string, r request) {
+// mergeAndSchedule merges r into the key's pending request, and schedules the key.
+func (q *queue) mergeAndSchedule(key string, r request) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]
@@ -132,7 +132,7 @@ func (q *queue) submit(ctx context.Context, key string, r request) chan taskResu
 	r.since = time.Now()
 	r.changed = true
 	r.waiters = []chan taskResult{done}
-	q.put(key, r)
+	q.mergeAndSchedule(key, r)
 
 	unlock, err := q.inlineLocks.Lock(ctx, key)
 	if err != nil {
@@ -140,7 +140,7 @@ func (q *queue) submit(ctx context.Context, key string, r request) chan taskResu
 	}
 	defer unlock()
 	for len(done) == 0 && !q.isRunning() {
-		q.waitAndReschedule(ctx, key, q.advance(ctx, key))
+		q.waitAndReschedule(ctx, key, q.advanceTask(ctx, key))
 	}
 	return done
 }
@@ -183,7 +183,7 @@ func (q *queue) run(ctx context.Context) {
 		keys := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[string]{Name: name})
 		context.AfterFunc(ctx, keys.ShutDown)
 		q.workqueues = append(q.workqueues, keys)
-		running.Go(func() { q.dispatch(ctx, keys) })
+		running.Go(func() { q.runWorkers(ctx, keys) })
 	}
 	for key, e := range q.entries {
 		q.schedule(key, e)
@@ -193,8 +193,8 @@ func (q *queue) run(ctx context.Context) {
 	close(q.stopped)
 }
 
-// dispatch runs the workers of one priority.
-func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[string]) {
+// runWorkers runs the workers of one priority.
+func (q *queue) runWorkers(ctx context.Context, keys workqueue.TypedInterface[string]) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	slots := make(chan struct{}, workersPerPriority)
@@ -205,7 +205,7 @@ func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[stri
 			return
 		}
 		running.Go(func() {
-			waiting := q.advance(ctx, key)
+			waiting := q.advanceTask(ctx, key)
 			keys.Done(key)
 			<-slots
 			q.waitAndReschedule(ctx, key, waiting)
@@ -213,8 +213,8 @@ func (q *queue) dispatch(ctx context.Context, keys workqueue.TypedInterface[stri
 	}
 }
 
-// advance runs the key's task, if one is due. It returns a wait function if the task is blocked, and nil otherwise.
-func (q *queue) advance(ctx context.Context, key string) waitFunc {
+// advanceTask runs the key's task, if one is due. It returns a wait function if the task is blocked, and nil otherwise.
+func (q *queue) advanceTask(ctx context.Context, key string) waitFunc {
 	expedite := make(chan struct{})
 	task, priority := q.takeTask(key, sync.OnceFunc(func() { close(expedite) }))
 	if task == nil {
@@ -222,7 +222,7 @@ func (q *queue) advance(ctx context.Context, key string) waitFunc {
 	}
 	result, waiting := task.advance(cloud.WithPriority(ctx, priority, expedite))
 	if waiting == nil {
-		q.finish(key, result)
+		q.finishTask(key, result)
 	}
 	return waiting
 }
@@ -264,8 +264,8 @@ func (q *queue) waitAndReschedule(ctx context.Context, key string, waiting waitF
 	q.schedule(key, e)
 }
 
-// finish sends a task's result to the waiting callers, and schedules any retry or pending request.
-func (q *queue) finish(key string, result taskResult) {
+// finishTask sends a task's result to the waiting callers, and schedules any retry or pending request.
+func (q *queue) finishTask(key string, result taskResult) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	e := q.entries[key]

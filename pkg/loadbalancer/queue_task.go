@@ -23,9 +23,9 @@ type task struct {
 	key        string
 	request    request
 	started    bool
-	// cleanup deletes the resources of a Service that no longer needs them, and ensuring reconciles the current Service.
-	// At most one of the two is non-nil.
-	cleanup, ensuring *reconcile
+	// cleanupReconcile deletes the resources of a Service that no longer needs them, and ensuring reconciles the current
+	// Service. At most one of the two is non-nil.
+	cleanupReconcile, ensureReconcile *reconcile
 }
 
 func (c *Controller) newTask(key string, req request) *task {
@@ -41,39 +41,39 @@ func (t *task) advance(ctx context.Context) (taskResult, waitFunc) {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("service", t.key))
 	if !t.started {
 		t.started = true
-		t.cleanup = t.beginCleanup()
+		t.cleanupReconcile = t.beginCleanup()
 	}
-	if t.cleanup != nil {
-		outcome := c.converge(ctx, t.cleanup, c.cleanUp)
+	if t.cleanupReconcile != nil {
+		outcome := c.iterateUntilDoneOrBlocked(ctx, t.cleanupReconcile, c.runCleanupIteration)
 		if outcome.wait != nil {
 			return taskResult{}, outcome.wait
 		}
 		if removal := t.finishCleanup(ctx, outcome); removal.err != nil {
 			return removal, nil
 		}
-		t.cleanup = nil
+		t.cleanupReconcile = nil
 	}
 
-	if t.ensuring == nil {
-		t.ensuring = t.beginEnsure()
+	if t.ensureReconcile == nil {
+		t.ensureReconcile = t.beginEnsure()
 	}
-	if t.ensuring == nil {
+	if t.ensureReconcile == nil {
 		return taskResult{}, nil
 	}
-	outcome := c.converge(ctx, t.ensuring, c.ensure)
+	outcome := c.iterateUntilDoneOrBlocked(ctx, t.ensureReconcile, c.runEnsureIteration)
 	if outcome.wait != nil {
 		return taskResult{}, outcome.wait
 	}
-	return c.reportEnsureResult(ctx, t.ensuring, outcome), nil
+	return c.reportEnsureResult(ctx, t.ensureReconcile, outcome), nil
 }
 
 // serviceSnapshot returns the Services in the informer's cache. A periodic drift check accepts a slightly older
 // snapshot, which is cheaper.
 func (t *task) serviceSnapshot() serviceList {
 	if t.request.changed {
-		return t.controller.services.current()
+		return t.controller.services.currentSnapshot()
 	}
-	return t.controller.services.recent()
+	return t.controller.services.recentSnapshot()
 }
 
 func (t *task) serviceNeedingBalancer() *v1.Service {
@@ -103,7 +103,7 @@ func (t *task) beginCleanup() *reconcile {
 	}
 	// Stop postponing API calls, because the cleanup is the last chance to make them.
 	state.retries.Release(func(err error) bool { return errors.Is(err, plan.ErrPostponed) })
-	c.states.add(state)
+	c.states.trackService(state)
 	return newReconcile(state, t.request)
 }
 
@@ -111,16 +111,16 @@ func (t *task) beginCleanup() *reconcile {
 func (t *task) finishCleanup(ctx context.Context, outcome iterationResult) taskResult {
 	c := t.controller
 	if errors.Is(outcome.err, errCleanupNotAllowed) {
-		c.abortCleanup(ctx, t.cleanup.state)
+		c.abortCleanup(ctx, t.cleanupReconcile.state)
 		return taskResult{}
 	}
-	removal := c.reportCleanupResult(ctx, t.cleanup, outcome)
+	removal := c.reportCleanupResult(ctx, t.cleanupReconcile, outcome)
 	// A failed cleanup is retried, unless a new Service with the same name needs a load balancer. The new Service then
 	// inherits the resources that could not be deleted, as it would after a restart of the controller.
 	if removal.err != nil && t.serviceNeedingBalancer() == nil {
 		return removal
 	}
-	c.forgetService(t.cleanup.state)
+	c.forgetService(t.cleanupReconcile.state)
 	return taskResult{}
 }
 
@@ -134,7 +134,7 @@ func (t *task) beginEnsure() *reconcile {
 			return nil
 		}
 		state = c.newServiceState(listed)
-		c.states.add(state)
+		c.states.trackService(state)
 	}
 	return newReconcile(state, t.request)
 }

@@ -73,22 +73,23 @@ type iterationResult struct {
 	err      error
 }
 
-func nextIteration() iterationResult        { return iterationResult{} }
-func waitingFor(w waitFunc) iterationResult { return iterationResult{wait: w} }
-func failed(err error) iterationResult      { return iterationResult{err: err} }
-func finished(observed *observation, failure error) iterationResult {
+func nextIteration() iterationResult         { return iterationResult{} }
+func waitResult(w waitFunc) iterationResult  { return iterationResult{wait: w} }
+func failedResult(err error) iterationResult { return iterationResult{err: err} }
+func finishedResult(observed *observation, failure error) iterationResult {
 	return iterationResult{observed: observed, err: failure}
 }
 
 func (r iterationResult) isFinal() bool { return r.observed != nil || r.err != nil }
 
-// converge calls iterate repeatedly and applies each job that it starts, until the reconcile finishes or has to wait.
-func (c *Controller) converge(ctx context.Context, r *reconcile, iterate func(context.Context, *reconcile) iterationResult) iterationResult {
+// iterateUntilDoneOrBlocked calls iterate repeatedly and applies each job that it starts, until the reconcile finishes
+// or has to wait.
+func (c *Controller) iterateUntilDoneOrBlocked(ctx context.Context, r *reconcile, iterate func(context.Context, *reconcile) iterationResult) iterationResult {
 	var outcome iterationResult
 	for !outcome.isFinal() && outcome.wait == nil {
 		switch {
 		case ctx.Err() != nil:
-			outcome = failed(errStopping)
+			outcome = failedResult(errStopping)
 		case r.job != nil:
 			outcome = c.advanceJob(ctx, r)
 		default:
@@ -127,21 +128,21 @@ func (r *reconcile) requeueAfter(delay time.Duration) {
 // a replacement, because these steps might succeed on the new amphorae.
 func (r *reconcile) forgetFailedSteps() {
 	r.state.retries.Release(func(err error) bool { return errors.Is(err, errLeftInError) || errors.Is(err, errNoEffect) })
-	r.attempts.forgetApplied()
+	r.attempts.resetSuccessCounts()
 }
 
 // handleReadError handles an error from reading the cloud. If outdated cached lists might be the cause, it starts
 // another iteration with fresh lists. Otherwise it fails the reconcile.
 func (r *reconcile) handleReadError(err error) iterationResult {
 	if !r.attempts.shouldReplan("read", err) {
-		return failed(err)
+		return failedResult(err)
 	}
 	r.since = time.Now()
 	return nextIteration()
 }
 
-// beginJob starts a job for regular steps, which are not part of a failover or a replacement. See startJob.
-func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
+// startRegularJob starts a job for regular steps, which are not part of a failover or a replacement. See startJob.
+func (c *Controller) startRegularJob(r *reconcile, observed *observation, steps []step.Step) iterationResult {
 	return c.startJob(r, &job{observed: observed, steps: steps})
 }
 
@@ -152,26 +153,26 @@ func (c *Controller) beginJob(r *reconcile, observed *observation, steps []step.
 // iteration has to plan again.
 func (c *Controller) startJob(r *reconcile, job *job) iterationResult {
 	observed, steps := job.observed, job.steps
-	r.attempts.plans++
-	if r.attempts.plans > 32+8*len(observed.kube.Service.Spec.Ports)+len(observed.kube.Nodes) {
-		return failed(errors.New("the load balancer keeps changing"))
+	r.attempts.planCount++
+	if r.attempts.planCount > 32+8*len(observed.kube.Service.Spec.Ports)+len(observed.kube.Nodes) {
+		return failedResult(errors.New("the load balancer keeps changing"))
 	}
 	if target := observed.targetBalancerID(steps); target != r.lock.balancerID() {
 		c.unlockBalancer(r)
 		if target != "" {
-			return waitingFor(c.lockBalancer(r, target))
+			return waitResult(c.lockBalancer(r, target))
 		}
 	}
 	r.pending.since = time.Time{}
 	isEdited := r.state.newEditDetector()
 	planned := apply.Job{
 		Actual: &observed.actual, Steps: steps, Certificates: &r.state.certificates, NoWait: job.noWait,
-		Obsolete: func() bool { return !observed.kube.cleaningUp && isEdited(c.services.current()) },
+		Obsolete: func() bool { return !observed.kube.cleaningUp && isEdited(c.services.currentSnapshot()) },
 		Preempted: func() bool {
-			return r.attempts.plans <= maxPreemptions && anyNodeLeft(observed.kube.Nodes, c.listNodes())
+			return r.attempts.planCount <= maxReplansAfterNodeLoss && anyNodeBecameUnusable(observed.kube.Nodes, c.listNodes())
 		},
 		Guard: func(ctx context.Context, s step.Step, call func() error) error {
-			return c.guardAddresses(ctx, observed, s, c.guardCleanup(observed, call))
+			return c.guardAddresses(ctx, observed, s, c.withCleanupCheck(observed, call))
 		},
 	}
 	r.attempts.setCreateFallbacks(&planned)
@@ -186,23 +187,23 @@ func (c *Controller) advanceJob(ctx context.Context, r *reconcile) iterationResu
 	job := r.job
 	result, done := job.Advance(ctx)
 	if !done {
-		return waitingFor(c.cancelOnEdit(r.state, job.Await))
+		return waitResult(c.cancelOnEdit(r.state, job.Await))
 	}
 	r.job = nil
-	r.attempts.recordDone(job.steps, result.Done)
+	r.attempts.recordCompletedSteps(job.steps, result.Done)
 	r.state.tls.recordWrites(job.observed, result)
 	r.state.securityGroup.recordWrites(job.observed, result)
 	r.backendsStale = result.Preempted || job.isRepair && !step.Is[plan.SetMembers](job.steps[len(job.steps)-1])
 	c.updateHealthFromJob(job, result)
 	switch {
 	case ctx.Err() != nil:
-		return failed(errStopping)
-	case job.isRepair && c.replacer.recordResult(r, job, result):
+		return failedResult(errStopping)
+	case job.isRepair && c.replacer.recordRepairJobResult(r, job, result):
 		return nextIteration()
 	case result.Failed != nil:
 		return c.handleStepFailure(ctx, r, job.observed, result.Failed, result.Err)
 	case result.Err != nil:
-		return failed(result.Err)
+		return failedResult(result.Err)
 	}
 	return nextIteration()
 }

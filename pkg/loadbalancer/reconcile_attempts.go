@@ -24,8 +24,8 @@ const (
 	// maxProviderFailures is the number of failed creates after which the requested address is suspected as the cause. If
 	// the last failure was an Octavia provider error, the next create omits the Service's previous address.
 	maxProviderFailures = 3
-	// maxPreemptions limits how often one reconcile interrupts its API calls to plan again because a node has left.
-	maxPreemptions = 10
+	// maxReplansAfterNodeLoss limits how often one reconcile interrupts its API calls to plan again because a node has left.
+	maxReplansAfterNodeLoss = 10
 	// securityGroupGracePeriod is how long a node keeps the security group after its member is removed, so that open
 	// connections can finish.
 	securityGroupGracePeriod = 45 * time.Second
@@ -50,20 +50,20 @@ type attempts struct {
 	// done lists the steps that succeeded.
 	// applied counts each step's successes, and replans counts its failures, both by retry.Key.
 	// plans counts the plans that the reconcile has tried to start as a job.
-	done                     []step.Step
-	applied, replans         map[string]int
-	plans, transientFailures int
+	done                         []step.Step
+	successCounts, replans       map[string]int
+	planCount, transientFailures int
 	// probeKey is the retry.Key of the last no-op update that tests the amphora, or "".
 	probeKey string
 }
 
 func newAttempts(memory *retry.Memory) attempts {
-	return attempts{memory: memory, applied: map[string]int{}, replans: map[string]int{}}
+	return attempts{memory: memory, successCounts: map[string]int{}, replans: map[string]int{}}
 }
 
-// forgetApplied resets the count of each step's successes. Call it when the Service or its amphorae have changed, so
+// resetSuccessCounts resets the count of each step's successes. Call it when the Service or its amphorae have changed, so
 // that checkBackoff does not mistake a repeated step for one that has no effect.
-func (a *attempts) forgetApplied() { clear(a.applied) }
+func (a *attempts) resetSuccessCounts() { clear(a.successCounts) }
 
 // runnableSteps returns the steps that can run now, and an error that explains why the other steps are blocked.
 func (a *attempts) runnableSteps(observed *observation, steps []step.Step) ([]step.Step, error) {
@@ -77,7 +77,7 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	if observed.children.Failed && observed.updatesOwnBalancer(s) {
 		return plan.ErrPostponed // a failed update would put the whole load balancer into ERROR, making it immutable
 	}
-	if err := a.memory.StepHeld(s); err != nil || len(a.applied) == 0 {
+	if err := a.memory.StepHeld(s); err != nil || len(a.successCounts) == 0 {
 		return err
 	}
 	key := retry.Key(s)
@@ -85,7 +85,7 @@ func (a *attempts) checkBackoff(observed *observation, s step.Step) error {
 	if failures, _ := a.memory.Failures(key); failures > 0 {
 		allowed = 1
 	}
-	if a.applied[key] < allowed {
+	if a.successCounts[key] < allowed {
 		return nil
 	}
 	why := errNoEffect
@@ -115,14 +115,14 @@ func (a *attempts) setCreateFallbacks(job *apply.Job) {
 	}
 }
 
-// recordDone records the steps that succeeded; done is a prefix of planned. If a completed step removed members, the
-// remaining steps that take the security group off nodes are postponed for securityGroupGracePeriod, so that open
-// connections can finish.
-func (a *attempts) recordDone(planned, done []step.Step) {
+// recordCompletedSteps records the steps that succeeded; done is a prefix of planned. If a completed step removed
+// members, the remaining steps that take the security group off nodes are postponed for securityGroupGracePeriod, so
+// that open connections can finish.
+func (a *attempts) recordCompletedSteps(planned, done []step.Step) {
 	a.done = append(a.done, done...)
 	membersRemoved := false
 	for _, s := range done {
-		a.applied[retry.Key(s)]++
+		a.successCounts[retry.Key(s)]++
 		a.memory.Applied(s)
 		if a.isAmphoraProbe(s) {
 			a.memory.Hold(retry.Key(s), plan.ErrPostponed, probeBackoff)

@@ -20,40 +20,40 @@ import (
 // errNoOctavia means that there is nothing to clean up: the cloud has no Octavia, and the Service never had a load balancer.
 var errNoOctavia = errors.New("the cloud has no load balancer service")
 
-// cleanUp runs one iteration of deleting a Service's cloud resources: it observes, plans, and starts a job. The cleanup
-// finishes when an iteration finds no step that can run.
-func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult {
-	if handlerWait := c.waitForDeleteEvent(r); handlerWait != nil {
-		return waitingFor(handlerWait)
+// runCleanupIteration runs one iteration of deleting a Service's cloud resources: it observes, plans, and starts a job.
+// The cleanup finishes when an iteration finds no step that can run.
+func (c *Controller) runCleanupIteration(ctx context.Context, r *reconcile) iterationResult {
+	if handlerWait := c.deleteEventWaitFunc(r); handlerWait != nil {
+		return waitResult(handlerWait)
 	}
 	if !c.mayCleanUp(r.state.service) {
-		return failed(errCleanupNotAllowed)
+		return failedResult(errCleanupNotAllowed)
 	}
 	kube, err := c.readKubeStateForCleanup(ctx, r)
 	if err != nil {
 		return c.handleCleanupReadError(r, err)
 	}
-	if createWait := c.waitForEarlierCreate(r, kube); createWait != nil {
-		return waitingFor(createWait)
+	if createWait := c.earlierCreateWaitFunc(r, kube); createWait != nil {
+		return waitResult(createWait)
 	}
 	if r.pending.err != nil {
 		return c.handleCleanupReadError(r, r.pending.err)
 	}
 	if lockWait := c.lockBalancer(r, spec.BalancerID(kube.Service)); lockWait != nil {
-		return waitingFor(lockWait)
+		return waitResult(lockWait)
 	}
 
 	observed, err := c.readActualState(ctx, r.state, kube)
 	if err != nil {
 		return c.handleCleanupReadError(r, err)
 	}
-	r.state.checkTLSChanges(observed)
+	r.state.handleTLSFailures(observed)
 	if err := c.buildCleanupState(ctx, r.state, observed); err != nil {
 		return r.handleReadError(err)
 	}
 
-	if unused := observed.sparesToDelete(); len(unused) > 0 {
-		return c.beginDeletingSpare(r, observed.withBalancer(unused[0]))
+	if unused := observed.unusedBalancersToDelete(); len(unused) > 0 {
+		return c.beginDeletingUnusedBalancer(r, observed.withBalancer(unused[0]))
 	}
 	steps, failure := r.attempts.runnableSteps(observed, observed.planSteps())
 	if observed.cleanupMustWaitForRepair(steps) {
@@ -66,9 +66,9 @@ func (c *Controller) cleanUp(ctx context.Context, r *reconcile) iterationResult 
 		return c.awaitOctavia(r, observed, id)
 	}
 	if len(steps) == 0 {
-		return finished(observed, cloud.Join(failure, observed.blockingError()))
+		return finishedResult(observed, cloud.Join(failure, observed.blockingError()))
 	}
-	return c.beginJob(r, observed, steps)
+	return c.startRegularJob(r, observed, steps)
 }
 
 // cleanupMustWaitForRepair reports whether the cleanup has to postpone its next step until a broken, shared load
@@ -88,20 +88,21 @@ func (observed *observation) cleanupMustWaitForRepair(steps []step.Step) bool {
 	}
 }
 
-// beginDeletingSpare starts deleting observed.actual.Balancer, an unused load balancer that a replacement left behind.
+// beginDeletingUnusedBalancer starts deleting observed.actual.Balancer, an unused load balancer that a replacement left
+// behind.
 //
 // Only the last Service to leave deletes unused load balancers. The serving load balancer's names and tags are the only
 // record of which Services are left, so the cleanup deletes the unused ones first.
-func (c *Controller) beginDeletingSpare(r *reconcile, observed *observation) iterationResult {
+func (c *Controller) beginDeletingUnusedBalancer(r *reconcile, observed *observation) iterationResult {
 	b := observed.actual.Balancer
 	if b.Provisioning.Pending() {
 		return c.awaitOctavia(r, observed, b.ID)
 	}
 	steps, failure := r.attempts.runnableSteps(observed, []step.Step{deleteUnusedBalancerStep(b)})
 	if len(steps) == 0 {
-		return finished(observed, failure)
+		return finishedResult(observed, failure)
 	}
-	return c.beginJob(r, observed, steps)
+	return c.startRegularJob(r, observed, steps)
 }
 
 // readKubeStateForCleanup returns the Kubernetes state for a cleanup. The Service in it has its current annotations and
@@ -112,9 +113,9 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 		return kubeState{}, err
 	}
 	state := r.state
-	services := c.services.current()
+	services := c.services.currentSnapshot()
 	listed := services.versionOf(state.service)
-	if listed != nil && listed != state.listed && !assign.Wants(listed) {
+	if listed != nil && listed != state.informerService && !assign.Wants(listed) {
 		published := state.service.Status.LoadBalancer
 		state.updateService(listed)
 		state.service = listed.DeepCopy()
@@ -126,10 +127,10 @@ func (c *Controller) readKubeStateForCleanup(ctx context.Context, r *reconcile) 
 	return kube, nil
 }
 
-// waitForEarlierCreate returns a function that waits for a create request that Octavia might still be processing from
+// earlierCreateWaitFunc returns a function that waits for a create request that Octavia might still be processing from
 // before the controller restarted. Without this wait, the Service's load balancer could appear after the cleanup and
 // leak. The result is nil if no wait is needed.
-func (c *Controller) waitForEarlierCreate(r *reconcile, kube kubeState) waitFunc {
+func (c *Controller) earlierCreateWaitFunc(r *reconcile, kube kubeState) waitFunc {
 	if r.pending.awaitedCreate || assign.Served(kube.Service) {
 		return nil
 	}
@@ -149,7 +150,7 @@ func (c *Controller) handleCleanupReadError(r *reconcile, err error) iterationRe
 	recorded := mayHaveHadAddress && spec.BalancerID(service) != ""
 	hadBalancer := recorded || c.states.summary(keyOf(service)).balancerID != ""
 	if !hadBalancer && cloud.NotInCatalog(err, "load-balancer") {
-		return failed(errNoOctavia)
+		return failedResult(errNoOctavia)
 	}
 	return r.handleReadError(err)
 }

@@ -27,8 +27,8 @@ const maxHandlerLag = time.Second
 
 // mayCleanUp reports whether the Service is known to be deleted or to no longer need a load balancer.
 func (c *Controller) mayCleanUp(service *v1.Service) bool {
-	if listed := c.services.current().versionOf(service); listed != nil {
-		return !assign.Wants(listed) && !isOlder(listed, service)
+	if listed := c.services.currentSnapshot().versionOf(service); listed != nil {
+		return !assign.Wants(listed) && !hasOlderResourceVersion(listed, service)
 	}
 	if deleted, known := c.states.wasDeleted(service); known {
 		return deleted
@@ -43,19 +43,19 @@ func couldHaveBeenDeleted(last *v1.Service) bool {
 	return !assign.Wants(last) || !helpers.HasLBFinalizer(last)
 }
 
-// isOlder reports whether the first Service has a lower resourceVersion than the second. Callers use it to detect an
-// etcd restore, the only case in which the informer goes back to an older version.
-func isOlder(version, than *v1.Service) bool {
+// hasOlderResourceVersion reports whether the first Service has a lower resourceVersion than the second. Callers use it
+// to detect an etcd restore, the only case in which the informer goes back to an older version.
+func hasOlderResourceVersion(version, than *v1.Service) bool {
 	order, err := resourceversion.CompareResourceVersion(version.ResourceVersion, than.ResourceVersion)
 	return err == nil && order < 0
 }
 
-// waitForDeleteEvent returns a function that gives ServiceHandler time to record why the Service is missing from the
+// deleteEventWaitFunc returns a function that gives ServiceHandler time to record why the Service is missing from the
 // informer's cache. It returns nil if no wait is needed, or this reconcile has already waited.
-func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
+func (c *Controller) deleteEventWaitFunc(r *reconcile) waitFunc {
 	service := r.state.service
 	_, known := c.states.wasDeleted(service)
-	listed := c.services.current().versionOf(service) != nil
+	listed := c.services.currentSnapshot().versionOf(service) != nil
 	if known || listed || r.pending.awaitedDeleteEvent {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (c *Controller) waitForDeleteEvent(r *reconcile) waitFunc {
 // again, abortCleanup drops the Service's in-memory state.
 func (c *Controller) abortCleanup(ctx context.Context, state *serviceState) {
 	state.retries.End(false)
-	if c.services.current().needsBalancer(state.service) {
+	if c.services.currentSnapshot().needsBalancer(state.service) {
 		return
 	}
 	klog.FromContext(ctx).Info("The Service is gone, but was not seen to end, as after a restore of etcd. Its objects in the cloud are kept")

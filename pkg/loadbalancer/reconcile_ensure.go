@@ -14,26 +14,26 @@ import (
 // errNoLongerNeeded stops the reconcile of a Service that was deleted or no longer needs a load balancer.
 var errNoLongerNeeded = errors.New("the Service no longer needs a load balancer")
 
-// ensure runs one iteration of reconciling a Service: it observes, plans, and starts a job. The reconcile finishes when
-// an iteration finds no step that can run.
-func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
+// runEnsureIteration runs one iteration of reconciling a Service: it observes, plans, and starts a job. The reconcile
+// finishes when an iteration finds no step that can run.
+func (c *Controller) runEnsureIteration(ctx context.Context, r *reconcile) iterationResult {
 	kube, err := c.readKubeState(ctx, r)
 	if err != nil {
-		return failed(err)
+		return failedResult(err)
 	}
 	if err := c.validateNewService(kube); err != nil && len(r.attempts.done) == 0 {
-		return failed(err)
+		return failedResult(err)
 	}
 	if lockWait := c.lockBalancer(r, spec.BalancerID(kube.Service)); lockWait != nil {
 		c.reportProgress(ctx, r.state, nil)
-		return waitingFor(lockWait)
+		return waitResult(lockWait)
 	}
 
 	observed, err := c.readActualState(ctx, r.state, kube)
 	if err != nil {
 		return r.handleReadError(err)
 	}
-	r.state.checkTLSChanges(observed)
+	r.state.handleTLSFailures(observed)
 	if err := c.buildDesiredState(ctx, r.state, observed); err != nil {
 		return r.handleReadError(err)
 	}
@@ -69,15 +69,15 @@ func (c *Controller) ensure(ctx context.Context, r *reconcile) iterationResult {
 		return c.awaitOctavia(r, observed, id)
 	}
 	if len(steps) == 0 {
-		return finished(observed, failure)
+		return finishedResult(observed, failure)
 	}
 
-	if isEdited := r.state.newEditDetector(); isEdited(c.services.current()) {
+	if isEdited := r.state.newEditDetector(); isEdited(c.services.currentSnapshot()) {
 		return nextIteration()
 	}
 	c.reportProgress(ctx, r.state, observed)
 	c.patchStatusEarly(ctx, r.state, observed, steps)
-	return c.beginJob(r, observed, steps)
+	return c.startRegularJob(r, observed, steps)
 }
 
 // shouldRunBeforeRepair reports whether the Service's regular steps run before any failover or replacement job. They do
@@ -89,7 +89,7 @@ func (observed *observation) shouldRunBeforeRepair(steps []step.Step) bool {
 
 // beginRepair starts a job that is part of a failover or a replacement, unless the Service was edited meanwhile.
 func (c *Controller) beginRepair(ctx context.Context, r *reconcile, observed *observation, repair *repairJob) iterationResult {
-	if isEdited := r.state.newEditDetector(); isEdited(c.services.current()) {
+	if isEdited := r.state.newEditDetector(); isEdited(c.services.currentSnapshot()) {
 		return nextIteration()
 	}
 	r.request.changed, r.startedRepair = true, true
@@ -106,9 +106,9 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 		return kubeState{}, err
 	}
 	state := r.state
-	services := c.services.recent()
+	services := c.services.recentSnapshot()
 	if r.request.changed || len(r.attempts.done) > 0 {
-		services = c.services.current()
+		services = c.services.currentSnapshot()
 	}
 	if !services.needsBalancer(state.service) {
 		return kubeState{}, errNoLongerNeeded
@@ -116,8 +116,8 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 	edited := state.updateService(services.versionOf(state.service))
 	if edited {
 		r.request.changed = true
-		r.attempts.forgetApplied()
-		c.states.put(state, serviceSummary{service: state.service, balancerID: c.states.summary(keyOf(state.service)).balancerID})
+		r.attempts.resetSuccessCounts()
+		c.states.setStateAndSummary(state, serviceSummary{service: state.service, balancerID: c.states.summary(keyOf(state.service)).balancerID})
 	}
 	if edited || len(r.attempts.done) == 0 || r.backendsStale {
 		r.backendsStale = false
@@ -126,10 +126,10 @@ func (c *Controller) readKubeState(ctx context.Context, r *reconcile) (kubeState
 	return c.newKubeState(state, cluster, services, r.backends, r.listCacheCutoff()), nil
 }
 
-// invalidError wraps the errors that validateNewService finds in a Service's settings without reading the cloud.
-type invalidError struct{ error }
+// invalidServiceError wraps the errors that validateNewService finds in a Service's settings without reading the cloud.
+type invalidServiceError struct{ error }
 
-func (e invalidError) Unwrap() error { return e.error }
+func (e invalidServiceError) Unwrap() error { return e.error }
 
 // validateNewService validates a Service that has no cloud resources yet, without any API call. It returns nil for all
 // other Services.
@@ -139,7 +139,7 @@ func (c *Controller) validateNewService(kube kubeState) error {
 		return nil
 	}
 	if _, err := spec.Read(kube.Input); err != nil {
-		return invalidError{cloud.Join(err, kube.endpointsErr)}
+		return invalidServiceError{cloud.Join(err, kube.endpointsErr)}
 	}
 	return kube.endpointsErr
 }
@@ -169,7 +169,7 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 	if undo := r.state.tls.undo; undo != nil {
 		return []step.Step{undo}, nil
 	}
-	steps, failure := c.planAll(r, observed)
+	steps, failure := c.runnableStepsOfFullPlan(r, observed)
 	if observed.removesFloatingIPFirst(steps) {
 		return steps, failure
 	}
@@ -187,8 +187,9 @@ func (c *Controller) planNextSteps(r *reconcile, observed *observation) ([]step.
 	return steps, failure
 }
 
-// planAll returns the steps of the full plan, except those that are backing off or depend on a failed step.
-func (c *Controller) planAll(r *reconcile, observed *observation) ([]step.Step, error) {
+// runnableStepsOfFullPlan returns the steps of the full plan, except those that are backing off or depend on a failed
+// step.
+func (c *Controller) runnableStepsOfFullPlan(r *reconcile, observed *observation) ([]step.Step, error) {
 	if !observed.canPlanFully() {
 		return nil, observed.blockingError()
 	}

@@ -82,7 +82,7 @@ func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.C
 	if !unanswered {
 		return r.backOff(log, s, err, schedule)
 	}
-	return waitingFor(func(ctx context.Context) {
+	return waitResult(func(ctx context.Context) {
 		if err := c.inventory.AwaitCreate(ctx, s.Desired.Name, time.Now().Add(inventory.CreateTimeout)); err != nil {
 			log.Error(err, "A request to create the load balancer got no response; cannot check whether it is still running")
 		}
@@ -111,7 +111,7 @@ func (r *reconcile) backOff(log klog.Logger, s step.Step, err error, schedule re
 		r.attempts.transientFailures++
 	}
 	if r.attempts.transientFailures >= maxTransientFailures {
-		return failed(err)
+		return failedResult(err)
 	}
 	return nextIteration()
 }

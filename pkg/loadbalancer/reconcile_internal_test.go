@@ -106,7 +106,7 @@ func TestGuardCleanup(t *testing.T) {
 	} {
 		c := &Controller{services: serviceLister{list: func() []*v1.Service { return tt.listed }}}
 		observed := &observation{kube: kubeState{Input: spec.Input{Service: service("a", "5", v1.ServiceTypeLoadBalancer)}, cleaningUp: true}}
-		if got := c.guardCleanup(observed, func() error { return nil })(); !errors.Is(got, tt.want) {
+		if got := c.withCleanupCheck(observed, func() error { return nil })(); !errors.Is(got, tt.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tt.want)
 		}
 	}
@@ -142,7 +142,7 @@ func TestOnlyAffectStoppedNodes(t *testing.T) {
 		"running node is removed": {plan.SetMembers{Removed: running}, false},
 		"listener is updated":     {plan.UpdateListener{}, false},
 	} {
-		if got := onlyAffectStoppedNodes([]step.Step{removal, tt.next}, &kube); got != tt.want {
+		if got := stepsOnlyAffectStoppedNodes([]step.Step{removal, tt.next}, &kube); got != tt.want {
 			t.Errorf("%s: got %t, want %t", name, got, tt.want)
 		}
 	}
@@ -192,7 +192,7 @@ func TestBuildDesiredState_Certain(t *testing.T) {
 		if f.owner.desired.Gone {
 			t.Error("the load balancer would be deleted")
 		}
-		return f.owner.certain
+		return f.owner.reliableValues
 	})
 }
 
@@ -267,7 +267,7 @@ func TestAdvanceJob_StepsAppliedAfterEdit(t *testing.T) {
 		"edited":    {editSourceRanges, 1},
 	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) int {
 		c.lockBalancer(f.reconcile, f.old.ID)
-		c.beginJob(f.reconcile, f.owner, []step.Step{plan.CreateSecurityGroup{Name: "first"}, plan.CreateSecurityGroup{Name: "second"}})
+		c.startRegularJob(f.reconcile, f.owner, []step.Step{plan.CreateSecurityGroup{Name: "first"}, plan.CreateSecurityGroup{Name: "second"}})
 		c.advanceJob(t.Context(), f.reconcile)
 		return len(f.reconcile.attempts.done)
 	})

@@ -32,14 +32,14 @@ type waitState struct {
 	since time.Time
 	// err is the error from the last wait, if that wait failed.
 	err error
-	// These flags make waitForEarlierCreate and waitForDeleteEvent wait at most once per reconcile.
+	// These flags make earlierCreateWaitFunc and deleteEventWaitFunc wait at most once per reconcile.
 	awaitedCreate, awaitedDeleteEvent bool
 }
 
-// stuckError means that a load balancer has stayed PENDING for longer than pendingTimeout.
-type stuckError struct{ id string }
+// pendingTimeoutError means that a load balancer has stayed PENDING for longer than pendingTimeout.
+type pendingTimeoutError struct{ id string }
 
-func (e stuckError) Error() string {
+func (e pendingTimeoutError) Error() string {
 	return fmt.Sprintf("wait for load balancer %s: it is still being changed after %s", e.id, pendingTimeout)
 }
 
@@ -73,19 +73,19 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 	pending := &r.pending
 	switch {
 	case pending.err != nil:
-		return failed(pending.err)
+		return failedResult(pending.err)
 	case pending.since.IsZero():
 		pending.since = time.Now()
 	case time.Since(pending.since) >= pendingTimeout:
-		return failed(stuckError{id})
+		return failedResult(pendingTimeoutError{id})
 	}
 	c.unlockBalancer(r)
 	if id == observed.balancerID() && observed.children.Pending > 0 {
-		return waitingFor(c.cancelOnEdit(r.state, func(ctx context.Context) {
+		return waitResult(c.cancelOnEdit(r.state, func(ctx context.Context) {
 			c.inventory.AwaitParts(ctx, observed.actual.Balancer, pending.since)
 		}))
 	}
-	return waitingFor(c.cancelOnEdit(r.state, func(ctx context.Context) {
+	return waitResult(c.cancelOnEdit(r.state, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, pendingRecheckPeriod)
 		defer cancel()
 		_, err := c.inventory.AwaitSince(ctx, id, inventory.Unknown, pending.since)
@@ -99,7 +99,7 @@ func (c *Controller) awaitOctavia(r *reconcile, observed *observation, id string
 // cancelOnEdit returns a waitFunc that runs w, but returns early if the Service is edited. The edit can make the wait
 // unnecessary.
 func (c *Controller) cancelOnEdit(state *serviceState, w waitFunc) waitFunc {
-	if !c.services.recent().needsBalancer(state.service) {
+	if !c.services.recentSnapshot().needsBalancer(state.service) {
 		return w
 	}
 	isEdited := state.newEditDetector()
@@ -108,7 +108,7 @@ func (c *Controller) cancelOnEdit(state *serviceState, w waitFunc) waitFunc {
 		var watching sync.WaitGroup
 		watching.Go(func() {
 			for poll.Sleep(ctx, editPollPeriod) == nil {
-				if isEdited(c.services.recent()) {
+				if isEdited(c.services.recentSnapshot()) {
 					cancel()
 				}
 			}

@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	// maxSparesOfKind limits a Service's unused load balancers of one balancerKind, and maxSpares limits their total.
-	// Unused load balancers pile up if Octavia neither finishes creating replacements nor deletes them.
-	maxSparesOfKind, maxSpares = 3, 6
+	// maxUnusedBalancersOfKind limits a Service's unused load balancers of one balancerKind, and maxUnusedBalancers limits
+	// their total. Unused load balancers pile up if Octavia neither finishes creating replacements nor deletes them.
+	maxUnusedBalancersOfKind, maxUnusedBalancers = 3, 6
 	// maxAddressRejections limits the attempts to give a new load balancer the private VIP of the one it replaces.
 	maxAddressRejections = 3
 	// childResourcePollInterval is the minimum time between checks of a new load balancer's unfinished child resources.
@@ -45,10 +45,10 @@ type replacer struct {
 	events    *telemetry.DedupRecorder
 	limiter   *createLimiter
 
-	// awaited is the set of running waits, so that requeueWhenNotPending does not start the same wait twice. Its keys
+	// activeWaitKeys is the set of running waits, so that requeueWhenNotPending does not start the same wait twice. Its keys
 	// are "<Service> <load balancer ID>".
-	awaited sync.Map
-	waits   sync.WaitGroup
+	activeWaitKeys sync.Map
+	waits          sync.WaitGroup
 }
 
 // repairJob holds the next steps of a failover or a replacement.
@@ -97,14 +97,14 @@ func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, obse
 	if history.recordCandidateState(a) {
 		p.limiter.recordSuccess(kindOf(a.candidate))
 	}
-	if err := a.candidateFailure(history); err != nil {
+	if err := a.candidateFailureError(history); err != nil {
 		p.failAttempt(r, a, err)
 		return true
 	}
-	if a.missing == "" {
-		r.requeueAfter(a.remainingWarmUp(history))
+	if a.missingConfig == "" {
+		r.requeueAfter(a.timeUntilFirstHealthChecks(history))
 	} else if a.candidate.Provisioning == tree.Active && len(a.candidate.Unsettled()) > 0 {
-		r.requeueAfter(max(childResourcePollInterval, time.Since(history.changed)/2))
+		r.requeueAfter(max(childResourcePollInterval, time.Since(history.candidateChangedAt)/2))
 	}
 	return false
 }
@@ -123,7 +123,7 @@ func (observed *observation) findNewCreateFailure(history *replacementHistory) *
 
 // failAttempt records that the current attempt to replace the load balancer has failed. If the attempt created a new
 // load balancer, the next iteration deletes it.
-func (p *replacer) failAttempt(r *reconcile, a *assessment, err error) {
+func (p *replacer) failAttempt(r *reconcile, a *repairAssessment, err error) {
 	r.state.replacements.failAttempt(err, a.replacement.requested, !a.candidateCreated())
 	p.limiter.recordFailure(keyOf(r.state.service), kindOf(&a.replacement.balancer))
 	if a.candidateCreated() {
@@ -136,14 +136,14 @@ func (p *replacer) requeueWhenNotPending(ctx context.Context, service string, b 
 	if !b.Provisioning.Pending() {
 		return
 	}
-	if _, waiting := p.awaited.LoadOrStore(service+" "+b.ID, true); waiting {
+	if _, waiting := p.activeWaitKeys.LoadOrStore(service+" "+b.ID, true); waiting {
 		return
 	}
 	p.waits.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, pendingTimeout)
 		defer cancel()
 		_, err := p.inventory.Await(ctx, b.ID, inventory.Unknown)
-		if p.awaited.Delete(service + " " + b.ID); err == nil {
+		if p.activeWaitKeys.Delete(service + " " + b.ID); err == nil {
 			p.queue.add(service, priorityService, 0)
 		}
 	})
@@ -153,22 +153,22 @@ func (p *replacer) requeueWhenNotPending(ctx context.Context, service string, b 
 // that blocks the Service's regular steps, if any.
 func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *repairJob {
 	a := &observed.repair
-	if job := cmp.Or(p.spareDeletionJob(r, observed), p.reclaimQuotaJob(r, observed, failure)); job != nil {
+	if job := cmp.Or(p.deleteUnusedBalancerJob(r, observed), p.reclaimQuotaJob(r, observed, failure)); job != nil {
 		return job
 	}
-	if job := p.configureReplacementJob(r, observed); job != nil || !a.leadsReplacement {
+	if job := p.configureCandidateJob(r, observed); job != nil || !a.leadsReplacement {
 		return job
 	}
 	locked := observed.actual.Balancer.Provisioning.Pending()
 	switch {
 	case a.shouldKeepTemporaryVIP(&r.state.replacements) && !locked:
 		return p.jobUnlessBackingOff(r, observed, a.keepTemporaryVIPStep())
-	case a.Action == repair.PrepareReplacement && p.mayCreate(r, observed):
-		return &repairJob{observed: observed.withBalancer(nil), steps: []step.Step{a.createStep(&r.state.replacements)}, noWait: true}
+	case a.Action == repair.PrepareReplacement && p.mayCreateReplacement(r, observed):
+		return &repairJob{observed: observed.withBalancer(nil), steps: []step.Step{a.createCandidateStep(&r.state.replacements)}, noWait: true}
 	case a.Action == repair.MoveFloatingIP:
 		return p.jobUnlessBackingOff(r, observed, a.takeoverSteps()...)
 	case a.Action == repair.FailOver && !locked:
-		return &repairJob{observed: observed, steps: a.steps()}
+		return &repairJob{observed: observed, steps: a.outlineSteps()}
 	case a.Action == repair.Recreate && !locked:
 		return p.recreateJob(r, observed)
 	}
@@ -187,10 +187,10 @@ func (p *replacer) jobUnlessBackingOff(r *reconcile, observed *observation, step
 	return &repairJob{observed: observed, steps: steps}
 }
 
-// spareDeletionJob returns a job that deletes an unused load balancer left by a replacement, or nil. If the unused load
-// balancer still has floating IPs, the job only moves them to the serving one, and a later job deletes it.
-func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repairJob {
-	for _, b := range observed.sparesToDelete() {
+// deleteUnusedBalancerJob returns a job that deletes an unused load balancer left by a replacement, or nil. If the
+// unused load balancer still has floating IPs, the job only moves them to the serving one, and a later job deletes it.
+func (p *replacer) deleteUnusedBalancerJob(r *reconcile, observed *observation) *repairJob {
+	for _, b := range observed.unusedBalancersToDelete() {
 		if moves := observed.floatingIPMoveSteps(b, observed.actual.Balancer); len(moves) > 0 {
 			return p.jobUnlessBackingOff(r, observed, moves...)
 		}
@@ -207,10 +207,10 @@ func (p *replacer) spareDeletionJob(r *reconcile, observed *observation) *repair
 }
 
 // reclaimQuotaJob handles a quota error that prevents recreating the Service's deleted load balancer. The returned job
-// frees quota by deleting the temporary test load balancer (see trialBalancer), and then retries the create. The result
-// is nil if failure is not such an error.
+// frees quota by deleting the temporary test load balancer (see findTrialBalancer), and then retries the create. The
+// result is nil if failure is not such an error.
 func (p *replacer) reclaimQuotaJob(r *reconcile, observed *observation, failure error) *repairJob {
-	trial := observed.trialBalancer()
+	trial := observed.findTrialBalancer()
 	if trial == nil || !errors.Is(failure, cloud.ErrQuota) || !hasStep[plan.CreateLoadBalancer](observed.planSteps()) {
 		return nil
 	}
@@ -223,8 +223,8 @@ func (p *replacer) reclaimQuotaJob(r *reconcile, observed *observation, failure 
 	return &repairJob{observed: observed.withBalancer(trial), steps: []step.Step{deleteStep, plan.CreateReplacement(withoutListeners, "replaces "+trial.Origin().Replaces+", and reuses the quota of the trial load balancer")}}
 }
 
-// configureReplacementJob returns a job that adds the Service's listeners and pools to the new load balancer, or nil.
-func (p *replacer) configureReplacementJob(r *reconcile, observed *observation) *repairJob {
+// configureCandidateJob returns a job that adds the Service's listeners and pools to the new load balancer, or nil.
+func (p *replacer) configureCandidateJob(r *reconcile, observed *observation) *repairJob {
 	a := &observed.repair
 	if !observed.hasCandidate() || a.candidate.Provisioning != tree.Active || len(a.candidate.Unsettled()) > 0 {
 		return nil
@@ -248,18 +248,18 @@ func (p *replacer) configureReplacementJob(r *reconcile, observed *observation) 
 	return nil
 }
 
-// mayCreate reports whether the backoff and the limits allow the Service to create a replacement now.
-func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
+// mayCreateReplacement reports whether the backoff and the limits allow the Service to create a replacement now.
+func (p *replacer) mayCreateReplacement(r *reconcile, observed *observation) bool {
 	a, history := &observed.repair, &r.state.replacements
 	restores := a.shouldRequestOriginalVIP(history)
 	if a.candidate != nil {
-		left := stalledAfter - time.Since(history.began)
+		left := stalledAttemptTimeout - time.Since(history.beganAt)
 		if r.requeueAfter(left); left > 0 || a.candidate.Provisioning != tree.PendingCreate {
 			return false
 		}
 	}
 	switch {
-	case a.hasTooManySpares(), restores && a.balancerWithOriginalVIP() != nil:
+	case a.hasTooManyUnusedBalancers(), restores && a.balancerWithOriginalVIP() != nil:
 		return false
 	case restores && (history.err == nil || history.requested):
 		// The new load balancer is to get the Service's original VIP back. Skip the backoff and the limiter, so that no
@@ -295,7 +295,7 @@ func (p *replacer) mayCreate(r *reconcile, observed *observation) bool {
 
 // backoffSchedule returns the backoff between attempts to create a replacement, which depends on how urgently the
 // Service needs one.
-func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule {
+func (a *repairAssessment) backoffSchedule(history *replacementHistory) retry.Schedule {
 	awaitsQuota := a.evidence.State == repair.Broken && errors.Is(history.err, cloud.ErrQuota)
 	switch {
 	case !assign.Served(a.replacement.services[0].kube.Service):
@@ -307,20 +307,20 @@ func (a *assessment) backoffSchedule(history *replacementHistory) retry.Schedule
 	}
 }
 
-// hasTooManySpares reports whether unused load balancers from earlier attempts prevent creating another one.
-func (a *assessment) hasTooManySpares() bool {
+// hasTooManyUnusedBalancers reports whether unused load balancers from earlier attempts prevent creating another one.
+func (a *repairAssessment) hasTooManyUnusedBalancers() bool {
 	if a.Action != repair.PrepareReplacement || a.candidateCreated() {
 		return false
 	}
 	all, kind := a.replacement.services[0].assigned.Standby, kindOf(&a.replacement.balancer)
 	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
-	return len(ofKind) >= maxSparesOfKind || len(all) >= maxSpares
+	return len(ofKind) >= maxUnusedBalancersOfKind || len(all) >= maxUnusedBalancers
 }
 
 // recreateJob returns the job that deletes the load balancer and creates another at its addresses. It returns nil if a
 // backoff or the limiter does not allow that yet.
 func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
-	if observed.repair.candidate == nil && !p.mayCreate(r, observed) {
+	if observed.repair.candidate == nil && !p.mayCreateReplacement(r, observed) {
 		return nil
 	}
 	job := p.jobUnlessBackingOff(r, observed, observed.repair.recreateSteps()...)
@@ -330,9 +330,9 @@ func (p *replacer) recreateJob(r *reconcile, observed *observation) *repairJob {
 	return job
 }
 
-// recordResult records the outcome of a repairJob. It returns true if it has fully handled a failed step. If it returns
-// false, the caller passes any failed step to handleStepFailure.
-func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (handled bool) {
+// recordRepairJobResult records the outcome of a repairJob. It returns true if it has fully handled a failed step. If
+// it returns false, the caller passes any failed step to handleStepFailure.
+func (p *replacer) recordRepairJobResult(r *reconcile, job *job, result apply.Result) (handled bool) {
 	for _, s := range result.Done {
 		p.recordCompletedStep(r, job, s)
 	}
@@ -361,7 +361,7 @@ func (p *replacer) recordResult(r *reconcile, job *job, result apply.Result) (ha
 
 // recordCreateFailure records a failed request to create a replacement as a failed attempt. It also remembers whether
 // the QoS policy, the original VIP or a quota was the likely cause, so that later attempts can adapt.
-func (p *replacer) recordCreateFailure(r *reconcile, a *assessment, err error) {
+func (p *replacer) recordCreateFailure(r *reconcile, a *repairAssessment, err error) {
 	history, policy := &r.state.replacements, a.replacement.balancer.VIPQoSPolicyID
 	rejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloudapi.ErrProvider)
 	switch {
@@ -410,7 +410,7 @@ func (p *replacer) recordCompletedStep(r *reconcile, job *job, s step.Step) {
 
 // reportReplaced records the events for a load balancer that has been replaced, and clears the failures of earlier
 // attempts. by is the text that names the new load balancer in the event.
-func (p *replacer) reportReplaced(state *serviceState, a *assessment, by string) {
+func (p *replacer) reportReplaced(state *serviceState, a *repairAssessment, by string) {
 	if old := a.replacement.old; a.evidence.State != repair.NeverStarted {
 		state.replacements.forgetFailures()
 		p.events.Event(state.service, signals.Replaced, old.ID, fmt.Sprintf("Load balancer %s was replaced by %s, because %s", old.ID, by, a.reasonText()))

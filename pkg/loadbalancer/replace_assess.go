@@ -21,11 +21,11 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// assessment is the decision whether to keep, fail over or replace a load balancer, together with the facts that it is
-// based on. The zero value keeps the load balancer.
-type assessment struct {
+// repairAssessment is the decision whether to keep, fail over or replace a load balancer, together with the facts that
+// it is based on. The zero value keeps the load balancer.
+type repairAssessment struct {
 	repair.Decision
-	evidence repair.Evidence
+	evidence repair.BalancerFacts
 	// replacement describes the load balancer that would replace the current one. It is nil if there is no reason to
 	// consider a repair, or if assessErr is set.
 	replacement *replacementSpec
@@ -35,17 +35,17 @@ type assessment struct {
 	leadsReplacement bool
 	// candidate is the new load balancer that is being prepared to replace the current one, or nil.
 	candidate *tree.Balancer
-	// missing describes the configuration that the candidate still needs, or is "".
-	missing string
+	// missingConfig describes the configuration that the candidate still needs, or is "".
+	missingConfig string
 	// guestTimedOut is true if a Service that shares the load balancer, and does not lead the replacement, has not added
 	// its listeners to the candidate within guestTimeout.
 	guestTimedOut bool
 	// failingPort is a port whose members all fail their health checks on the new load balancer, or nil. If it is set,
 	// traffic is not moved to the new load balancer.
 	failingPort *tree.Key
-	// deferredRequest is the assessment of a replacement that the user requested, if that replacement has to wait for
+	// postponedUserRequest is the assessment of a replacement that the user requested, if that replacement has to wait for
 	// this automatic repair. Otherwise it is nil.
-	deferredRequest *assessment
+	postponedUserRequest *repairAssessment
 }
 
 // assessRepair decides whether the Service's load balancer is kept, failed over or replaced, and stores the decision in
@@ -65,37 +65,37 @@ func (c *Controller) assessRepair(ctx context.Context, state *serviceState, obse
 	if wanted && observed.managedByCluster() {
 		var err error
 		if observed.repair, err = c.assessForAllServices(ctx, state, observed); err != nil {
-			observed.repair = assessment{assessErr: err}
+			observed.repair = repairAssessment{assessErr: err}
 		}
 		observed.addSecurityRulesForCandidate()
 	}
-	observed.explainRepair(&state.replacements)
+	observed.addRepairMessage(&state.replacements)
 }
 
 // assessForAllServices makes one decision for all Services that share the load balancer. If the user has requested a
 // replacement, it assesses both that request and an automatic repair, and returns the one to carry out first.
-func (c *Controller) assessForAllServices(ctx context.Context, state *serviceState, observed *observation) (assessment, error) {
+func (c *Controller) assessForAllServices(ctx context.Context, state *serviceState, observed *observation) (repairAssessment, error) {
 	all, err := c.observeSharingServices(ctx, observed)
 	if err != nil || len(all) == 0 {
-		return assessment{}, err
+		return repairAssessment{}, err
 	}
 	autoRepair, err := c.decideRepair(ctx, state, observed, all, false)
 	if err != nil || !all[0].requestsReplacement() {
 		return autoRepair, err
 	}
 	userRequest, err := c.decideRepair(ctx, state, observed, all, true)
-	if repairGoesFirst(&autoRepair, &userRequest, &state.replacements) {
+	if autoRepairPrecedesRequest(&autoRepair, &userRequest, &state.replacements) {
 		userRequest.assessErr = err
-		autoRepair.deferredRequest = &userRequest
+		autoRepair.postponedUserRequest = &userRequest
 		return autoRepair, nil
 	}
 	return userRequest, err
 }
 
-// repairGoesFirst reports whether the automatic repair runs before the replacement that the user requested. If both can
-// proceed, the one that already has a new load balancer goes first. If neither has a new load balancer, they take
-// turns, so that repeated failures of one do not block the other.
-func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHistory) bool {
+// autoRepairPrecedesRequest reports whether the automatic repair runs before the replacement that the user requested.
+// If both can proceed, the one that already has a new load balancer goes first. If neither has a new load balancer,
+// they take turns, so that repeated failures of one do not block the other.
+func autoRepairPrecedesRequest(autoRepair, userRequest *repairAssessment, history *replacementHistory) bool {
 	switch {
 	case !autoRepair.canProceed():
 		return false
@@ -110,26 +110,28 @@ func repairGoesFirst(autoRepair, userRequest *assessment, history *replacementHi
 
 // canProceed reports whether a failover or replacement was chosen, and is not blocked by too many unused load
 // balancers.
-func (a *assessment) canProceed() bool { return a.Action != repair.Keep && !a.hasTooManySpares() }
+func (a *repairAssessment) canProceed() bool {
+	return a.Action != repair.Keep && !a.hasTooManyUnusedBalancers()
+}
 
 // decideRepair collects the load balancer's health and traffic, and calls repair.Decide. requested is true if the user
 // requested a replacement, and false for an automatic repair.
-func (c *Controller) decideRepair(ctx context.Context, state *serviceState, observed *observation, all sharingServices, requested bool) (assessment, error) {
+func (c *Controller) decideRepair(ctx context.Context, state *serviceState, observed *observation, all sharingServices, requested bool) (repairAssessment, error) {
 	rs, err := c.newReplacementSpec(ctx, all, observed.health.InEffect, requested)
 	if err != nil {
-		return assessment{}, err
+		return repairAssessment{}, err
 	}
-	a := assessment{replacement: rs, leadsReplacement: all[0] == observed}
+	a := repairAssessment{replacement: rs, leadsReplacement: all[0] == observed}
 	b, e, history := observed.actual.Balancer, &a.evidence, &state.replacements
-	*e = repair.Evidence{Requested: requested, HasTemporaryVIP: hasTemporaryVIP(b), AutoReplaceDisabled: c.options.Config.DisableAutoReplace, AddressMovable: rs.reachedOnlyByFloatingIP()}
-	a.findCandidate(observed, history)
+	*e = repair.BalancerFacts{Requested: requested, HasTemporaryVIP: hasTemporaryVIP(b), AutoReplaceDisabled: c.options.Config.DisableAutoReplace, AddressMovable: rs.reachedOnlyByFloatingIP()}
+	a.selectCandidate(observed, history)
 	switch {
 	case all.balancerNeverStarted():
 		e.State = repair.NeverStarted
 	case observed.health.Broken:
 		e.State = repair.Broken
-		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.missing == "" || a.guestTimedOut)
-		e.Outdated = len(all.departingServices()) > 0 || slices.ContainsFunc(all, observed.isOutdatedFor)
+		e.Traffic = c.readTraffic(ctx, b, a.candidate != nil && a.missingConfig == "" || a.guestTimedOut)
+		e.Outdated = len(all.departingServices()) > 0 || slices.ContainsFunc(all, observed.lacksConfigNeededBy)
 		e.Offline = !b.Serves()
 		e.OnlyStaleMembers = all.haveOnlyStaleMembers(observed.health.InEffect)
 		e.CanFailOver = observed.health.CanFailOver && b.Provider != tree.OVN
@@ -137,8 +139,8 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 	}
 	// If the old load balancer has no clients, switching to the candidate cannot hurt anyone. Treat the candidate as
 	// complete, although a Service that shares it has not added its listeners in time.
-	if a.guestTimedOut && e.ServesNobody() {
-		a.missing = ""
+	if a.guestTimedOut && e.AppearsToServeNoClients() {
+		a.missingConfig = ""
 	}
 	if b.VIPQoSPolicyID == history.rejectedQoSPolicy {
 		rs.balancer.VIPQoSPolicyID = ""
@@ -146,7 +148,7 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 	rs.unsafeErr = cmp.Or(rs.unsafeErr, a.checkClientImpact())
 	e.Unsafe = rs.unsafeErr != nil
 	if err := c.checkCandidateHealth(ctx, &a, history); err != nil {
-		return assessment{}, err
+		return repairAssessment{}, err
 	}
 	e.Replacement = a.replacementProgress(history)
 	a.Decision = repair.Decide(*e)
@@ -162,11 +164,11 @@ func (c *Controller) decideRepair(ctx context.Context, state *serviceState, obse
 }
 
 // checkClientImpact returns an error if a replacement would disrupt the current clients of the old load balancer.
-func (a *assessment) checkClientImpact() error {
+func (a *repairAssessment) checkClientImpact() error {
 	rs, e := a.replacement, &a.evidence
-	err := rs.invalidGuests.blockingError(e.Requested, e.ServesNobody())
-	if !e.ServesNobody() {
-		err = cmp.Or(err, rs.services.checkDepartingServices())
+	err := rs.invalidGuests.blockingError(e.Requested, e.AppearsToServeNoClients())
+	if !e.AppearsToServeNoClients() {
+		err = cmp.Or(err, rs.services.checkDepartingServicesMoved())
 	}
 	if e.Requested && e.WorksAsDesired() && rs.slaacAddress != "" {
 		err = cmp.Or(err, fmt.Errorf("the address %s would change, because %s", rs.slaacAddress, slaacExplanation))
@@ -210,9 +212,9 @@ func hasTemporaryVIP(b *tree.Balancer) bool {
 	return address != "" && !b.HasVIP(address) && b.Provisioning != tree.PendingCreate
 }
 
-// isOutdatedFor reports whether the configuration that the load balancer runs lacks something that service needs.
+// lacksConfigNeededBy reports whether the configuration that the load balancer runs lacks something that service needs.
 // service can be any Service on the load balancer, including observed. The result is false for an invalid Service.
-func (observed *observation) isOutdatedFor(service *observation) bool {
+func (observed *observation) lacksConfigNeededBy(service *observation) bool {
 	served := service.actual
 	if observed.health.Unresponsive || observed.children.Failed {
 		served.Balancer = observed.health.InEffect

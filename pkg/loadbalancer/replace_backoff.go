@@ -17,13 +17,13 @@ const (
 	failurePause = 15 * time.Second
 	// createBackoffResetAfter is the time without an attempt after which the backoff is reset.
 	createBackoffResetAfter = 30 * time.Minute
-	// stalledAfter is how long to wait for an unfinished replacement before creating another one. It matches the ten
-	// minutes that Octavia waits for a new amphora.
-	stalledAfter = 10 * time.Minute
-	// slowAfter is how long an unfinished attempt to create a replacement blocks other attempts. After this time, other
-	// Services can create their replacements (see createLimiter), and the same Service can switch between an automatic
-	// repair and a replacement that the user requested (see isUserRequestNext).
-	slowAfter = 3 * time.Minute
+	// stalledAttemptTimeout is how long to wait for an unfinished replacement before creating another one. It matches the
+	// ten minutes that Octavia waits for a new amphora.
+	stalledAttemptTimeout = 10 * time.Minute
+	// slowAttemptThreshold is how long an unfinished attempt to create a replacement blocks other attempts. After this
+	// time, other Services can create their replacements (see createLimiter), and the same Service can switch between an
+	// automatic repair and a replacement that the user requested (see isUserRequestNext).
+	slowAttemptThreshold = 3 * time.Minute
 )
 
 // These schedules space out the attempts to create a replacement load balancer:
@@ -40,8 +40,8 @@ var (
 type replacementHistory struct {
 	// count is the number of attempts since the backoff was last reset.
 	count int
-	// began and failed are the times at which the last attempt started and failed, or zero.
-	began, failed time.Time
+	// beganAt and failed are the times at which the last attempt started and failed, or zero.
+	beganAt, failedAt time.Time
 	// requested is true if the last attempt was for a replacement that the user requested.
 	requested bool
 	// edited is true if the Service has changed since the last attempt began.
@@ -60,27 +60,27 @@ type replacementHistory struct {
 	// failedIDs are the IDs of new load balancers that have failed and must not be used.
 	failedIDs []string
 
-	// candidate is the ID of the new load balancer that is being prepared, and updatedAt is its updated_at value in
+	// candidateID is the ID of the new load balancer that is being prepared, and updatedAt is its updated_at value in
 	// Octavia.
-	candidate, updatedAt string
-	// started is true once the candidate has been ACTIVE.
-	started bool
-	// changed is when the controller first observed the candidate's current updatedAt value.
+	candidateID, updatedAt string
+	// candidateStarted is true once the candidate has been ACTIVE.
+	candidateStarted bool
+	// candidateChangedAt is when the controller first observed the candidate's current updatedAt value.
 	// completeSince is when the candidate got all the configuration that its Services need, or zero.
-	changed, completeSince time.Time
+	candidateChangedAt, completeSince time.Time
 }
 
 func (h *replacementHistory) beginAttempt(at time.Time, requested bool) {
-	if time.Since(h.began) > createBackoffResetAfter {
+	if time.Since(h.beganAt) > createBackoffResetAfter {
 		h.count = 0
 	}
 	h.count++
-	h.began, h.failed, h.requested, h.edited = at, time.Time{}, requested, false
+	h.beganAt, h.failedAt, h.requested, h.edited = at, time.Time{}, requested, false
 }
 
 func (h *replacementHistory) failAttempt(err error, requested, notCreated bool) {
 	h.err, h.notCreated = err, notCreated
-	h.failed, h.requested, h.edited = time.Now(), requested, false
+	h.failedAt, h.requested, h.edited = time.Now(), requested, false
 }
 
 // timeUntilNextAttempt returns the time until the next attempt. pause is the minimum delay after a failure.
@@ -88,21 +88,21 @@ func (h *replacementHistory) timeUntilNextAttempt(schedule retry.Schedule, pause
 	if h.edited {
 		return 0
 	}
-	due := h.failed.Add(pause)
+	due := h.failedAt.Add(pause)
 	if h.count > 0 {
-		due = latest(due, h.began.Add(backoff.Delay(schedule.First, schedule.Limit, h.count-1)))
+		due = latest(due, h.beganAt.Add(backoff.Delay(schedule.First, schedule.Limit, h.count-1)))
 	}
 	return time.Until(due)
 }
 
 // isUserRequestNext reports whether the next attempt is for the replacement that the user requested, rather than for an
 // automatic repair with the old load balancer's settings. The user's request goes first. After that, the two alternate
-// whenever an attempt fails or takes longer than slowAfter.
+// whenever an attempt fails or takes longer than slowAttemptThreshold.
 func (h *replacementHistory) isUserRequestNext() bool {
-	if h.edited || h.began.IsZero() && h.failed.IsZero() {
+	if h.edited || h.beganAt.IsZero() && h.failedAt.IsZero() {
 		return true
 	}
-	over := !h.failed.IsZero() || time.Since(h.began) > slowAfter
+	over := !h.failedAt.IsZero() || time.Since(h.beganAt) > slowAttemptThreshold
 	return h.requested != over
 }
 
@@ -127,27 +127,27 @@ func (h *replacementHistory) forgetFailures() {
 
 // recordCandidateState records the progress of the new load balancer, a.candidate. It returns true the first time that
 // it finds that load balancer ACTIVE.
-func (h *replacementHistory) recordCandidateState(a *assessment) (started bool) {
+func (h *replacementHistory) recordCandidateState(a *repairAssessment) (started bool) {
 	b := a.candidate
-	if h.candidate != b.ID {
-		h.candidate, h.started, h.changed, h.completeSince = b.ID, false, time.Now(), time.Time{}
+	if h.candidateID != b.ID {
+		h.candidateID, h.candidateStarted, h.candidateChangedAt, h.completeSince = b.ID, false, time.Now(), time.Time{}
 	}
 	// The start time is unknown if the attempt began before the controller restarted.
-	if h.began.IsZero() {
-		h.began, h.requested = time.Now(), a.replacement.requested
+	if h.beganAt.IsZero() {
+		h.beganAt, h.requested = time.Now(), a.replacement.requested
 	}
 	if h.updatedAt != b.UpdatedAt {
-		h.updatedAt, h.changed = b.UpdatedAt, time.Now()
+		h.updatedAt, h.candidateChangedAt = b.UpdatedAt, time.Now()
 	}
-	switch complete := a.missing == ""; {
+	switch complete := a.missingConfig == ""; {
 	case complete && h.completeSince.IsZero():
 		h.completeSince = time.Now()
 	// The candidate lacks some configuration, so restart the wait for its first health checks. Stop restarting that wait
-	// once the attempt is older than stalledAfter, or frequent pod changes could delay the switch forever.
-	case !complete && time.Since(h.began) < stalledAfter:
+	// once the attempt is older than stalledAttemptTimeout, or frequent pod changes could delay the switch forever.
+	case !complete && time.Since(h.beganAt) < stalledAttemptTimeout:
 		h.completeSince = time.Time{}
 	}
-	started = !h.started && b.Provisioning == tree.Active
-	h.started = h.started || started
+	started = !h.candidateStarted && b.Provisioning == tree.Active
+	h.candidateStarted = h.candidateStarted || started
 	return started
 }

@@ -22,14 +22,14 @@ import (
 // has no clients.
 const guestTimeout = 90 * time.Second
 
-// findCandidate sets a.candidate to the new load balancer, if one exists, and a.missing to the configuration it lacks.
-func (a *assessment) findCandidate(observed *observation, history *replacementHistory) {
+// selectCandidate sets a.candidate to the new load balancer, if one exists, and a.missing to the configuration it lacks.
+func (a *repairAssessment) selectCandidate(observed *observation, history *replacementHistory) {
 	rs := a.replacement
 	restores := !observed.health.Broken && !rs.requested
 	usable := lists.Filter(observed.assigned.Standby, func(b *tree.Balancer) bool {
 		discarded := b.Provisioning == tree.Failed || b.Provisioning == tree.PendingDelete || slices.Contains(history.failedIDs, b.ID)
 		rightAddress := !restores || b.HasVIP(rs.old.Origin().Restores)
-		return !discarded && rightAddress && rs.matches(b)
+		return !discarded && rightAddress && rs.isUsableReplacement(b)
 	})
 	if len(usable) == 0 {
 		return
@@ -37,7 +37,7 @@ func (a *assessment) findCandidate(observed *observation, history *replacementHi
 	best := cmp.Or(lists.Find(usable, func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingCreate }), usable[0])
 	a.candidate = best
 	if best.Provisioning != tree.Active || len(best.Unsettled()) > 0 {
-		a.missing = "changes that Octavia has not applied yet"
+		a.missingConfig = "changes that Octavia has not applied yet"
 		return
 	}
 	for i, service := range rs.services {
@@ -50,15 +50,15 @@ func (a *assessment) findCandidate(observed *observation, history *replacementHi
 			onSpare.desired.Balancer.Listeners = lists.Map(onSpare.desired.Balancer.Listeners, withoutCertificateRefs)
 		}
 		if missing := plan.ReplacementLacks(onSpare.desired, onSpare.actual, rs.inEffect); missing != "" {
-			a.missing = missing + " for Service " + keyOf(service.kube.Service)
-			a.guestTimedOut = i > 0 && history.candidate == best.ID && time.Since(history.changed) > guestTimeout
+			a.missingConfig = missing + " for Service " + keyOf(service.kube.Service)
+			a.guestTimedOut = i > 0 && history.candidateID == best.ID && time.Since(history.candidateChangedAt) > guestTimeout
 			return
 		}
 	}
 }
 
 // candidateCreated reports whether a replacement exists and has left PENDING_CREATE.
-func (a *assessment) candidateCreated() bool {
+func (a *repairAssessment) candidateCreated() bool {
 	return a.candidate != nil && a.candidate.Provisioning != tree.PendingCreate
 }
 
@@ -71,7 +71,7 @@ func withoutCertificateRefs(l tree.Listener) tree.Listener {
 }
 
 // observationOnCandidate returns a copy of a Service's actual and desired state, for planning on the new load balancer.
-func (a *assessment) observationOnCandidate(service *observation) *observation {
+func (a *repairAssessment) observationOnCandidate(service *observation) *observation {
 	onSpare := service.withBalancer(a.candidate)
 	onSpare.desired = a.replacement.desired[slices.Index(a.replacement.services, service)]
 	// Leave out the TLS listeners that are not running on the old load balancer; they are added after traffic has moved.
@@ -115,26 +115,26 @@ func (observed *observation) addSecurityRulesForCandidate() {
 	}
 }
 
-func (a *assessment) replacementProgress(history *replacementHistory) repair.ReplacementState {
+func (a *repairAssessment) replacementProgress(history *replacementHistory) repair.ReplacementState {
 	switch {
 	case a.candidate == nil:
 		return repair.Absent
-	case a.missing != "", a.remainingWarmUp(history) > 0, a.failingPort != nil:
+	case a.missingConfig != "", a.timeUntilFirstHealthChecks(history) > 0, a.failingPort != nil:
 		return repair.Preparing
 	default:
 		return repair.Ready
 	}
 }
 
-// candidateFailure returns the reason to give up on the new load balancer, or nil if it can still become ready.
-func (a *assessment) candidateFailure(history *replacementHistory) error {
+// candidateFailureError returns the reason to give up on the new load balancer, or nil if it can still become ready.
+func (a *repairAssessment) candidateFailureError(history *replacementHistory) error {
 	switch b := a.candidate; {
 	case b.Provisioning == tree.PendingCreate:
 		return nil
 	case b.Provisioning == tree.Active && b.HasFailedParts():
 		return errors.New("listeners, pools or members of the new load balancer went to ERROR")
-	case a.missing != "" && time.Since(history.changed) > stalledAfter:
-		return fmt.Errorf("the new load balancer is still missing %s", a.missing)
+	case a.missingConfig != "" && time.Since(history.candidateChangedAt) > stalledAttemptTimeout:
+		return fmt.Errorf("the new load balancer is still missing %s", a.missingConfig)
 	case a.failingPort != nil:
 		return fmt.Errorf("all members of port %s fail the health check of the new load balancer", a.failingPort)
 	default:

@@ -17,20 +17,20 @@ import (
 const (
 	// heartbeatPeriod is the time allowed for an amphora to report the results of its health checks to Octavia.
 	heartbeatPeriod = 10 * time.Second
-	// maxWarmUp limits the wait for a new load balancer's first health checks.
-	maxWarmUp = 2 * time.Minute
+	// maxFirstHealthCheckWait limits the wait for a new load balancer's first health checks.
+	maxFirstHealthCheckWait = 2 * time.Minute
 )
 
-// remainingWarmUp returns the time until the new load balancer has run its first health checks; it is not positive once
-// they have run. Before those checks, the load balancer reports all members as healthy.
-func (a *assessment) remainingWarmUp(history *replacementHistory) (left time.Duration) {
+// timeUntilFirstHealthChecks returns the time until the new load balancer has run its first health checks; it is not
+// positive once they have run. Before those checks, the load balancer reports all members as healthy.
+func (a *repairAssessment) timeUntilFirstHealthChecks(history *replacementHistory) (left time.Duration) {
 	for _, pool := range a.candidate.AllPools() {
 		if m := pool.Monitor; m != nil {
 			seconds := ptr.Deref(m.Delay, 0)*ptr.Deref(m.MaxRetriesDown, 0) + ptr.Deref(m.Timeout, 0)
-			left = max(left, min(time.Duration(seconds)*time.Second+heartbeatPeriod, maxWarmUp))
+			left = max(left, min(time.Duration(seconds)*time.Second+heartbeatPeriod, maxFirstHealthCheckWait))
 		}
 	}
-	if history.candidate == a.candidate.ID && !history.completeSince.IsZero() {
+	if history.candidateID == a.candidate.ID && !history.completeSince.IsZero() {
 		left -= time.Since(history.completeSince)
 	}
 	return left
@@ -51,13 +51,13 @@ type healthByPort map[tree.Key]portHealth
 
 // checkCandidateHealth sets a.failingPort if moving to the replacement would break a port. It does nothing until the
 // replacement is fully configured and its health monitors have run.
-func (c *Controller) checkCandidateHealth(ctx context.Context, a *assessment, history *replacementHistory) error {
-	complete := a.candidate != nil && a.missing == ""
-	if !a.leadsReplacement || !complete || a.remainingWarmUp(history) > 0 {
+func (c *Controller) checkCandidateHealth(ctx context.Context, a *repairAssessment, history *replacementHistory) error {
+	complete := a.candidate != nil && a.missingConfig == ""
+	if !a.leadsReplacement || !complete || a.timeUntilFirstHealthChecks(history) > 0 {
 		return nil
 	}
 	next, err := c.readPortHealth(ctx, a.candidate)
-	if err != nil || len(next.failingPorts(nil)) == 0 {
+	if err != nil || len(next.newlyFailingPorts(nil)) == 0 {
 		return err
 	}
 	var old healthByPort
@@ -122,9 +122,9 @@ func summarizeHealth(members []tree.Member) portHealth {
 	}
 }
 
-// failingPorts returns the ports whose members all fail their health checks, in sorted order. If old, the health of the
-// old load balancer, is not nil, it omits the ports that already fail or have no members there.
-func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
+// newlyFailingPorts returns the ports whose members all fail their health checks, in sorted order. If old, the health
+// of the old load balancer, is not nil, it omits the ports that already fail or have no members there.
+func (results healthByPort) newlyFailingPorts(old healthByPort) (ports []tree.Key) {
 	for port, result := range results {
 		before, served := old[port]
 		mayServe := served && before != allFail
@@ -140,8 +140,8 @@ func (results healthByPort) failingPorts(old healthByPort) (ports []tree.Key) {
 // health results of the old and the new load balancer.
 //
 // Failing ports are tolerated if the old load balancer has no clients and the switch helps at least one Service.
-func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
-	lost := next.failingPorts(old)
+func (a *repairAssessment) findRegressedPort(old, next healthByPort) *tree.Key {
+	lost := next.newlyFailingPorts(old)
 	if len(lost) == 0 {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (a *assessment) findRegressedPort(old, next healthByPort) *tree.Key {
 		ports := lists.Map(desired.Balancer.Listeners, func(l tree.Listener) tree.Key { return l.Key() })
 		gains := slices.ContainsFunc(ports, func(port tree.Key) bool { return next[port] == somePass })
 		loses := slices.ContainsFunc(lost, func(port tree.Key) bool { return slices.Contains(ports, port) })
-		onlyOthersLose := a.evidence.Traffic == repair.Silent && !loses
+		onlyOthersLose := a.evidence.Traffic == repair.LongIdle && !loses
 		if gains && (a.evidence.OnlyStaleMembers || onlyOthersLose) {
 			return nil
 		}

@@ -19,16 +19,16 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// useCurrentSettings changes rs to use the Services' current settings, such as the provider and the flavor, instead of
-// the old load balancer's. It simulates creating that load balancer, without changing anything in the cloud, and
-// returns an error if a Service would lose an address, a feature or an access restriction.
-func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec) error {
+// switchToServiceSettings changes rs to use the Services' current settings, such as the provider and the flavor,
+// instead of the old load balancer's. It simulates creating that load balancer, without changing anything in the cloud,
+// and returns an error if a Service would lose an address, a feature or an access restriction.
+func (c *Controller) switchToServiceSettings(ctx context.Context, rs *replacementSpec) error {
 	creator, err := c.simulateRecreation(ctx, rs)
 	if err != nil {
 		return err
 	}
 	created := plan.AtAddressesOf(creator.desired.Balancer, rs.old)
-	if err := rs.checkAddresses(&created, creator.desired.FloatingIP); err != nil {
+	if err := rs.checkAddressesPreserved(&created, creator.desired.FloatingIP); err != nil {
 		return err
 	}
 	b := &rs.balancer
@@ -44,11 +44,11 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 		}
 		next := creator
 		if current.kube.Service != creator.kube.Service {
-			next = current.simulateJoining(created)
+			next = current.simulateSharingBalancer(created)
 			err = c.buildDesiredState(ctx, c.newServiceState(current.kube.Service), next)
 		}
-		if err = cmp.Or(err, next.invalidErr, current.intent.HeldBack(), checkRegression(current, next)); err != nil {
-			return wouldNotWorkError(current, err)
+		if err = cmp.Or(err, next.invalidErr, current.intent.HeldBack(), checkNoFeatureLost(current, next)); err != nil {
+			return serviceWouldBreakError(current, err)
 		}
 		if err := checkAccessNotWidened(current, b, next.desired); err != nil {
 			return err
@@ -59,7 +59,7 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 			continue
 		}
 		if err := c.checkNodeSecurityGroups(ctx, current, next); err != nil {
-			return wouldNotWorkError(current, err)
+			return serviceWouldBreakError(current, err)
 		}
 		rs.desired[i] = desiredOnReplacement(next)
 	}
@@ -70,26 +70,26 @@ func (c *Controller) useCurrentSettings(ctx context.Context, rs *replacementSpec
 // one, and returns the observation that this Service would have.
 func (c *Controller) simulateRecreation(ctx context.Context, rs *replacementSpec) (*observation, error) {
 	for _, current := range rs.services {
-		in := withoutBalancer(&current.assigned, rs.userVIPPortID != "")
+		in := inputWithoutBalancers(&current.assigned, rs.userVIPPortID != "")
 		grant := assign.Of(in, current.kube.Service, false)
 		if grant.Role == assign.Follower {
 			continue
 		}
 		next := &observation{kube: current.kube, assigned: grant, actual: grant.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}
 		if err := c.buildDesiredState(ctx, c.newServiceState(current.kube.Service), next); err != nil {
-			return nil, wouldNotWorkError(current, err)
+			return nil, serviceWouldBreakError(current, err)
 		}
 		if err := next.blockingError(); err != nil {
-			return nil, wouldNotWorkError(current, err)
+			return nil, serviceWouldBreakError(current, err)
 		}
 		return next, nil
 	}
 	return nil, errors.New("no Service would create a new load balancer")
 }
 
-// withoutBalancer returns a copy of grant.Input as if the Service's load balancers were deleted. portStays is true if a
-// user created the VIP port. Such a port outlives the load balancer, so its floating IPs stay attached.
-func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
+// inputWithoutBalancers returns a copy of grant.Input as if the Service's load balancers were deleted. portStays is
+// true if a user created the VIP port. Such a port outlives the load balancer, so its floating IPs stay attached.
+func inputWithoutBalancers(grant *assign.Grant, portStays bool) *assign.Input {
 	in, b := *grant.Input, grant.Balancer
 	in.Index = nil
 	in.Trees = maps.Clone(in.Trees)
@@ -111,9 +111,9 @@ func withoutBalancer(grant *assign.Grant, portStays bool) *assign.Input {
 	return &in
 }
 
-// simulateJoining returns the observation that the Service would have if another Service created load balancer b, and
-// this Service shared it.
-func (observed *observation) simulateJoining(b tree.Balancer) *observation {
+// simulateSharingBalancer returns the observation that the Service would have if another Service created load balancer
+// b, and this Service shared it.
+func (observed *observation) simulateSharingBalancer(b tree.Balancer) *observation {
 	old := observed.actual.Balancer
 	if b.VIP.PortID != "" || b.HasVIP(old.VIP.Address) {
 		b.VIP = old.VIP
@@ -124,9 +124,9 @@ func (observed *observation) simulateJoining(b tree.Balancer) *observation {
 	return next
 }
 
-// checkAddresses returns an error if the Services would not keep their published addresses on next, the new load
+// checkAddressesPreserved returns an error if the Services would not keep their published addresses on next, the new load
 // balancer. floating is the floating IP that next would get, or nil.
-func (rs *replacementSpec) checkAddresses(next *tree.Balancer, floating *tree.DesiredFloatingIP) error {
+func (rs *replacementSpec) checkAddressesPreserved(next *tree.Balancer, floating *tree.DesiredFloatingIP) error {
 	if next.VIP.PortID != rs.userVIPPortID {
 		return errors.New("its VIP port would change")
 	}
@@ -173,9 +173,9 @@ func (c *Controller) findSLAACAddress(ctx context.Context, b *tree.Balancer) (st
 	return "", nil
 }
 
-// checkRegression returns an error if the Service would lose a port, a feature or an access restriction on the
+// checkNoFeatureLost returns an error if the Service would lose a port, a feature or an access restriction on the
 // replacement. current describes the Service on the old load balancer, and next describes it on the new one.
-func checkRegression(current, next *observation) error {
+func checkNoFeatureLost(current, next *observation) error {
 	for _, n := range next.notices {
 		matters := n.NotAsAsked() || n.Reason == spec.SourceRangesNotEnforced || n.Reason == spec.OpenAtGlobalAddress
 		if matters && !slices.ContainsFunc(current.notices, func(existing spec.Notice) bool { return existing.Reason == n.Reason && existing.Advice == n.Advice }) {

@@ -50,11 +50,11 @@ func TestReplacer_ReservesFreedVIP(t *testing.T) {
 			f, other := newSharedFixture(), newSharedFixture()
 			other.owner.kube.Service.Name, other.repair.Action = "db", repair.PrepareReplacement
 			p := newTestReplacer(f)
-			if !p.mayCreate(other.reconcile, other.owner) {
+			if !p.mayCreateReplacement(other.reconcile, other.owner) {
 				t.Fatal("another Service has to wait although no VIP is free")
 			}
 			free(p, f)
-			if p.mayCreate(other.reconcile, other.owner) {
+			if p.mayCreateReplacement(other.reconcile, other.owner) {
 				t.Error("another Service may create a load balancer while the VIP is free")
 			}
 		})
@@ -71,7 +71,7 @@ func TestReplacer_MayCreateAtOriginalVIP(t *testing.T) {
 		// The create must not queue behind that of another Service.
 		p := &replacer{limiter: newCreateLimiter(nil)}
 		p.limiter.allow("shop/db", kindOf(f.old), nil, true)
-		return p.mayCreate(f.reconcile, f.owner)
+		return p.mayCreateReplacement(f.reconcile, f.owner)
 	})
 }
 
@@ -125,7 +125,7 @@ func TestSparesToDelete_Guest(t *testing.T) {
 		"waits for the owner to recreate it": {func(f *sharedFixture) {
 			f.guest.actual.Balancer, f.guest.invalidErr, f.guest.assigned.Role = nil, errTest, assign.Follower
 		}, 0},
-	}.run(t, func(f *sharedFixture) int { return len(f.guest.sparesToDelete()) })
+	}.run(t, func(f *sharedFixture) int { return len(f.guest.unusedBalancersToDelete()) })
 }
 
 func TestPlanListenersOfInvalidServices(t *testing.T) {
@@ -134,7 +134,7 @@ func TestPlanListenersOfInvalidServices(t *testing.T) {
 		"new port": {func(f *sharedFixture) {
 			f.rs.desired[1].Balancer.Listeners = append(f.rs.desired[1].Balancer.Listeners, newTestListener("api", 82))
 		}, 1},
-		"unknown members":      {func(f *sharedFixture) { f.guest.certain.Members = false }, 0},
+		"unknown members":      {func(f *sharedFixture) { f.guest.reliableValues.Members = false }, 0},
 		"other protocol":       {func(f *sharedFixture) { f.rs.desired[1].Balancer.Listeners[0].Protocol = tree.HTTP }, 0},
 		"manual source ranges": {func(f *sharedFixture) { f.old.Listeners[1].Settings.AllowedCIDRs = []string{"192.0.2.0/24"} }, 0},
 		"client certificates":  {func(f *sharedFixture) { f.old.Listeners[1].RequiresClientCertificate = true }, 0},
@@ -197,7 +197,7 @@ func TestCheckAddresses_Passes(t *testing.T) {
 		"unusable floating IP":          {func(f *sharedFixture) { f.owner.desired.FloatingIP.Unusable = true }, false},
 		"unreachable floating IP":       {func(f *sharedFixture) { f.owner.desired.FloatingIP.Unreachable = []string{"public"} }, false},
 	}.run(t, func(f *sharedFixture) bool {
-		return f.rs.checkAddresses(&f.rs.balancer, f.owner.desired.FloatingIP) == nil
+		return f.rs.checkAddressesPreserved(&f.rs.balancer, f.owner.desired.FloatingIP) == nil
 	})
 }
 
@@ -225,11 +225,11 @@ func TestCheckRegression(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			current, next := newSharedFixture().owner, newSharedFixture().owner
-			if err := checkRegression(current, next); err != nil {
+			if err := checkNoFeatureLost(current, next); err != nil {
 				t.Fatalf("without a change: %v", err)
 			}
 			regress(current, next)
-			if checkRegression(current, next) == nil {
+			if checkNoFeatureLost(current, next) == nil {
 				t.Error("got no error")
 			}
 		})
@@ -250,7 +250,7 @@ func TestReachedOnlyByFloatingIP(t *testing.T) {
 func TestBaseBalancer_GuestKeepsVIPSecurityGroups(t *testing.T) {
 	f := newSharedFixture()
 	f.old.VIPSecurityGroupIDs = []string{"office"}
-	if got := (sharingServices{f.guest}).baseBalancer().VIPSecurityGroupIDs; !slices.Equal(got, f.old.VIPSecurityGroupIDs) {
+	if got := (sharingServices{f.guest}).replacementWithoutListeners().VIPSecurityGroupIDs; !slices.Equal(got, f.old.VIPSecurityGroupIDs) {
 		t.Errorf("got %v, want %v", got, f.old.VIPSecurityGroupIDs)
 	}
 }
@@ -283,7 +283,7 @@ func TestIsOutdatedFor(t *testing.T) {
 		"invalid guest": {func(f *sharedFixture) { f.guest.invalidErr = errTest }, false},
 	}.run(t, func(f *sharedFixture) bool {
 		f.guest.desired.Balancer.Listeners[0].Port++
-		return f.owner.isOutdatedFor(f.guest)
+		return f.owner.lacksConfigNeededBy(f.guest)
 	})
 }
 
@@ -335,7 +335,7 @@ func TestReplacementProgress(t *testing.T) {
 	monitored := func(id string, since time.Time) func(*sharedFixture) {
 		return func(f *sharedFixture) {
 			f.next.Pools = []tree.Pool{{Monitor: &tree.Monitor{}}}
-			f.history.candidate, f.history.completeSince = id, since
+			f.history.candidateID, f.history.completeSince = id, since
 		}
 	}
 	sharedCases[repair.ReplacementState]{
@@ -364,7 +364,7 @@ func TestReplacementProgress(t *testing.T) {
 		"monitor ran on another": {monitored("other", time.Now().Add(-time.Hour)), repair.Preparing},
 	}.run(t, func(f *sharedFixture) repair.ReplacementState {
 		writeOrigin(f.old, owner.Origin{Restores: "10.0.0.6"})
-		f.repair.findCandidate(f.owner, f.history)
+		f.repair.selectCandidate(f.owner, f.history)
 		return f.repair.replacementProgress(f.history)
 	})
 }
@@ -372,7 +372,7 @@ func TestReplacementProgress(t *testing.T) {
 func TestFindCandidate_GuestTimedOut(t *testing.T) {
 	waited := func(id string, d time.Duration, listeners int) func(*sharedFixture) {
 		return func(f *sharedFixture) {
-			f.history.candidate, f.history.changed = id, time.Now().Add(-d)
+			f.history.candidateID, f.history.candidateChangedAt = id, time.Now().Add(-d)
 			f.next.Listeners = f.next.Listeners[:listeners]
 		}
 	}
@@ -383,7 +383,7 @@ func TestFindCandidate_GuestTimedOut(t *testing.T) {
 		"waited for another candidate": {waited("other", time.Hour, 1), false},
 	}.run(t, func(f *sharedFixture) bool {
 		f.owner.health.Broken = true
-		f.repair.findCandidate(f.owner, f.history)
+		f.repair.selectCandidate(f.owner, f.history)
 		return f.repair.guestTimedOut
 	})
 }
@@ -392,9 +392,9 @@ func TestFindRegressedPort(t *testing.T) {
 	port80, port81 := tree.Key{Transport: tree.TCP, Port: 80}, tree.Key{Transport: tree.TCP, Port: 81}
 	sharedCases[bool]{
 		"has traffic":                          {func(f *sharedFixture) { f.repair.evidence.Traffic = repair.Flowing }, true},
-		"no traffic, another Service recovers": {func(f *sharedFixture) { f.repair.evidence.Traffic = repair.Silent }, false},
+		"no traffic, another Service recovers": {func(f *sharedFixture) { f.repair.evidence.Traffic = repair.LongIdle }, false},
 		"no traffic, one Service has both ports": {func(f *sharedFixture) {
-			f.repair.evidence.Traffic, f.rs.desired = repair.Silent, []tree.Desired{{Balancer: *f.old}}
+			f.repair.evidence.Traffic, f.rs.desired = repair.LongIdle, []tree.Desired{{Balancer: *f.old}}
 		}, true},
 		"stale members, no Service recovers": {func(f *sharedFixture) {
 			f.repair.evidence.OnlyStaleMembers, f.rs.desired = true, f.rs.desired[1:]
@@ -434,11 +434,11 @@ func TestDecideRepair_ReplacementLacksGuest(t *testing.T) {
 	}
 	sharedCases[repair.Action]{
 		"no clients, guest is overdue":       {loseMembers, repair.MoveFloatingIP},
-		"no clients, guest has time left":    {func(f *sharedFixture) { loseMembers(f); f.history.changed = time.Now() }, repair.PrepareReplacement},
+		"no clients, guest has time left":    {func(f *sharedFixture) { loseMembers(f); f.history.candidateChangedAt = time.Now() }, repair.PrepareReplacement},
 		"may have clients, guest is overdue": {nil, repair.PrepareReplacement},
 	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) repair.Action {
 		f.owner.health.Broken, f.old.Operating = true, tree.Offline
-		f.history.candidate, f.next.Listeners = f.next.ID, f.next.Listeners[:1]
+		f.history.candidateID, f.next.Listeners = f.next.ID, f.next.Listeners[:1]
 		a, err := c.decideRepair(t.Context(), f.reconcile.state, f.owner, f.rs.services, false)
 		if err != nil {
 			t.Fatal(err)
@@ -450,7 +450,7 @@ func TestDecideRepair_ReplacementLacksGuest(t *testing.T) {
 // Clients may have returned since the statistics were last read.
 func TestDecideRepair_ConfirmsSilenceBeforeSwitch(t *testing.T) {
 	sharedCases[repair.Traffic]{
-		"replacement is incomplete": {func(f *sharedFixture) { f.next.Listeners = nil }, repair.Silent},
+		"replacement is incomplete": {func(f *sharedFixture) { f.next.Listeners = nil }, repair.LongIdle},
 		"replacement is complete":   {nil, repair.Unreadable},
 	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) repair.Traffic {
 		for range 2 {
@@ -525,7 +525,7 @@ func TestUseCurrentSettings_RefusesWiderAccess(t *testing.T) {
 		f.owner.assigned.Actual, f.rs.services = f.owner.actual, f.rs.services[:1]
 		setIngress(f.owner)
 		f.owner.intent, _ = spec.Read(f.owner.kube.Input)
-		err := c.useCurrentSettings(t.Context(), f.rs)
+		err := c.switchToServiceSettings(t.Context(), f.rs)
 		if err != nil && !strings.Contains(err.Error(), "would allow more clients") {
 			t.Fatal(err)
 		}

@@ -36,7 +36,7 @@ func (rs *replacementSpec) planListenersOfInvalidServices() {
 		if !plan.Serves(guest.desired, guest.actual) {
 			continue
 		}
-		rs.invalidGuests.err = wouldNotWorkError(guest, guest.invalidErr)
+		rs.invalidGuests.err = serviceWouldBreakError(guest, guest.invalidErr)
 		if !rs.matchesCurrentListeners(guest, *desired) {
 			desired.Balancer.Listeners = nil
 			rs.invalidGuests.losePorts = true
@@ -46,7 +46,7 @@ func (rs *replacementSpec) planListenersOfInvalidServices() {
 
 // matchesCurrentListeners reports whether desired reproduces the Service's listeners without allowing more clients.
 func (rs *replacementSpec) matchesCurrentListeners(guest *observation, desired tree.Desired) bool {
-	if !guest.certain.Members || checkAccessNotWidened(guest, &rs.balancer, desired) != nil {
+	if !guest.reliableValues.Members || checkAccessNotWidened(guest, &rs.balancer, desired) != nil {
 		return false
 	}
 	actual := guest.actual

@@ -50,15 +50,15 @@ type createLimiter struct {
 	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
 	pending map[string]time.Time
 	// waiting holds the Services whose last call to allow returned false, and granted holds those that got true.
-	waiting, granted map[string]createTicket
+	waiting, granted map[string]limiterRequest
 	// addressFreedAt records when each Service deleted its load balancer in order to reuse the VIP.
 	addressFreedAt map[string]time.Time
-	// withoutQuota records, by Service, when its repair last failed because a quota was exceeded.
-	withoutQuota map[string]time.Time
+	// quotaExceededAt records, by Service, when its repair last failed because a quota was exceeded.
+	quotaExceededAt map[string]time.Time
 }
 
-// createTicket is a Service's request to create a replacement, with the times of its first and last call to allow.
-type createTicket struct {
+// limiterRequest is a Service's request to create a replacement, with the times of its first and last call to allow.
+type limiterRequest struct {
 	kind        balancerKind
 	first, last time.Time
 }
@@ -66,8 +66,8 @@ type createTicket struct {
 func newCreateLimiter(wake func(service string)) *createLimiter {
 	return &createLimiter{
 		wake: wake, lastSuccess: map[balancerKind]time.Time{}, pending: map[string]time.Time{},
-		waiting: map[string]createTicket{}, granted: map[string]createTicket{},
-		addressFreedAt: map[string]time.Time{}, withoutQuota: map[string]time.Time{},
+		waiting: map[string]limiterRequest{}, granted: map[string]limiterRequest{},
+		addressFreedAt: map[string]time.Time{}, quotaExceededAt: map[string]time.Time{},
 	}
 }
 
@@ -79,14 +79,14 @@ func newCreateLimiter(wake func(service string)) *createLimiter {
 func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []string, anyAddress bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.expire()
-	ticket := createTicket{kind: kind, first: time.Now(), last: time.Now()}
+	l.removeExpired()
+	ticket := limiterRequest{kind: kind, first: time.Now(), last: time.Now()}
 	if earlier := cmp.Or(l.waiting[service], l.granted[service]); earlier.kind == kind && !earlier.first.IsZero() {
 		ticket.first = earlier.first
 	}
 	busy := false
 	for _, id := range pendingIDs {
-		busy = time.Since(l.pendingSince(id)) < slowAfter || busy
+		busy = time.Since(l.getOrSetPendingTime(id)) < slowAttemptThreshold || busy
 	}
 	for other, t := range l.granted {
 		busy = busy || other != service && t.kind == kind
@@ -106,17 +106,17 @@ func (l *createLimiter) allow(service string, kind balancerKind, pendingIDs []st
 	return true
 }
 
-// expire removes the entries that are older than their TTL. The caller must hold l.mu.
-func (l *createLimiter) expire() {
-	dropOlder(l.lastSuccess, createSuccessTTL)
-	dropOlder(l.pending, pendingTTL)
-	dropOlder(l.addressFreedAt, reservationTTL)
-	dropOlder(l.withoutQuota, waiterTTL)
-	maps.DeleteFunc(l.waiting, func(_ string, t createTicket) bool { return time.Since(t.last) > waiterTTL })
-	maps.DeleteFunc(l.granted, func(_ string, t createTicket) bool { return time.Since(t.last) > reservationTTL })
+// removeExpired removes the entries that are older than their TTL. The caller must hold l.mu.
+func (l *createLimiter) removeExpired() {
+	deleteExpiredEntries(l.lastSuccess, createSuccessTTL)
+	deleteExpiredEntries(l.pending, pendingTTL)
+	deleteExpiredEntries(l.addressFreedAt, reservationTTL)
+	deleteExpiredEntries(l.quotaExceededAt, waiterTTL)
+	maps.DeleteFunc(l.waiting, func(_ string, t limiterRequest) bool { return time.Since(t.last) > waiterTTL })
+	maps.DeleteFunc(l.granted, func(_ string, t limiterRequest) bool { return time.Since(t.last) > reservationTTL })
 }
 
-func dropOlder[K comparable](times map[K]time.Time, age time.Duration) {
+func deleteExpiredEntries[K comparable](times map[K]time.Time, age time.Duration) {
 	maps.DeleteFunc(times, func(_ K, at time.Time) bool { return time.Since(at) > age })
 }
 
@@ -125,9 +125,9 @@ func hasOtherService(services map[string]time.Time, service string) bool {
 	return len(services) > 1 || len(services) == 1 && !own
 }
 
-// pendingSince returns when the load balancer was first observed in PENDING_CREATE, and records the current time if
-// this is the first observation. The caller must hold l.mu.
-func (l *createLimiter) pendingSince(id string) time.Time {
+// getOrSetPendingTime returns when the load balancer was first observed in PENDING_CREATE, and records the current time
+// if this is the first observation. The caller must hold l.mu.
+func (l *createLimiter) getOrSetPendingTime(id string) time.Time {
 	if l.pending[id].IsZero() {
 		l.pending[id] = time.Now()
 	}
@@ -137,7 +137,7 @@ func (l *createLimiter) pendingSince(id string) time.Time {
 func (l *createLimiter) recordPending(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pendingSince(id)
+	l.getOrSetPendingTime(id)
 }
 
 func (l *createLimiter) recordSuccess(kind balancerKind) {
@@ -155,7 +155,7 @@ func (l *createLimiter) recordFailure(service string, kind balancerKind) {
 func (l *createLimiter) recordQuotaExceeded(service string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.withoutQuota[service] = time.Now()
+	l.quotaExceededAt[service] = time.Now()
 }
 
 // pauseAfterFailure returns how long the Service waits after a failed create. Deleting its failed load balancer frees
@@ -163,8 +163,8 @@ func (l *createLimiter) recordQuotaExceeded(service string) {
 func (l *createLimiter) pauseAfterFailure(service string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.expire()
-	if _, waitsToo := l.withoutQuota[service]; !waitsToo && len(l.withoutQuota) > 0 {
+	l.removeExpired()
+	if _, waitsToo := l.quotaExceededAt[service]; !waitsToo && len(l.quotaExceededAt) > 0 {
 		return waiterTTL
 	}
 	return failurePause
@@ -185,7 +185,7 @@ func (l *createLimiter) recordCreateCall(service string) {
 	l.updateAndWake(func() bool {
 		_, had := l.addressFreedAt[service]
 		delete(l.addressFreedAt, service)
-		delete(l.withoutQuota, service)
+		delete(l.quotaExceededAt, service)
 		return had && len(l.addressFreedAt) == 0
 	})
 }
@@ -194,7 +194,7 @@ func (l *createLimiter) recordCreateCall(service string) {
 func (l *createLimiter) updateAndWake(change func() bool) {
 	var waiting []string
 	l.mu.Lock()
-	if l.expire(); change() {
+	if l.removeExpired(); change() {
 		waiting = slices.Sorted(maps.Keys(l.waiting))
 	}
 	l.mu.Unlock()

@@ -36,7 +36,7 @@ var repairReasonTexts = map[repair.Reason]string{
 	repair.MayBeDown:         "it may be down",
 }
 
-func (a *assessment) reasonText() string {
+func (a *repairAssessment) reasonText() string {
 	if a.assessErr != nil {
 		return cloud.Text(a.assessErr)
 	}
@@ -44,7 +44,7 @@ func (a *assessment) reasonText() string {
 }
 
 // describeAction returns a sentence that tells the user what the controller does with the load balancer, and why.
-func (a *assessment) describeAction() string {
+func (a *repairAssessment) describeAction() string {
 	switch {
 	case a.Action == repair.Keep:
 		return "Underlay keeps it, because " + a.reasonText()
@@ -57,8 +57,8 @@ func (a *assessment) describeAction() string {
 	}
 }
 
-// createReason tells the user why a new load balancer is created, and which settings change.
-func (a *assessment) createReason() string {
+// describeCreateReason tells the user why a new load balancer is created, and which settings change.
+func (a *repairAssessment) describeCreateReason() string {
 	old, next := a.replacement.old, &a.replacement.balancer
 	parts := []string{"replaces " + old.ID + ", because " + a.reasonText()}
 	add := func(name, from, to string) {
@@ -82,29 +82,29 @@ func (observed *observation) describeBrokenState() string {
 	return "is in ERROR"
 }
 
-// explainRepair adds a message to observed that tells the user whether the load balancer is being repaired, and why.
-func (observed *observation) explainRepair(history *replacementHistory) {
+// addRepairMessage adds a message to observed that tells the user whether the load balancer is being repaired, and why.
+func (observed *observation) addRepairMessage(history *replacementHistory) {
 	a, b := &observed.repair, observed.actual.Balancer
 	// notReplaced adds a NotReplaced warning. advice is true if the warning is only informational (see spec.Notice).
 	notReplaced := func(advice bool, format string, args ...any) {
 		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
-	if request := a.deferredRequest; request != nil {
-		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, request.deferralReason())
+	if request := a.postponedUserRequest; request != nil {
+		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, request.postponementReason())
 	}
 	switch {
 	case observed.health.Broken && (observed.managedByCluster() || observed.health.Unresponsive):
-		observed.brokenErr = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.describeBrokenState(), a.describeAction(), a.adviceForBroken(observed.references.explain(history.err)))
+		observed.brokenErr = fmt.Errorf("load balancer %s %s. %s%s", b.Label(), observed.describeBrokenState(), a.describeAction(), a.adviceForBrokenBalancer(observed.references.addAnnotationAdvice(history.err)))
 	case !observed.actual.Owned && observed.kube.Request() != "":
 		notReplaced(true, "annotation %s has no effect, because the Service does not own load balancer %s; set it on the owner, or remove it", spec.Replace, b.ID)
 	case a.assessErr != nil:
 		notReplaced(!observed.requestsReplacement(), "load balancer %s is not replaced yet: %s", b.ID, a.reasonText())
 	case a.leadsReplacement && a.Reason == repair.ReplacementUnsafe:
-		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.unsafeErr, a.adviceSuffix())
-	case a.leadsReplacement && a.hasTooManySpares():
-		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManySparesMessage())
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced: %s. Fix this%s", b.ID, a.replacement.unsafeErr, a.blockedReplacementHint())
+	case a.leadsReplacement && a.hasTooManyUnusedBalancers():
+		notReplaced(!a.evidence.Requested, "load balancer %s is not replaced yet. %s", b.ID, a.tooManyUnusedBalancersMessage())
 	case a.leadsReplacement && a.Action != repair.Keep && history.err != nil:
-		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.describeAction(), describeFailedAttempt(observed.references.explain(history.err)), a.adviceSuffix())
+		notReplaced(!a.evidence.Requested, "load balancer %s is still in use. %s. %s%s", b.ID, a.describeAction(), describeFailedAttempt(observed.references.addAnnotationAdvice(history.err)), a.blockedReplacementHint())
 	case a.leadsReplacement && a.oldBalancerBlocksVIP(history):
 		old := a.balancerWithOriginalVIP()
 		notReplaced(true, "load balancer %s works, but cannot get the private address %s back while the unused load balancer %s is %s. If this persists, ask your OpenStack administrator to delete it",
@@ -114,9 +114,9 @@ func (observed *observation) explainRepair(history *replacementHistory) {
 	}
 }
 
-// deferralReason explains why the replacement that the user requested has to wait for an automatic repair. Call it on
-// assessment.deferredRequest.
-func (a *assessment) deferralReason() string {
+// postponementReason explains why the replacement that the user requested has to wait for an automatic repair. Call it on
+// repairAssessment.postponedUserRequest.
+func (a *repairAssessment) postponementReason() string {
 	switch {
 	case a.assessErr != nil:
 		return cloud.Text(a.assessErr)
@@ -127,22 +127,22 @@ func (a *assessment) deferralReason() string {
 	}
 }
 
-func (a *assessment) tooManySparesMessage() string {
+func (a *repairAssessment) tooManyUnusedBalancersMessage() string {
 	ids := lists.Map(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) string { return b.ID })
 	return "Octavia has neither started nor deleted the load balancers of earlier attempts. If this persists, ask your OpenStack administrator to delete them: " + strings.Join(ids, ", ")
 }
 
 // oldBalancerBlocksVIP reports whether the Service cannot get its original private VIP back, because the load balancer
 // that was replaced still exists with that VIP after several minutes.
-func (a *assessment) oldBalancerBlocksVIP(history *replacementHistory) bool {
+func (a *repairAssessment) oldBalancerBlocksVIP(history *replacementHistory) bool {
 	held := a.Reason == repair.RestoreAddress && a.candidate == nil && a.balancerWithOriginalVIP() != nil
-	return held && time.Since(history.changed) > 3*time.Minute
+	return held && time.Since(history.candidateChangedAt) > 3*time.Minute
 }
 
-// adviceSuffix returns the text that follows advice such as "Fix this" in a warning about a blocked replacement. If the
-// user requested the replacement, the text suggests removing the annotation instead. Otherwise it names the address
-// that the replacement would restore.
-func (a *assessment) adviceSuffix() string {
+// blockedReplacementHint returns the text that follows advice such as "Fix this" in a warning about a blocked
+// replacement. If the user requested the replacement, the text suggests removing the annotation instead. Otherwise it
+// names the address that the replacement would restore.
+func (a *repairAssessment) blockedReplacementHint() string {
 	if a.evidence.Requested {
 		return ", or remove the annotation " + spec.Replace
 	}
@@ -157,16 +157,16 @@ func describeFailedAttempt(err error) string {
 	return fmt.Sprintf("The last attempt failed and will be retried: %s. %s", cloud.Text(err), advice)
 }
 
-// adviceForBroken returns the end of the message about a broken load balancer: what happens next, and what the user can
-// do.
-func (a *assessment) adviceForBroken(lastFailure error) string {
+// adviceForBrokenBalancer returns the end of the message about a broken load balancer: what happens next, and what the
+// user can do.
+func (a *repairAssessment) adviceForBrokenBalancer(lastFailure error) string {
 	const askOperators = ". Ask your OpenStack administrator to repair it"
 	rs := a.replacement
 	switch {
 	case rs == nil:
 		return askOperators
-	case a.hasTooManySpares():
-		return ". " + a.tooManySparesMessage()
+	case a.hasTooManyUnusedBalancers():
+		return ". " + a.tooManyUnusedBalancersMessage()
 	case a.Action != repair.Keep && lastFailure != nil:
 		return ". " + describeFailedAttempt(lastFailure)
 	case a.Action != repair.Keep:
@@ -195,7 +195,7 @@ func (a *assessment) adviceForBroken(lastFailure error) string {
 
 // kubectlReplaceCommand returns the kubectl command that requests a replacement, or "" if the controller would refuse
 // that request.
-func (a *assessment) kubectlReplaceCommand() text.Command {
+func (a *repairAssessment) kubectlReplaceCommand() text.Command {
 	if a.replacement == nil || a.evidence.Unsafe || !a.replacement.services[0].actual.Owned {
 		return ""
 	}
@@ -217,7 +217,7 @@ func (observed *observation) warnOfFailedReplacement(err error) {
 // sign of being down.
 func (observed *observation) servesDespiteError() bool {
 	a, b := &observed.repair, observed.actual.Balancer
-	if a.evidence.State != repair.Broken || a.evidence.Requested || observed.isOutdatedFor(observed) {
+	if a.evidence.State != repair.Broken || a.evidence.Requested || observed.lacksConfigNeededBy(observed) {
 		return false
 	}
 	// If all listeners are in ERROR, assume that an update of the load balancer has failed. In that case the amphora

@@ -83,9 +83,9 @@ func (all sharingServices) departingServices() (found []*v1.Service) {
 	return found
 }
 
-// checkDepartingServices returns an error if a Service that is moving to another load balancer still has this load
+// checkDepartingServicesMoved returns an error if a Service that is moving to another load balancer still has this load
 // balancer's address in its status.
-func (all sharingServices) checkDepartingServices() error {
+func (all sharingServices) checkDepartingServicesMoved() error {
 	for _, s := range all.departingServices() {
 		if assign.Wants(s) && slices.ContainsFunc(spec.ShownAddresses(s), all.anyHasAddressInStatus) {
 			return fmt.Errorf("the Service %s needs it until its new load balancer is ready", keyOf(s))
@@ -106,11 +106,12 @@ func (observed *observation) servicesOn(b *tree.Balancer) []*v1.Service {
 	return all
 }
 
-// unknownServiceOn returns the name of a Service that has a listener on b and might belong to another cluster, or "".
+// findOtherClusterService returns the name of a Service that has a listener on b and might belong to another cluster,
+// or "".
 //
 // It ignores listeners left behind by deleted Services of this cluster. A listener counts as left behind if its name or
 // tags contain this cluster's name, and its pool is empty or includes one of this cluster's nodes.
-func (observed *observation) unknownServiceOn(b *tree.Balancer) string {
+func (observed *observation) findOtherClusterService(b *tree.Balancer) string {
 	nodes := spec.NodeAddresses(observed.kube.Nodes)
 	for _, l := range lists.Pointers(b.Listeners) {
 		ourMembers := l.Pool == nil || len(l.Pool.Members) == 0 ||

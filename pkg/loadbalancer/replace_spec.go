@@ -29,9 +29,9 @@ type replacementSpec struct {
 	balancer tree.Balancer
 	// desired[i] is the desired state of services[i] on the new load balancer.
 	desired []tree.Desired
-	// request is the digest of the replace annotation's value. The new load balancer stores it to mark that value as
+	// requestDigest is the digest of the replace annotation's value. The new load balancer stores it to mark that value as
 	// handled, so that the same value does not cause another replacement.
-	request string
+	requestDigest string
 	// requested is true if the replace annotation caused this replacement, and false for an automatic repair.
 	requested bool
 	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
@@ -49,8 +49,8 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices
 	leader := all[0]
 	old := leader.actual.Balancer
 	rs := &replacementSpec{
-		old: old, inEffect: inEffect, services: all, balancer: all.baseBalancer(), desired: lists.Map(all, desiredOnReplacement),
-		request: leader.intent.FulfilledRequest(old), requested: requested,
+		old: old, inEffect: inEffect, services: all, balancer: all.replacementWithoutListeners(), desired: lists.Map(all, desiredOnReplacement),
+		requestDigest: leader.intent.FulfilledRequest(old), requested: requested,
 	}
 	ports, err := c.inventory.Ports(ctx, inventory.AnyAge, []string{old.VIP.PortID}, nil)
 	if err != nil && !cloud.Forbidden(err) {
@@ -70,16 +70,17 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices
 	}
 	rs.planListenersOfInvalidServices()
 	if rs.unsafeErr = rs.checkSafety(); requested {
-		rs.request = leader.kube.Request()
+		rs.requestDigest = leader.kube.Request()
 	}
 	if requested && rs.unsafeErr == nil {
-		rs.unsafeErr = c.useCurrentSettings(ctx, rs)
+		rs.unsafeErr = c.switchToServiceSettings(ctx, rs)
 	}
 	return rs, nil
 }
 
-// baseBalancer returns the replacement load balancer without listeners, tagged for the Services that will use it.
-func (all sharingServices) baseBalancer() tree.Balancer {
+// replacementWithoutListeners returns the replacement load balancer without listeners, tagged for the Services that
+// will use it.
+func (all sharingServices) replacementWithoutListeners() tree.Balancer {
 	leader := all[0]
 	b, old, cluster := leader.desired.Balancer, leader.actual.Balancer, leader.kube.Cluster
 	b.Listeners, b.VIPQoSPolicyID = nil, old.VIPQoSPolicyID
@@ -137,7 +138,7 @@ func (rs *replacementSpec) checkSafety() error {
 	if !leader.actual.Owned && !ofAService {
 		return errNotManagedByCluster
 	}
-	if unknown := leader.unknownServiceOn(rs.old); unknown != "" {
+	if unknown := leader.findOtherClusterService(rs.old); unknown != "" {
 		return fmt.Errorf("it also serves %s, which is not a Service of this cluster", unknown)
 	}
 	for i, current := range rs.services {
@@ -145,7 +146,7 @@ func (rs *replacementSpec) checkSafety() error {
 			continue
 		}
 		if current.invalidErr != nil {
-			return wouldNotWorkError(current, current.invalidErr)
+			return serviceWouldBreakError(current, current.invalidErr)
 		}
 		if err := checkAccessNotWidened(current, &rs.balancer, rs.desired[i]); err != nil {
 			return err
@@ -162,7 +163,7 @@ func (rs *replacementSpec) checkSafety() error {
 	return nil
 }
 
-func wouldNotWorkError(current *observation, why error) error {
+func serviceWouldBreakError(current *observation, why error) error {
 	return fmt.Errorf("the Service %s would not work on a new load balancer: %s", keyOf(current.kube.Service), cloud.Text(why))
 }
 
@@ -208,7 +209,7 @@ func (rs *replacementSpec) desiredWithOldVIPs() tree.Desired {
 
 // desiredWithTemporaryVIP describes a new load balancer whose VIPs Neutron chooses, so that it can coexist with the old
 // one. If clients connect to the old VIPs directly, the new load balancer cannot take over their traffic. It then only
-// tests that a create works, and its name marks it as a test (see trialBalancer).
+// tests that a create works, and its name marks it as a test (see findTrialBalancer).
 func (rs *replacementSpec) desiredWithTemporaryVIP() tree.Desired {
 	desired := rs.desiredWithOldVIPs()
 	b, private := &desired.Balancer, rs.old.Public().Address
@@ -244,14 +245,14 @@ func (rs *replacementSpec) desiredWithOriginalVIP() tree.Desired {
 func (rs *replacementSpec) newOrigin(restores string) owner.Origin {
 	origin := rs.services[0].replacementOrigin(rs.old.Origin(), rs.old.ID)
 	origin.Restores = restores
-	return origin.Fulfilling(rs.request, rs.services[0].intent.FulfilledRequests(rs.old))
+	return origin.Fulfilling(rs.requestDigest, rs.services[0].intent.FulfilledRequests(rs.old))
 }
 
-// matches reports whether the existing load balancer b can be used as the replacement that rs describes.
-func (rs *replacementSpec) matches(b *tree.Balancer) bool {
+// isUsableReplacement reports whether the existing load balancer b can be used as the replacement that rs describes.
+func (rs *replacementSpec) isUsableReplacement(b *tree.Balancer) bool {
 	want, origin := &rs.balancer, b.Origin()
 	fits := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
-	samePurpose := origin.Replaces == rs.old.ID && origin.Request == rs.request && owner.IsTrialName(b.Name) != rs.reachedOnlyByFloatingIP()
+	samePurpose := origin.Replaces == rs.old.ID && origin.Request == rs.requestDigest && owner.IsTrialName(b.Name) != rs.reachedOnlyByFloatingIP()
 	samePlace := fits(want.AvailabilityZone, b.AvailabilityZone) && fits(want.VIP.SubnetID, b.VIP.SubnetID)
 	sameKind := sameProvider(want.Provider, b.Provider) && fits(want.FlavorID, b.FlavorID) && samePlace
 	hasDepartedService := slices.ContainsFunc(slices.Concat(append(b.ServicesOfParts(), b.Tags)...), func(name string) bool {
@@ -272,10 +273,10 @@ func setOrigin(desired *tree.Desired, origin owner.Origin) {
 	b.Tags, b.Description = origin.Write(desired.Cluster, b.Tags, b.Description)
 }
 
-// trialBalancer returns the temporary test load balancer of a Service whose own load balancer is deleted and not yet
+// findTrialBalancer returns the temporary test load balancer of a Service whose own load balancer is deleted and not yet
 // recreated, or nil. The test load balancer is created before that deletion, to prove that Octavia can create one. It
 // also records the deleted load balancer's settings and address, so that they survive a restart of the controller.
-func (observed *observation) trialBalancer() *tree.Balancer {
+func (observed *observation) findTrialBalancer() *tree.Balancer {
 	if observed.actual.Balancer != nil {
 		return nil
 	}
@@ -285,11 +286,11 @@ func (observed *observation) trialBalancer() *tree.Balancer {
 // inheritFromDeletedBalancer adds the Service's history to the desired state of a load balancer that is about to be
 // created: the IDs of earlier load balancers, and a mark that the replace annotation is handled.
 //
-// If a temporary test load balancer exists (see trialBalancer), the history is copied from it, along with the private
+// If a temporary test load balancer exists (see findTrialBalancer), the history is copied from it, along with the private
 // VIP and the QoS policy that it has recorded.
 func (observed *observation) inheritFromDeletedBalancer() {
 	origin := observed.originForRecreation().Fulfilling(observed.kube.Request(), observed.intent.FulfilledRequests(&tree.Balancer{}))
-	if trial := observed.trialBalancer(); trial != nil {
+	if trial := observed.findTrialBalancer(); trial != nil {
 		origin = trial.Origin()
 		deleted := tree.Balancer{VIP: trial.Public()}
 		deleted.VIP.Address, origin.Restores = origin.Restores, ""

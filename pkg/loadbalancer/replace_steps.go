@@ -18,9 +18,9 @@ import (
 // the request exceeds a quota.
 const maxListenersAddedSeparately = 4
 
-// steps returns an outline of the whole failover or replacement, as shown in a dry run. A failover has only one step,
-// so nextJob applies this outline directly.
-func (a *assessment) steps() (steps []step.Step) {
+// outlineSteps returns an outline of the whole failover or replacement, as shown in a dry run. A failover has only one
+// step, so nextJob applies this outline directly.
+func (a *repairAssessment) outlineSteps() (steps []step.Step) {
 	if !a.leadsReplacement || a.Action == repair.Keep {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (a *assessment) steps() (steps []step.Step) {
 		return []step.Step{plan.FailoverLoadBalancer{ID: old.ID, Label: old.Label(), Why: "it is in ERROR"}}
 	}
 	if a.Action == repair.PrepareReplacement && a.candidate == nil {
-		steps = append(steps, a.createStep(&replacementHistory{}))
+		steps = append(steps, a.createCandidateStep(&replacementHistory{}))
 	}
 	if !a.evidence.AddressMovable || a.Action == repair.Recreate {
 		return append(steps, a.recreateSteps()...)
@@ -41,8 +41,8 @@ func (a *assessment) steps() (steps []step.Step) {
 	return steps
 }
 
-// createStep returns the step that creates the replacement while the old load balancer still exists.
-func (a *assessment) createStep(history *replacementHistory) step.Step {
+// createCandidateStep returns the step that creates the replacement while the old load balancer still exists.
+func (a *repairAssessment) createCandidateStep(history *replacementHistory) step.Step {
 	desired := a.replacement.desiredWithTemporaryVIP()
 	if a.shouldRequestOriginalVIP(history) {
 		desired = a.replacement.desiredWithOriginalVIP()
@@ -50,25 +50,25 @@ func (a *assessment) createStep(history *replacementHistory) step.Step {
 	if history.err != nil || len(desired.Balancer.Listeners) <= maxListenersAddedSeparately {
 		desired.Balancer.Listeners = nil
 	}
-	return plan.CreateReplacement(desired, a.createReason())
+	return plan.CreateReplacement(desired, a.describeCreateReason())
 }
 
 // shouldRequestOriginalVIP reports whether the next load balancer should get back the private VIP that the Service had
 // before an earlier replacement.
-func (a *assessment) shouldRequestOriginalVIP(history *replacementHistory) bool {
+func (a *repairAssessment) shouldRequestOriginalVIP(history *replacementHistory) bool {
 	rs := a.replacement
 	possible := a.evidence.HasTemporaryVIP && a.evidence.AddressMovable && rs.balancer.HasVIP(rs.old.VIP.Address)
-	freeSoon := a.balancerWithOriginalVIP() == nil || time.Since(history.changed) < reservationTTL
+	freeSoon := a.balancerWithOriginalVIP() == nil || time.Since(history.candidateChangedAt) < reservationTTL
 	return a.Reason == repair.RestoreAddress || possible && freeSoon && history.err == nil
 }
 
 // balancerWithOriginalVIP returns the unused load balancer that holds the Service's original private VIP, or nil.
-func (a *assessment) balancerWithOriginalVIP() *tree.Balancer {
+func (a *repairAssessment) balancerWithOriginalVIP() *tree.Balancer {
 	return lists.Find(a.replacement.services[0].assigned.Standby, func(b *tree.Balancer) bool { return b.HasVIP(a.replacement.old.Origin().Restores) })
 }
 
 // takeoverSteps returns the steps that move the floating IPs from the old load balancer to its replacement.
-func (a *assessment) takeoverSteps() []step.Step {
+func (a *repairAssessment) takeoverSteps() []step.Step {
 	leader := a.replacement.services[0]
 	return append(plan.MarkFloatingIPs(leader.desired, leader.actual), leader.floatingIPMoveSteps(a.replacement.old, cmp.Or(a.candidate, &tree.Balancer{}))...)
 }
@@ -90,15 +90,15 @@ func (observed *observation) floatingIPMoveSteps(from, to *tree.Balancer) (steps
 }
 
 // recreateSteps returns the steps that delete the load balancer and create another at its addresses.
-func (a *assessment) recreateSteps() []step.Step {
+func (a *repairAssessment) recreateSteps() []step.Step {
 	leader, old := a.replacement.services[0], a.replacement.old
 	return append(plan.MarkFloatingIPs(leader.desired, leader.actual),
 		plan.DeleteLoadBalancer{ID: old.ID, Label: old.Label(), Cascade: true, Why: "it is recreated at the same addresses, and its Services are down until then"},
-		plan.CreateReplacement(a.replacement.desiredWithOldVIPs(), a.createReason()))
+		plan.CreateReplacement(a.replacement.desiredWithOldVIPs(), a.describeCreateReason()))
 }
 
-// sparesToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
-func (observed *observation) sparesToDelete() []*tree.Balancer {
+// unusedBalancersToDelete returns the unused load balancers, left by replacements, that this Service has to delete.
+func (observed *observation) unusedBalancersToDelete() []*tree.Balancer {
 	// A Service deletes unused load balancers in three cases: it leads the replacement, it has no load balancer and
 	// cannot create one, or it is the last Service to leave its load balancer.
 	createsNone := observed.actual.Balancer == nil && observed.assigned.Role != assign.Follower && observed.blockingError() != nil
@@ -115,7 +115,7 @@ func deleteUnusedBalancerStep(b *tree.Balancer) step.Step {
 
 // shouldKeepTemporaryVIP reports whether to give up on getting the replaced load balancer's private VIP back. That is
 // the case if a Service already has the temporary VIP in its status, or Octavia keeps rejecting the original one.
-func (a *assessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
+func (a *repairAssessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
 	rs := a.replacement
 	restores := a.evidence.State == repair.Healthy && a.evidence.HasTemporaryVIP && !a.evidence.Requested
 	published := slices.ContainsFunc(rs.old.VIPs(), func(vip tree.VIP) bool { return rs.services.anyHasAddressInStatus(vip.Address) })
@@ -124,7 +124,7 @@ func (a *assessment) shouldKeepTemporaryVIP(history *replacementHistory) bool {
 
 // keepTemporaryVIPStep returns the step that makes the current VIP permanent. The step removes the record of the VIP to
 // restore from the load balancer's tags or description.
-func (a *assessment) keepTemporaryVIPStep() step.Step {
+func (a *repairAssessment) keepTemporaryVIPStep() step.Step {
 	b := a.replacement.old
 	origin := b.Origin()
 	origin.Restores = ""

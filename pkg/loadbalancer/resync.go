@@ -79,7 +79,7 @@ func (c *Controller) enqueueAll(r request) {
 		return
 	}
 	keys := map[string]bool{}
-	for _, service := range c.services.current().all {
+	for _, service := range c.services.currentSnapshot().all {
 		if assign.Wants(service) || movedToOtherClass(service) {
 			keys[keyOf(service)] = true
 		}
@@ -88,7 +88,7 @@ func (c *Controller) enqueueAll(r request) {
 		keys[keyOf(s.service)] = true
 	}
 	for key := range keys {
-		c.queue.put(key, r)
+		c.queue.mergeAndSchedule(key, r)
 	}
 }
 

@@ -59,13 +59,13 @@ func (c *Controller) UpdateLoadBalancer(ctx context.Context, _ string, service *
 	}
 	defer signals.Measure("loadbalancer_update")(&err)
 	// Delay the first calls of a burst to batch node changes, as NodeHandler does.
-	if last := c.lastUpdate.Load(); last == nil || time.Since(*last) > debounce {
+	if last := c.lastUpdateReturnedAt.Load(); last == nil || time.Since(*last) > debounce {
 		if err := poll.Sleep(ctx, debounce); err != nil {
 			return err
 		}
 	}
 	result := c.enqueueAndWait(ctx, service, request{priority: priorityBackground}, nil)
-	c.lastUpdate.Store(new(time.Now()))
+	c.lastUpdateReturnedAt.Store(new(time.Now()))
 	switch {
 	case result.alreadyReported:
 		return cloudprovider.ImplementedElsewhere
@@ -89,7 +89,7 @@ func (c *Controller) EnsureLoadBalancerDeleted(ctx context.Context, _ string, se
 	switch {
 	case result.err != nil && !result.needsBalancer:
 		return cloud.ForEvent(result.err)
-	case !assign.Wants(service) && c.services.current().needsBalancer(service):
+	case !assign.Wants(service) && c.services.currentSnapshot().needsBalancer(service):
 		return errNeededAgain // on nil, the service controller would remove the finalizer and clear the status
 	}
 	return nil
@@ -174,10 +174,10 @@ func newWorkerCounter(workers int) *workerCounter {
 	return &workerCounter{allBusy: make(chan struct{}, 1), free: workers}
 }
 
-func (c *workerCounter) markBusy() { c.addFree(-1) }
-func (c *workerCounter) markFree() { c.addFree(1) }
+func (c *workerCounter) markBusy() { c.adjustFreeCount(-1) }
+func (c *workerCounter) markFree() { c.adjustFreeCount(1) }
 
-func (c *workerCounter) addFree(n int) {
+func (c *workerCounter) adjustFreeCount(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.free += n

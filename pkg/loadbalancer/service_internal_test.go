@@ -160,7 +160,7 @@ func TestEnsureLoadBalancerDeleted_ReleasesFinalizer(t *testing.T) {
 			f.owner.kube.Service.Spec.LoadBalancerClass = tt.class
 			setIngress(f.owner)
 			if tt.tracked {
-				c.states.add(f.reconcile.state)
+				c.states.trackService(f.reconcile.state)
 			}
 			finishReconcileWith(t, c, tt.result)
 			if err := c.EnsureLoadBalancerDeleted(t.Context(), "", f.owner.kube.Service); !errors.Is(err, tt.want) {

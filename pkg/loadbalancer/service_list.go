@@ -16,8 +16,8 @@ func keyOf(service *v1.Service) string { return service.Namespace + "/" + servic
 type serviceList struct {
 	all   []*v1.Service
 	byKey map[string]*v1.Service
-	// has is the set of the pointers in all. The informer replaces a Service's pointer when the Service changes.
-	has map[*v1.Service]bool
+	// pointerSet is the set of the pointers in all. The informer replaces a Service's pointer when the Service changes.
+	pointerSet map[*v1.Service]bool
 }
 
 // serviceLister provides snapshots of the cluster's Services. It returns the same snapshot until a Service changes, so
@@ -30,12 +30,12 @@ type serviceLister struct {
 	listedAt time.Time
 }
 
-// current returns an up-to-date snapshot. Its cost is linear in the number of Services.
-func (l *serviceLister) current() serviceList { return l.snapshot(0) }
+// currentSnapshot returns an up-to-date snapshot. Its cost is linear in the number of Services.
+func (l *serviceLister) currentSnapshot() serviceList { return l.snapshot(0) }
 
-// recent returns a snapshot that is up to a second old. It is cheaper than current when many reconciles call it at the
-// same time.
-func (l *serviceLister) recent() serviceList { return l.snapshot(time.Second) }
+// recentSnapshot returns a snapshot that is up to a second old. It is cheaper than current when many reconciles call it
+// at the same time.
+func (l *serviceLister) recentSnapshot() serviceList { return l.snapshot(time.Second) }
 
 func (l *serviceLister) snapshot(maxAge time.Duration) serviceList {
 	l.mu.Lock()
@@ -45,7 +45,7 @@ func (l *serviceLister) snapshot(maxAge time.Duration) serviceList {
 	}
 	l.listedAt = time.Now()
 	all := l.list()
-	isNew := func(s *v1.Service) bool { return !l.last.has[s] }
+	isNew := func(s *v1.Service) bool { return !l.last.pointerSet[s] }
 	if len(all) != len(l.last.all) || slices.ContainsFunc(all, isNew) {
 		l.last = newServiceList(all)
 	}
@@ -54,13 +54,13 @@ func (l *serviceLister) snapshot(maxAge time.Duration) serviceList {
 
 func newServiceList(all []*v1.Service) serviceList {
 	list := serviceList{
-		all:   slices.Clone(all),
-		byKey: make(map[string]*v1.Service, len(all)),
-		has:   make(map[*v1.Service]bool, len(all)),
+		all:        slices.Clone(all),
+		byKey:      make(map[string]*v1.Service, len(all)),
+		pointerSet: make(map[*v1.Service]bool, len(all)),
 	}
 	for _, s := range all {
 		list.byKey[keyOf(s)] = s
-		list.has[s] = true
+		list.pointerSet[s] = true
 	}
 	return list
 }

@@ -18,7 +18,7 @@ import (
 type serviceState struct {
 	// service is the last version of the Service that needed a load balancer. The cleanup uses it.
 	// listed is that version as it came from the informer, before this controller patched it.
-	service, listed *v1.Service
+	service, informerService *v1.Service
 	// settings is a copy of the load-balancer-settings annotation, in case someone removes or reverts the annotation.
 	settings string
 	// settingsUnsaved is true if savePreexistingSettings failed to write the load-balancer-settings annotation, and
@@ -45,15 +45,15 @@ type reportedState struct {
 	conditionOutdated bool
 	// notReadyReason is the Service's reason label in the not-ready gauge, or "".
 	notReadyReason string
-	// warnings lists the reasons of the last reconcile's Warning events.
-	warnings []string
+	// warningReasons lists the reasons of the last reconcile's Warning events.
+	warningReasons []string
 	// loggedBalancerName is the last load balancer name that logOtherClusterName checked, so that it logs a name only
 	// once.
 	loggedBalancerName string
-	// operating is the load balancer's operating status at the last call of warnIfUnhealthy.
-	operating tree.Operating
-	// expiries is the set of certificate expiry warnings that have been recorded, by event topic.
-	expiries map[string]bool
+	// operatingStatus is the load balancer's operating status at the last call of warnIfUnhealthy.
+	operatingStatus tree.Operating
+	// expiryWarnings is the set of certificate expiry warnings that have been recorded, by event topic.
+	expiryWarnings map[string]bool
 }
 
 // serviceSummary is the part of a Service's in-memory state that other goroutines are allowed to read.
@@ -106,18 +106,19 @@ func (store *stateStore) get(key string) *serviceState {
 	return store.byKey[key]
 }
 
-func (store *stateStore) put(state *serviceState, s serviceSummary) {
+func (store *stateStore) setStateAndSummary(state *serviceState, s serviceSummary) {
 	store.mu.Lock()
 	defer store.mu.Unlock()
 	store.byKey[keyOf(s.service)] = state
 	store.summaryByKey[keyOf(s.service)] = s
 }
 
-// add starts tracking a Service, or updates its state. It keeps the known load balancer ID, certificates and pools.
-func (store *stateStore) add(state *serviceState) {
+// trackService starts tracking a Service, or updates its state. It keeps the known load balancer ID, certificates and
+// pools.
+func (store *stateStore) trackService(state *serviceState) {
 	known := store.summary(keyOf(state.service))
 	known.service = state.service
-	store.put(state, known)
+	store.setStateAndSummary(state, known)
 }
 
 func (store *stateStore) forget(key string) {
@@ -142,7 +143,7 @@ func (store *stateStore) summaries() []serviceSummary {
 }
 
 func (c *Controller) newServiceState(service *v1.Service) *serviceState {
-	state := &serviceState{service: service, listed: service}
+	state := &serviceState{service: service, informerService: service}
 	state.certificates = certificates.Set{
 		Barbican: c.options.Certificates, Secrets: c.options.Secrets, Census: &c.certificateCensus, Service: spec.ServiceOf(service), Memory: &state.retries,
 		DefaultRef: c.options.Config.DefaultTLSContainerRef, ExternalStore: c.options.Config.ContainerStore == "external",
@@ -154,7 +155,7 @@ func (c *Controller) newServiceState(service *v1.Service) *serviceState {
 // If a setting other than the load-balancer-id annotation changed, it clears all backoffs, so that failed steps are
 // retried at once.
 func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
-	if listed == state.listed {
+	if listed == state.informerService {
 		return false
 	}
 	changed = spec.Differs(state.service, listed)
@@ -168,14 +169,14 @@ func (state *serviceState) updateService(listed *v1.Service) (changed bool) {
 		state.retries.Release(func(error) bool { return true })
 	}
 	state.service = listed
-	state.listed = listed
+	state.informerService = listed
 	return changed
 }
 
 // newEditDetector remembers the current version of the Service. The returned function reports whether a later list of
 // Services shows that the Service has since been edited or deleted.
 func (state *serviceState) newEditDetector() func(serviceList) bool {
-	service, known := state.service, state.listed
+	service, known := state.service, state.informerService
 	return func(services serviceList) bool {
 		listed := services.versionOf(service)
 		if listed == nil {
@@ -185,14 +186,14 @@ func (state *serviceState) newEditDetector() func(serviceList) bool {
 	}
 }
 
-// checkTLSChanges handles failures that TLS might have caused. If the load balancer is in ERROR, it invalidates the
+// handleTLSFailures handles failures that TLS might have caused. If the load balancer is in ERROR, it invalidates the
 // cached list of certificates. If the last TLS change put a listener into ERROR, it prepares a rollback.
-func (state *serviceState) checkTLSChanges(observed *observation) {
+func (state *serviceState) handleTLSFailures(observed *observation) {
 	b := observed.actual.Balancer
 	if b != nil && b.Provisioning == tree.Failed {
 		state.certificates.Forget() // the ERROR may mean that someone deleted a certificate from Barbican
 	}
-	state.tls.prepareIfChangeFailed(observed, &state.certificates, &state.retries)
+	state.tls.prepareUndoIfFailed(observed, &state.certificates, &state.retries)
 }
 
 func (c *Controller) forgetService(state *serviceState) {

@@ -45,7 +45,7 @@ func (observed *observation) canPublishDespiteFailure(service *v1.Service, addre
 	// An invalid Service gets a new status only if its status is empty or wrong. If its source ranges are unknown, only
 	// the address that it has published before is allowed.
 	needsAddress := len(service.Status.LoadBalancer.Ingress) == 0 || observed.statusIsMisleading(service)
-	safe := observed.certain.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
+	safe := observed.reliableValues.Ranges || service.Annotations[spec.LoadBalancerAddress] == address
 	return needsAddress && safe
 }
 

@@ -22,8 +22,8 @@ import (
 // it does not overwrite an ID that the user set, because Helm or an operator would write the old ID back. The
 // controller stores the new ID in a condition instead, where spec.BalancerID finds it.
 
-// annotatedID returns the ID in the load-balancer-id annotation, or "" if there is no valid ID.
-func annotatedID(service *v1.Service) string {
+// annotatedBalancerID returns the ID in the load-balancer-id annotation, or "" if there is no valid ID.
+func annotatedBalancerID(service *v1.Service) string {
 	id, _ := config.ParseUUID(strings.TrimSpace(service.Annotations[spec.LoadBalancerID]))
 	return id
 }
@@ -32,10 +32,10 @@ func annotatedID(service *v1.Service) string {
 // user set the annotation and that load balancer has since been replaced, the annotation stays unchanged. The condition
 // stored.ConditionReplaced maps the IDs of replaced load balancers to the current ID.
 func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation) {
-	b, referenced, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedID(service)
-	ids := stored.IDs{Current: b.ID, Former: b.Origin().Predecessors()}
+	b, referenced, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedBalancerID(service)
+	ids := stored.BalancerIDs{Current: b.ID, Former: b.Origin().Predecessors()}
 	followedOwner := observed.actual.MissingID != "" && !observed.actual.Owned
-	resolvesToBalancer := ids.Resolve(referenced) == b.ID || followedOwner
+	resolvesToBalancer := ids.CurrentIDFor(referenced) == b.ID || followedOwner
 	switch {
 	case annotated == b.ID:
 	case resolvesToBalancer && hasUserSpecifiedID(service, observed.actual.Owned):
@@ -46,13 +46,13 @@ func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation)
 		p.annotate(service, spec.LoadBalancerID, &b.ID)
 		p.Metadata.ResourceVersion = service.ResourceVersion // do not overwrite an ID that the user sets concurrently
 	}
-	p.storeCondition(service.Status.Conditions, stored.ConditionReplaced, ids.Condition())
+	p.setOrRemoveCondition(service.Status.Conditions, stored.ConditionReplaced, ids.Condition())
 }
 
 // hasUserSpecifiedID reports whether the load-balancer-id annotation appears to have been set by the user. ownsBalancer
 // is false if the Service shares another Service's load balancer.
 func hasUserSpecifiedID(service *v1.Service, ownsBalancer bool) bool {
-	annotated := annotatedID(service)
+	annotated := annotatedBalancerID(service)
 	if annotated == "" {
 		return false
 	}
@@ -86,7 +86,7 @@ func (c *Controller) warnOfOverwrittenAnnotations(service *v1.Service, p *servic
 // that it replaces. The result lists a limited number of earlier load balancer IDs, but never drops an ID that is still
 // in the load-balancer-id annotation of this Service or a related one.
 func (observed *observation) replacementOrigin(origin owner.Origin, id string) owner.Origin {
-	inUse := append(lists.Map(observed.relatedServices(), annotatedID), annotatedID(observed.kube.Service))
+	inUse := append(lists.Map(observed.relatedServices(), annotatedBalancerID), annotatedBalancerID(observed.kube.Service))
 	return origin.Successor(id, inUse...)
 }
 
@@ -105,7 +105,7 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 		// load balancer that Replaces names.
 		return owner.Origin{FormerIDs: owner.NewHistory(observed.danglingIDsOfSharingServices())}
 	}
-	if ids := stored.IDsOf(observed.kube.Service); ids.Current == lost {
+	if ids := stored.BalancerIDsOf(observed.kube.Service); ids.Current == lost {
 		origin.FormerIDs = owner.NewHistory(ids.Former)
 	}
 	return observed.replacementOrigin(origin, lost)
@@ -117,7 +117,7 @@ func (observed *observation) originForRecreation() (origin owner.Origin) {
 func (observed *observation) danglingIDsOfSharingServices() (ids []string) {
 	self := spec.ServiceOf(observed.kube.Service)
 	for _, s := range observed.kube.services {
-		id := annotatedID(s)
+		id := annotatedBalancerID(s)
 		if id == "" || !self.MatchesBalancerName(spec.MentionsOf(s).SharedWith) {
 			continue
 		}

@@ -44,24 +44,24 @@ func newCondition(status metav1.ConditionStatus, reason, message string) metav1.
 	return metav1.Condition{Type: ConditionReady, Status: status, Reason: reason, Message: text.Message(message)}
 }
 
-func notReady(reason, message string) metav1.Condition {
+func newNotReadyCondition(reason, message string) metav1.Condition {
 	return newCondition(metav1.ConditionFalse, reason, message)
 }
 
 func conditionForResult(service *v1.Service, outcome iterationResult) metav1.Condition {
-	if outcome.err == nil || outcome.isToleratedError() {
+	if outcome.err == nil || outcome.isWorkingBalancerInError() {
 		return conditionForSuccess(outcome.observed)
 	}
 	reason := reasonOfFailure(service, outcome)
 	if reason == reasonNotChecked {
 		return newCondition(metav1.ConditionUnknown, reason, cloud.Text(outcome.err))
 	}
-	return notReady(reason, cloud.Text(outcome.err))
+	return newNotReadyCondition(reason, cloud.Text(outcome.err))
 }
 
-// isToleratedError reports whether the only problem is that the load balancer is in ERROR, although it works and is up
-// to date. The LoadBalancerReady condition ignores that problem, which has its own Warning event and alert.
-func (r iterationResult) isToleratedError() bool {
+// isWorkingBalancerInError reports whether the only problem is that the load balancer is in ERROR, although it works
+// and is up to date. The LoadBalancerReady condition ignores that problem, which has its own Warning event and alert.
+func (r iterationResult) isWorkingBalancerInError() bool {
 	observed := r.observed
 	if observed == nil || observed.brokenErr == nil {
 		return false
@@ -74,20 +74,20 @@ func (r iterationResult) isToleratedError() bool {
 // False while the load balancer is being replaced, or if it deviates from the Service's settings.
 func conditionForSuccess(observed *observation) metav1.Condition {
 	if observed.replacementProgress != "" {
-		return notReady(reasonProvisioning, observed.replacementProgress)
+		return newNotReadyCondition(reasonProvisioning, observed.replacementProgress)
 	}
 	deviations := lists.Filter(observed.notices, spec.Notice.NotAsAsked)
 	if len(deviations) == 0 {
 		return newCondition(metav1.ConditionTrue, reasonServed, "load balancer "+observed.balancerID()+" matches the Service's configuration")
 	}
 	messages := lists.Map(deviations, func(n spec.Notice) string { return n.Message })
-	return notReady(deviations[0].Reason, strings.Join(messages, "; and "))
+	return newNotReadyCondition(deviations[0].Reason, strings.Join(messages, "; and "))
 }
 
 // reasonOfFailure returns the reason of the LoadBalancerReady condition after a failed reconcile.
 func reasonOfFailure(service *v1.Service, outcome iterationResult) string {
-	_, invalid := errors.AsType[invalidError](outcome.err)
-	_, stuck := errors.AsType[stuckError](outcome.err)
+	_, invalid := errors.AsType[invalidServiceError](outcome.err)
+	_, stuck := errors.AsType[pendingTimeoutError](outcome.err)
 	hasAddress := len(service.Status.LoadBalancer.Ingress) > 0
 	switch {
 	case errors.Is(outcome.err, spec.ErrNoNodes):
@@ -106,13 +106,14 @@ func reasonOfFailure(service *v1.Service, outcome iterationResult) string {
 	return reasonFailed
 }
 
-// waitsForNodes reports whether a new Service failed only because there are no nodes yet.
-func waitsForNodes(service *v1.Service, failure error) bool {
+// failedForLackOfNodes reports whether a new Service failed only because there are no nodes yet.
+func failedForLackOfNodes(service *v1.Service, failure error) bool {
 	return errors.Is(failure, spec.ErrNoNodes) && len(service.Status.LoadBalancer.Ingress) == 0
 }
 
-// setCondition adds the LoadBalancerReady condition to the patch if it has changed, and updates the not-ready metric.
-func (p *servicePatch) setCondition(state *serviceState, condition metav1.Condition) {
+// setReadyCondition adds the LoadBalancerReady condition to the patch if it has changed, and updates the not-ready
+// metric.
+func (p *servicePatch) setReadyCondition(state *serviceState, condition metav1.Condition) {
 	state.reported.conditionOutdated = false
 	if condition.Status == metav1.ConditionTrue {
 		state.setNotReadyMetric("")
@@ -139,7 +140,7 @@ func (state *serviceState) setNotReadyMetric(reason string) {
 // Failed during the retry. observed may be nil.
 func (c *Controller) reportProgress(ctx context.Context, state *serviceState, observed *observation) {
 	message := "the load balancer is being updated"
-	retrying := hasFailed(state.service) && !state.reported.conditionOutdated
+	retrying := hasFailedCondition(state.service) && !state.reported.conditionOutdated
 	switch {
 	case observed != nil && observed.awaitsBalancerCreation() && !retrying:
 		message = "the load balancer is being created"
@@ -147,7 +148,7 @@ func (c *Controller) reportProgress(ctx context.Context, state *serviceState, ob
 		return
 	}
 	var patch servicePatch
-	patch.setCondition(state, notReady(reasonProvisioning, message))
+	patch.setReadyCondition(state, newNotReadyCondition(reasonProvisioning, message))
 	c.tryPatchService(ctx, state, &patch)
 }
 
@@ -161,12 +162,12 @@ func (c *Controller) reportBrokenBalancer(ctx context.Context, state *serviceSta
 		if !observed.servesDespiteError() {
 			failure = observed.brokenErr
 		}
-	case observed.children.Failed && observed.isOutdatedFor(observed):
+	case observed.children.Failed && observed.lacksConfigNeededBy(observed):
 		failure = fmt.Errorf("load balancer %s has listeners, pools or members in ERROR after an update for this Service", b.Label())
 	}
 	if failure != nil && !meta.IsStatusConditionFalse(state.service.Status.Conditions, ConditionReady) {
 		var patch servicePatch
-		patch.setCondition(state, notReady(reasonFailed, failure.Error()))
+		patch.setReadyCondition(state, newNotReadyCondition(reasonFailed, failure.Error()))
 		c.tryPatchService(ctx, state, &patch)
 	}
 }
@@ -177,7 +178,7 @@ func (observed *observation) awaitsBalancerCreation() bool {
 	return missing && !observed.desired.Gone && observed.canPlanFully()
 }
 
-func hasFailed(service *v1.Service) bool {
+func hasFailedCondition(service *v1.Service) bool {
 	condition := readyConditionOf(service)
 	return condition != nil && condition.Reason == reasonFailed
 }

@@ -13,6 +13,6 @@ import (
 // only proof that the Service uses those resources.
 func (c *Controller) patchExemptCondition(ctx context.Context, state *serviceState, observed *observation) {
 	var patch servicePatch
-	patch.storeCondition(state.service.Status.Conditions, spec.ConditionExempt, observed.intent.Exemptions(observed.assigned.ExemptAddresses))
+	patch.setOrRemoveCondition(state.service.Status.Conditions, spec.ConditionExempt, observed.intent.Exemptions(observed.assigned.ExemptAddresses))
 	c.tryPatchService(ctx, state, &patch)
 }

@@ -20,7 +20,7 @@ func TestCanPublishDespiteFailure(t *testing.T) {
 		"invalid, without an address": {func(f *sharedFixture) { setIngress(f.guest); f.guest.invalidErr = errTest }, true},
 		"invalid source ranges": {func(f *sharedFixture) {
 			setIngress(f.guest)
-			f.guest.invalidErr, f.guest.certain.Ranges = errTest, false
+			f.guest.invalidErr, f.guest.reliableValues.Ranges = errTest, false
 		}, false},
 	}.run(t, func(f *sharedFixture) bool { return f.guest.canPublishDespiteFailure(f.guest.kube.Service, testVIP) })
 }

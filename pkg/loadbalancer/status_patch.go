@@ -73,9 +73,9 @@ func (p *servicePatch) annotate(service *v1.Service, key string, value *string) 
 	p.Metadata.Annotations[key] = value
 }
 
-// storeCondition adds want to the patch, unless conditions already has it with the same message. If want is nil, the
-// patch removes the condition.
-func (p *servicePatch) storeCondition(conditions []metav1.Condition, conditionType string, want *metav1.Condition) {
+// setOrRemoveCondition adds want to the patch, unless conditions already has it with the same message. If want is nil,
+// the patch removes the condition.
+func (p *servicePatch) setOrRemoveCondition(conditions []metav1.Condition, conditionType string, want *metav1.Condition) {
 	switch have := meta.FindStatusCondition(conditions, conditionType); {
 	case want == nil && have != nil:
 		p.Status.Conditions = append(p.Status.Conditions, conditionPatch{Type: conditionType, Directive: "delete"})
@@ -108,9 +108,9 @@ func (p *servicePatch) setStatusAndAnnotations(state *serviceState, observed *ob
 	return status
 }
 
-// errMoving means that the Service is moving to another load balancer, and still has listeners or pools on the previous
-// one.
-var errMoving = errors.New("the Service is leaving another load balancer")
+// errLeavingBalancer means that the Service is moving to another load balancer, and still has listeners or pools on the
+// previous one.
+var errLeavingBalancer = errors.New("the Service is leaving another load balancer")
 
 // patchStatusEarly updates the Service's status and annotations before steps are applied, if the Service is about to
 // leave its previous load balancer, or has no address and is about to lose its cloud resources. In both cases, an
@@ -121,7 +121,7 @@ func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, 
 	case b != nil && b.Provisioning == tree.Active && b.ID != observed.targetBalancerID(steps):
 		// The Service's load balancer is ACTIVE, and the first step targets something else. That step might remove the
 		// Service from its previous load balancer, so publish the new address before the old one stops working.
-		patch.setStatusAndAnnotations(state, observed, errMoving)
+		patch.setStatusAndAnnotations(state, observed, errLeavingBalancer)
 	case observed.desired.Gone && len(state.service.Status.LoadBalancer.Ingress) == 0:
 		// The Service has no address, and its cloud resources are about to be deleted. Remove its stale annotations
 		// first. Otherwise a later reconcile would conclude that they were copied from another Service's manifest.
@@ -134,7 +134,7 @@ func (c *Controller) patchStatusEarly(ctx context.Context, state *serviceState, 
 // A leftover load-balancer-id annotation would be mistaken for a request to share a load balancer if the Service needed
 // one again. observed may be nil.
 func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *serviceState, observed *observation) error {
-	listed := c.services.current().versionOf(state.service)
+	listed := c.services.currentSnapshot().versionOf(state.service)
 	if listed == nil {
 		return nil
 	}
@@ -150,7 +150,7 @@ func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *
 		patch.Status.Conditions = []conditionPatch{{Type: ConditionReady, Directive: "delete"}}
 	}
 	for _, conditionType := range []string{spec.ConditionExempt, stored.ConditionReplaced} {
-		patch.storeCondition(slices.Concat(listed.Status.Conditions, state.service.Status.Conditions), conditionType, nil)
+		patch.setOrRemoveCondition(slices.Concat(listed.Status.Conditions, state.service.Status.Conditions), conditionType, nil)
 	}
 	if !deleted && observed != nil && assign.Served(state.service) {
 		patch.annotate(state.service, spec.LoadBalancerAddress, nil)

@@ -32,20 +32,20 @@ func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outco
 
 	var patch servicePatch
 	if outcome.observed != nil {
-		outcome.err = outcome.observed.references.explain(outcome.observed.explainUsedVIPs(outcome.err))
+		outcome.err = outcome.observed.references.addAnnotationAdvice(outcome.observed.explainVIPConflicts(outcome.err))
 		res.status = patch.setStatusAndAnnotations(state, outcome.observed, outcome.err)
 	}
 	if r.shouldReportResult(outcome) {
-		patch.setCondition(state, conditionForResult(state.service, outcome))
+		patch.setReadyCondition(state, conditionForResult(state.service, outcome))
 	}
 	c.tryPatchService(ctx, state, &patch)
 	if outcome.observed != nil {
-		c.recordOutcome(ctx, r, outcome.observed, outcome.err)
+		c.recordEventsAndSummary(ctx, r, outcome.observed, outcome.err)
 		c.resetResolvedEvents(state, outcome.observed, outcome.err)
 	}
 	c.gates.Synced(state.service.Namespace, state.service.Name, outcome.err)
 	c.enqueueRelatedServices(r, outcome.observed)
-	if waitsForNodes(state.service, outcome.err) {
+	if failedForLackOfNodes(state.service, outcome.err) {
 		return taskResult{service: state.service, needsBalancer: true} // the Service is enqueued again when the first node appears
 	}
 	res.err = outcome.err
@@ -53,9 +53,9 @@ func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outco
 	return res
 }
 
-// explainUsedVIPs extends the error of a failed create with the Services that already use the requested VIPs. The
+// explainVIPConflicts extends the error of a failed create with the Services that already use the requested VIPs. The
 // cloud's error does not name those Services.
-func (observed *observation) explainUsedVIPs(failure error) error {
+func (observed *observation) explainVIPConflicts(failure error) error {
 	if failure == nil || observed.actual.Balancer != nil {
 		return failure
 	}
@@ -80,7 +80,7 @@ func (c *Controller) reportCleanupResult(ctx context.Context, r *reconcile, outc
 		res.err = c.removeConditionsAndAnnotations(ctx, state, outcome.observed)
 	default:
 		var patch servicePatch
-		patch.setCondition(state, notReady(reasonDeletionFailed, cloud.Text(outcome.err)))
+		patch.setReadyCondition(state, newNotReadyCondition(reasonDeletionFailed, cloud.Text(outcome.err)))
 		c.tryPatchService(ctx, state, &patch)
 		c.recordFailure(ctx, r, outcome)
 	}
@@ -91,7 +91,7 @@ func (c *Controller) reportCleanupResult(ctx context.Context, r *reconcile, outc
 // shouldReportResult reports whether the outcome belongs in the Service's condition and events. It is false for a
 // periodic drift check that could not read the cloud, because such a failure says nothing about the load balancer.
 func (r *reconcile) shouldReportResult(outcome iterationResult) bool {
-	_, stuck := errors.AsType[stuckError](outcome.err)
+	_, stuck := errors.AsType[pendingTimeoutError](outcome.err)
 	observed := outcome.observed != nil || stuck
 	return observed || r.request.changed || len(r.attempts.done) > 0
 }

@@ -48,7 +48,7 @@ type amphoraWait struct {
 // If so, it schedules the next check.
 func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, observed *observation, steps []step.Step) bool {
 	w, b := &r.state.amphora, observed.actual.Balancer
-	if b == nil || !tree.IsAmphora(b.Provider) || !onlyAffectStoppedNodes(steps, &observed.kube) {
+	if b == nil || !tree.IsAmphora(b.Provider) || !stepsOnlyAffectStoppedNodes(steps, &observed.kube) {
 		*w = amphoraWait{}
 		return false
 	}
@@ -71,13 +71,13 @@ func (c *Controller) mustWaitForAmphora(ctx context.Context, r *reconcile, obser
 	return true
 }
 
-// onlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing else
-// on the load balancer.
-func onlyAffectStoppedNodes(steps []step.Step, kube *kubeState) bool {
+// stepsOnlyAffectStoppedNodes reports whether the steps remove or update members on stopped nodes, and change nothing
+// else on the load balancer.
+func stepsOnlyAffectStoppedNodes(steps []step.Step, kube *kubeState) bool {
 	if !hasStep[plan.SetMembers](steps) {
 		return false
 	}
-	stopped := stoppedAddresses(kube)
+	stopped := addressesOnStoppedNodes(kube)
 	onRunningNode := func(t tree.Target) bool { return !stopped[t.Address] }
 	return !slices.ContainsFunc(steps, func(s step.Step) bool {
 		if set, ok := s.(plan.SetMembers); ok {
@@ -87,8 +87,9 @@ func onlyAffectStoppedNodes(steps []step.Step, kube *kubeState) bool {
 	})
 }
 
-// stoppedAddresses returns the addresses of the nodes that are down or unreachable, and of the Service's pods on them.
-func stoppedAddresses(kube *kubeState) map[string]bool {
+// addressesOnStoppedNodes returns the addresses of the nodes that are down or unreachable, and of the Service's pods on
+// them.
+func addressesOnStoppedNodes(kube *kubeState) map[string]bool {
 	nodes := lists.Filter(kube.Nodes, func(n *v1.Node) bool { return spec.Down(n) || nodestate.Unreachable(n) })
 	names := sets.New(lists.Map(nodes, (*v1.Node).GetName)...)
 	addresses := spec.NodeAddresses(nodes)

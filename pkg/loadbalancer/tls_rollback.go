@@ -49,10 +49,10 @@ func (t *tlsRollback) recordWrites(observed *observation, result apply.Result) {
 	}
 }
 
-// prepareIfChangeFailed sets t.undo if the last TLS change put a listener into ERROR. To prevent an immediate retry of
+// prepareUndoIfFailed sets t.undo if the last TLS change put a listener into ERROR. To prevent an immediate retry of
 // that change, it starts a backoff: for the certificate (set.Blame) if that is the likely cause, and otherwise for the
 // step (memory.Hold).
-func (t *tlsRollback) prepareIfChangeFailed(observed *observation, set *certificates.Set, memory *retry.Memory) {
+func (t *tlsRollback) prepareUndoIfFailed(observed *observation, set *certificates.Set, memory *retry.Memory) {
 	s := t.unverified
 	b := observed.actual.Balancer
 	onSpare := t.before != nil && t.before.ID != observed.balancerID()

@@ -15,8 +15,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// vip returns the VIP that a floating IP maps to, or the zero value if the load balancer does not exist yet.
-func (r *jobRun) vip() tree.VIP {
+// floatingIPTargetVIP returns the VIP that a floating IP maps to, or the zero value if the load balancer does not exist
+// yet.
+func (r *jobRun) floatingIPTargetVIP() tree.VIP {
 	if r.balancer == nil {
 		return tree.VIP{}
 	}
@@ -26,13 +27,13 @@ func (r *jobRun) vip() tree.VIP {
 func (r *jobRun) applyFloatingIPStep(ctx context.Context, s step.Step) error {
 	switch s := s.(type) {
 	case plan.CreateFloatingIP:
-		return r.recordIfUnreachable(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
+		return r.recordIfNoRouter(r.createFloatingIP(ctx, s), s.Intent.NetworkID)
 	case plan.AttachFloatingIP:
-		id, vip := cmp.Or(s.ID, r.createdFloatingIPID), r.vip()
+		id, vip := cmp.Or(s.ID, r.createdFloatingIPID), r.floatingIPTargetVIP()
 		if vip.PortID == "" || id == "" {
 			return ErrOutdated
 		}
-		return r.recordIfUnreachable(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
+		return r.recordIfNoRouter(r.updateFloatingIP(ctx, id, &vip, nil), s.NetworkID)
 	case plan.MoveFloatingIP:
 		return r.updateFloatingIP(ctx, s.ID, &s.To, nil)
 	case plan.DetachFloatingIP:
@@ -48,7 +49,7 @@ func (r *jobRun) applyFloatingIPStep(ctx context.Context, s step.Step) error {
 
 // createFloatingIP creates a floating IP, trying the requested subnets in order until one has a free address.
 func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) error {
-	intent, vip := s.Intent, r.vip()
+	intent, vip := s.Intent, r.floatingIPTargetVIP()
 	if s.Unattached {
 		vip = tree.VIP{}
 	} else if vip.PortID == "" {
@@ -83,11 +84,11 @@ func (r *jobRun) createFloatingIP(ctx context.Context, s plan.CreateFloatingIP) 
 	return err
 }
 
-// recordIfUnreachable caches the fact that no router connects the VIP's subnet to the external network, if err says so.
+// recordIfNoRouter caches the fact that no router connects the VIP's subnet to the external network, if err says so.
 // It returns err unchanged.
-func (r *jobRun) recordIfUnreachable(err error, networkID string) error {
+func (r *jobRun) recordIfNoRouter(err error, networkID string) error {
 	if errors.Is(err, cloudapi.ErrNoGateway) {
-		r.Inventory.Unreachable(r.vip().SubnetID, networkID)
+		r.Inventory.Unreachable(r.floatingIPTargetVIP().SubnetID, networkID)
 	}
 	return err
 }

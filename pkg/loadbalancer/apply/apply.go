@@ -36,8 +36,8 @@ type Applier struct {
 	// Serial is true if the provider requires a separate API call for each member.
 	Serial bool
 	ports  portWriter
-	// logBatchOnlyOnce ensures that a missing permission to write individual members is logged only once.
-	logBatchOnlyOnce sync.Once
+	// logMemberWriteDeniedOnce ensures that a missing permission to write individual members is logged only once.
+	logMemberWriteDeniedOnce sync.Once
 }
 
 // Certificates stores and deletes the certificates of one Service.
@@ -91,20 +91,20 @@ type jobRun struct {
 	targets plan.Targets
 	// balancer is the Service's load balancer, or nil if it does not exist yet.
 	balancer *tree.Balancer
-	// targetID is the ID of the load balancer that the job changes: the Service's current one or a previous one.
-	targetID string
-	result   Result
+	// targetBalancerID is the ID of the load balancer that the job changes: the Service's current one or a previous one.
+	targetBalancerID string
+	result           Result
 	// writePending is true until Octavia has finished the last write.
 	writePending bool
 	// lastOperation is the kind of the last Octavia write.
 	lastOperation inventory.Work
-	// updatesBalancer is true if the last write changed fields of the load balancer itself, such as its tags. The
+	// wroteBalancerFields is true if the last write changed fields of the load balancer itself, such as its tags. The
 	// provider can store those with a delay, so a read during the write could cache the old values. The job therefore
 	// waits for the write and then invalidates the cache.
-	updatesBalancer bool
+	wroteBalancerFields bool
 	// memberChange is the member update in progress if it needs further API calls, and nil otherwise.
 	memberChange memberChange
-	ovnPools     ovnPools
+	ovnMembers   ovnMembersByPool
 	// These flags track the progress of the job:
 	//   - wroteOctavia: Octavia has accepted a write.
 	//   - addedOrChanged: Octavia has accepted a creation, an update or a change of members.
@@ -126,9 +126,9 @@ func (a *Applier) Begin(job Job) Progress {
 	r := &jobRun{
 		Applier: a, Job: job,
 		targets: plan.NewTargets(job.Actual), balancer: job.Actual.Balancer, createdPoolIDs: map[tree.Key]string{},
-		ovnPools: newOVNPools(job.Actual.Balancer),
+		ovnMembers: newOVNMembersByPool(job.Actual.Balancer),
 	}
-	r.targetID, _ = r.targets.Of(job.Steps[0])
+	r.targetBalancerID, _ = r.targets.Of(job.Steps[0])
 	return Progress{r}
 }
 
@@ -180,13 +180,13 @@ func (p Progress) Await(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	began := time.Now()
-	status, err := r.Inventory.Await(ctx, r.targetID, r.lastOperation)
+	status, err := r.Inventory.Await(ctx, r.targetBalancerID, r.lastOperation)
 	r.result.Waited = time.Since(began)
-	if r.updatesBalancer {
+	if r.wroteBalancerFields {
 		r.Inventory.Invalidate()
 	}
 	r.writePending = false
-	r.updatesBalancer = false
+	r.wroteBalancerFields = false
 	r.result.Status = cmp.Or(status, tree.PendingUpdate)
 	if r.result.Err == nil && ctx.Err() == nil {
 		r.result.Err = err
@@ -195,7 +195,7 @@ func (p Progress) Await(ctx context.Context) {
 	// Stop the job after a very slow change, even if the load balancer is ACTIVE: Octavia also returns to ACTIVE after
 	// a failed change. The delay suggests that Octavia could not reach the amphora, so the next change would be just as
 	// slow.
-	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.SlowWrite
+	mayHaveFailed := r.lastOperation == inventory.Change && r.result.Waited >= health.UnreachableThreshold
 	if mayHaveFailed || status != tree.Active && !deleted {
 		r.stopped = true
 	}
@@ -214,7 +214,7 @@ func (r *jobRun) createdOVNBalancerWithListeners() bool {
 func (r *jobRun) needsNewPlan(next step.Step) bool {
 	done := r.result.Done
 	if r.memberChange != nil {
-		return r.isObsolete()
+		return r.hasServiceChanged()
 	}
 	if len(done) == 0 {
 		return false
@@ -227,17 +227,17 @@ func (r *jobRun) needsNewPlan(next step.Step) bool {
 	case octavia && r.hasEarlierChangePending():
 		return true
 	default:
-		return r.isObsolete()
+		return r.hasServiceChanged()
 	}
 }
 
-func (r *jobRun) isPreempted() bool { return r.Preempted != nil && r.Preempted() }
-func (r *jobRun) isObsolete() bool  { return r.Obsolete != nil && r.Obsolete() }
+func (r *jobRun) isPreempted() bool       { return r.Preempted != nil && r.Preempted() }
+func (r *jobRun) hasServiceChanged() bool { return r.Obsolete != nil && r.Obsolete() }
 
 // mustWaitForPendingWrite reports whether the next step has to wait until Octavia has finished the last write. A
 // Neutron or Barbican step waits only if that write deleted the load balancer or updated its own fields.
 func (r *jobRun) mustWaitForPendingWrite(nextCallsOctavia bool) bool {
-	return nextCallsOctavia || r.lastOperation == inventory.Delete || r.updatesBalancer
+	return nextCallsOctavia || r.lastOperation == inventory.Delete || r.wroteBalancerFields
 }
 
 // recordStepResult records the result of a step's API call. A member update that needs further calls is not done yet.
@@ -264,14 +264,14 @@ func (r *jobRun) hasEarlierChangePending() bool {
 
 func (r *jobRun) applyWithGuard(ctx context.Context, s step.Step, octavia bool) error {
 	if r.Guard == nil {
-		return r.apply(ctx, s, octavia)
+		return r.applyStep(ctx, s, octavia)
 	}
-	return r.Guard(ctx, s, func() error { return r.apply(ctx, s, octavia) })
+	return r.Guard(ctx, s, func() error { return r.applyStep(ctx, s, octavia) })
 }
 
-// apply makes the API call of a step, and invalidates cached state that the result shows to be outdated. octavia is
+// applyStep makes the API call of a step, and invalidates cached state that the result shows to be outdated. octavia is
 // true if the step calls Octavia.
-func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
+func (r *jobRun) applyStep(ctx context.Context, s step.Step, octavia bool) error {
 	switch s := s.(type) {
 	case plan.StoreCertificate:
 		return r.Certificates.Store(ctx, s.PendingRef)
@@ -294,12 +294,12 @@ func (r *jobRun) apply(ctx context.Context, s step.Step, octavia bool) error {
 	ref, _ := plan.PoolOf(s)
 	pool := r.poolID(&ref)
 	err := r.applyOctaviaStep(ctx, s, pool)
-	rejectedChange := errors.Is(err, cloud.ErrInvalid) && r.targetID != ""
+	rejectedChange := errors.Is(err, cloud.ErrInvalid) && r.targetBalancerID != ""
 	if Stale(err) || rejectedChange {
 		r.Inventory.Invalidate()
 	}
-	if r.targetID != "" && (r.wroteOctavia || Stale(err)) {
-		r.Inventory.Wrote(r.targetID, pool)
+	if r.targetBalancerID != "" && (r.wroteOctavia || Stale(err)) {
+		r.Inventory.Wrote(r.targetBalancerID, pool)
 	}
 	return err
 }

@@ -34,7 +34,7 @@ func (r *jobRun) applyOctaviaStep(ctx context.Context, s step.Step, pool string)
 		err := r.recordChange(r.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{
 			Name: s.Name, Description: s.Description, Tags: s.Tags, VIPSecurityGroupIDs: s.VIPSecurityGroupIDs,
 		}))
-		r.updatesBalancer = err == nil
+		r.wroteBalancerFields = err == nil
 		return err
 	case plan.DeleteLoadBalancer:
 		if err := r.checkCanRecreateBalancer(ctx, s); err != nil {
@@ -70,7 +70,7 @@ func (r *jobRun) applyOctaviaStep(ctx context.Context, s step.Step, pool string)
 func (r *jobRun) applyPoolStep(ctx context.Context, s step.Step, pool string) error {
 	switch s := s.(type) {
 	case plan.CreatePool:
-		created, err := r.Cloud.CreatePool(ctx, r.targetID, s.Desired)
+		created, err := r.Cloud.CreatePool(ctx, r.targetBalancerID, s.Desired)
 		r.createdPoolIDs[s.Key] = created.ID
 		return r.recordChange(err)
 	case plan.UpdatePool:
@@ -106,7 +106,7 @@ func (r *jobRun) poolID(ref *plan.PoolRef) string {
 // should set Job.Bare on later attempts.
 func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) error {
 	log, populated := klog.FromContext(ctx), len(desired.Listeners) > 0
-	desired = r.withoutAutoAssignedAddresses(ctx, desired)
+	desired = r.withoutSLAACAddresses(ctx, desired)
 	if r.Bare || countMembersAndCIDRs(desired.Listeners) > maxEntriesInCreate {
 		desired.Listeners = nil
 	}
@@ -129,7 +129,7 @@ func (r *jobRun) createBalancer(ctx context.Context, desired tree.Balancer) erro
 		return err
 	}
 	r.Inventory.Created(created)
-	r.balancer, r.targetID, r.addedOrChanged = &created, created.ID, true
+	r.balancer, r.targetBalancerID, r.addedOrChanged = &created, created.ID, true
 	// If the listeners were left out, the remaining steps might refer to pools that do not exist, so a new plan is
 	// needed.
 	r.stopped = populated && len(desired.Listeners) == 0
@@ -155,10 +155,10 @@ func countMembersAndCIDRs(listeners []tree.Listener) (entries int) {
 	return entries
 }
 
-// withoutAutoAssignedAddresses returns a copy of b that does not try to reuse old VIP addresses in SLAAC subnets. In such
+// withoutSLAACAddresses returns a copy of b that does not try to reuse old VIP addresses in SLAAC subnets. In such
 // a subnet Neutron rejects every requested address, even a free one (neutron/db/ipam_pluggable_backend.py,
 // _test_fixed_ips_for_port).
-func (r *jobRun) withoutAutoAssignedAddresses(ctx context.Context, b tree.Balancer) tree.Balancer {
+func (r *jobRun) withoutSLAACAddresses(ctx context.Context, b tree.Balancer) tree.Balancer {
 	if _, kept := b.WithoutKeptAddresses(); !kept {
 		return b
 	}
@@ -180,7 +180,7 @@ func (r *jobRun) checkCanRecreateBalancer(ctx context.Context, s plan.DeleteLoad
 	if s.For == nil || !r.balancer.Serves() {
 		return nil
 	}
-	replacement := r.withoutAutoAssignedAddresses(ctx, s.For.Desired)
+	replacement := r.withoutSLAACAddresses(ctx, s.For.Desired)
 	if replacement.VIP.PortID != "" || replacement.VIP.Address == "" || replacement.VIP.Address != r.balancer.VIP.Address {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (r *jobRun) checkCanRecreateBalancer(ctx context.Context, s plan.DeleteLoad
 }
 
 func (r *jobRun) createListener(ctx context.Context, s plan.CreateListener) error {
-	_, err := r.Cloud.CreateListener(ctx, r.targetID, r.poolID(s.Pool), s.Desired)
+	_, err := r.Cloud.CreateListener(ctx, r.targetBalancerID, r.poolID(s.Pool), s.Desired)
 	return r.recordChange(err)
 }
 

@@ -43,7 +43,7 @@ func (r *jobRun) setMembers(ctx context.Context, pool string, s *plan.SetMembers
 // beginMemberChange selects how to update the members of a pool. It returns a nil memberChange on an error, or if it
 // has already completed the update with a single API call.
 func (r *jobRun) beginMemberChange(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
-	if r.ovnPools.isSmallChange(s) {
+	if r.ovnMembers.isSmallChange(s) {
 		return newOVNMemberChange(memberChangeBase{run: r, pool: pool, step: s}), nil
 	}
 	return r.beginFullMemberChange(ctx, pool, s)
@@ -52,13 +52,13 @@ func (r *jobRun) beginMemberChange(ctx context.Context, pool string, s *plan.Set
 // beginFullMemberChange tries to write all members in one call. If that is not possible, it returns a memberChange that
 // writes them in several calls.
 func (r *jobRun) beginFullMemberChange(ctx context.Context, pool string, s *plan.SetMembers) (memberChange, error) {
-	obsolete := r.ovnPools.obsoleteMemberIDs(s)
-	delete(r.ovnPools, pool)
+	obsolete := r.ovnMembers.obsoleteMemberIDs(s)
+	delete(r.ovnMembers, pool)
 	var rejection error
 	if !r.Serial {
 		rejection = r.recordChange(r.Cloud.SetMembers(ctx, pool, s.Members))
 		if rejection == nil {
-			r.Inventory.DeletingMembers(r.targetID, obsolete...)
+			r.Inventory.DeletingMembers(r.targetBalancerID, obsolete...)
 		}
 		if !isContentRejected(rejection) {
 			return nil, rejection
@@ -112,8 +112,9 @@ func (e *PartialError) Error() string {
 
 func (e *PartialError) Unwrap() []error { return []error{plan.ErrPartial, e.Cause} }
 
-// isAmong returns a function that reports whether one of the members has the same address and port as its argument.
-func isAmong(members []tree.Member) func(tree.Member) bool {
+// matchesAnyMember returns a function that reports whether one of the members has the same address and port as its
+// argument.
+func matchesAnyMember(members []tree.Member) func(tree.Member) bool {
 	targets := sets.New(lists.Map(members, func(m tree.Member) tree.Target { return m.Target })...)
 	return func(m tree.Member) bool { return targets.Has(m.Target) }
 }
@@ -134,13 +135,13 @@ type batchedMemberChange struct {
 	batches [][]tree.Member
 	// maxBatchSize is the size of the largest batch that might still fit in the quota. tries counts the API calls.
 	maxBatchSize, tries int
-	// outdated is true if existing members still have to be removed or updated.
-	outdated bool
+	// hasOutdatedMembers is true if existing members still have to be removed or updated.
+	hasOutdatedMembers bool
 }
 
 func newBatchedMemberChange(change memberChangeBase, current []tree.Member) (memberChange, error) {
-	existing := lists.Filter(change.step.Members, isAmong(current))
-	toAdd := slices.DeleteFunc(slices.Clone(change.step.Members), isAmong(current))
+	existing := lists.Filter(change.step.Members, matchesAnyMember(current))
+	toAdd := slices.DeleteFunc(slices.Clone(change.step.Members), matchesAnyMember(current))
 	if len(toAdd) == 0 {
 		return nil, change.rejection
 	}
@@ -148,7 +149,7 @@ func newBatchedMemberChange(change memberChangeBase, current []tree.Member) (mem
 	slices.SortStableFunc(toAdd, drainingLast)
 	c := &batchedMemberChange{memberChangeBase: change, batches: splitInHalf(toAdd), maxBatchSize: len(toAdd)}
 	c.accepted = existing
-	c.outdated = len(existing) < len(current) || len(change.step.Changed) > 0
+	c.hasOutdatedMembers = len(existing) < len(current) || len(change.step.Changed) > 0
 	if errors.Is(c.rejection, cloud.ErrQuota) {
 		c.maxBatchSize-- // Adding all new members at once has already exceeded the quota.
 	}
@@ -160,7 +161,7 @@ func (c *batchedMemberChange) next(ctx context.Context) (done bool, err error) {
 		batch := c.batches[0]
 		c.batches = c.batches[1:]
 		if len(batch) <= c.maxBatchSize {
-			err := c.send(ctx, slices.Concat(c.accepted, batch))
+			err := c.setPoolMembers(ctx, slices.Concat(c.accepted, batch))
 			if !isContentRejected(err) {
 				return false, err
 			}
@@ -172,20 +173,20 @@ func (c *batchedMemberChange) next(ctx context.Context) (done bool, err error) {
 		c.batches = append(c.batches, splitInHalf(batch)...)
 	}
 	// If Octavia accepted none of the desired members, keep the old members rather than empty the pool.
-	if c.outdated && len(c.accepted) > 0 {
-		if err := c.send(ctx, c.accepted); err != nil {
+	if c.hasOutdatedMembers && len(c.accepted) > 0 {
+		if err := c.setPoolMembers(ctx, c.accepted); err != nil {
 			return false, err
 		}
 	}
 	return true, c.rejectionError()
 }
 
-func (c *batchedMemberChange) send(ctx context.Context, members []tree.Member) error {
+func (c *batchedMemberChange) setPoolMembers(ctx context.Context, members []tree.Member) error {
 	c.tries++
 	err := c.run.recordChange(c.run.Cloud.SetMembers(ctx, c.pool, members))
 	if err == nil {
 		c.accepted = members
-		c.outdated = false
+		c.hasOutdatedMembers = false
 	}
 	return err
 }
@@ -212,7 +213,7 @@ func newSerialMemberChange(change memberChangeBase, current []tree.Member) *seri
 	for _, m := range current {
 		c.existingIDs[m.Target] = m.ID
 	}
-	c.toRemove = slices.DeleteFunc(slices.Clone(current), isAmong(c.step.Members))
+	c.toRemove = slices.DeleteFunc(slices.Clone(current), matchesAnyMember(c.step.Members))
 	for _, m := range c.step.Members {
 		if c.existingIDs[m.Target] == "" || slices.Contains(c.step.Changed, m.Target) {
 			c.toWrite = append(c.toWrite, m)
@@ -226,9 +227,9 @@ func newSerialMemberChange(change memberChangeBase, current []tree.Member) *seri
 func (c *serialMemberChange) next(ctx context.Context) (done bool, err error) {
 	for len(c.toWrite) > 0 {
 		m := c.toWrite[0]
-		err := c.writeOne(ctx, m)
+		err := c.createOrUpdateMember(ctx, m)
 		if errors.Is(err, cloud.ErrQuota) && len(c.toRemove) > 0 {
-			return false, c.removeOne(ctx)
+			return false, c.removeNextObsoleteMember(ctx)
 		}
 		c.toWrite = c.toWrite[1:]
 		if err == nil {
@@ -241,19 +242,19 @@ func (c *serialMemberChange) next(ctx context.Context) (done bool, err error) {
 	}
 	allRejected := len(c.accepted) == 0 && len(c.step.Members) > 0
 	if len(c.toRemove) > 0 && !allRejected {
-		return false, c.removeOne(ctx)
+		return false, c.removeNextObsoleteMember(ctx)
 	}
 	return true, c.rejectionError()
 }
 
-func (c *serialMemberChange) writeOne(ctx context.Context, m tree.Member) error {
+func (c *serialMemberChange) createOrUpdateMember(ctx context.Context, m tree.Member) error {
 	if id := c.existingIDs[m.Target]; id != "" {
 		return c.run.recordChange(c.run.Cloud.UpdateMember(ctx, c.pool, id, m))
 	}
 	return c.run.recordChange(c.run.Cloud.CreateMember(ctx, c.pool, m))
 }
 
-func (c *serialMemberChange) removeOne(ctx context.Context) error {
+func (c *serialMemberChange) removeNextObsoleteMember(ctx context.Context) error {
 	id := c.toRemove[0].ID
 	c.toRemove = c.toRemove[1:]
 	return c.run.recordChange(cloud.IgnoreNotFound(c.run.Cloud.DeleteMember(ctx, c.pool, id)))

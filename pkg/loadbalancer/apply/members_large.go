@@ -53,7 +53,7 @@ func newLargePoolChange(ctx context.Context, change memberChangeBase, current []
 	if !version.AtLeast(additiveOnlyMinorVersion) {
 		return serial, nil
 	}
-	exists := isAmong(current)
+	exists := matchesAnyMember(current)
 	changed, added := lists.Filter(serial.toWrite, exists), slices.DeleteFunc(serial.toWrite, exists)
 	serial.toWrite, serial.accepted = nil, append(serial.accepted, changed...)
 	batches := lists.Filter([][]tree.Member{changed, added}, func(batch []tree.Member) bool { return len(batch) > 0 })
@@ -111,7 +111,7 @@ func (c *largePoolChange) removeObsoleteMembers(ctx context.Context) error {
 		}
 		c.tryBulkRemoval = false
 	}
-	return s.removeOne(ctx)
+	return s.removeNextObsoleteMember(ctx)
 }
 
 // withoutOptionalFields drops fields from an existing member to keep a batch update small. It always drops the name and

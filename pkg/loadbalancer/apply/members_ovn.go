@@ -13,14 +13,14 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// ovnPools holds the last known members of an ovn load balancer by pool ID, so that only the changed members need to be
-// written. A batch update is slow with ovn: it takes a second or more per member, changed or not, and removes members
-// last (ovn_octavia_provider/driver.py, member_batch_update).
-type ovnPools map[string][]tree.Member
+// ovnMembersByPool holds the last known members of an ovn load balancer by pool ID, so that only the changed members
+// need to be written. A batch update is slow with ovn: it takes a second or more per member, changed or not, and
+// removes members last (ovn_octavia_provider/driver.py, member_batch_update).
+type ovnMembersByPool map[string][]tree.Member
 
-// newOVNPools returns the members of b by pool ID. The result is empty if b is nil or its provider is not ovn.
-func newOVNPools(b *tree.Balancer) ovnPools {
-	pools := ovnPools{}
+// newOVNMembersByPool returns the members of b by pool ID. The result is empty if b is nil or its provider is not ovn.
+func newOVNMembersByPool(b *tree.Balancer) ovnMembersByPool {
+	pools := ovnMembersByPool{}
 	if b != nil && b.Provider == tree.OVN {
 		for _, pool := range b.AllPools() {
 			pools[pool.ID] = pool.Members
@@ -33,9 +33,9 @@ func newOVNPools(b *tree.Balancer) ovnPools {
 // requires both of the following:
 //   - So few members change that individual calls are faster.
 //   - All members that stay are ACTIVE. Any other might be missing in OVN, and only a batch update restores it there.
-func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
+func (p ovnMembersByPool) isSmallChange(s *plan.SetMembers) bool {
 	current := p[s.Pool.ID]
-	staying := lists.Filter(current, isAmong(s.Members))
+	staying := lists.Filter(current, matchesAnyMember(s.Members))
 	if len(staying) == 0 || slices.ContainsFunc(staying, func(m tree.Member) bool { return m.Provisioning != tree.Active }) {
 		return false
 	}
@@ -43,8 +43,8 @@ func (p ovnPools) isSmallChange(s *plan.SetMembers) bool {
 	return added+removed+len(s.Changed) <= len(staying)-len(s.Changed)
 }
 
-func (p ovnPools) obsoleteMemberIDs(s *plan.SetMembers) []string {
-	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), isAmong(s.Members))
+func (p ovnMembersByPool) obsoleteMemberIDs(s *plan.SetMembers) []string {
+	removed := slices.DeleteFunc(slices.Clone(p[s.Pool.ID]), matchesAnyMember(s.Members))
 	return lists.Map(removed, func(m tree.Member) string { return m.ID })
 }
 
@@ -65,11 +65,11 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 	seen := map[string]bool{}
 	for _, next := range r.Steps[len(r.result.Done):] {
 		s, ok := next.(plan.SetMembers)
-		if !ok || seen[s.Pool.ID] || !r.ovnPools.isSmallChange(&s) {
+		if !ok || seen[s.Pool.ID] || !r.ovnMembers.isSmallChange(&s) {
 			break
 		}
 		seen[s.Pool.ID] = true
-		for _, id := range r.ovnPools.obsoleteMemberIDs(&s) {
+		for _, id := range r.ovnMembers.obsoleteMemberIDs(&s) {
 			c.removals = append(c.removals, memberRef{pool: s.Pool.ID, id: id})
 		}
 	}
@@ -77,7 +77,7 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 }
 
 func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
-	done, err = c.write(ctx)
+	done, err = c.writeNextMember(ctx)
 	denied := errors.Is(err, cloud.ErrDenied)
 	// If the cloud denies or rejects calls for single members, fall back to a batch update. Do not fall back after a
 	// quota error.
@@ -88,7 +88,7 @@ func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	r, cause := c.run, err
 	r.memberChange, err = r.beginFullMemberChange(ctx, c.pool, c.step)
 	if denied && err == nil {
-		r.logBatchOnlyOnce.Do(func() {
+		r.logMemberWriteDeniedOnce.Do(func() {
 			klog.FromContext(ctx).Error(cause, "Not allowed to write single members, so each change of a node rewrites all members, "+
 				"which is slow with the provider ovn; use the access rules in manifests/examples/access-rules.json")
 		})
@@ -96,18 +96,18 @@ func (c *ovnMemberChange) next(ctx context.Context) (done bool, err error) {
 	return r.memberChange == nil, err
 }
 
-func (c *ovnMemberChange) write(ctx context.Context) (done bool, err error) {
+func (c *ovnMemberChange) writeNextMember(ctx context.Context) (done bool, err error) {
 	for len(c.removals) > 0 {
 		m := c.removals[0]
 		c.removals = c.removals[1:]
 		// Ignore an error in another pool, because the step for that pool retries the removal and reports the error.
-		if err := c.remove(ctx, m); err == nil || m.pool == c.pool {
+		if err := c.removeMember(ctx, m); err == nil || m.pool == c.pool {
 			return false, err
 		}
 	}
 	if c.remaining == nil {
-		c.remaining = newSerialMemberChange(c.memberChangeBase, c.run.ovnPools[c.pool])
-		delete(c.run.ovnPools, c.pool)
+		c.remaining = newSerialMemberChange(c.memberChangeBase, c.run.ovnMembers[c.pool])
+		delete(c.run.ovnMembers, c.pool)
 	}
 	if len(c.remaining.toWrite) > 0 && c.run.isPreempted() {
 		c.run.stopped, c.run.result.Preempted = true, true
@@ -116,13 +116,13 @@ func (c *ovnMemberChange) write(ctx context.Context) (done bool, err error) {
 	return c.remaining.next(ctx)
 }
 
-func (c *ovnMemberChange) remove(ctx context.Context, m memberRef) error {
+func (c *ovnMemberChange) removeMember(ctx context.Context, m memberRef) error {
 	r := c.run
 	err := r.recordChange(cloud.IgnoreNotFound(r.Cloud.DeleteMember(ctx, m.pool, m.id)))
-	r.Inventory.Wrote(r.targetID, m.pool)
+	r.Inventory.Wrote(r.targetBalancerID, m.pool)
 	if err == nil {
-		r.Inventory.DeletingMembers(r.targetID, m.id)
-		r.ovnPools[m.pool] = lists.Filter(r.ovnPools[m.pool], func(other tree.Member) bool { return other.ID != m.id })
+		r.Inventory.DeletingMembers(r.targetBalancerID, m.id)
+		r.ovnMembers[m.pool] = lists.Filter(r.ovnMembers[m.pool], func(other tree.Member) bool { return other.ID != m.id })
 	}
 	return err
 }

@@ -94,19 +94,19 @@ func (a *Applier) commitPortBatch(ctx context.Context, portID string, changes []
 		}
 		cancel()
 	}()
-	return a.writeOrBisect(ctx, portID, changes)
+	return a.writePortOrBisect(ctx, portID, changes)
 }
 
-// writeOrBisect writes the changes to a port and returns an error for each change. If Neutron rejects the batch, each
+// writePortOrBisect writes the changes to a port and returns an error for each change. If Neutron rejects the batch, each
 // half is retried, so that one Service's rejected security group does not block the groups of other Services.
-func (a *Applier) writeOrBisect(ctx context.Context, portID string, changes []portChange) []error {
+func (a *Applier) writePortOrBisect(ctx context.Context, portID string, changes []portChange) []error {
 	err := a.writePort(ctx, portID, changes)
 	contentRejected := errors.Is(err, cloud.ErrInvalid) || errors.Is(err, cloud.ErrQuota)
 	if !contentRejected || len(changes) == 1 {
 		return slices.Repeat([]error{err}, len(changes))
 	}
 	half := len(changes) / 2
-	return append(a.writeOrBisect(ctx, portID, changes[:half]), a.writeOrBisect(ctx, portID, changes[half:])...)
+	return append(a.writePortOrBisect(ctx, portID, changes[:half]), a.writePortOrBisect(ctx, portID, changes[half:])...)
 }
 
 // writePort applies changes to the port's latest known state, with one call. On a 404 it returns ErrOutdated, so that

@@ -31,7 +31,7 @@ func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) 
 		}
 		return err
 	case plan.DescribePort:
-		return r.Cloud.DescribePort(ctx, cmp.Or(s.PortID, r.vip().PortID), s.Description)
+		return r.Cloud.DescribePort(ctx, cmp.Or(s.PortID, r.floatingIPTargetVIP().PortID), s.Description)
 	default:
 		return fmt.Errorf("apply step %v: unknown step type", s)
 	}

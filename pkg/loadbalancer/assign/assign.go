@@ -135,7 +135,7 @@ type assigner struct {
 }
 
 func newAssigner(l *lookup, service *v1.Service) *assigner {
-	c := l.parse(service)
+	c := l.claimantOf(service)
 	a := &assigner{lookup: l, claimant: *c, generatedName: l.Cluster.BalancerName(c.serviceRef), legacyName: owner.LegacyBalancerName(c.serviceRef)}
 	a.nodeSubnets = sync.OnceValue(func() map[string][]string { return spec.NodeSubnets(l.Nodes, l.Ports) })
 	a.resolveReplacedBalancerID()
@@ -159,14 +159,14 @@ func Served(service *v1.Service) bool {
 // their child resources into Input.Trees before it calls Of.
 func Candidates(in *Input, service *v1.Service) []*tree.Balancer {
 	a := newAssigner(newLookup(in), service)
-	found := lists.Filter(a.matchingBalancers(), func(b *tree.Balancer) bool {
+	found := lists.Filter(a.balancersMatchingService(), func(b *tree.Balancer) bool {
 		return b.Name == a.legacyName || a.matchesServiceName(b.Name) || slices.ContainsFunc(b.Tags, a.matchesServiceName)
 	})
 	found = slices.DeleteFunc(found, a.belongsToOtherCluster)
 	if referenced := a.balancer(a.balancerID); referenced != nil {
 		found = append(found, referenced)
 	} else if a.balancerID != "" {
-		found = append(found, a.possibleReplacements()...)
+		found = append(found, a.possibleRecreatedBalancers()...)
 	}
 	for _, b := range slices.Clone(found) {
 		found = append(found, a.inactiveBalancersOf(b)...)
@@ -190,7 +190,7 @@ func NeedsProof(in *Input) bool {
 // project, so the caller should query the floating IPs of each port and put them in Input.Unlisted.
 func DoubtfulPorts(in *Input, service *v1.Service) (ports []string) {
 	l := newLookup(in)
-	self := l.parse(service)
+	self := l.claimantOf(service)
 	for _, b := range in.Trees {
 		if b.Public().PortID == "" || l.hasFloatingIP(b) {
 			continue
@@ -221,11 +221,11 @@ func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
 	a.assignInactiveBalancers()
 	a.applySharingRules()
 
-	a.checkRequestedPort()
-	a.checkRequestedVIPs()
+	a.recordRequestedPortClaim()
+	a.recordRequestedVIPClaims()
 	guestIP := a.floatingIPOfGuests()
 	a.assignFloatingIPs(guestIP)
-	a.checkPublishedAddresses(guestIP)
+	a.recordKnownAndLostAddresses(guestIP)
 
 	a.assignSecurityGroups()
 	a.addSharingServices()
@@ -234,7 +234,7 @@ func Of(in *Input, service *v1.Service, cleaningUp bool) Grant {
 
 func (a *assigner) assignSecurityGroups() {
 	name := owner.SecurityGroupName(a.serviceRef)
-	for _, g := range a.groups.find(append(keysOfService(a.serviceRef), key{byName, name})...) {
+	for _, g := range a.groups.find(append(keysForServiceResources(a.serviceRef), key{byName, name})...) {
 		if g.Name == name || a.Cluster.CreatedSecurityGroup(a.serviceRef, g.Description) {
 			a.assigned.SecurityGroups = append(a.assigned.SecurityGroups, *g)
 		}
@@ -242,8 +242,8 @@ func (a *assigner) assignSecurityGroups() {
 	slices.SortFunc(a.assigned.SecurityGroups, func(x, y tree.SecurityGroup) int { return strings.Compare(x.ID, y.ID) })
 }
 
-// matchingBalancers returns the load balancers that match the Service by ID, name or tag, sorted by ID.
-func (a *assigner) matchingBalancers() []*tree.Balancer {
+// balancersMatchingService returns the load balancers that match the Service by ID, name or tag, sorted by ID.
+func (a *assigner) balancersMatchingService() []*tree.Balancer {
 	return sortedByID(a.balancers.find(key{byBalancer, a.balancerID}, key{byName, a.serviceRef.String()}, keyOfName(a.generatedName), key{byName, a.legacyName}))
 }
 

@@ -29,7 +29,7 @@ import (
 // Any other load balancer on which the Service still has a tag or child resources is added to Grant.Former.
 func (a *assigner) chooseBalancer() {
 	g := &a.assigned
-	a.findUsedBalancers()
+	a.recordUsedBalancers()
 	a.recordUnprovenBalancers()
 	if requested := a.balancerToShare(); requested != nil && requested != g.Balancer {
 		if err := a.checkSharing(requested); err != nil {
@@ -50,10 +50,10 @@ func (a *assigner) chooseBalancer() {
 	}
 }
 
-// findUsedBalancers stores the load balancers that the Service uses in a.usedBalancers, and the Service's tags on each
+// recordUsedBalancers stores the load balancers that the Service uses in a.usedBalancers, and the Service's tags on each
 // load balancer in Grant.Aliases. If the Service still uses the load balancer that was created for it,
-// findUsedBalancers also sets Grant.Balancer to that load balancer.
-func (a *assigner) findUsedBalancers() {
+// recordUsedBalancers also sets Grant.Balancer to that load balancer.
+func (a *assigner) recordUsedBalancers() {
 	g := &a.assigned
 	g.Aliases = map[string][]string{}
 	sharesAnother := a.wasGuest() && a.claim.Recorded && a.balancerID != ""
@@ -62,12 +62,12 @@ func (a *assigner) findUsedBalancers() {
 		g.Aliases[b.ID] = names
 		left := sharesAnother && len(names) == 0 && !a.hasAddress(b, a.claim.Shown)
 		first := g.Balancer == nil && !left
-		switch ownedBy := a.ownerOf(b); {
+		switch ownedBy := a.ownershipOfBalancer(b); {
 		case ownedBy == ownedByService && first, ownedBy == ownedByService && b.ID == a.balancerID:
 			g.Balancer = b
 			g.Owned = true
 			a.usedBalancers = slices.Insert(a.usedBalancers, 0, b)
-		case ownedBy == ownedByService, ownedBy == unrelated && len(names) > 0, ownedBy == ownedByOtherCluster && a.alreadyShares(b):
+		case ownedBy == ownedByService, ownedBy == unrelated && len(names) > 0, ownedBy == ownedByOtherCluster && a.sharesOtherClusterBalancer(b):
 			a.usedBalancers = append(a.usedBalancers, b)
 		}
 	}
@@ -90,13 +90,13 @@ func (a *assigner) balancersByPreference() []*tree.Balancer {
 // recordUnprovenBalancers records the load balancers that are named after the Service but might belong to another
 // cluster.
 func (a *assigner) recordUnprovenBalancers() {
-	for _, b := range a.matchingBalancers() {
+	for _, b := range a.balancersMatchingService() {
 		referencedAndMatching := b.ID == a.balancerID && a.matchesServiceName(b.Name)
 		if b.Name != a.generatedName && !referencedAndMatching {
 			continue
 		}
 		ofOtherCluster := a.belongsToOtherCluster(b) && !a.Cluster.HandedOver(b.Tags)
-		lacksProof := a.Trees[b.ID] != nil && a.ownerOf(a.Trees[b.ID]) == unproven
+		lacksProof := a.Trees[b.ID] != nil && a.ownershipOfBalancer(a.Trees[b.ID]) == unproven
 		if ofOtherCluster || lacksProof {
 			a.assigned.Unproven = append(a.assigned.Unproven, b)
 		}
@@ -118,7 +118,7 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 		return nil
 	}
 	usesBalancer := slices.Contains(a.usedBalancers, b)
-	switch ownedBy := a.ownerOf(b); {
+	switch ownedBy := a.ownershipOfBalancer(b); {
 	case ownedBy == ownedByService, ownedBy == unproven, ownedBy == ownedByOtherCluster && a.matchesServiceName(b.Name):
 		return nil
 	case ownedBy == ownedByOtherCluster && !usesBalancer:
@@ -132,7 +132,7 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 	case a.cleaningUp && !usesBalancer:
 		// hasCopiedAnnotations can recognize a copied manifest by the ports that the original Service has on b. It can
 		// miss a copy during cleanup, because the original might have been deleted at the same time.
-		g.Copied = !a.wasGuest() && !a.hasStatus()
+		g.Copied = !a.wasGuest() && !a.hasIngressStatus()
 		return nil
 	}
 	return b
@@ -146,7 +146,7 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	if g.Balancer != nil {
 		return nil
 	}
-	if b := lists.Find(a.balancersByPreference(), a.replacesShared); b != nil || a.cleaningUp {
+	if b := lists.Find(a.balancersByPreference(), a.isRecreatedBalancer); b != nil || a.cleaningUp {
 		return b
 	}
 	if !Served(a.service) {
@@ -156,7 +156,7 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 	if a.claim.Shown == "" || !a.wasGuestOnMissingBalancer() {
 		return nil
 	}
-	if recreator := a.otherRecreatingService(); recreator != nil {
+	if recreator := a.otherServiceThatRecreates(); recreator != nil {
 		g.Role = Follower
 		g.Refused = fmt.Errorf("the shared load balancer %s no longer exists; Service %s has to recreate it first", a.balancerID, recreator.serviceRef)
 	} else if a.wouldBecomePublic(a.targetForIP(a.claim.Shown)) {
@@ -169,42 +169,42 @@ func (a *assigner) findRecreatedBalancer() *tree.Balancer {
 // the annotation load-balancer-settings records this. If that annotation was removed, the answer is inferred from the
 // other Services on the load balancer.
 func (a *assigner) wasGuestOnMissingBalancer() bool {
-	holder := a.winningCompetitorOnSameBalancer()
+	holder := a.sharingServiceWithPriority()
 	otherRecreates := holder != nil && holder.claim.Valid && !a.serviceRef.MatchesBalancerName(holder.claim.SharedWith)
 	return a.wasGuest() || otherRecreates
 }
 
-// possibleReplacements returns the load balancers that might have been created in place of the deleted one that the
+// possibleRecreatedBalancers returns the load balancers that might have been created in place of the deleted one that the
 // Service shared.
-func (a *assigner) possibleReplacements() []*tree.Balancer {
+func (a *assigner) possibleRecreatedBalancers() []*tree.Balancer {
 	keys := []key{keyOfName(a.claim.SharedWith), {byAddress, a.claim.Shown}}
 	if f := a.floatingIP(a.claim.Shown); f != nil {
 		keys = append(keys, key{byAddress, f.PortID})
 	}
-	return lists.Filter(a.balancers.find(keys...), a.mayReplaceShared)
+	return lists.Filter(a.balancers.find(keys...), a.mayBeRecreatedBalancer)
 }
 
-// mayReplaceShared reports whether b could have been created in place of the deleted load balancer that the Service
-// shared. It is a preliminary check; replacesShared makes the decision.
-func (a *assigner) mayReplaceShared(b *tree.Balancer) bool {
-	shared := a.wasGuest() && a.hasStatus()
+// mayBeRecreatedBalancer reports whether b could have been created in place of the deleted load balancer that the Service
+// shared. It is a preliminary check; isRecreatedBalancer makes the decision.
+func (a *assigner) mayBeRecreatedBalancer(b *tree.Balancer) bool {
+	shared := a.wasGuest() && a.hasIngressStatus()
 	if !shared || !a.hasClusterTag(b) || b.Provisioning == tree.PendingDelete {
 		return false
 	}
 	sameAddress := a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
-	return sameAddress || a.hasSameOwner(b)
+	return sameAddress || a.isNamedForPreviousOwner(b)
 }
 
-// replacesShared reports whether b was created in place of the deleted load balancer that the Service shared. Having
+// isRecreatedBalancer reports whether b was created in place of the deleted load balancer that the Service shared. Having
 // the same VIP does not prove that, because Neutron might have given the address to an unrelated load balancer.
-func (a *assigner) replacesShared(b *tree.Balancer) bool {
+func (a *assigner) isRecreatedBalancer(b *tree.Balancer) bool {
 	switch {
-	case !a.mayReplaceShared(b):
+	case !a.mayBeRecreatedBalancer(b):
 		return false
-	case a.hasSameOwner(b):
+	case a.isNamedForPreviousOwner(b):
 		return true
 	}
-	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && previousOwner.sameService(a.otherRecreatingService()) {
+	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && previousOwner.sameService(a.otherServiceThatRecreates()) {
 		return false
 	}
 	if !b.HasVIP(a.claim.Shown) {
@@ -217,8 +217,8 @@ func (a *assigner) replacesShared(b *tree.Balancer) bool {
 	return creator.balancerID == a.balancerID || creator.claim.Replaces == a.balancerID
 }
 
-// hasSameOwner reports whether b is named after the Service whose load balancer this Service last shared.
-func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
+// isNamedForPreviousOwner reports whether b is named after the Service whose load balancer this Service last shared.
+func (a *assigner) isNamedForPreviousOwner(b *tree.Balancer) bool {
 	service := owner.ServiceOfBalancerName(b.Name)
 	if service == "" {
 		return b.Name == a.claim.SharedWith
@@ -226,13 +226,13 @@ func (a *assigner) hasSameOwner(b *tree.Balancer) bool {
 	return service == owner.ServiceOfBalancerName(a.claim.SharedWith)
 }
 
-// otherRecreatingService returns the other Service that has to recreate a deleted shared load balancer, preferably the
+// otherServiceThatRecreates returns the other Service that has to recreate a deleted shared load balancer, preferably the
 // previous owner. It returns nil if there is none; this Service then has to recreate the load balancer itself.
-func (a *assigner) otherRecreatingService() *claimant {
+func (a *assigner) otherServiceThatRecreates() *claimant {
 	if previousOwner := a.otherServiceByName(a.claim.SharedWith); previousOwner != nil && a.willRecreateBalancer(previousOwner) {
 		return previousOwner
 	}
-	return a.winningCompetitorOnSameBalancer()
+	return a.sharingServiceWithPriority()
 }
 
 // willRecreateBalancer reports whether c, the owner of the deleted shared load balancer, is going to create a new one.
@@ -245,10 +245,10 @@ func (a *assigner) willRecreateBalancer(c *claimant) bool {
 	return lostOne && Served(c.service)
 }
 
-// winningCompetitorOnSameBalancer returns the other Service on the load balancer that has priority for the address in this
+// sharingServiceWithPriority returns the other Service on the load balancer that has priority for the address in this
 // Service's status, or nil.
-func (a *assigner) winningCompetitorOnSameBalancer() *claimant {
-	if competitor := a.winningCompetitor(a.targetForIP(a.claim.Shown)); competitor != nil && competitor.balancerID == a.balancerID {
+func (a *assigner) sharingServiceWithPriority() *claimant {
+	if competitor := a.otherServiceWithPriority(a.targetForIP(a.claim.Shown)); competitor != nil && competitor.balancerID == a.balancerID {
 		return competitor
 	}
 	return nil
@@ -270,13 +270,13 @@ func (a *assigner) hasCopiedAnnotations(b *tree.Balancer) bool {
 	samePort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool { return slices.Contains(a.claim.Keys, l.Key()) })
 	// The annotation load-balancer-address can be a copy even if the Service's own load balancer has that address. That
 	// happens if the original Service released the address and this Service then received it.
-	tookFromOriginal := !a.hasStatus() && (a.claim.FloatingIP == recorded || samePort)
+	tookFromOriginal := !a.hasIngressStatus() && (a.claim.FloatingIP == recorded || samePort)
 	switch {
 	case a.assigned.Owned && recordsOriginal:
 		return true // An earlier reconcile treated the Service as a copy and gave it its own load balancer.
 	case a.assigned.Owned && a.hasAddress(a.assigned.Balancer, recorded) && !tookFromOriginal:
 		return false // The address annotation was not copied, so the user must have set the ID.
-	case a.hasStatus() && !appliedOverStatus:
+	case a.hasIngressStatus() && !appliedOverStatus:
 		return false
 	}
 	sameName := strings.HasPrefix(b.Name, owner.ServicePrefix) && strings.HasSuffix(b.Name, "_"+a.serviceRef.Name)

@@ -66,8 +66,8 @@ func (l *lookup) bestClaimant(target claimTarget, claimants []*claimant) *claima
 	})
 }
 
-// claimants returns the Services that might compete for an address. priorityOf decides whether they really do.
-func (l *lookup) claimants(target claimTarget) []*claimant {
+// possibleClaimants returns the Services that might compete for an address. priorityOf decides whether they really do.
+func (l *lookup) possibleClaimants(target claimTarget) []*claimant {
 	keys := []key{{byAddress, target.name}}
 	if target.floatingIP != nil && strings.HasPrefix(target.floatingIP.Description, owner.FloatingIPPrefix) {
 		keys = append(keys, keyOfDescription(target.floatingIP.Description))
@@ -82,7 +82,7 @@ func (l *lookup) claimants(target claimTarget) []*claimant {
 
 // priorityOf returns the rank of Service c among the Services that compete for target.
 func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
-	published, requested := l.hasInStatus(c, target), c.requestedAddress(target)
+	published, requested := l.hasTargetInStatus(c, target), c.requestedAddress(target)
 	requestsNoOther := requested == "" || requested == target.name
 	fallback := noClaim
 	if l.isFloatingIPOf(c.serviceRef, target.floatingIP) {
@@ -113,13 +113,13 @@ func (l *lookup) priorityOf(c *claimant, target claimTarget) claimPriority {
 	}
 }
 
-// hasInStatus reports whether the target address is in the status of Service c, and restrict=addresses lets c use it.
-// If the target is a port, it reports whether the port still has the address of c's deleted load balancer.
-func (l *lookup) hasInStatus(c *claimant, target claimTarget) bool {
+// hasTargetInStatus reports whether the target address is in the status of Service c, and restrict=addresses lets c use
+// it. If the target is a port, it reports whether the port still has the address of c's deleted load balancer.
+func (l *lookup) hasTargetInStatus(c *claimant, target claimTarget) bool {
 	if !target.isPort {
 		return slices.Contains(spec.ShownAddresses(c.service), target.name) && l.mayUseFloatingIP(c, target.floatingIP)
 	}
-	if !c.hasStatus() || l.balancer(c.balancerID) != nil {
+	if !c.hasIngressStatus() || l.balancer(c.balancerID) != nil {
 		return false
 	}
 	if f := l.floatingIP(c.claim.Shown); f != nil && f.PortID == target.name {
@@ -190,18 +190,18 @@ func (l *lookup) canSatisfyRequest(c *claimant, target claimTarget) bool {
 	case c.balancerID != "" && !Served(c.service):
 		return false
 	default:
-		return !c.reportedInvalid() && l.balancerOnPort(c.claim.PortID) == nil
+		return !c.hasInvalidCondition() && l.balancerOnPort(c.claim.PortID) == nil
 	}
 }
 
 func (l *lookup) isOnIPv6OnlyBalancer(c *claimant) bool {
 	b := l.balancer(c.balancerID)
-	return b != nil && c.hasStatus() && strings.Contains(b.Public().Address, ":")
+	return b != nil && c.hasIngressStatus() && strings.Contains(b.Public().Address, ":")
 }
 
-// reportedInvalid reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike
+// hasInvalidCondition reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike
 // spec.Claim.Valid, the condition also detects settings that are well-formed, but that the cloud does not support.
-func (c *claimant) reportedInvalid() bool {
+func (c *claimant) hasInvalidCondition() bool {
 	ready := meta.FindStatusCondition(c.service.Status.Conditions, "LoadBalancerReady")
 	return ready != nil && ready.Reason == "Invalid"
 }

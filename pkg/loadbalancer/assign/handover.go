@@ -16,7 +16,7 @@ import (
 // there is one. Otherwise the Service would keep its current load balancer, and the incoming one would be deleted as a
 // duplicate.
 func (a *assigner) useIncomingBalancer() {
-	for _, b := range a.matchingBalancers() {
+	for _, b := range a.balancersMatchingService() {
 		forService := a.matchesServiceName(b.Name) || slices.Contains(b.Tags, a.generatedName)
 		if forService && a.Cluster.Awaits(b.Tags) {
 			a.balancerID = b.ID
@@ -39,10 +39,10 @@ func (a *assigner) recordHandedOver(b *tree.Balancer) {
 	}
 }
 
-// mayBeHandedAway reports whether this cluster might have handed b over to another cluster: b has changed clusters, and
+// mayBeHandedOver reports whether this cluster might have handed b over to another cluster: b has changed clusters, and
 // its tags do not name this cluster. It is called while the cluster's UID is still unknown, so it looks in the tags for
 // the cluster's alternative ID, the UID of the Service default/kubernetes.
-func (a *assigner) mayBeHandedAway(b *tree.Balancer) bool {
+func (a *assigner) mayBeHandedOver(b *tree.Balancer) bool {
 	return owner.HandedOver(b.Tags) && !slices.ContainsFunc(a.services.find(key{byName, metav1.NamespaceDefault + "/kubernetes"}), func(s *v1.Service) bool {
 		return slices.Contains(b.Tags, owner.Cluster{Alias: string(s.UID)}.Tag())
 	})

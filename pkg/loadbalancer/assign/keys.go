@@ -37,7 +37,7 @@ const (
 )
 
 func serviceKeys(s *v1.Service) []key {
-	keys := keysOfService(spec.ServiceOf(s))
+	keys := keysForServiceResources(spec.ServiceOf(s))
 	if !Wants(s) {
 		return keys
 	}
@@ -76,8 +76,9 @@ func securityGroupKeys(g *tree.SecurityGroup) []key {
 // namePrefixLength is how many bytes of a Service's namespace/name always survive when a description is truncated.
 const namePrefixLength = 36
 
-// keysOfService returns the keys that find a Service's resources, including resources with a truncated description.
-func keysOfService(ref owner.Service) []key {
+// keysForServiceResources returns the keys that find a Service's resources, including resources with a truncated
+// description.
+func keysForServiceResources(ref owner.Service) []key {
 	name := ref.String()
 	if len(name) <= namePrefixLength {
 		return []key{{byName, name}}
@@ -86,7 +87,7 @@ func keysOfService(ref owner.Service) []key {
 }
 
 // keyOfDescription returns the key of the Service that a resource's description refers to. A truncated namespace/name,
-// marked by "~", is cut to namePrefixLength so that it matches a key from keysOfService.
+// marked by "~", is cut to namePrefixLength so that it matches a key from keysForServiceResources.
 func keyOfDescription(description string) key {
 	service := owner.ServiceOfDescription(description)
 	if strings.IndexByte(service, '~') >= namePrefixLength {

@@ -49,12 +49,14 @@ func newLookup(in *Input) *lookup {
 	}
 }
 
-// parse returns the Service together with the resources that it uses or requests. The result is cached.
-func (l *lookup) parse(service *v1.Service) *claimant { return l.index.claimantFor(l.Input, service) }
+// claimantOf returns the Service together with the resources that it uses or requests. The result is cached.
+func (l *lookup) claimantOf(service *v1.Service) *claimant {
+	return l.index.claimantFor(l.Input, service)
+}
 
 // claimantsByKey returns the Services that match one of the keys and need a load balancer, oldest first.
 func (l *lookup) claimantsByKey(keys ...key) []*claimant {
-	found := lists.Map(lists.Filter(l.services.find(keys...), Wants), l.parse)
+	found := lists.Map(lists.Filter(l.services.find(keys...), Wants), l.claimantOf)
 	slices.SortFunc(found, oldestFirst)
 	return found
 }
@@ -68,7 +70,7 @@ func (c *claimant) sameService(other *claimant) bool {
 	return other != nil && c.serviceRef.Name == other.serviceRef.Name && c.serviceRef.Namespace == other.serviceRef.Namespace
 }
 
-func (c *claimant) hasStatus() bool { return len(c.service.Status.LoadBalancer.Ingress) > 0 }
+func (c *claimant) hasIngressStatus() bool { return len(c.service.Status.LoadBalancer.Ingress) > 0 }
 
 // wasGuest reports whether, at its last reconcile, the Service used a load balancer that was not created for it.
 func (c *claimant) wasGuest() bool { return c.claim.SharedWith != "" }
@@ -82,12 +84,12 @@ func (l *lookup) balancer(id string) *tree.Balancer {
 	return cmp.Or(l.balancers.find(key{byBalancer, id})...)
 }
 
-// balancersAt returns the load balancers that have a VIP with this IP address or port ID, sorted by ID.
-func (l *lookup) balancersAt(address string) []*tree.Balancer {
+// balancersWithVIP returns the load balancers that have a VIP with this IP address or port ID, sorted by ID.
+func (l *lookup) balancersWithVIP(address string) []*tree.Balancer {
 	return sortedByID(l.balancers.find(key{byAddress, address}))
 }
 
-func (l *lookup) balancerOnPort(id string) *tree.Balancer { return cmp.Or(l.balancersAt(id)...) }
+func (l *lookup) balancerOnPort(id string) *tree.Balancer { return cmp.Or(l.balancersWithVIP(id)...) }
 
 func sortedByID(all []*tree.Balancer) []*tree.Balancer {
 	slices.SortFunc(all, func(a, b *tree.Balancer) int { return strings.Compare(a.ID, b.ID) })

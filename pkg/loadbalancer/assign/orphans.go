@@ -85,7 +85,7 @@ func Orphans(cluster owner.Cluster, services []*v1.Service, in Objects) []Orphan
 	}
 	usedPorts := map[string]bool{}
 	for i := range in.Balancers {
-		if b := &in.Balancers[i]; o.checkBalancer(b, publishedPorts[b.Public().PortID]) {
+		if b := &in.Balancers[i]; o.recordBalancerOrphans(b, publishedPorts[b.Public().PortID]) {
 			usedPorts[b.Public().PortID] = b.Public().PortID != ""
 		}
 	}
@@ -131,24 +131,24 @@ func newOrphanSearch(cluster owner.Cluster, services []*v1.Service) *orphanSearc
 		}
 		alive = append(alive, spec.ServiceOf(s))
 		o.requested[spec.BalancerID(s)] = true
-		addNormalized(o.requested, s.Spec.LoadBalancerIP)
+		addAddressesOrCertificateIDs(o.requested, s.Spec.LoadBalancerIP)
 		for key, value := range s.Annotations {
 			refersToResources := strings.HasSuffix(key, "load-balancer-ip") || strings.Contains(key, "-container-ref")
 			if strings.HasPrefix(key, spec.Prefix) && refersToResources {
-				addNormalized(o.requested, value)
+				addAddressesOrCertificateIDs(o.requested, value)
 			}
 		}
 		for _, ingress := range s.Status.LoadBalancer.Ingress {
-			addNormalized(o.published, cmp.Or(ingress.IP, s.Annotations[spec.LoadBalancerAddress]))
+			addAddressesOrCertificateIDs(o.published, cmp.Or(ingress.IP, s.Annotations[spec.LoadBalancerAddress]))
 		}
 	}
 	o.services = cluster.NewServices(alive)
 	return o
 }
 
-// addNormalized adds comma-separated IP addresses or certificate references to a set. It converts an address to its
-// canonical form, and a reference to its ID.
-func addNormalized(set map[string]bool, list string) {
+// addAddressesOrCertificateIDs adds comma-separated IP addresses or certificate references to a set. It converts an
+// address to its canonical form, and a reference to its ID.
+func addAddressesOrCertificateIDs(set map[string]bool, list string) {
 	for value := range strings.SplitSeq(list, ",") {
 		if address, err := netip.ParseAddr(strings.TrimSpace(value)); err == nil {
 			value = address.Unmap().String()
@@ -168,9 +168,10 @@ func (o *orphanSearch) add(kind, id, name, service string) {
 	o.deletedServices[service] = true
 }
 
-// checkBalancer records a load balancer, or the listeners of deleted Services on it, as orphans. It reports whether the
-// load balancer is still in use. published is true if a Service has the load balancer's floating IP in its status.
-func (o *orphanSearch) checkBalancer(b *tree.Balancer, published bool) bool {
+// recordBalancerOrphans records a load balancer, or the listeners of deleted Services on it, as orphans. It reports
+// whether the load balancer is still in use. published is true if a Service has the load balancer's floating IP in its
+// status.
+func (o *orphanSearch) recordBalancerOrphans(b *tree.Balancer, published bool) bool {
 	if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 		return false
 	}

@@ -29,7 +29,7 @@ const (
 	ownedByService
 )
 
-// ownerOf decides who owns a load balancer. The first matching row applies:
+// ownershipOfBalancer decides who owns a load balancer. The first matching row applies:
 //
 //	it has the tag of another cluster                                       → ownedByOtherCluster
 //	it has this cluster's tag, and the Service in its name or description   → ownedByService
@@ -37,7 +37,7 @@ const (
 //	it is named after the Service, and hasOwnershipProof is true            → ownedByService
 //	it is named after the Service and the current --cluster-name            → unproven
 //	anything else                                                           → unrelated
-func (a *assigner) ownerOf(b *tree.Balancer) ownership {
+func (a *assigner) ownershipOfBalancer(b *tree.Balancer) ownership {
 	switch {
 	case a.belongsToOtherCluster(b):
 		return ownedByOtherCluster
@@ -77,7 +77,7 @@ func (a *assigner) hasOwnershipProof(b *tree.Balancer) bool {
 // isGuestOfSameNamedService reports whether this Service only shares b, although b seems to be named after it. For
 // example, default/web of cluster A can share kube_service_B_default_web.
 func (a *assigner) isGuestOfSameNamedService(b *tree.Balancer) bool {
-	for name := range servicesOn(b) {
+	for name := range serviceTagsOn(b) {
 		if name != b.Name && a.matchesServiceName(name) {
 			return true
 		}
@@ -103,9 +103,9 @@ func (a *assigner) matchesServiceName(name string) bool {
 	return name == a.generatedName || a.serviceRef.MatchesBalancerName(name)
 }
 
-// servicesOn returns a map whose keys are the kube_service_* tags of all Services on b. The value is true if that
+// serviceTagsOn returns a map whose keys are the kube_service_* tags of all Services on b. The value is true if that
 // Service has a listener or pool on b, and false if it has only a tag on b itself.
-func servicesOn(b *tree.Balancer) map[string]bool {
+func serviceTagsOn(b *tree.Balancer) map[string]bool {
 	users := map[string]bool{}
 	for _, name := range owner.ServicesOfPart(b.Tags, "") {
 		users[name] = false
@@ -118,7 +118,7 @@ func servicesOn(b *tree.Balancer) map[string]bool {
 
 // ownTagsOn returns the tags that stand for this Service on b, and whether the Service has a listener or pool there.
 func (a *assigner) ownTagsOn(b *tree.Balancer) (names []string, hasChildren bool) {
-	users := servicesOn(b)
+	users := serviceTagsOn(b)
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		if a.isOwnTagOn(b, name) {
 			names = append(names, name)
@@ -143,22 +143,22 @@ func (a *assigner) isOwnTagOn(b *tree.Balancer, name string) bool {
 		return false
 	case a.hasClusterTag(b) && !a.isTagFromOtherCluster(b, name):
 		return true
-	case name == a.generatedName && b.ID == a.balancerID, name == b.Name && a.ownerOf(b) == ownedByService:
+	case name == a.generatedName && b.ID == a.balancerID, name == b.Name && a.ownershipOfBalancer(b) == ownedByService:
 		return true
 	default:
-		return a.membersAreNodes(b, name) || a.hasMemberInCluster(b, name) || a.usesBalancerUnderTag(b, name)
+		return a.membersAreNodes(b, name) || a.hasMemberInCluster(b, name) || a.taggedChildrenMatchService(b, name)
 	}
 }
 
-// usesBalancerUnderTag reports whether the listeners and pools with this kube_service_* tag match this Service. All of
-// these must hold:
+// taggedChildrenMatchService reports whether the listeners and pools with this kube_service_* tag match this Service.
+// All of these must hold:
 //   - the Service refers to b, and has b's address in its status and its address annotation
 //   - one of the listeners has a port of the Service
 //   - the members include a node of this cluster, unless there are no members or the Service uses pods as members
-func (a *assigner) usesBalancerUnderTag(b *tree.Balancer, name string) bool {
+func (a *assigner) taggedChildrenMatchService(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
 	refersAndPublishes := b.ID == a.balancerID && a.claim.Recorded && a.hasAddress(b, a.claim.Shown)
-	membersFit := len(members) == 0 || spec.UsesPodMembers(a.service) || len(a.nodesAmong(b, members)) > 0
+	membersFit := len(members) == 0 || spec.UsesPodMembers(a.service) || len(a.membersThatAreNodes(b, members)) > 0
 	hasPort := slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
 		return slices.Contains(l.Tags, name) && slices.Contains(a.claim.Keys, l.Key())
 	})
@@ -175,7 +175,7 @@ func (a *assigner) isTagFromOtherCluster(b *tree.Balancer, name string) bool {
 	if len(members) == 0 || spec.UsesPodMembers(a.service) {
 		return false
 	}
-	return a.nodeOfPod(members[0]) == nil && len(a.nodesAmong(b, members)) == 0
+	return a.nodeOfPod(members[0]) == nil && len(a.membersThatAreNodes(b, members)) == 0
 }
 
 // statusHasAddressOf reports whether the Service's status has an address of b. That suggests that the Service really
@@ -186,7 +186,7 @@ func (a *assigner) isTagFromOtherCluster(b *tree.Balancer, name string) bool {
 func (a *assigner) statusHasAddressOf(b *tree.Balancer) bool {
 	ingress := a.service.Status.LoadBalancer.Ingress
 	if !slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return i.IP != "" }) {
-		return len(ingress) > 0 && !slices.ContainsFunc(a.matchingBalancers(), func(b *tree.Balancer) bool { return a.isNamedForService(b) && a.hasClusterTag(b) })
+		return len(ingress) > 0 && !slices.ContainsFunc(a.balancersMatchingService(), func(b *tree.Balancer) bool { return a.isNamedForService(b) && a.hasClusterTag(b) })
 	}
 	return slices.ContainsFunc(ingress, func(i v1.LoadBalancerIngress) bool { return a.hasAddress(b, i.IP) })
 }
@@ -205,7 +205,7 @@ func membersOf(b *tree.Balancer, name string) (members []tree.Member) {
 // this cluster.
 func (a *assigner) membersAreNodes(b *tree.Balancer, name string) bool {
 	members := membersOf(b, name)
-	return len(members) > 0 && len(a.nodesAmong(b, members)) == len(members)
+	return len(members) > 0 && len(a.membersThatAreNodes(b, members)) == len(members)
 }
 
 // hasMemberInCluster reports whether the pools with this kube_service_* tag contain a node or pod of this cluster. One
@@ -223,7 +223,7 @@ func (a *assigner) hasMemberInCluster(b *tree.Balancer, name string) bool {
 		node := a.nodeOfPod(m)
 		return node != nil && slices.ContainsFunc(node.Status.Addresses, inVIPSubnet)
 	}
-	return slices.ContainsFunc(a.nodesAmong(b, members), hasNodesName) || slices.ContainsFunc(members, isOurPod)
+	return slices.ContainsFunc(a.membersThatAreNodes(b, members), hasNodesName) || slices.ContainsFunc(members, isOurPod)
 }
 
 // nodeOfPod returns the node whose pod CIDRs contain the member's address, or nil.
@@ -233,10 +233,10 @@ func (a *assigner) nodeOfPod(m tree.Member) *v1.Node {
 	})
 }
 
-// nodesAmong returns the members that are nodes of this cluster. Another cluster can use the same addresses, so a
-// member must match a node in both address and subnet. If the member's address lies outside its subnet, it is reached
-// through a router, and only the address is compared.
-func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Member {
+// membersThatAreNodes returns the members that are nodes of this cluster. Another cluster can use the same addresses,
+// so a member must match a node in both address and subnet. If the member's address lies outside its subnet, it is
+// reached through a router, and only the address is compared.
+func (a *assigner) membersThatAreNodes(b *tree.Balancer, members []tree.Member) []tree.Member {
 	ours, subnetsOf := spec.NodeAddresses(a.Nodes), a.nodeSubnets()
 	return slices.DeleteFunc(slices.Clone(members), func(m tree.Member) bool {
 		id := b.VIP.SubnetID
@@ -249,13 +249,13 @@ func (a *assigner) nodesAmong(b *tree.Balancer, members []tree.Member) []tree.Me
 	})
 }
 
-// alreadyShares reports whether the Service already uses b, a load balancer of another cluster.
+// sharesOtherClusterBalancer reports whether the Service already uses b, a load balancer of another cluster.
 // kubernetes/cloud-provider-openstack allows such sharing.
-func (a *assigner) alreadyShares(b *tree.Balancer) bool {
+func (a *assigner) sharesOtherClusterBalancer(b *tree.Balancer) bool {
 	if a.matchesServiceName(b.Name) || a.Cluster.HandedOver(b.Tags) || !slices.Contains(b.Tags, a.generatedName) {
 		return false
 	}
-	return len(a.nodesAmong(b, membersOf(b, a.generatedName))) > 0 || a.statusHasAddressOf(b)
+	return len(a.membersThatAreNodes(b, membersOf(b, a.generatedName))) > 0 || a.statusHasAddressOf(b)
 }
 
 // ClusterUID infers the cluster UID from load balancer tags, for a process that is not allowed to read the UID from
@@ -274,7 +274,7 @@ func ClusterUID(in *Input) string {
 			continue
 		}
 		a := newAssigner(l, service)
-		ours := a.isNamedForService(b) && a.statusHasAddressOf(b) && !a.mayBeHandedAway(b)
+		ours := a.isNamedForService(b) && a.statusHasAddressOf(b) && !a.mayBeHandedOver(b)
 		if uid := owner.MarkedCluster(b.Tags, b.Description); ours && uid != "" {
 			votes[uid]++
 			total++

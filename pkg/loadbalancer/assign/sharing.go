@@ -107,7 +107,7 @@ func (a *assigner) sharingForbidden(b *tree.Balancer) bool {
 func (a *assigner) otherServicesOn(b *tree.Balancer) (others []string) {
 	mine, _ := a.ownTagsOn(b)
 	seen := map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(servicesOn(b))) {
+	for _, name := range slices.Sorted(maps.Keys(serviceTagsOn(b))) {
 		service := name
 		if a.hasClusterTag(b) && len(name) < owner.MaxName {
 			service = keyOfName(name).text
@@ -120,8 +120,9 @@ func (a *assigner) otherServicesOn(b *tree.Balancer) (others []string) {
 	return others
 }
 
-// otherOwner returns the other Service for which a load balancer was created, or nil if that Service no longer uses it.
-func (a *assigner) otherOwner(b *tree.Balancer) *claimant {
+// ownerIfOtherService returns the other Service for which a load balancer was created, or nil if that Service no longer
+// uses it.
+func (a *assigner) ownerIfOtherService(b *tree.Balancer) *claimant {
 	if a.belongsToOtherCluster(b) || !slices.Contains(b.Tags, b.Name) {
 		return nil
 	}
@@ -133,7 +134,7 @@ func (a *assigner) isPublic(b *tree.Balancer) bool {
 	if a.hasFloatingIP(b) {
 		return true
 	}
-	c := a.otherOwner(b)
+	c := a.ownerIfOtherService(b)
 	if c == nil || c.claim.Internal || isIPv6(b.Public().Address) {
 		return false
 	}
@@ -148,7 +149,7 @@ func (a *assigner) isPublic(b *tree.Balancer) bool {
 // for. Each value is the tag of that Service. The owner of b has the highest priority, followed by the Services already
 // on b from oldest to newest.
 func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
-	if a.ownerOf(b) == ownedByService {
+	if a.ownershipOfBalancer(b) == ownedByService {
 		return nil
 	}
 	usesBalancer := a.hasListenerOrPoolOn(b)
@@ -158,7 +159,7 @@ func (a *assigner) reservedPorts(b *tree.Balancer) map[tree.Key]string {
 		if c == nil {
 			continue
 		}
-		hasPrecedence := usesBalancer && !c.sameService(a.otherOwner(b)) && oldestFirst(&a.claimant, c) < 0
+		hasPrecedence := usesBalancer && !c.sameService(a.ownerIfOtherService(b)) && oldestFirst(&a.claimant, c) < 0
 		movesAway := c.balancerID != b.ID && a.balancer(c.balancerID) != nil
 		if hasPrecedence || movesAway {
 			continue
@@ -206,13 +207,13 @@ func (a *assigner) applySharingRules() {
 // roleOfGuest decides whether this Service reattaches the missing floating IP of a shared load balancer (Deputy), waits
 // for another Service to do so (Follower), or does neither (Member).
 func (a *assigner) roleOfGuest(b *tree.Balancer) Role {
-	ownerLeft := a.hasClusterTag(b) && a.otherOwner(b) == nil && a.hasSameOwner(b)
+	ownerLeft := a.hasClusterTag(b) && a.ownerIfOtherService(b) == nil && a.isNamedForPreviousOwner(b)
 	switch f := a.floatingIP(a.claim.Shown); {
 	case a.isPublic(b):
 		return Follower
 	case !ownerLeft, f == nil:
 		return Member
-	case a.isUnattached(f) && a.winningCompetitorOnSameBalancer() != nil:
+	case a.isUnattached(f) && a.sharingServiceWithPriority() != nil:
 		return Follower
 	default:
 		return Deputy
@@ -268,7 +269,7 @@ func hasErrorState(b *tree.Balancer) bool {
 //   - Services that wait for cleanup, if b or a child resource is in ERROR. This applies only if this Service owns b or
 //     the owner is deleted, because it is the owner that might have to keep b's address.
 func (a *assigner) departingServices(b *tree.Balancer) []string {
-	hasChildren := servicesOn(b)
+	hasChildren := serviceTagsOn(b)
 	stuck := a.cleaningUp && b.Provisioning == tree.Failed
 	deletesForAll := a.cleaningUp && hasErrorState(b) && (a.assigned.Owned || a.serviceByName(b.Name) == nil)
 	return lists.Filter(slices.Sorted(maps.Keys(hasChildren)), func(name string) bool {

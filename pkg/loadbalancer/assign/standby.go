@@ -29,19 +29,21 @@ func (l *lookup) hasTakenOver(b *tree.Balancer) bool {
 	case old == nil:
 		// The old load balancer is deleted, so normally b has taken over. The exception is that Octavia was slow to
 		// create b, and another replacement got the floating IP first.
-		return l.isReferenced(b.ID) || !slices.ContainsFunc(l.balancersWithSameName(b), func(other *tree.Balancer) bool {
-			overtook := other.Origin().Replaces == b.Origin().Replaces || !l.isReferenced(b.Origin().Replaces)
+		return l.isReferencedByService(b.ID) || !slices.ContainsFunc(l.balancersWithSameName(b), func(other *tree.Balancer) bool {
+			overtook := other.Origin().Replaces == b.Origin().Replaces || !l.isReferencedByService(b.Origin().Replaces)
 			return overtook && other.Origin().Replaces != "" && l.hasFloatingIP(other)
 		})
 	default:
 		// Both load balancers exist, and b has no floating IP. Somebody might have detached it after it was moved to b.
 		// So b counts as having taken over if the old one has no floating IP either and a Service refers to b.
-		return !l.hasFloatingIP(old) && l.isReferenced(b.ID)
+		return !l.hasFloatingIP(old) && l.isReferencedByService(b.ID)
 	}
 }
 
-// isReferenced reports whether any Service has this ID in its annotation load-balancer-id.
-func (l *lookup) isReferenced(id string) bool { return len(l.claimantsByKey(key{byBalancer, id})) > 0 }
+// isReferencedByService reports whether any Service has this ID in its annotation load-balancer-id.
+func (l *lookup) isReferencedByService(id string) bool {
+	return len(l.claimantsByKey(key{byBalancer, id})) > 0
+}
 
 func (l *lookup) balancersWithSameName(b *tree.Balancer) []*tree.Balancer {
 	return lists.Filter(l.balancers.find(keyOfName(b.Name)), func(other *tree.Balancer) bool { return other.Name == b.Name && l.hasClusterTag(other) })

@@ -44,7 +44,7 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	}
 	all = slices.DeleteFunc(all, func(cert tree.Certificate) bool { return !cluster.IsTag(cert.Owner) })
 	for _, cert := range all {
-		c.setMayExist(cert.Name, true)
+		c.setMayHaveCertificates(cert.Name, true)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,8 +52,9 @@ func (c *Census) Take(ctx context.Context, cluster owner.Cluster, again bool) []
 	return all
 }
 
-// setMayExist records whether this cluster might have certificates in Barbican under the given Barbican secret name.
-func (c *Census) setMayExist(name string, mayExist bool) {
+// setMayHaveCertificates records whether this cluster might have certificates in Barbican under the given Barbican
+// secret name.
+func (c *Census) setMayHaveCertificates(name string, mayExist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.names == nil {

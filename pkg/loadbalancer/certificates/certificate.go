@@ -64,7 +64,7 @@ func Read(secret *v1.Secret) (*Certificate, error) {
 		sum.Write(der)
 		c.chain = append(c.chain, one)
 	}
-	if err := cmp.Or(checkLeaf(c.chain[0]), checkStrength(c.chain)); err != nil {
+	if err := cmp.Or(checkLeaf(c.chain[0]), checkOpenSSLSecurityLevel(c.chain)); err != nil {
 		return nil, err
 	}
 	c.leaf, c.chain = c.chain[0], c.chain[1:]
@@ -95,11 +95,10 @@ func checkLeaf(leaf *x509.Certificate) error {
 
 var weakSignatures = []x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.DSAWithSHA1, x509.ECDSAWithSHA1}
 
-// checkStrength returns an error if OpenSSL rejects a certificate of the chain at security level 2, the default in
-// amphora images. HAProxy would then reject the configuration of all listeners. The signature of a self-signed
-// certificate is not checked.
-// Source: openssl/ssl/t1_lib.c, ssl_security_cert.
-func checkStrength(chain []*x509.Certificate) error {
+// checkOpenSSLSecurityLevel returns an error if OpenSSL rejects a certificate of the chain at security level 2, the
+// default in amphora images. HAProxy would then reject the configuration of all listeners. The signature of a
+// self-signed certificate is not checked. Source: openssl/ssl/t1_lib.c, ssl_security_cert.
+func checkOpenSSLSecurityLevel(chain []*x509.Certificate) error {
 	for i, c := range chain {
 		var fault, remedy string
 		if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < 2048 {

@@ -81,7 +81,7 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 }
 
 func (s *Set) recordWhetherCertificatesExist() {
-	s.Census.setMayExist(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
+	s.Census.setMayHaveCertificates(owner.CertificateName(s.Service), !s.listed || len(s.stored) > 0)
 }
 
 // barbicanBackoff returns the retry schedule for a failed Barbican call.
@@ -259,7 +259,7 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 				continue
 			}
 			if _, known := s.otherNamespaceOwners[ref]; !known {
-				if err := s.lookUpOwner(ctx, ref); err != nil {
+				if err := s.lookUpOtherNamespaceOwner(ctx, ref); err != nil {
 					return fmt.Errorf("port %s is not served until Underlay can check which namespace certificate %s belongs to: %w", listeners[i].Key(), ref, err)
 				}
 			}
@@ -273,10 +273,10 @@ func (s *Set) CheckForeign(ctx context.Context, listeners []tree.Listener, b *tr
 
 const lookUpBackoffKey = "look up certificates"
 
-// lookUpOwner checks whether a Service in another namespace owns the certificate, and caches the result in
+// lookUpOtherNamespaceOwner checks whether a Service in another namespace owns the certificate, and caches the result in
 // s.otherNamespaceOwners. If Barbican forbids the listing, it assumes that there is no such owner, because the
 // controller stores no certificates for any Service without listing them first.
-func (s *Set) lookUpOwner(ctx context.Context, ref string) error {
+func (s *Set) lookUpOtherNamespaceOwner(ctx context.Context, ref string) error {
 	memory := cmp.Or(s.Memory, &retry.Memory{})
 	if err := memory.Held(lookUpBackoffKey); err != nil {
 		return err

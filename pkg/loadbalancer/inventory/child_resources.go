@@ -88,8 +88,8 @@ func (i *Inventory) Created(b tree.Balancer) {
 	}
 }
 
-// unchangedInitialMembers returns the members with which a pool was created, or nil if the pool has changed since.
-func (e *cacheEntry) unchangedInitialMembers(pool *tree.Pool) []tree.Member {
+// initialMembersIfUnchanged returns the members with which a pool was created, or nil if the pool has changed since.
+func (e *cacheEntry) initialMembersIfUnchanged(pool *tree.Pool) []tree.Member {
 	members := e.initialMembers[pool.ID]
 	if pool.Provisioning != tree.Active || pool.UpdatedAt > e.firstActiveAt || slices.Contains(e.changedPools, pool.ID) || len(members) != len(pool.MemberIDs) ||
 		slices.ContainsFunc(members, func(m tree.Member) bool { return !slices.Contains(pool.MemberIDs, m.ID) }) {
@@ -127,7 +127,7 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	before := *e
 	i.mu.Unlock()
 	if before.valid || before.validWhilePending {
-		populated.Listeners, populated.Pools = before.children.assemble()
+		populated.Listeners, populated.Pools = before.children.linkListenersToPools()
 		return &populated, nil
 	}
 
@@ -135,7 +135,7 @@ func (i *Inventory) WithParts(ctx context.Context, b *tree.Balancer) (*tree.Bala
 	if err != nil {
 		return nil, fmt.Errorf("read load balancer %s: %w", b.ID, err)
 	}
-	populated.Listeners, populated.Pools = children.assemble()
+	populated.Listeners, populated.Pools = children.linkListenersToPools()
 	i.cacheChildren(&populated, children, before.validFrom)
 	return &populated, nil
 }
@@ -170,7 +170,7 @@ func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 	all := make([]tree.Balancer, len(balancers))
 	for j, b := range balancers {
 		if all[j] = *b; i.entries[b.ID] != nil && i.entries[b.ID].valid {
-			all[j].Listeners, all[j].Pools = i.entries[b.ID].children.assemble()
+			all[j].Listeners, all[j].Pools = i.entries[b.ID].children.linkListenersToPools()
 		}
 	}
 	return all
@@ -179,8 +179,8 @@ func (i *Inventory) WithKnownParts(balancers []*tree.Balancer) []tree.Balancer {
 // readChildren waits until e.validFrom, and reads the listeners, pools, members and health monitors of a load balancer.
 func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) (*childResources, error) {
 	priority, _ := cloud.PriorityOf(ctx)
-	i.addReader(priority, 1)
-	defer i.addReader(priority, -1)
+	i.adjustReaderCount(priority, 1)
+	defer i.adjustReaderCount(priority, -1)
 	since := e.validFrom
 	if i.Once {
 		since = since.Add(-timestampResolution)
@@ -188,7 +188,7 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 	if err := poll.Sleep(ctx, time.Until(since)); err != nil {
 		return nil, err
 	}
-	opts := readOptions{since: since, inProject: !e.otherProject, manyReaders: i.addReader(priority, 0)}
+	opts := readOptions{since: since, inProject: !e.otherProject, manyReaders: i.adjustReaderCount(priority, 0)}
 	if opts.inProject && opts.manyReaders {
 		i.throttleProjectList(ctx, since)
 	}
@@ -203,9 +203,9 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 	written := sets.New(e.changedPools...)
 	children := &childResources{listeners: listeners, pools: make(map[string]*tree.Pool, len(pools)), balancerUpdatedAt: e.updatedAt}
 	for _, pool := range pools {
-		if known := e.children.unchangedPool(&pool); known != nil && !written.Has(pool.ID) {
+		if known := e.children.cachedPoolIfUnchanged(&pool); known != nil && !written.Has(pool.ID) {
 			pool.Members, pool.Monitor = known.Members, known.Monitor
-		} else if err := i.readPool(ctx, opts, &pool, e.unchangedInitialMembers(&pool)); err != nil {
+		} else if err := i.readPool(ctx, opts, &pool, e.initialMembersIfUnchanged(&pool)); err != nil {
 			return nil, err
 		}
 		children.pools[pool.ID] = &pool
@@ -213,10 +213,10 @@ func (i *Inventory) readChildren(ctx context.Context, id string, e *cacheEntry) 
 	return children, nil
 }
 
-// addReader adds n, which may be negative or 0, to the count of concurrent readChildren calls with this priority. It
-// reports whether there are so many that listing the whole project takes fewer requests than reading each load
-// balancer.
-func (i *Inventory) addReader(priority cloud.Priority, n int) (manyReaders bool) {
+// adjustReaderCount adds n, which may be negative or 0, to the count of concurrent readChildren calls with this
+// priority. It reports whether there are so many that listing the whole project takes fewer requests than reading each
+// load balancer.
+func (i *Inventory) adjustReaderCount(priority cloud.Priority, n int) (manyReaders bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.readers[priority] += n
@@ -284,13 +284,13 @@ func (i *Inventory) readPool(ctx context.Context, opts readOptions, pool *tree.P
 		members, err = i.cloud.Members(ctx, pool.ID)
 	}
 	pool.Members = append([]tree.Member{}, members...)
-	i.markDeleting(pool.BalancerID, pool.Members)
+	i.markMembersPendingDelete(pool.BalancerID, pool.Members)
 	slices.SortFunc(pool.Members, func(a, b tree.Member) int { return a.Compare(b.Target) })
 	return err
 }
 
-// unchangedPool returns the cached version of a pool if its members and health monitor are still current, or nil.
-func (c *childResources) unchangedPool(pool *tree.Pool) *tree.Pool {
+// cachedPoolIfUnchanged returns the cached version of a pool if its members and health monitor are still current, or nil.
+func (c *childResources) cachedPoolIfUnchanged(pool *tree.Pool) *tree.Pool {
 	if c == nil || c.pools[pool.ID] == nil {
 		return nil
 	}
@@ -302,8 +302,9 @@ func (c *childResources) unchangedPool(pool *tree.Pool) *tree.Pool {
 	return known
 }
 
-// assemble returns the listeners, each with its default pool, and the pools that are not the default of any listener.
-func (c *childResources) assemble() (listeners []tree.Listener, unattached []tree.Pool) {
+// linkListenersToPools returns the listeners, each with its default pool, and the pools that are not the default of any
+// listener.
+func (c *childResources) linkListenersToPools() (listeners []tree.Listener, unattached []tree.Pool) {
 	used := make(map[string]bool, len(c.pools))
 	listeners = slices.Clone(c.listeners)
 	for j := range listeners {

@@ -56,7 +56,7 @@ func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.N
 		}
 	}
 	if needs.Ports {
-		if facts.Ports, err = i.nodePorts(ctx, AnyAge, nodes, needs.Port); err != nil {
+		if facts.Ports, err = i.listPortsCoveringNodes(ctx, AnyAge, nodes, needs.Port); err != nil {
 			return facts, fmt.Errorf("list ports: %w", err)
 		}
 		facts.PortIndex = i.neutron.portIndexFor(facts.Ports)
@@ -91,7 +91,9 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 		facts.UsableNetworks = i.neutron.usableNetworks.get(ctx, i.cloud.UsableNetworks)
 	}
 	if checks.Ports {
-		read := func(ctx context.Context) ([]tree.Port, error) { return i.nodePorts(ctx, maxAge, nodes, "") }
+		read := func(ctx context.Context) ([]tree.Port, error) {
+			return i.listPortsCoveringNodes(ctx, maxAge, nodes, "")
+		}
 		if ports, current := i.neutron.ports.read(ctx, read); current {
 			facts.Ports = ports
 			facts.PortIndex = i.neutron.portIndexFor(ports)
@@ -102,19 +104,19 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 		// port.
 		groups := i.securityGroupsIfReadable(ctx, maxAge)
 		if checks.Filters && len(groups) > 0 && facts.Ports != nil {
-			facts.Filters = i.neutron.filtersOf(facts.Ports, groups)
+			facts.Filters = i.neutron.securityGroupFiltersFor(facts.Ports, groups)
 		}
 	}
 	facts.NoSecurityGroups = i.securityGroupsUnsupported()
 }
 
-// nodePorts lists the project's ports, so that callers can find each node's subnet. A port's subnet never changes, so a
-// list up to maxAge old is used, unless it lacks a node's port or userPortID. userPortID is the VIP port that the
-// Service specifies, or "".
+// listPortsCoveringNodes lists the project's ports, so that callers can find each node's subnet. A port's subnet never
+// changes, so a list up to maxAge old is used, unless it lacks a node's port or userPortID. userPortID is the VIP port
+// that the Service specifies, or "".
 //
 // A node's port without a device ID counts as missing, because the cached list might date from before the port was
 // attached to its server or trunk.
-func (i *Inventory) nodePorts(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
+func (i *Inventory) listPortsCoveringNodes(ctx context.Context, maxAge time.Duration, nodes []*v1.Node, userPortID string) ([]tree.Port, error) {
 	ports, err := i.cloud.Ports(ctx, maxAge)
 	if err != nil {
 		return nil, err
@@ -175,7 +177,7 @@ func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.
 				return nil
 			}
 		}
-		if !slices.ContainsFunc(ports, func(p tree.Port) bool { return !known[balancerOfVIPPort(&p)] }) {
+		if !slices.ContainsFunc(ports, func(p tree.Port) bool { return !known[balancerIDOfVIPPort(&p)] }) {
 			return nil
 		}
 		if err := poll.Sleep(ctx, Recent); err != nil {
@@ -185,11 +187,11 @@ func (i *Inventory) AwaitCreate(ctx context.Context, name string, deadline time.
 	return nil
 }
 
-// balancerOfVIPPort returns the load balancer ID in the name of a VIP port that Octavia created, or "" for any other
+// balancerIDOfVIPPort returns the load balancer ID in the name of a VIP port that Octavia created, or "" for any other
 // port. The ports of amphorae and additional VIPs have similar names, but do not indicate a creation in progress.
 // Source: octavia/network/drivers/neutron/allowed_address_pairs.py, allocate_vip;
 // ovn_octavia_provider/helper.py, create_vip_port.
-func balancerOfVIPPort(p *tree.Port) string {
+func balancerIDOfVIPPort(p *tree.Port) string {
 	if id, ok := strings.CutPrefix(p.Name, "octavia-lb-"); ok && p.DeviceOwner == "Octavia" && !strings.HasPrefix(id, "vrrp-") {
 		return id
 	}

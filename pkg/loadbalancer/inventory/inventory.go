@@ -219,14 +219,14 @@ func (i *Inventory) readBalancers(ctx context.Context) ([]tree.Balancer, error) 
 		}
 	}
 	all = slices.DeleteFunc(all, func(b tree.Balancer) bool { return b.Provisioning == tree.Deleted })
-	i.recordList(all, listed, began, fullList)
+	i.recordBalancerList(all, listed, began, fullList)
 	return all, nil
 }
 
-// recordList updates the cache entries from the result of readBalancers, and drops the entries of deleted load
+// recordBalancerList updates the cache entries from the result of readBalancers, and drops the entries of deleted load
 // balancers. listed has the IDs that the list call itself returned, and began is when that call began. fullList is true
 // if the call did not filter by the cluster tag.
-func (i *Inventory) recordList(all []tree.Balancer, listed map[string]bool, began time.Time, fullList bool) {
+func (i *Inventory) recordBalancerList(all []tree.Balancer, listed map[string]bool, began time.Time, fullList bool) {
 	exists := make(map[string]bool, len(all))
 	for j := range all {
 		exists[all[j].ID] = true

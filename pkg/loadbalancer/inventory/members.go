@@ -41,8 +41,9 @@ func (i *Inventory) DeletingMembers(balancerID string, ids ...string) {
 	}
 }
 
-// markDeleting changes freshly read members from ACTIVE to PENDING_DELETE if DeletingMembers has recorded their deletion.
-func (i *Inventory) markDeleting(balancerID string, members []tree.Member) {
+// markMembersPendingDelete changes freshly read members from ACTIVE to PENDING_DELETE if DeletingMembers has recorded
+// their deletion.
+func (i *Inventory) markMembersPendingDelete(balancerID string, members []tree.Member) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	deleting := i.entry(balancerID).deletingMembers
@@ -69,7 +70,7 @@ func (i *Inventory) AwaitParts(ctx context.Context, b *tree.Balancer, began time
 		}
 		pending := 0
 		for _, members := range pools {
-			i.markDeleting(b.ID, members)
+			i.markMembersPendingDelete(b.ID, members)
 			pending += countPending(members)
 		}
 		progress.update(pending, time.Now())

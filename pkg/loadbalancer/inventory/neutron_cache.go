@@ -39,9 +39,9 @@ func (n *neutronCache) portIndexFor(ports []tree.Port) *neutron.PortIndex {
 	return n.portIndex
 }
 
-// filtersOf returns a tree.Filters, which evaluates the rules of these security groups. It reuses the previous result
-// if neither ports nor groups has changed.
-func (n *neutronCache) filtersOf(ports []tree.Port, groups []*tree.SecurityGroup) *tree.Filters {
+// securityGroupFiltersFor returns a tree.Filters, which evaluates the rules of these security groups. It reuses the
+// previous result if neither ports nor groups has changed.
+func (n *neutronCache) securityGroupFiltersFor(ports []tree.Port, groups []*tree.SecurityGroup) *tree.Filters {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	current := sameSlice(n.filteredPorts, ports) && sameSlice(n.filteredGroups, groups)

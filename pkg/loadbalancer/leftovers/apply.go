@@ -76,7 +76,7 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 		job.BalancerID = "" // An earlier step has already deleted the load balancer.
 	}
 	return r.applier.CleanUp(ctx, job.BalancerID, func(b *tree.Balancer) (step.Step, error) {
-		current, err := r.recheck(ctx, job, s, b)
+		current, err := r.recheckStep(ctx, job, s, b)
 		if err == nil && current != nil && r.Allow != nil {
 			err = r.Allow(ctx, s)
 		}
@@ -87,15 +87,15 @@ func (r *Remover) Apply(ctx context.Context, job Job, s step.Step) error {
 	})
 }
 
-// recheck checks that a step is still needed and safe, because the cloud might have changed since the job was planned.
-// It returns the step to apply, nil if nothing is left to do, or an error if the step is unsafe. b is the current state
-// of the job's load balancer, or nil.
+// recheckStep checks that a step is still needed and safe, because the cloud might have changed since the job was
+// planned. It returns the step to apply, nil if nothing is left to do, or an error if the step is unsafe. b is the
+// current state of the job's load balancer, or nil.
 //
 // For a DeleteStrayPort step, which the applier does not support, recheck deletes the port itself and returns no step.
-func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Balancer) (step.Step, error) {
+func (r *Remover) recheckStep(ctx context.Context, job Job, s step.Step, b *tree.Balancer) (step.Step, error) {
 	switch s := s.(type) {
 	case plan.DeleteFloatingIP:
-		return s, checkStillDeletable(ctx, r.cloud, s.ID, job.VIPPortID)
+		return s, checkFloatingIPStillDeletable(ctx, r.cloud, s.ID, job.VIPPortID)
 	case plan.DescribeFloatingIP:
 		if job.BalancerID == "" {
 			return recheckFloatingIPOwner(ctx, r.cloud, s)
@@ -116,10 +116,10 @@ func (r *Remover) recheck(ctx context.Context, job Job, s step.Step, b *tree.Bal
 	return s, nil
 }
 
-// checkStillDeletable returns an error if somebody has attached the floating IP to another port, or marked it as kept,
-// since it was listed. vipPortID, if not empty, is the one port to which it is allowed to be attached: the VIP port of
-// the load balancer that the job deletes.
-func checkStillDeletable(ctx context.Context, c Cloud, id, vipPortID string) error {
+// checkFloatingIPStillDeletable returns an error if somebody has attached the floating IP to another port, or marked it
+// as kept, since it was listed. vipPortID, if not empty, is the one port to which it is allowed to be attached: the VIP
+// port of the load balancer that the job deletes.
+func checkFloatingIPStillDeletable(ctx context.Context, c Cloud, id, vipPortID string) error {
 	all, err := c.FloatingIPs(ctx, "")
 	if err != nil {
 		return err

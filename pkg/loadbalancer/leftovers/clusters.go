@@ -27,7 +27,7 @@ func (c Cluster) Selector() Selector {
 func Clusters(p Project) []Cluster {
 	found, uidsByService := map[Selector]Cluster{}, indexClusterUIDs(p.Balancers)
 	record := func(info ownerInfo, count func(*Cluster)) {
-		for _, key := range info.clusters() {
+		for _, key := range info.clusterSelectors() {
 			c := found[key]
 			if c.UID = key.UID; info.clusterName != "" && len(info.uids) <= 1 {
 				c.Names = lists.Unique(append(c.Names, info.clusterName))
@@ -53,8 +53,8 @@ func Clusters(p Project) []Cluster {
 	})
 }
 
-// clusters returns a selector for each cluster UID on the resource or, if there is none, for its cluster name.
-func (info ownerInfo) clusters() []Selector {
+// clusterSelectors returns a selector for each cluster UID on the resource or, if there is none, for its cluster name.
+func (info ownerInfo) clusterSelectors() []Selector {
 	if len(info.uids) == 0 && info.clusterName != "" {
 		return []Selector{{Name: info.clusterName}}
 	}

@@ -102,19 +102,19 @@ func (f Found) Phases() [][]Job {
 	return [][]Job{f.Shared, f.Ports, f.Groups, f.Balancers, f.Addresses}
 }
 
-// finder collects the cleanup jobs for the selected cluster.
-type finder struct {
+// cleanupPlanner collects the cleanup jobs for the selected cluster.
+type cleanupPlanner struct {
 	Project
-	selector      Selector
-	found         Found
-	deletedPorts  map[string]bool // IDs of the VIP ports that are deleted with their load balancers
-	uidsByService clusterUIDsByService
+	selector        Selector
+	found           Found
+	deletedVIPPorts map[string]bool // IDs of the VIP ports that are deleted with their load balancers
+	uidsByService   clusterUIDsByService
 	// clusterNames are the --cluster-name values on the load balancers that have the selected cluster's UID.
 	clusterNames []string
 }
 
-func newFinder(project Project, selector Selector) *finder {
-	f := &finder{Project: project, selector: selector, deletedPorts: map[string]bool{}, uidsByService: indexClusterUIDs(project.Balancers)}
+func newCleanupPlanner(project Project, selector Selector) *cleanupPlanner {
+	f := &cleanupPlanner{Project: project, selector: selector, deletedVIPPorts: map[string]bool{}, uidsByService: indexClusterUIDs(project.Balancers)}
 	for i := range project.Balancers {
 		if info := ownerOfBalancer(&project.Balancers[i]); len(info.uids) > 0 && info.belongsTo(selector) {
 			f.clusterNames = append(f.clusterNames, info.clusterName)
@@ -126,11 +126,11 @@ func newFinder(project Project, selector Selector) *finder {
 // Find returns the jobs that remove the leftovers of the selected cluster. It makes no API calls, and the same input
 // always gives the same result in the same order.
 func Find(project Project, selector Selector) Found {
-	f, balancers := newFinder(project, selector), project.balancersWithChildren()
+	f, balancers := newCleanupPlanner(project, selector), project.balancersWithChildren()
 	for i := range balancers {
 		f.planBalancerCleanup(&balancers[i])
 	}
-	f.reportRetainedFloatingIPs()
+	f.reportKeptFloatingIPs()
 	f.planFloatingIPCleanup(func(a *tree.FloatingIP) bool {
 		return f.uidsByService.withClusterUID(ownerOfFloatingIP(a)).belongsTo(selector)
 	})
@@ -141,18 +141,18 @@ func Find(project Project, selector Selector) Found {
 }
 
 // planBalancerCleanup decides whether to delete b, remove only the cluster's listeners from it, or leave it alone.
-func (f *finder) planBalancerCleanup(b *tree.Balancer) {
+func (f *cleanupPlanner) planBalancerCleanup(b *tree.Balancer) {
 	info, children := ownerOfBalancer(b), f.childrenOfCluster(b)
 	switch {
 	case b.Provisioning == tree.Deleted:
 	case !info.belongsTo(f.selector):
 		if len(children.services) > 0 {
 			f.planRemovalFromShared(b, children)
-		} else if name := f.unprovenClusterName(info, children); name != "" && !createdByCluster(b) {
+		} else if name := f.unprovenClusterName(info, children); name != "" && !createdByController(b) {
 			f.found.Kept = append(f.found.Kept, Kept{What: "load balancer " + b.Label(), Left: true,
 				Why: "it serves " + strings.Join(children.otherServices, ", ") + ", which match only by cluster name. If no other cluster has that name, remove their listeners with --cluster-name " + name + " --by-name"})
 		}
-	case len(children.otherServices) > 0 || len(info.uids) > 1 || !createdByCluster(b):
+	case len(children.otherServices) > 0 || len(info.uids) > 1 || !createdByController(b):
 		f.planRemovalFromShared(b, children)
 	case f.protectionReason(b) != "":
 		f.planRemovalFromShared(b, children)
@@ -166,25 +166,25 @@ func (f *finder) planBalancerCleanup(b *tree.Balancer) {
 	}
 }
 
-// createdByCluster reports whether the controller of any cluster created the load balancer. It returns false for a load
-// balancer that a user created, even if Services use it.
-func createdByCluster(b *tree.Balancer) bool {
+// createdByController reports whether the controller of any cluster created the load balancer. It returns false for a
+// load balancer that a user created, even if Services use it.
+func createdByController(b *tree.Balancer) bool {
 	named := strings.HasPrefix(b.Name, owner.ServicePrefix) || owner.IsLegacyBalancerName(b.Name) || owner.IsTrialName(b.Name)
 	return named || ownerFromDescription(b.Description).clusterName != ""
 }
 
 // planBalancerDeletion adds a job that deletes a load balancer, and then those of its floating IPs for which selected
 // returns true. The load balancer goes first, so that it keeps its addresses if Octavia rejects the deletion.
-func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
+func (f *cleanupPlanner) planBalancerDeletion(b *tree.Balancer, selected func(*tree.FloatingIP) bool) {
 	job := Job{BalancerID: b.ID, VIPPortID: b.Public().PortID, Tags: b.Tags, Steps: []step.Step{
 		plan.DeleteLoadBalancer{ID: b.ID, Label: b.Label(), Cascade: true},
 	}}
-	f.deletedPorts[job.VIPPortID] = true
+	f.deletedVIPPorts[job.VIPPortID] = true
 	for _, address := range f.FloatingIPs {
 		if address.PortID == "" || address.PortID != job.VIPPortID || !selected(&address) {
 			continue
 		}
-		if f.planRetention(&address) {
+		if f.planMarkAsKept(&address) {
 			continue
 		}
 		// Only the load balancer links this floating IP to the cluster's UID. Write the UID into the description first,
@@ -203,15 +203,15 @@ func (f *finder) planBalancerDeletion(b *tree.Balancer, selected func(*tree.Floa
 // planFloatingIPCleanup adds a deletion job for each selected floating IP that is unattached and not protected. It
 // lists the floating IPs that are not deleted in Found.Kept. Call it after the deletions of load balancers have been
 // planned.
-func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
+func (f *cleanupPlanner) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 	addresses := slices.SortedFunc(slices.Values(f.FloatingIPs), func(a, b tree.FloatingIP) int { return strings.Compare(a.Address, b.Address) })
 	for _, address := range addresses {
 		switch {
 		case !selected(&address):
-		case address.PortID != "" && f.deletedPorts[address.PortID]: // planBalancerDeletion has handled this floating IP.
-		case f.planRetention(&address):
+		case address.PortID != "" && f.deletedVIPPorts[address.PortID]: // planBalancerDeletion has handled this floating IP.
+		case f.planMarkAsKept(&address):
 		case address.PortID == "":
-			if f.skipFloatingIPIfBlocked(address.Address, cmp.Or(f.Spared[address.ID], f.handoverReason(&address))) {
+			if f.skipFloatingIPIfBlocked(address.Address, cmp.Or(f.Spared[address.ID], f.reasonToKeepAfterHandover(&address))) {
 				continue
 			}
 			f.found.Addresses = append(f.found.Addresses, Job{Steps: []step.Step{plan.DeleteFloatingIP{ID: address.ID, Address: address.Address}}})
@@ -223,12 +223,12 @@ func (f *finder) planFloatingIPCleanup(selected func(*tree.FloatingIP) bool) {
 
 // planSecurityGroupDeletion adds the jobs that remove the selected security groups from all ports and delete them. It
 // skips a group that is in Project.Spared, or that a remaining load balancer needs.
-func (f *finder) planSecurityGroupDeletion(selected func(*tree.SecurityGroup) bool) {
+func (f *cleanupPlanner) planSecurityGroupDeletion(selected func(*tree.SecurityGroup) bool) {
 	groups := lists.Filter(f.Groups, func(g tree.SecurityGroup) bool { return selected(&g) })
 	slices.SortFunc(groups, func(a, b tree.SecurityGroup) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
-	ids, needed := map[string]bool{}, f.neededGroups(groups)
+	ids, needed := map[string]bool{}, f.reasonsToKeepGroups(groups)
 	for _, group := range groups {
 		if f.skipIfBlocked("security group "+group.Name, cmp.Or(needed[group.ID], f.Spared[group.ID])) {
 			continue
@@ -245,7 +245,7 @@ func (f *finder) planSecurityGroupDeletion(selected func(*tree.SecurityGroup) bo
 	}
 }
 
-func (f *finder) describePort(id string) string {
+func (f *cleanupPlanner) describePort(id string) string {
 	if b := lists.First(f.Balancers, func(b tree.Balancer) bool { return b.Public().PortID == id }); b != nil {
 		return "load balancer " + b.Label() + ", which is kept"
 	}

@@ -28,14 +28,14 @@ type Running struct {
 // them. Certificates are listed but get no job. Unlike assign.Orphans, FindOrphans also finds resources that
 // cloud-provider-openstack created, which have no cluster UID. It makes no API calls.
 func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([]assign.Orphan, Found) {
-	f := newFinder(project, Selector{UID: r.UID})
+	f := newCleanupPlanner(project, Selector{UID: r.UID})
 	if names := lists.Unique(f.clusterNames); len(names) == 1 {
 		r.Name = cmp.Or(r.Name, names[0])
 	}
 	if r.ByName {
 		f.selector.Name = r.Name
 	}
-	orphans := assign.Orphans(r.Cluster, r.Services, f.objectsWithClusterTag(r, certificates))
+	orphans := assign.Orphans(r.Cluster, r.Services, f.copyWithClusterUID(r, certificates))
 	// isOrphan has two forms of key: {kind, ID} for an orphaned resource, and {load balancer ID, Service tag} for the
 	// listeners that a deleted Service left on a load balancer.
 	isOrphan := map[[2]string]bool{}
@@ -52,7 +52,7 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 			f.planBalancerDeletion(&b, isOrphanedIP)
 		}
 		for _, tag := range p.otherServices {
-			if !createdByCluster(&b) && len(ownerOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
+			if !createdByController(&b) && len(ownerOfBalancer(&b).uids) == 0 && r.MatchesBalancerName(tag) && !alive.HasBalancerName(tag) {
 				f.found.Kept = append(f.found.Kept, Kept{What: "listeners " + tag + " on load balancer " + b.Label(), Left: true,
 					Why: "they have a cluster name but no cluster ID. If no other cluster has that name, add --cluster-name " + text.Quote(r.Name) + " --by-name"})
 			}
@@ -67,20 +67,20 @@ func FindOrphans(project Project, certificates []tree.Certificate, r Running) ([
 	return slices.DeleteFunc(orphans, inUse), f.found
 }
 
-func (f *finder) planOrphanedListenerRemoval(b *tree.Balancer, p selectedChildren) {
-	p, spared := f.withoutProtected(b, p)
+func (f *cleanupPlanner) planOrphanedListenerRemoval(b *tree.Balancer, p selectedChildren) {
+	p, spared := f.withoutProtectedServices(b, p)
 	f.skipIfBlocked("a listener on load balancer "+b.Label(), spared)
 	if len(p.services) > 0 {
 		f.found.Shared = append(f.found.Shared, p.removalJob(b))
 	}
 }
 
-// objectsWithClusterTag returns a copy of the project's resources in which all of this cluster's resources have the
+// copyWithClusterUID returns a copy of the project's resources in which all of this cluster's resources have the
 // cluster UID. The copy is the input for assign.Orphans, which would overlook resources without the UID.
-func (f *finder) objectsWithClusterTag(r Running, certificates []tree.Certificate) assign.Objects {
+func (f *cleanupPlanner) copyWithClusterUID(r Running, certificates []tree.Certificate) assign.Objects {
 	in := assign.Objects{Balancers: f.balancersWithChildren(), FloatingIPs: slices.Clone(f.FloatingIPs), Groups: slices.Clone(f.Groups), Certificates: certificates}
 	for _, b := range lists.Pointers(in.Balancers) {
-		if info := ownerOfBalancer(b); r.ByName && len(info.uids) == 0 && (info.clusterName == r.Name || !createdByCluster(b)) {
+		if info := ownerOfBalancer(b); r.ByName && len(info.uids) == 0 && (info.clusterName == r.Name || !createdByController(b)) {
 			b.Tags = append(slices.Clone(b.Tags), r.Tag())
 		}
 	}

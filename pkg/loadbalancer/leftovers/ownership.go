@@ -42,8 +42,8 @@ func (info ownerInfo) belongsTo(cluster Selector) bool {
 	return cluster.Name != "" && info.clusterName == cluster.Name
 }
 
-// clusterUIDs returns the cluster UIDs in the tags or, if there are none, the UID in the description.
-func clusterUIDs(tags []string, description string) []string {
+// clusterUIDsOf returns the cluster UIDs in the tags or, if there are none, the UID in the description.
+func clusterUIDsOf(tags []string, description string) []string {
 	uids := lists.Map(tags, func(tag string) string { return owner.TaggedCluster([]string{tag}) })
 	uids = lists.Filter(uids, func(uid string) bool { return uid != "" })
 	if uid := owner.DescribedCluster(description); uid != "" && len(uids) == 0 {
@@ -53,12 +53,12 @@ func clusterUIDs(tags []string, description string) []string {
 }
 
 func ownerOfBalancer(b *tree.Balancer) ownerInfo {
-	return ownerInfo{uids: clusterUIDs(b.Tags, b.Description), clusterName: cmp.Or(owner.ClusterOfBalancerName(b.Name), ownerFromDescription(b.Description).clusterName)}
+	return ownerInfo{uids: clusterUIDsOf(b.Tags, b.Description), clusterName: cmp.Or(owner.ClusterOfBalancerName(b.Name), ownerFromDescription(b.Description).clusterName)}
 }
 
 func ownerFromDescription(description string) ownerInfo {
 	name, service := owner.ParseDescription(description)
-	return ownerInfo{uids: clusterUIDs(nil, description), clusterName: name, service: service}
+	return ownerInfo{uids: clusterUIDsOf(nil, description), clusterName: name, service: service}
 }
 
 func ownerOfFloatingIP(f *tree.FloatingIP) ownerInfo {
@@ -75,9 +75,9 @@ func ownerOfSecurityGroup(g *tree.SecurityGroup) ownerInfo {
 	return ownerFromDescription(g.Description)
 }
 
-// servicesOf returns the Service tags (kube_service_<cluster>_<namespace>_<name>) of a resource. If the resource has no
-// such tag, the Service tag is derived from its name.
-func servicesOf(tags []string, name string) []string {
+// serviceTagsOf returns the Service tags (kube_service_<cluster>_<namespace>_<name>) of a resource. If the resource has
+// no such tag, the Service tag is derived from its name.
+func serviceTagsOf(tags []string, name string) []string {
 	return slices.DeleteFunc(owner.ServicesOfPart(tags, name), func(service string) bool { return !strings.HasPrefix(service, owner.ServicePrefix) })
 }
 
@@ -93,7 +93,7 @@ func indexClusterUIDs(balancers []tree.Balancer) clusterUIDsByService {
 			continue
 		}
 		uids := ownerOfBalancer(b).uids
-		for _, name := range lists.Unique(append(servicesOf(b.Tags, ""), b.Name)) {
+		for _, name := range lists.Unique(append(serviceTagsOf(b.Tags, ""), b.Name)) {
 			if _, twice := result[name]; twice || len(uids) > 1 {
 				result[name] = nil
 			} else {

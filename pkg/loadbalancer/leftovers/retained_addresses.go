@@ -16,7 +16,7 @@ import (
 func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	reasons := map[string]string{}
 	for _, address := range p.FloatingIPs {
-		if why := owners.describeRequester(address.Address); why != "" {
+		if why := owners.requestedByOtherClusterMessage(address.Address); why != "" {
 			reasons[address.ID] = why
 		} else if reasonForAll != "" {
 			reasons[address.ID] = reasonForAll
@@ -25,13 +25,13 @@ func Keep(p Project, owners Owners, reasonForAll string) map[string]string {
 	return reasons
 }
 
-// planRetention adds a job that marks the floating IP as kept if it is in Project.Keep, and reports whether it added a
+// planMarkAsKept adds a job that marks the floating IP as kept if it is in Project.Keep, and reports whether it added a
 // job. A floating IP without a known cluster UID might belong to another cluster, so its description is changed only if
 // that is necessary to save it from deletion.
-func (f *finder) planRetention(address *tree.FloatingIP) bool {
+func (f *cleanupPlanner) planMarkAsKept(address *tree.FloatingIP) bool {
 	info := ownerOfFloatingIP(address)
 	identified := len(f.uidsByService.withClusterUID(info).uids) > 0
-	deletable := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedPorts[address.PortID])
+	deletable := f.Spared[address.ID] == "" && (address.PortID == "" || f.deletedVIPPorts[address.PortID])
 	if f.Keep[address.ID] == "" || !identified && !deletable {
 		return false
 	}
@@ -45,9 +45,9 @@ func (f *finder) planRetention(address *tree.FloatingIP) bool {
 	return true
 }
 
-// reportRetainedFloatingIPs adds an entry to Found.Kept for each of the cluster's floating IPs that is already marked
+// reportKeptFloatingIPs adds an entry to Found.Kept for each of the cluster's floating IPs that is already marked
 // as kept in its description.
-func (f *finder) reportRetainedFloatingIPs() {
+func (f *cleanupPlanner) reportKeptFloatingIPs() {
 	for _, address := range f.FloatingIPs {
 		if !strings.HasPrefix(address.Description, owner.KeptPrefix) || !ownerFromDescription(owner.AsCreated(address.Description)).belongsTo(f.selector) {
 			continue

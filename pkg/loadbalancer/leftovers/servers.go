@@ -56,7 +56,7 @@ func (l Life) merge(other Life) Life {
 func Lives(p Project) map[Selector]Life {
 	lives, uidsByService, index := map[Selector]Life{}, indexClusterUIDs(p.Balancers), indexServers(p)
 	add := func(info ownerInfo, life Life) {
-		for _, cluster := range info.clusters() {
+		for _, cluster := range info.clusterSelectors() {
 			lives[cluster] = lives[cluster].merge(life)
 		}
 	}
@@ -80,7 +80,7 @@ func Lives(p Project) map[Selector]Life {
 // a Service that shares another Service's load balancer, the result has only the cluster name in the pool's tags or
 // name, and no UID, because the two Services might be in different clusters.
 func ownerOfPool(b *tree.Balancer, pool *tree.Pool) ownerInfo {
-	services := servicesOf(pool.Tags, pool.Name)
+	services := serviceTagsOf(pool.Tags, pool.Name)
 	if len(services) == 0 || slices.Contains(services, b.Name) {
 		return ownerOfBalancer(b)
 	}
@@ -135,7 +135,7 @@ func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	}
 	for _, member := range pool.Members {
 		subnet := cmp.Or(ptr.Deref(member.SubnetID, ""), b.VIP.SubnetID)
-		for _, port := range x.portsOf(member.Address, subnet) {
+		for _, port := range x.findMemberPorts(member.Address, subnet) {
 			if added := x.created[member.ID]; !added.IsZero() && x.created[port.DeviceID].After(added) {
 				life.Heirs.Insert(port.DeviceID)
 			} else {
@@ -146,12 +146,12 @@ func (x *serverIndex) serversOfPool(b *tree.Balancer, pool *tree.Pool) Life {
 	return life
 }
 
-// portsOf returns the server ports that have a pool member's IP address. It looks at fixed IPs first, and then at
+// findMemberPorts returns the server ports that have a pool member's IP address. It looks at fixed IPs first, and then at
 // allowed address pairs, which hold pod CIDRs. member is the address, and subnet is the ID of the member's subnet.
 //
 // Different networks can use the same addresses, so the search is limited to the subnet's network. If that finds
 // nothing and the address is outside the subnet, the fixed IPs of all networks are searched.
-func (x *serverIndex) portsOf(member, subnet string) []*tree.Port {
+func (x *serverIndex) findMemberPorts(member, subnet string) []*tree.Port {
 	address, _ := netip.ParseAddr(member) // The error is safe to ignore, because no prefix contains an invalid address.
 	ports := x.byAddress[member]
 	if len(ports) == 0 {

@@ -39,7 +39,7 @@ type Owners struct {
 	// Own has only servers from Witness.Nodes.
 	Unread error
 
-	kubeEvidence Witness
+	fromKubernetes Witness
 }
 
 // Foreign reports whether a server is treated as belonging to another cluster. That is true of every server that is not
@@ -52,12 +52,12 @@ var errMembersUnreadable = errors.New("the members of a pool could not be read")
 // weakest, the indications are that the server is a node of the cluster, has one of its security groups, or is a member
 // of one of its pools.
 func FindOwners(p Project, selector Selector, w Witness) Owners {
-	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, kubeEvidence: w}
+	o := Owners{Others: w.OtherNodes, Unread: w.OtherNodesErr, fromKubernetes: w}
 	if selector == (Selector{}) {
 		return o
 	}
 	lives := Lives(p)
-	names := sets.New(newFinder(p, selector).clusterNames...).Insert(selector.Name)
+	names := sets.New(newCleanupPlanner(p, selector).clusterNames...).Insert(selector.Name)
 	// The other clusters' servers are collected in othersByUID if the cluster has a UID, and in othersByName if not.
 	var othersByUID, othersByName Life
 	for cluster, life := range lives {
@@ -83,7 +83,7 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 		if life.Servers().Intersection(nodes).Len() == 0 {
 			nodes = nil // The nodes were read from an unrelated cluster.
 		}
-		if nodes.Len() > 0 || !p.serversNamedAfter(inferred, selector.Name) {
+		if nodes.Len() > 0 || !p.allServersNamedAfter(inferred, selector.Name) {
 			inferred = nil
 		}
 		inferred = inferred.Difference(othersByUID.Servers())
@@ -94,9 +94,9 @@ func FindOwners(p Project, selector Selector, w Witness) Owners {
 	return o
 }
 
-// describeRequester returns a message that says which of Witness.OtherServices requests an address, or "".
-func (o Owners) describeRequester(address string) string {
-	user := lists.Find(o.kubeEvidence.OtherServices, func(service *v1.Service) bool {
+// requestedByOtherClusterMessage returns a message that says which of Witness.OtherServices requests an address, or "".
+func (o Owners) requestedByOtherClusterMessage(address string) string {
+	user := lists.Find(o.fromKubernetes.OtherServices, func(service *v1.Service) bool {
 		return slices.Contains(lists.Map(strings.Split(spec.AskedAddress(service), ","), strings.TrimSpace), address)
 	})
 	if user == nil {
@@ -105,18 +105,18 @@ func (o Owners) describeRequester(address string) string {
 	return "Service " + spec.ServiceOf(user).String() + " of the cluster in your kubeconfig requests it"
 }
 
-// unknownUsageReason returns a reason not to delete any resource if the other cluster's Services could not be read
+// unreadableServicesMessage returns a reason not to delete any resource if the other cluster's Services could not be read
 // (Witness.OtherServicesErr), because one of those Services might use it. If they were read, it returns "".
-func (o Owners) unknownUsageReason() string {
-	if o.kubeEvidence.OtherServicesErr == nil {
+func (o Owners) unreadableServicesMessage() string {
+	if o.fromKubernetes.OtherServicesErr == nil {
 		return ""
 	}
-	return "a Service of the cluster in your kubeconfig may use it: " + o.kubeEvidence.OtherServicesErr.Error()
+	return "a Service of the cluster in your kubeconfig may use it: " + o.fromKubernetes.OtherServicesErr.Error()
 }
 
-// serversNamedAfter reports whether the name of every server contains the cluster name. It returns false for the
+// allServersNamedAfter reports whether the name of every server contains the cluster name. It returns false for the
 // default cluster name "kubernetes", because unrelated clusters have that name too.
-func (p Project) serversNamedAfter(servers sets.Set[string], cluster string) bool {
+func (p Project) allServersNamedAfter(servers sets.Set[string], cluster string) bool {
 	lacksName := func(server string) bool { return !strings.Contains(server, cluster) }
 	return cluster != "kubernetes" && !slices.ContainsFunc(p.ServerNames(servers), lacksName)
 }

@@ -22,8 +22,8 @@ type selectedChildren struct {
 
 // childrenOfCluster returns the selected cluster's Services on b, with their listeners and pools. The Services are
 // matched by cluster name, because a kube_service_* tag contains no cluster UID.
-func (f *finder) childrenOfCluster(b *tree.Balancer) selectedChildren {
-	names, own := f.clusterNamesOn(b), ownerOfBalancer(b).belongsTo(f.selector)
+func (f *cleanupPlanner) childrenOfCluster(b *tree.Balancer) selectedChildren {
+	names, own := f.selectedClusterNamesOn(b), ownerOfBalancer(b).belongsTo(f.selector)
 	var repeated []string
 	if own && len(ownerOfBalancer(b).uids) == 1 {
 		repeated = owner.RepeatedTags(b.Name, b.Tags, b.ServicesOfParts(), names)
@@ -48,14 +48,14 @@ func selectChildren(b *tree.Balancer, isSelected func(service string) bool) sele
 		}
 		return all
 	}
-	record(servicesOf(b.Tags, ""))
+	record(serviceTagsOf(b.Tags, ""))
 	for _, l := range b.Listeners {
-		if record(servicesOf(l.Tags, l.Name)) {
+		if record(serviceTagsOf(l.Tags, l.Name)) {
 			p.listeners = append(p.listeners, l)
 		}
 	}
 	for _, pool := range b.Pools {
-		if record(servicesOf(pool.Tags, pool.Name)) {
+		if record(serviceTagsOf(pool.Tags, pool.Name)) {
 			p.pools = append(p.pools, pool)
 		}
 	}
@@ -63,8 +63,8 @@ func selectChildren(b *tree.Balancer, isSelected func(service string) bool) sele
 	return p
 }
 
-// clusterNamesOn returns the cluster names that identify the selected cluster on this load balancer.
-func (f *finder) clusterNamesOn(b *tree.Balancer) []string {
+// selectedClusterNamesOn returns the cluster names that identify the selected cluster on this load balancer.
+func (f *cleanupPlanner) selectedClusterNamesOn(b *tree.Balancer) []string {
 	info := ownerOfBalancer(b)
 	var names []string
 	if len(info.uids) == 0 || info.belongsTo(f.selector) {
@@ -78,7 +78,7 @@ func (f *finder) clusterNamesOn(b *tree.Balancer) []string {
 
 // commonClusterName returns the cluster name that all Service tags have in common, or "".
 func commonClusterName(tags []string) string {
-	if names := lists.Unique(lists.Map(servicesOf(tags, ""), owner.ClusterOfBalancerName)); len(names) == 1 {
+	if names := lists.Unique(lists.Map(serviceTagsOf(tags, ""), owner.ClusterOfBalancerName)); len(names) == 1 {
 		return names[0]
 	}
 	return ""
@@ -86,15 +86,15 @@ func commonClusterName(tags []string) string {
 
 // planRemovalFromShared adds a job that removes the cluster's listeners, pools and tags from a shared load balancer. The
 // load balancer itself is reported in Found.Kept.
-func (f *finder) planRemovalFromShared(b *tree.Balancer, p selectedChildren) {
-	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: createdByCluster(b) && ownerOfBalancer(b).belongsTo(f.selector)}
+func (f *cleanupPlanner) planRemovalFromShared(b *tree.Balancer, p selectedChildren) {
+	kept := Kept{What: "load balancer " + b.Label(), Why: "it is shared, and still in use", Left: createdByController(b) && ownerOfBalancer(b).belongsTo(f.selector)}
 	if len(p.otherServices) > 0 {
 		kept.Why = "it serves " + strings.Join(p.otherServices, ", ")
 		if name := owner.ClusterOfBalancerName(p.otherServices[0]); kept.Left && name != "" {
 			kept.Why += ". If that was this cluster under another name, add --cluster-name " + text.Quote(name) + " --by-name"
 		}
 	}
-	p, spared := f.withoutProtected(b, p)
+	p, spared := f.withoutProtectedServices(b, p)
 	if spared != "" {
 		kept.Why, kept.Left = spared, true
 	}
@@ -125,7 +125,7 @@ func (p selectedChildren) removalJob(b *tree.Balancer, moreTags ...string) Job {
 // Service on the load balancer: the load balancer has no cluster UID, and a tag in p.otherServices contains the name.
 // Otherwise it returns "". The name proves nothing, because another cluster can have the same one. info is the owner of
 // the load balancer.
-func (f *finder) unprovenClusterName(info ownerInfo, p selectedChildren) string {
+func (f *cleanupPlanner) unprovenClusterName(info ownerInfo, p selectedChildren) string {
 	if len(info.uids) > 0 {
 		return ""
 	}

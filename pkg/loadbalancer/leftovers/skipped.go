@@ -15,14 +15,14 @@ import (
 
 // skipIfBlocked reports whether a resource must be skipped, which is the case if why, the reason not to delete it, is
 // not empty. It adds a skipped resource to Found.Kept. what names the resource for the user.
-func (f *finder) skipIfBlocked(what, why string) bool {
+func (f *cleanupPlanner) skipIfBlocked(what, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: what, Why: why, Left: true})
 	}
 	return why != ""
 }
 
-func (f *finder) skipFloatingIPIfBlocked(address, why string) bool {
+func (f *cleanupPlanner) skipFloatingIPIfBlocked(address, why string) bool {
 	if why != "" {
 		f.found.Kept = append(f.found.Kept, Kept{What: "floating IP " + address, Why: why, Left: true, FloatingIP: true})
 	}
@@ -30,7 +30,7 @@ func (f *finder) skipFloatingIPIfBlocked(address, why string) bool {
 }
 
 // protectionReason returns why a load balancer or one of its pools must not be deleted, or "".
-func (f *finder) protectionReason(b *tree.Balancer) string {
+func (f *cleanupPlanner) protectionReason(b *tree.Balancer) string {
 	why := f.Spared[b.ID]
 	for _, pool := range b.Pools {
 		why = cmp.Or(why, f.Spared[pool.ID])
@@ -38,13 +38,13 @@ func (f *finder) protectionReason(b *tree.Balancer) string {
 	return why
 }
 
-// withoutProtected removes from the selection p every Service whose load balancer or pool must not be deleted
+// withoutProtectedServices removes from the selection p every Service whose load balancer or pool must not be deleted
 // (Project.Spared). why explains the first such removal, and is "" if there is none. A pool without a Service tag is
 // attributed to the Service that b is named after.
-func (f *finder) withoutProtected(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
+func (f *cleanupPlanner) withoutProtectedServices(b *tree.Balancer, p selectedChildren) (_ selectedChildren, why string) {
 	reasons := map[string]string{b.Name: f.Spared[b.ID]}
 	for _, pool := range b.Pools {
-		services := servicesOf(pool.Tags, pool.Name)
+		services := serviceTagsOf(pool.Tags, pool.Name)
 		if len(services) == 0 {
 			services = []string{b.Name}
 		}
@@ -91,9 +91,9 @@ func ListenerWith(listeners []tree.Listener, certificate string) *tree.Listener 
 	})
 }
 
-// neededGroups returns the security groups that must stay, as a map from ID to reason. A group must stay if a load
+// reasonsToKeepGroups returns the security groups that must stay, as a map from ID to reason. A group must stay if a load
 // balancer that is not deleted has the group on its VIP port, or needs it to reach its members.
-func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
+func (f *cleanupPlanner) reasonsToKeepGroups(groups []tree.SecurityGroup) map[string]string {
 	needed, deleted, index := map[string]string{}, f.found.deletedIDs(), indexServers(f.Project)
 	for _, b := range lists.Pointers(f.balancersWithChildren()) {
 		if deleted.Has(b.ID) || b.Provisioning == tree.Deleted {
@@ -102,7 +102,7 @@ func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
 		for _, group := range lists.Pointers(groups) {
 			service, serversWithGroup := parseServiceName(ownerOfSecurityGroup(group).service), index.serversByGroup[group.ID]
 			needsGroup := func(pool tree.Pool) bool {
-				if deleted.Has(pool.ID) || !isPoolOf(&pool, service) {
+				if deleted.Has(pool.ID) || !isPoolOfService(&pool, service) {
 					return false
 				}
 				life := index.serversOfPool(b, &pool)
@@ -116,14 +116,14 @@ func (f *finder) neededGroups(groups []tree.SecurityGroup) map[string]string {
 	return needed
 }
 
-func isPoolOf(pool *tree.Pool, service owner.Service) bool {
-	return slices.ContainsFunc(servicesOf(pool.Tags, pool.Name), service.MatchesBalancerName)
+func isPoolOfService(pool *tree.Pool, service owner.Service) bool {
+	return slices.ContainsFunc(serviceTagsOf(pool.Tags, pool.Name), service.MatchesBalancerName)
 }
 
-// handoverReason returns a reason to keep an unattached floating IP, or "". The floating IP is kept if its Service's
-// load balancer was handed over to another cluster and has no floating IP yet, because the other cluster might be about
-// to attach this one.
-func (f *finder) handoverReason(address *tree.FloatingIP) string {
+// reasonToKeepAfterHandover returns a reason to keep an unattached floating IP, or "". The floating IP is kept if its
+// Service's load balancer was handed over to another cluster and has no floating IP yet, because the other cluster
+// might be about to attach this one.
+func (f *cleanupPlanner) reasonToKeepAfterHandover(address *tree.FloatingIP) string {
 	service, cluster := parseServiceName(ownerOfFloatingIP(address).service), owner.Cluster{UID: f.selector.UID}
 	for _, b := range lists.Pointers(f.Balancers) {
 		moved := cluster.HandedOver(b.Tags) && service.MatchesBalancerName(b.Name)

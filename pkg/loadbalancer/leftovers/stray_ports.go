@@ -61,7 +61,7 @@ func createdByOctavia(port tree.Port) bool {
 // port's network.
 func (s DeleteStrayPort) MayBeOf(p Project, cluster Selector) bool {
 	return cluster != Selector{} && !slices.ContainsFunc(p.Balancers, func(b tree.Balancer) bool {
-		return b.VIP.NetworkID == s.NetworkID && createdByCluster(&b) && !ownerOfBalancer(&b).belongsTo(cluster)
+		return b.VIP.NetworkID == s.NetworkID && createdByController(&b) && !ownerOfBalancer(&b).belongsTo(cluster)
 	})
 }
 

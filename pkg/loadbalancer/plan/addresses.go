@@ -10,10 +10,10 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// floatingIPActions decides what to do with each floating IP, such as attach or release it. The result is cached.
-func (pl *planner) floatingIPActions() address.Decision {
-	if pl.decision != nil {
-		return *pl.decision
+// decideFloatingIPActions decides what to do with each floating IP, such as attach or release it. The result is cached.
+func (pl *planner) decideFloatingIPActions() address.Decision {
+	if pl.floatingIPDecision != nil {
+		return *pl.floatingIPDecision
 	}
 	g := address.Input{Desired: &pl.desired, Actual: &pl.actual, OtherServices: pl.otherServices, DeletesBalancer: pl.balancerWillBeDeleted()}
 	for i := range pl.actual.Former {
@@ -21,17 +21,17 @@ func (pl *planner) floatingIPActions() address.Decision {
 			g.Abandoned = append(g.Abandoned, address.Abandoned{Balancer: &pl.actual.Former[i], Owned: previous.actual.Owned, HasListener: len(previous.ownListeners()) > 0})
 		}
 	}
-	pl.decision = new(address.Decide(g))
-	return *pl.decision
+	pl.floatingIPDecision = new(address.Decide(g))
+	return *pl.floatingIPDecision
 }
 
 func (pl *planner) balancerWillBeDeleted() bool {
 	deletedWithService := pl.desired.Gone && pl.deletesBalancerWithService()
-	return pl.deleting != nil || pl.shouldRecreate() || deletedWithService
+	return pl.deletingBalancer != nil || pl.shouldRecreateBalancer() || deletedWithService
 }
 
 func (pl *planner) filterFloatingIPs(matches func(*address.FloatingIPState) bool) []*address.FloatingIPState {
-	return lists.Filter(pl.floatingIPActions().Addresses, matches)
+	return lists.Filter(pl.decideFloatingIPActions().Addresses, matches)
 }
 
 func mustBeRemovedFromVIP(a *address.FloatingIPState) bool {
@@ -52,7 +52,7 @@ func (pl *planner) planFloatingIP() []step.Step {
 		free := a.PreviousBalancer == nil || cannotWait
 		return a.Attachment != address.Attached && free
 	})
-	return slices.Concat(pl.switchFloatingIP(), markFloatingIPsToKeep(unattached), releaseSteps(unattached, why))
+	return slices.Concat(pl.switchFloatingIP(), markFloatingIPsToKeep(unattached), releaseFloatingIPSteps(unattached, why))
 }
 
 // switchFloatingIP returns the steps that give the VIP the desired floating IP, or none if the Service is internal. To
@@ -61,45 +61,45 @@ func (pl *planner) planFloatingIP() []step.Step {
 // If the external network changes, attaching comes before detaching. Neutron rejects the new floating IP if the VIP's
 // router is not connected to the new network, and the Service then still has its old floating IP.
 func (pl *planner) switchFloatingIP() []step.Step {
-	want, chosen, old := pl.desired.FloatingIP, pl.floatingIPActions().Chosen(), pl.filterFloatingIPs(mustBeRemovedFromVIP)
+	want, chosen, old := pl.desired.FloatingIP, pl.decideFloatingIPActions().Chosen(), pl.filterFloatingIPs(mustBeRemovedFromVIP)
 	if want == nil {
-		return removeFromVIP(old, "the Service is internal")
+		return detachOrReleaseFloatingIPs(old, "the Service is internal")
 	}
 	why := "the Service requests " + want.Address
 	var create []step.Step
 	var attach AttachFloatingIP
 	switch {
-	case pl.floatingIPActions().Create && len(old) == 0:
+	case pl.decideFloatingIPActions().Create && len(old) == 0:
 		return []step.Step{CreateFloatingIP{Intent: *want}}
-	case pl.floatingIPActions().Create:
+	case pl.decideFloatingIPActions().Create:
 		create = []step.Step{CreateFloatingIP{Intent: *want, Unattached: true}}
 		attach = AttachFloatingIP{Address: want.Address, NetworkID: want.NetworkID}
 	case chosen != nil && chosen.Action == address.Attach && chosen.Attachment != address.Attached:
 		attach = AttachFloatingIP{ID: chosen.ID, Address: chosen.Address, NetworkID: chosen.NetworkID, Moves: chosen.PreviousBalancer != nil && chosen.PreviousBalancer.HasListener}
 	default:
-		return removeFromVIP(old, why)
+		return detachOrReleaseFloatingIPs(old, why)
 	}
 	sameNetwork := func(a *address.FloatingIPState) bool { return cmp.Or(attach.NetworkID, a.NetworkID) == a.NetworkID }
 	before := lists.Filter(old, sameNetwork)
 	after := slices.DeleteFunc(slices.Clone(old), sameNetwork)
-	return slices.Concat(create, markFloatingIPsToKeep(old), detachSteps(before, why), []step.Step{attach}, detachSteps(after, why), releaseSteps(old, why))
+	return slices.Concat(create, markFloatingIPsToKeep(old), detachFloatingIPSteps(before, why), []step.Step{attach}, detachFloatingIPSteps(after, why), releaseFloatingIPSteps(old, why))
 }
 
-// removeFromVIP returns the steps that detach or release the floating IPs.
-func removeFromVIP(all []*address.FloatingIPState, why string) []step.Step {
+// detachOrReleaseFloatingIPs returns the steps that detach or release the floating IPs.
+func detachOrReleaseFloatingIPs(all []*address.FloatingIPState, why string) []step.Step {
 	notReleased := lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action != address.Release })
-	return slices.Concat(markFloatingIPsToKeep(notReleased), detachSteps(notReleased, why), releaseSteps(all, why))
+	return slices.Concat(markFloatingIPsToKeep(notReleased), detachFloatingIPSteps(notReleased, why), releaseFloatingIPSteps(all, why))
 }
 
-func detachSteps(all []*address.FloatingIPState, why string) []step.Step {
+func detachFloatingIPSteps(all []*address.FloatingIPState, why string) []step.Step {
 	return lists.Map(all, func(a *address.FloatingIPState) step.Step {
 		return DetachFloatingIP{ID: a.ID, Address: a.Address, Why: why}
 	})
 }
 
-// releaseSteps returns the steps that delete the floating IPs whose action is address.Release. No other function plans
-// the deletion of a floating IP.
-func releaseSteps(all []*address.FloatingIPState, why string) (steps []step.Step) {
+// releaseFloatingIPSteps returns the steps that delete the floating IPs whose action is address.Release. No other
+// function plans the deletion of a floating IP.
+func releaseFloatingIPSteps(all []*address.FloatingIPState, why string) (steps []step.Step) {
 	for _, a := range all {
 		if a.Action == address.Release {
 			steps = append(steps, DeleteFloatingIP{ID: a.ID, Address: a.Address, Why: why})
@@ -108,7 +108,7 @@ func releaseSteps(all []*address.FloatingIPState, why string) (steps []step.Step
 	return steps
 }
 
-func descriptionUpdateSteps(all []*address.FloatingIPState) (steps []step.Step) {
+func floatingIPDescriptionSteps(all []*address.FloatingIPState) (steps []step.Step) {
 	for _, a := range all {
 		if a.NewDescription != "" {
 			steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.NewDescription})
@@ -120,13 +120,13 @@ func descriptionUpdateSteps(all []*address.FloatingIPState) (steps []step.Step) 
 // markFloatingIPsToKeep returns the steps that protect the floating IPs whose action is address.Keep, for example
 // because the user wants to keep them. A marker in their description stops any Service from releasing them later.
 func markFloatingIPsToKeep(all []*address.FloatingIPState) []step.Step {
-	return descriptionUpdateSteps(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
+	return floatingIPDescriptionSteps(lists.Filter(all, func(a *address.FloatingIPState) bool { return a.Action == address.Keep }))
 }
 
 // takeOverOrphanedFloatingIPs returns the steps that rewrite the descriptions of floating IPs that were created for a
 // deleted Service. The new description refers to this Service, which becomes responsible for releasing them.
 func (pl *planner) takeOverOrphanedFloatingIPs() []step.Step {
-	return descriptionUpdateSteps(pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
+	return floatingIPDescriptionSteps(pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment != address.Vacated && a.Action != address.Keep
 	}))
 }
@@ -142,7 +142,7 @@ func (pl *planner) prepareFloatingIPsForDeletion() []step.Step {
 	onUserPort := lists.Filter(all, func(a *address.FloatingIPState) bool {
 		return pl.desired.Gone && a.Action == address.Release && pl.isUserCreatedPort(a.PortID)
 	})
-	return slices.Concat(descriptionUpdateSteps(all), detachSteps(onUserPort, "its port is not deleted"))
+	return slices.Concat(floatingIPDescriptionSteps(all), detachFloatingIPSteps(onUserPort, "its port is not deleted"))
 }
 
 // cleanUpPreviousFloatingIPs returns the steps that release the floating IPs of the previous load balancer b, or update
@@ -152,7 +152,7 @@ func (pl *planner) cleanUpPreviousFloatingIPs(b *tree.Balancer) []step.Step {
 	all := pl.filterFloatingIPs(func(a *address.FloatingIPState) bool {
 		return a.Attachment == address.Vacated && a.PreviousBalancer != nil && a.PreviousBalancer.ID == b.ID
 	})
-	return slices.Concat(descriptionUpdateSteps(all), releaseSteps(all, "its load balancer is deleted"))
+	return slices.Concat(floatingIPDescriptionSteps(all), releaseFloatingIPSteps(all, "its load balancer is deleted"))
 }
 
 // mustKeepPreviousBalancer reports whether a previous load balancer of the Service has to stay for now. It stays while
@@ -161,7 +161,7 @@ func (pl *planner) mustKeepPreviousBalancer(previous *tree.Balancer) bool {
 	if pl.balancer != nil && pl.balancer.Provisioning == tree.PendingCreate {
 		return true
 	}
-	chosen := pl.floatingIPActions().Chosen()
+	chosen := pl.decideFloatingIPActions().Chosen()
 	if chosen == nil || chosen.PreviousBalancer == nil || pl.desired.FloatingIP.Unusable {
 		return false
 	}
@@ -183,7 +183,7 @@ func (pl *planner) updatePortDescription() []step.Step {
 	if text == nil || !mayWrite {
 		return nil
 	}
-	id := pl.vipPort()
+	id := pl.vipPortID()
 	differs := func(p tree.Port) bool { return p.ID == id && p.Description != *text }
 	describesNewPort := id == "" && *text != ""
 	if describesNewPort || slices.ContainsFunc(pl.actual.Ports, differs) {

@@ -63,7 +63,7 @@ func StillRight(s step.Step, desired tree.Desired, planned, now tree.Actual) boo
 	actual := planned
 	actual.FloatingIPs = now.FloatingIPs
 	actual.Claims = now.Claims
-	actions := newPlanner(desired, actual).floatingIPActions()
+	actions := newPlanner(desired, actual).decideFloatingIPActions()
 	ip, _ := floatingIPOf(s)
 	a := actions.Find(ip)
 	if a == nil {

@@ -18,12 +18,12 @@ func (pl *planner) createBalancer() []step.Step {
 	if pl.desired.Capabilities.Has(tree.Tags) {
 		desired.Tags = union(desired.Tags, pl.desired.BalancerName, pl.desired.Cluster.Tag())
 	}
-	if old := cmp.Or(pl.balancer, pl.deleting); old != nil {
+	if old := cmp.Or(pl.balancer, pl.deletingBalancer); old != nil {
 		desired.VIP, desired.AdditionalVIPs = replacementVIPs(&desired, old)
 	}
-	desired.Listeners = pl.initialListeners()
+	desired.Listeners = pl.listenersInCreateRequest()
 	create := CreateLoadBalancer{Desired: desired, Why: pl.creationReason()}
-	if !pl.shouldRecreate() {
+	if !pl.shouldRecreateBalancer() {
 		return []step.Step{create}
 	}
 	drop := DeleteLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Cascade: true, For: &create,
@@ -34,8 +34,8 @@ func (pl *planner) createBalancer() []step.Step {
 	return append(pl.prepareFloatingIPsForDeletion(), drop, create)
 }
 
-// initialListeners returns the listeners to include in the request that creates the load balancer.
-func (pl *planner) initialListeners() []tree.Listener {
+// listenersInCreateRequest returns the listeners to include in the request that creates the load balancer.
+func (pl *planner) listenersInCreateRequest() []tree.Listener {
 	all := slices.DeleteFunc(slices.Clone(pl.desired.Balancer.Listeners), pl.needsSeparateCreate)
 	if !pl.desired.Capabilities.Has(tree.MonitorsInFullyPopulatedCreate) {
 		return lists.Map(all, withoutMonitor)
@@ -46,10 +46,10 @@ func (pl *planner) initialListeners() []tree.Listener {
 // creationReason describes which load balancer the new one replaces, and why. It returns "" if none is replaced.
 func (pl *planner) creationReason() string {
 	switch {
-	case pl.shouldRecreate():
+	case pl.shouldRecreateBalancer():
 		return "replaces the one in ERROR"
-	case pl.deleting != nil:
-		return "replaces " + pl.deleting.ID + ", which is being deleted"
+	case pl.deletingBalancer != nil:
+		return "replaces " + pl.deletingBalancer.ID + ", which is being deleted"
 	case pl.actual.MissingID != "":
 		return "replaces " + pl.actual.MissingID + ", which no longer exists"
 	default:
@@ -65,7 +65,7 @@ func (pl *planner) needsSeparateCreate(l tree.Listener) bool {
 		return !tree.IsPendingRef(ref) && !slices.ContainsFunc(pl.actual.Certificates, func(c tree.Certificate) bool { return c.Ref == ref })
 	}
 	return pl.desired.Serial || !pl.desired.Capabilities.Has(tree.FullyPopulatedCreate) ||
-		l.Protocol == tree.TerminatedHTTPS && (pl.shouldRecreate() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
+		l.Protocol == tree.TerminatedHTTPS && (pl.shouldRecreateBalancer() || l.Settings.TLSCiphers != nil || slices.ContainsFunc(l.Settings.Refs(), unchecked))
 }
 
 // createRemainingChildren returns the steps that create the listeners, pools and health monitors that were left out of

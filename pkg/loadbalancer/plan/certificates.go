@@ -83,7 +83,7 @@ func (pl *planner) withCertificateSteps(steps []step.Step) []step.Step {
 // up in Barbican. The oldest certificate is excluded because it might be the last one that worked.
 func deletesSupersededCertificate(s step.Step, actual *tree.Actual, targets Targets) bool {
 	drop, ok := s.(DeleteCertificate)
-	if !ok || targets.certificates.Has(drop.Ref) {
+	if !ok || targets.usedCertificateRefs.Has(drop.Ref) {
 		return false
 	}
 	all := lists.Filter(actual.Certificates, func(c tree.Certificate) bool { return c.Secret == drop.Secret })

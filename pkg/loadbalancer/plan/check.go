@@ -37,12 +37,12 @@ func Check(desired tree.Desired, actual tree.Actual) error {
 	switch pl := newPlanner(desired, actual); {
 	case desired.Gone:
 		return nil
-	case pl.needsCreate():
-		return cloud.Join(pl.checkVIPs(), pl.floatingIPActions().Problem)
+	case pl.needsNewBalancer():
+		return cloud.Join(pl.checkVIPs(), pl.decideFloatingIPActions().Problem)
 	case pl.needsExternalRepair():
 		return fmt.Errorf("load balancer %s %w", pl.balancer.Label(), ErrBroken)
 	default:
-		return cloud.Join(append(pl.portConflicts(), pl.floatingIPActions().Problem)...)
+		return cloud.Join(append(pl.portConflicts(), pl.decideFloatingIPActions().Problem)...)
 	}
 }
 
@@ -72,7 +72,7 @@ func (pl *planner) checkVIPs() error {
 //
 // Deprecated: The controller does not use it. Inspect the steps of the plan instead.
 func Recreates(desired tree.Desired, actual tree.Actual) bool {
-	return newPlanner(desired, actual).shouldRecreate()
+	return newPlanner(desired, actual).shouldRecreateBalancer()
 }
 
 // CheckDeletion returns ErrBroken if the cleanup of a deleted Service is blocked by a load balancer in ERROR that this

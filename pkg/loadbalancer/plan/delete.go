@@ -19,16 +19,16 @@ func (pl *planner) cleanupSteps() []step.Step {
 			return false
 		}
 		healthier := len(pl.balancer.Unsettled()) > 0 && len(b.Unsettled()) == 0
-		return pl.needsRepair() || healthier
+		return pl.balancerNeedsRepair() || healthier
 	}
-	return slices.Concat(pl.removeFromPreviousBalancers(cleanUpFirst), pl.removeFromBalancer("it is no longer used by any Service"), pl.planFloatingIP(), pl.pruneSecurityGroups(),
+	return slices.Concat(pl.removeFromPreviousBalancers(cleanUpFirst), pl.removeServiceFromBalancer("it is no longer used by any Service"), pl.planFloatingIP(), pl.pruneSecurityGroups(),
 		pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !cleanUpFirst(b) }))
 }
 
-// removeFromBalancer returns the steps that delete the load balancer, with why as the reason shown in messages. If the
-// load balancer has to stay, the steps delete only this Service's listeners and pools, and then its tag. The tag goes
-// last, because it shows that the cleanup is unfinished.
-func (pl *planner) removeFromBalancer(why string) []step.Step {
+// removeServiceFromBalancer returns the steps that delete the load balancer, with why as the reason shown in messages.
+// If the load balancer has to stay, the steps delete only this Service's listeners and pools, and then its tag. The tag
+// goes last, because it shows that the cleanup is unfinished.
+func (pl *planner) removeServiceFromBalancer(why string) []step.Step {
 	switch {
 	case pl.balancer == nil:
 		return nil
@@ -54,7 +54,7 @@ func (pl *planner) removeFromBalancer(why string) []step.Step {
 func (pl *planner) deleteBalancer(why string) []step.Step {
 	b := pl.balancer
 	deletion := DeleteLoadBalancer{ID: b.ID, Label: pl.balancer.Label(), Cascade: true, Why: why}
-	if pl.desired.CascadeDelete || pl.needsRepair() {
+	if pl.desired.CascadeDelete || pl.balancerNeedsRepair() {
 		return []step.Step{deletion}
 	}
 	var steps []step.Step
@@ -69,7 +69,7 @@ func (pl *planner) deleteBalancer(why string) []step.Step {
 }
 
 func (pl *planner) failoverIfNeeded() []step.Step {
-	if !pl.needsRepair() {
+	if !pl.balancerNeedsRepair() {
 		return nil
 	}
 	return []step.Step{FailoverLoadBalancer{ID: pl.balancer.ID, Label: pl.balancer.Label(), Why: "it is in ERROR"}}
@@ -84,12 +84,12 @@ func (pl *planner) removeFromPreviousBalancers(matches func(*tree.Balancer) bool
 	var steps []step.Step
 	for i := range pl.actual.Former {
 		previous := pl.plannerForPreviousBalancer(i)
-		awaitsRepair := !pl.desired.Gone && previous.needsRepair() && !previous.deletesBalancerWithService()
+		awaitsRepair := !pl.desired.Gone && previous.balancerNeedsRepair() && !previous.deletesBalancerWithService()
 		if previous.balancer == nil || awaitsRepair || !matches(previous.balancer) {
 			continue
 		}
 		steps = append(steps, pl.cleanUpPreviousFloatingIPs(previous.balancer)...)
-		steps = append(steps, previous.removeFromBalancer("the Service uses another load balancer")...)
+		steps = append(steps, previous.removeServiceFromBalancer("the Service uses another load balancer")...)
 	}
 	return steps
 }

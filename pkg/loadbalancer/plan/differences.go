@@ -19,14 +19,14 @@ func (d *differences) empty() bool { return len(d.names) == 0 }
 
 func (d *differences) summary() string { return strings.Join(d.names, ", ") }
 
-// differ reports whether both values are non-nil and differ.
-func differ[T comparable](desired, actual *T) bool {
+// bothSetAndDiffer reports whether both values are non-nil and differ.
+func bothSetAndDiffer[T comparable](desired, actual *T) bool {
 	return desired != nil && actual != nil && *desired != *actual
 }
 
 // changedValue returns desired and records name in d if both values are non-nil and differ. Otherwise it returns nil.
 func changedValue[T comparable](d *differences, name string, desired, actual *T) *T {
-	if !differ(desired, actual) {
+	if !bothSetAndDiffer(desired, actual) {
 		return nil
 	}
 	d.add(name)
@@ -47,9 +47,9 @@ func changedSet(d *differences, name string, desired, actual []string) []string 
 	return changedList(d, name, lists.Unique(desired), lists.Unique(actual))
 }
 
-// listenerChange returns the desired settings that differ from the actual settings. It omits the allowed CIDRs, which
-// are updated in a separate step.
-func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
+// changedListenerSettings returns the desired settings that differ from the actual settings. It omits the allowed
+// CIDRs, which are updated in a separate step.
+func changedListenerSettings(d *differences, desired, actual *tree.ListenerSettings) tree.ListenerSettings {
 	c := tree.ListenerSettings{
 		ConnectionLimit:        changedValue(d, "connection limit", desired.ConnectionLimit, actual.ConnectionLimit),
 		TimeoutClientData:      changedValue(d, "client timeout", desired.TimeoutClientData, actual.TimeoutClientData),
@@ -70,8 +70,8 @@ func listenerChange(d *differences, desired, actual *tree.ListenerSettings) tree
 	return c
 }
 
-// poolChange returns the desired settings that differ from the actual settings.
-func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSettings {
+// changedPoolSettings returns the desired settings that differ from the actual settings.
+func changedPoolSettings(d *differences, desired, actual *tree.PoolSettings) tree.PoolSettings {
 	return tree.PoolSettings{
 		Method:      changedValue(d, "method", desired.Method, actual.Method),
 		Persistence: changedValue(d, "session persistence", desired.Persistence, actual.Persistence),
@@ -79,9 +79,9 @@ func poolChange(d *differences, desired, actual *tree.PoolSettings) tree.PoolSet
 	}
 }
 
-// monitorChange returns the desired settings that differ from the actual settings. It omits the type, which is
+// changedMonitorSettings returns the desired settings that differ from the actual settings. It omits the type, which is
 // immutable.
-func monitorChange(d *differences, desired, actual *tree.Monitor) tree.Monitor {
+func changedMonitorSettings(d *differences, desired, actual *tree.Monitor) tree.Monitor {
 	return tree.Monitor{
 		Delay:          changedValue(d, "delay", desired.Delay, actual.Delay),
 		Timeout:        changedValue(d, "timeout", desired.Timeout, actual.Timeout),

@@ -56,7 +56,7 @@ func (pl *planner) memberAndSourceRangeSteps(certain Certain) (members, ranges [
 		members = pl.updateMembersOnly()
 	}
 	if certain.Ranges && usable {
-		ranges = slices.Concat(pl.restrictListeners(), pl.updateRules())
+		ranges = slices.Concat(pl.restrictListeners(), pl.updateSecurityGroupRules())
 	}
 	return members, ranges
 }
@@ -76,7 +76,7 @@ func (pl *planner) updateMembersOnly() []step.Step {
 	if group := pl.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
 		return members
 	}
-	return slices.Concat(onlyPortGroupUpdates(pl.ensureSecurityGroup()), members, onlyPortGroupUpdates(pl.pruneSecurityGroups()))
+	return slices.Concat(filterPortGroupUpdates(pl.ensureSecurityGroup()), members, filterPortGroupUpdates(pl.pruneSecurityGroups()))
 }
 
 // withCurrentMemberSettings returns the desired members with the settings that the pool already has, so that an update
@@ -95,8 +95,8 @@ func withCurrentMemberSettings(want, have []tree.Member) []tree.Member {
 	return want
 }
 
-// onlyPortGroupUpdates keeps only the steps that add an existing security group to a port or remove one from it.
-func onlyPortGroupUpdates(steps []step.Step) []step.Step {
+// filterPortGroupUpdates keeps only the steps that add an existing security group to a port or remove one from it.
+func filterPortGroupUpdates(steps []step.Step) []step.Step {
 	return slices.DeleteFunc(steps, func(s step.Step) bool {
 		set, ok := s.(SetPortGroups)
 		return !ok || set.Add != nil && set.Add.ID == ""

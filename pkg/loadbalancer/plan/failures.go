@@ -72,9 +72,9 @@ type failureTracker struct {
 	rulesFailed                           bool
 	// restrictionFailed is true if a step that restricts access has failed or is blocked.
 	restrictionFailed bool
-	// These flags are true if a step failed on an Octavia quota (listenerQuotaHit) or on the quota of security group
+	// These flags are true if a step failed on an Octavia quota (octaviaQuotaHit) or on the quota of security group
 	// rules (ruleQuotaHit). The failure then does not block deleting obsolete listeners or rules, which can free quota.
-	listenerQuotaHit, ruleQuotaHit bool
+	octaviaQuotaHit, ruleQuotaHit bool
 }
 
 // recordFailure records that s has failed with err. err is nil if an earlier failure blocks s.
@@ -82,7 +82,7 @@ func (b *failureTracker) recordFailure(s step.Step, err error) {
 	quota := errors.Is(err, cloud.ErrQuota)
 	b.anyFailed = true
 	if key, ok := listenerKeyOf(s); ok {
-		b.failedListeners[key], b.listenerQuotaHit = true, b.listenerQuotaHit || quota
+		b.failedListeners[key], b.octaviaQuotaHit = true, b.octaviaQuotaHit || quota
 	}
 	switch s := s.(type) {
 	case CreateLoadBalancer, UpdateLoadBalancer, DeleteLoadBalancer, FailoverLoadBalancer, DetachFloatingIP, DeleteFloatingIP:
@@ -116,7 +116,7 @@ func (b *failureTracker) blocks(s step.Step) bool {
 	case UpdateListener:
 		return s.Pool != nil && b.failedListeners[key]
 	case DeleteListener:
-		return b.failedListeners[key] || !b.newListeners[key] && len(b.failedListeners) > 0 && !b.listenerQuotaHit
+		return b.failedListeners[key] || !b.newListeners[key] && len(b.failedListeners) > 0 && !b.octaviaQuotaHit
 	case UpdateLoadBalancer:
 		// After any failure, do not update the load balancer. The update might remove the Service's tag, which marks
 		// its cleanup as unfinished.
@@ -195,7 +195,7 @@ func Undo(s step.Step, before, after *tree.Balancer) (undo step.Step, failed boo
 		return DeleteListener{ID: listener.ID, Key: key, Why: why}, true
 	}
 	d, old, now := differences{}, before.Listener(key).Settings.TLS(), listener.Settings.TLS()
-	if back := listenerChange(&d, &old, &now); !d.empty() {
+	if back := changedListenerSettings(&d, &old, &now); !d.empty() {
 		return UpdateListener{ID: listener.ID, Key: key, Settings: back, Why: why}, true
 	}
 	return nil, true

@@ -20,17 +20,17 @@ func (pl *planner) ensureListeners() []step.Step {
 			continue // The listener does not belong to this Service. Check reports the conflict.
 		}
 		pool, ref := pl.ensurePool(want)
-		before, after := pl.splitPoolSteps(pool)
+		before, after := pl.splitPoolStepsAtAttach(pool)
 		steps = append(steps, slices.Concat(before, pl.ensureListener(want, existing, ref), after)...)
 	}
 	return steps
 }
 
-// splitPoolSteps splits the steps of a pool into those that run before the pool is attached to its listener, and those
-// that run after. With ovn and third-party providers, the health monitor has to be created after:
+// splitPoolStepsAtAttach splits the steps of a pool into those that run before the pool is attached to its listener,
+// and those that run after. With ovn and third-party providers, the health monitor has to be created after:
 //   - ovn does not bind an existing monitor when a listener switches pools (ovn_octavia_provider/helper.py, _add_lbhc).
 //   - A10's driver fails to create a monitor for a pool without a listener.
-func (pl *planner) splitPoolSteps(pool []step.Step) (before, after []step.Step) {
+func (pl *planner) splitPoolStepsAtAttach(pool []step.Step) (before, after []step.Step) {
 	capabilities := pl.desired.Capabilities
 	needsListener := capabilities.Provider == tree.OVN || capabilities.ThirdParty()
 	i := slices.IndexFunc(pool, step.Is[CreateMonitor])
@@ -42,7 +42,7 @@ func (pl *planner) splitPoolSteps(pool []step.Step) (before, after []step.Step) 
 
 func (pl *planner) updateAllowedCIDRs() (steps []step.Step) {
 	for _, want := range lists.Pointers(pl.desired.Balancer.Listeners) {
-		if existing := pl.balancer.Listener(want.Key()); existing != nil && pl.mayUseListener(existing) && !pl.neverCreated.Has(existing.ID) {
+		if existing := pl.balancer.Listener(want.Key()); existing != nil && pl.mayUseListener(existing) && !pl.stuckInCreateIDs.Has(existing.ID) {
 			steps = append(steps, setAllowedCIDRs(existing, want.Settings.AllowedCIDRs)...)
 		}
 	}
@@ -74,7 +74,7 @@ func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) [
 			drop.For = &create
 		}
 		return []step.Step{drop, create}
-	case pl.neverCreated.Has(existing.ID):
+	case pl.stuckInCreateIDs.Has(existing.ID):
 		return []step.Step{DeleteListener{ID: existing.ID, Key: existing.Key(), Why: "Octavia never finished creating it"}, create}
 	default:
 		return pl.updateListener(want, existing, ref)
@@ -83,12 +83,12 @@ func (pl *planner) ensureListener(want, existing *tree.Listener, ref *PoolRef) [
 
 func (pl *planner) updateListener(want, existing *tree.Listener, ref *PoolRef) []step.Step {
 	d := differences{}
-	update := UpdateListener{ID: existing.ID, Key: existing.Key(), Settings: listenerChange(&d, &want.Settings, &existing.Settings)}
+	update := UpdateListener{ID: existing.ID, Key: existing.Key(), Settings: changedListenerSettings(&d, &want.Settings, &existing.Settings)}
 	if ref != nil && (existing.Pool == nil || existing.Pool.ID != ref.ID) {
 		update.Pool = ref
 		d.add("switches to another pool")
 	}
-	update.Tags, update.Name = pl.tagsOrNameUpdate(&d, want.Name, mergeTags(existing.Tags, want.Tags, pl.desired.ObsoleteListenerTags), existing.Name, existing.Tags)
+	update.Tags, update.Name = pl.changedTagsOrName(&d, want.Name, mergeTags(existing.Tags, want.Tags, pl.desired.ObsoleteListenerTags), existing.Name, existing.Tags)
 	if existing.Provisioning == tree.Failed {
 		update.Settings = want.Settings
 		d.add("it is in ERROR")
@@ -107,13 +107,13 @@ func mergeTags(actual, wanted, obsolete []string) []string {
 	return append([]string{}, union(kept, wanted...)...)
 }
 
-// tagsOrNameUpdate returns the new tags that mark a listener or pool as this Service's or, if the API has no tags, the
+// changedTagsOrName returns the new tags that mark a listener or pool as this Service's or, if the API has no tags, the
 // new name. name and wanted are the desired name and tags; actualName and actual are the current ones. Both results are
 // nil if nothing has to change.
 //
 // A name that already identifies the Service is kept. Names contain the index of the Service port, so reordering the
 // ports would otherwise cause renames.
-func (pl *planner) tagsOrNameUpdate(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
+func (pl *planner) changedTagsOrName(d *differences, name string, wanted []string, actualName string, actual []string) ([]string, *string) {
 	switch {
 	case actual != nil && (!containsAll(actual, wanted) || !containsAll(wanted, actual)):
 		d.add("tags")
@@ -132,16 +132,16 @@ func NeverCreated(desired tree.Desired, actual tree.Actual) []string {
 	pl := newPlanner(desired, actual)
 	var names []string
 	for _, l := range pl.ownListeners() {
-		if pl.neverCreated.Has(l.ID) {
+		if pl.stuckInCreateIDs.Has(l.ID) {
 			names = append(names, "listener "+l.Key().String())
 		}
 	}
 	for _, p := range pl.pools {
 		switch {
 		case !pl.ownsPool(p):
-		case pl.neverCreated.Has(p.ID):
+		case pl.stuckInCreateIDs.Has(p.ID):
 			names = append(names, "pool "+cmp.Or(p.Name, p.ID))
-		case pl.neverCreated.Has(p.MonitorID):
+		case pl.stuckInCreateIDs.Has(p.MonitorID):
 			names = append(names, "the health monitor of pool "+cmp.Or(p.Name, p.ID))
 		}
 	}

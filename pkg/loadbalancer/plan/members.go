@@ -81,7 +81,7 @@ func subnetDiffers(want, existing *tree.Member, vipSubnetID string) bool {
 // (NODE). That avoids renaming the members that kubernetes/cloud-provider-openstack created one by one, which it names
 // member_NODE_ADDRESS_PORT (pkg/openstack/loadbalancer_serial.go).
 func memberDiffers(want, existing *tree.Member) bool {
-	otherWeight := differ(want.Weight, existing.Weight) || want.DrainedFrom != existing.DrainedFrom
-	otherSetting := otherWeight || differ(want.MonitorPort, existing.MonitorPort)
+	otherWeight := bothSetAndDiffer(want.Weight, existing.Weight) || want.DrainedFrom != existing.DrainedFrom
+	otherSetting := otherWeight || bothSetAndDiffer(want.MonitorPort, existing.MonitorPort)
 	return otherSetting || !strings.Contains(existing.Name, want.Name) || existing.Provisioning == tree.Failed
 }

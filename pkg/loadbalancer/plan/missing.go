@@ -28,7 +28,7 @@ func Lacks(desired tree.Desired, actual tree.Actual) string {
 		return "the security groups of the VIP"
 	}
 	for _, want := range lists.Pointers(desired.Balancer.Listeners) {
-		if what := pl.missingFromListener(want); what != "" {
+		if what := pl.describeMissingInListener(want); what != "" {
 			return what + " of port " + want.Key().String()
 		}
 	}
@@ -40,9 +40,9 @@ func Lacks(desired tree.Desired, actual tree.Actual) string {
 	return ""
 }
 
-// missingFromListener describes what the load balancer is missing for one desired listener, such as "the protocol", or
-// returns "". See Lacks.
-func (pl *planner) missingFromListener(want *tree.Listener) string {
+// describeMissingInListener describes what the load balancer is missing for one desired listener, such as "the
+// protocol", or returns "". See Lacks.
+func (pl *planner) describeMissingInListener(want *tree.Listener) string {
 	existing := pl.balancer.Listener(want.Key())
 	switch {
 	case existing == nil, existing.Provisioning == tree.PendingCreate:
@@ -60,7 +60,7 @@ func (pl *planner) missingFromListener(want *tree.Listener) string {
 	case existing.Pool != nil && monitorMismatchAffectsTraffic(want.Pool, existing.Pool):
 		return "the health monitor"
 	default:
-		return missingFromPool(want.Pool, existing.Pool)
+		return describeMissingInPool(want.Pool, existing.Pool)
 	}
 }
 
@@ -71,17 +71,17 @@ func (pl *planner) sourceRangesMayDiffer(want []string, existing *tree.Listener)
 	if want == nil || existing.Settings.AllowedCIDRs == nil {
 		return false
 	}
-	wanted, reported := pl.allowedPrefixes(want), pl.allowedPrefixes(existing.Settings.AllowedCIDRs)
+	wanted, reported := pl.parseAllowedCIDRs(want), pl.parseAllowedCIDRs(existing.Settings.AllowedCIDRs)
 	ownUpdateFailed := existing.Provisioning == tree.Failed && pl.balancer.Provisioning != tree.Failed
-	if ownUpdateFailed && !covers(wanted, pl.allowedPrefixes(nil)) {
+	if ownUpdateFailed && !containsAllPrefixes(wanted, pl.parseAllowedCIDRs(nil)) {
 		return true
 	}
-	return !covers(wanted, reported) || !covers(reported, wanted)
+	return !containsAllPrefixes(wanted, reported) || !containsAllPrefixes(reported, wanted)
 }
 
-// allowedPrefixes parses the allowed CIDRs of a listener. An empty list allows all clients, so it yields a /0 prefix
+// parseAllowedCIDRs parses the allowed CIDRs of a listener. An empty list allows all clients, so it yields a /0 prefix
 // for the IP family of each VIP.
-func (pl *planner) allowedPrefixes(allowed []string) (ranges []netip.Prefix) {
+func (pl *planner) parseAllowedCIDRs(allowed []string) (ranges []netip.Prefix) {
 	if len(allowed) == 0 {
 		allowed = lists.Map(pl.balancer.VIPs(), func(vip tree.VIP) string { return vip.Address + "/0" })
 	}
@@ -93,8 +93,8 @@ func (pl *planner) allowedPrefixes(allowed []string) (ranges []netip.Prefix) {
 	return ranges
 }
 
-// covers reports whether each inner range lies within one of the outer ranges.
-func covers(outer, inner []netip.Prefix) bool {
+// containsAllPrefixes reports whether each inner range lies within one of the outer ranges.
+func containsAllPrefixes(outer, inner []netip.Prefix) bool {
 	listed := sets.New(outer...)
 	for _, in := range inner {
 		if !listed.Has(in) && !slices.ContainsFunc(outer, func(out netip.Prefix) bool { return out.Bits() <= in.Bits() && out.Overlaps(in) }) {
@@ -107,7 +107,7 @@ func covers(outer, inner []netip.Prefix) bool {
 // isListenerSettingMissing reports whether the existing listener lacks a desired setting. Extra headers, extra SNI
 // certificates and HSTS that is no longer desired do not count.
 func isListenerSettingMissing(want, existing *tree.ListenerSettings) bool {
-	change := listenerChange(&differences{}, want, existing)
+	change := changedListenerSettings(&differences{}, want, existing)
 	for header, value := range change.InsertHeaders {
 		if existing.InsertHeaders[header] != value {
 			return true
@@ -132,22 +132,22 @@ func monitorMismatchAffectsTraffic(want, existing *tree.Pool) bool {
 		return (want.Monitor != nil) != (existing.MonitorID != "")
 	}
 	d := differences{}
-	monitorChange(&d, want.Monitor, existing.Monitor)
+	changedMonitorSettings(&d, want.Monitor, existing.Monitor)
 	return want.Monitor.Type != existing.Monitor.Type || !d.empty()
 }
 
-// missingFromPool describes what the existing pool is missing, such as "the members", or returns "". See Lacks.
-func missingFromPool(want, existing *tree.Pool) string {
+// describeMissingInPool describes what the existing pool is missing, such as "the members", or returns "". See Lacks.
+func describeMissingInPool(want, existing *tree.Pool) string {
 	if existing == nil || existing.Protocol != want.Protocol || existing.Provisioning == tree.Failed {
 		return "the pool"
 	}
-	change := poolChange(&differences{}, &want.Settings, &existing.Settings)
+	change := changedPoolSettings(&differences{}, &want.Settings, &existing.Settings)
 	if change.Method != nil || isNonZero(change.Persistence) || isNonZero(change.TLSEnabled) {
 		return "a setting"
 	}
 	monitored := existing.MonitorID != ""
 	serves := func(want, existing tree.Member) bool {
-		wrongCheck := monitored && differ(want.MonitorPort, existing.MonitorPort)
+		wrongCheck := monitored && bothSetAndDiffer(want.MonitorPort, existing.MonitorPort)
 		wronglyDrained := isNonZero(want.Weight) && existing.Weight != nil && *existing.Weight == 0
 		inEffect := want.Target == existing.Target && existing.Provisioning != tree.Failed
 		return inEffect && !wrongCheck && !wronglyDrained

@@ -68,9 +68,9 @@ func (pl *planner) isPortDesired(l *tree.Listener) bool {
 	return pl.desired.Balancer.Listener(l.Key()) != nil
 }
 
-// findOtherServices records the other Services that use the load balancer. It checks the listeners and pools as well as
-// the load balancer's tags, so it also finds a Service whose tag was removed.
-func (pl *planner) findOtherServices() {
+// collectOtherServices records the other Services that use the load balancer. It checks the listeners and pools as well
+// as the load balancer's tags, so it also finds a Service whose tag was removed.
+func (pl *planner) collectOtherServices() {
 	names := slices.Concat(append(pl.balancer.ServicesOfParts(pl.ownNames...), pl.balancer.Tags)...)
 	pl.otherServices = lists.Filter(lists.Unique(names), func(name string) bool {
 		return strings.HasPrefix(name, owner.ServicePrefix) && !pl.isOwnName(name) && !slices.Contains(pl.desired.DepartingServices, name)

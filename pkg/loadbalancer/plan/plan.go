@@ -20,12 +20,12 @@ import (
 // the desired or the actual state causes no change.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
 	pl := newPlanner(desired, actual)
-	return pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.steps()...))
+	return pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.buildOrderedSteps()...))
 }
 
-// steps returns the steps of the plan in the order that Plan describes. Plan adds the steps for certificates and for
-// orphaned floating IPs.
-func (pl *planner) steps() []step.Step {
+// buildOrderedSteps returns the steps of the plan in the order that Plan describes. Plan adds the steps for
+// certificates and for orphaned floating IPs.
+func (pl *planner) buildOrderedSteps() []step.Step {
 	switch {
 	case pl.desired.Gone:
 		return pl.cleanupSteps()
@@ -37,18 +37,18 @@ func (pl *planner) steps() []step.Step {
 	first := pl.removeFromPreviousBalancers(pl.exposesInternalService)
 	last := pl.removeFromPreviousBalancers(func(b *tree.Balancer) bool { return !pl.exposesInternalService(b) && !pl.mustKeepPreviousBalancer(b) })
 	var removeFloatingIP, attachFloatingIP []step.Step
-	if pl.desired.FloatingIP == nil && !pl.shouldRecreate() {
+	if pl.desired.FloatingIP == nil && !pl.shouldRecreateBalancer() {
 		removeFloatingIP = pl.planFloatingIP()
 	} else {
 		attachFloatingIP = pl.planFloatingIP()
 	}
-	if pl.needsCreate() {
+	if pl.needsNewBalancer() {
 		if pl.desired.ReplacementListeners != nil {
 			pl.desired.Balancer.Listeners = pl.desired.ReplacementListeners
 		}
-		return slices.Concat(first, removeFloatingIP, pl.createBalancer(), pl.updateRules(), attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
+		return slices.Concat(first, removeFloatingIP, pl.createBalancer(), pl.updateSecurityGroupRules(), attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
 	}
-	return slices.Concat(first, removeFloatingIP, pl.failoverIfNeeded(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateRules(),
+	return slices.Concat(first, removeFloatingIP, pl.failoverIfNeeded(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateSecurityGroupRules(),
 		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)
 }
 
@@ -70,5 +70,5 @@ func (pl *planner) cannotUseBalancer() bool {
 // needsExternalRepair reports whether the load balancer is in ERROR or unresponsive, and someone else has to repair it
 // because neither the Service owns it nor this cluster created it.
 func (pl *planner) needsExternalRepair() bool {
-	return pl.needsRepair() && !pl.actual.Owned && !pl.createdByCluster(pl.balancer)
+	return pl.balancerNeedsRepair() && !pl.actual.Owned && !pl.createdByCluster(pl.balancer)
 }

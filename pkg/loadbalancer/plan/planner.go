@@ -19,9 +19,9 @@ type planner struct {
 	actual  tree.Actual
 	// At most one of these is set. The Service's load balancer is in deleting if Octavia is deleting it, and otherwise
 	// in balancer. A load balancer that is being deleted is tracked because its VIP port might still exist.
-	balancer, deleting *tree.Balancer
-	// decision caches the result of floatingIPActions. It is nil before the first call.
-	decision *address.Decision
+	balancer, deletingBalancer *tree.Balancer
+	// floatingIPDecision caches the result of decideFloatingIPActions. It is nil before the first call.
+	floatingIPDecision *address.Decision
 	// ownNames are the strings that identify this Service in Octavia tags and names:
 	// kube_service_<cluster>_<namespace>_<name>, the same name with earlier cluster names, and the legacy name.
 	ownNames []string
@@ -32,8 +32,8 @@ type planner struct {
 	// listenersByPool maps a pool ID to the listeners that use the pool. Listeners that have it as their default pool
 	// come first, sorted by key.
 	listenersByPool map[string][]*tree.Listener
-	// neverCreated contains the IDs of the child resources that are stuck in PENDING_CREATE.
-	neverCreated sets.Set[string]
+	// stuckInCreateIDs contains the IDs of the child resources that are stuck in PENDING_CREATE.
+	stuckInCreateIDs sets.Set[string]
 	// assignedPools maps each desired listener to the existing pool that it will use.
 	assignedPools map[tree.Key]*tree.Pool
 	// assignedPoolIDs contains the IDs of the pools in assignedPools.
@@ -41,15 +41,15 @@ type planner struct {
 }
 
 func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
-	pl := &planner{desired: desired, actual: actual, assignedPools: map[tree.Key]*tree.Pool{}, assignedPoolIDs: map[string]bool{}, neverCreated: sets.New(actual.NeverCreated...)}
-	pl.sortActual()
+	pl := &planner{desired: desired, actual: actual, assignedPools: map[tree.Key]*tree.Pool{}, assignedPoolIDs: map[string]bool{}, stuckInCreateIDs: sets.New(actual.NeverCreated...)}
+	pl.sortActualState()
 	pl.ownNames = []string{desired.BalancerName, owner.LegacyBalancerName(desired.Service)}
 	b := actual.Balancer
 	if b == nil {
 		return pl
 	}
 	if b.Provisioning == tree.PendingDelete || b.Provisioning == tree.Deleted {
-		pl.deleting = b
+		pl.deletingBalancer = b
 		return pl
 	}
 	pl.balancer = b
@@ -64,14 +64,14 @@ func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
 	}
 	pl.ownNames = append(pl.ownNames, actual.Aliases[b.ID]...)
 	pl.collectPools()
-	pl.findOtherServices()
+	pl.collectOtherServices()
 	pl.assignPools()
 	return pl
 }
 
-// sortActual replaces the lists in the actual state with sorted copies, so that the plan does not depend on the order
-// of API responses. Listeners and members are already sorted.
-func (pl *planner) sortActual() {
+// sortActualState replaces the lists in the actual state with sorted copies, so that the plan does not depend on the
+// order of API responses. Listeners and members are already sorted.
+func (pl *planner) sortActualState() {
 	a := &pl.actual
 	a.FloatingIPs = slices.SortedFunc(slices.Values(a.FloatingIPs), func(x, y tree.FloatingIP) int { return cmp.Compare(x.ID, y.ID) })
 	a.SecurityGroups = slices.SortedFunc(slices.Values(a.SecurityGroups), func(x, y tree.SecurityGroup) int { return cmp.Compare(x.ID, y.ID) })
@@ -105,25 +105,25 @@ func (pl *planner) collectPools() {
 
 func isDefaultPool(l *tree.Listener, p *tree.Pool) bool { return l.Pool != nil && l.Pool.ID == p.ID }
 
-func (pl *planner) needsCreate() bool { return pl.balancer == nil || pl.shouldRecreate() }
+func (pl *planner) needsNewBalancer() bool { return pl.balancer == nil || pl.shouldRecreateBalancer() }
 
-// shouldRecreate reports whether the plan repairs a broken load balancer by deleting and recreating it instead of by a
-// failover.
-func (pl *planner) shouldRecreate() bool {
+// shouldRecreateBalancer reports whether the plan repairs a broken load balancer by deleting and recreating it instead
+// of by a failover.
+func (pl *planner) shouldRecreateBalancer() bool {
 	allowed := pl.desired.Recreate && !pl.desired.Gone
 	alone := pl.actual.Owned && len(pl.otherServices) == 0
-	return pl.needsRepair() && allowed && alone
+	return pl.balancerNeedsRepair() && allowed && alone
 }
 
-// needsRepair reports whether the load balancer accepts no change until it is failed over or recreated.
-func (pl *planner) needsRepair() bool {
+// balancerNeedsRepair reports whether the load balancer accepts no change until it is failed over or recreated.
+func (pl *planner) balancerNeedsRepair() bool {
 	return pl.balancer != nil && (pl.balancer.Provisioning == tree.Failed || pl.actual.Unresponsive)
 }
 
-// vipPort returns the ID of the port to attach floating IPs to. If the load balancer has yet to be created, that is the
+// vipPortID returns the ID of the port to attach floating IPs to. If the load balancer has yet to be created, that is the
 // VIP port that the user created for it, or "" if Octavia will create the port.
-func (pl *planner) vipPort() string {
-	if pl.needsCreate() {
+func (pl *planner) vipPortID() string {
+	if pl.needsNewBalancer() {
 		return pl.desired.Balancer.VIP.PortID
 	}
 	return pl.balancer.Public().PortID

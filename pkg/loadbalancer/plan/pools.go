@@ -57,14 +57,14 @@ func (pl *planner) ensureMembersAndMonitor(ref PoolRef, want, existing *tree.Poo
 
 func (pl *planner) updatePool(ref PoolRef, want, existing *tree.Pool) []step.Step {
 	d := differences{}
-	update := UpdatePool{Pool: ref, Settings: poolChange(&d, &want.Settings, &existing.Settings)}
+	update := UpdatePool{Pool: ref, Settings: changedPoolSettings(&d, &want.Settings, &existing.Settings)}
 	// Add the Service's tag only if nothing else identifies the Service. A pool created by
 	// openstack-cloud-controller-manager has no tag and needs none, because its name identifies the Service.
 	tags := lists.Filter(want.Tags, func(tag string) bool { return tag != pl.desired.BalancerName })
 	if !pl.identifiesService(existing.Tags, existing.Name) {
 		tags = union(tags, pl.desired.BalancerName)
 	}
-	update.Tags, update.Name = pl.tagsOrNameUpdate(&d, want.Name, mergeTags(existing.Tags, tags, pl.desired.ObsoletePoolTags), existing.Name, existing.Tags)
+	update.Tags, update.Name = pl.changedTagsOrName(&d, want.Name, mergeTags(existing.Tags, tags, pl.desired.ObsoletePoolTags), existing.Name, existing.Tags)
 	if existing.Provisioning == tree.Failed {
 		update.Settings = want.Settings
 		d.add("it is in ERROR")
@@ -81,7 +81,7 @@ func (pl *planner) updatePool(ref PoolRef, want, existing *tree.Pool) []step.Ste
 // hm_update).
 func (pl *planner) updateMonitor(ref PoolRef, want, existing *tree.Monitor) []step.Step {
 	d := differences{}
-	change := monitorChange(&d, want, existing)
+	change := changedMonitorSettings(&d, want, existing)
 	if !d.empty() && pl.balancer.Provider == tree.OVN {
 		change.Delay, change.Timeout, change.MaxRetries, change.MaxRetriesDown = want.Delay, want.Timeout, want.MaxRetries, want.MaxRetriesDown
 	}
@@ -118,7 +118,7 @@ func (pl *planner) tagObsoletePools() []step.Step {
 		}
 		d := differences{}
 		update := UpdatePool{Pool: PoolRef{ID: p.ID, Key: pl.listenerKeyOfPool(p)}}
-		update.Tags, update.Name = pl.tagsOrNameUpdate(&d, owner.PartName("pool", 0, pl.desired.BalancerName),
+		update.Tags, update.Name = pl.changedTagsOrName(&d, owner.PartName("pool", 0, pl.desired.BalancerName),
 			union(p.Tags, pl.desired.BalancerName), p.Name, p.Tags)
 		update.Why = cmp.Or(d.summary(), "mark")
 		steps = append(steps, update)
@@ -160,7 +160,7 @@ func (pl *planner) assignPools() {
 func (pl *planner) canReusePool(p *tree.Pool, want *tree.Listener) bool {
 	claimed := p.ID == want.Pool.ID && len(pl.owningServices(p.Tags, p.Name)) == 0
 	available := (pl.ownsPool(p) || claimed) && !pl.assignedPoolIDs[p.ID]
-	created := !pl.neverCreated.Has(p.ID) && !pl.neverCreated.Has(p.MonitorID)
+	created := !pl.stuckInCreateIDs.Has(p.ID) && !pl.stuckInCreateIDs.Has(p.MonitorID)
 	return p.Protocol == want.Pool.Protocol && available && created
 }
 

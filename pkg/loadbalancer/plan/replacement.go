@@ -41,7 +41,7 @@ func AvailableListeners(desired tree.Desired, actual tree.Actual) []tree.Listene
 // adds the TLS listeners, and any others that the provider cannot create in the same call.
 func CreateReplacement(desired tree.Desired, why string) CreateLoadBalancer {
 	b := desired.Balancer
-	b.Listeners = lists.Filter(newPlanner(desired, tree.Actual{}).initialListeners(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
+	b.Listeners = lists.Filter(newPlanner(desired, tree.Actual{}).listenersInCreateRequest(), func(l tree.Listener) bool { return l.Protocol != tree.TerminatedHTTPS })
 	return CreateLoadBalancer{Desired: b, Why: why}
 }
 
@@ -55,8 +55,8 @@ func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
 
 // allowTrafficToNodes returns the steps that add the managed security group and its rules where they are missing.
 func (pl *planner) allowTrafficToNodes() (steps []step.Step) {
-	if group := pl.managedGroups().keep; group != nil {
-		steps = pl.createRules(group)
+	if group := pl.findManagedGroups().groupToKeep; group != nil {
+		steps = pl.createMissingRules(group)
 	}
 	return append(steps, pl.ensureSecurityGroup()...)
 }
@@ -88,7 +88,7 @@ func ReplacementLacks(desired tree.Desired, actual tree.Actual, old *tree.Balanc
 func MarkFloatingIPs(desired tree.Desired, actual tree.Actual) []step.Step {
 	// Pretend that the load balancer is broken and will be recreated, because the planner marks floating IPs only
 	// before a deletion. If the Service shares or does not own the load balancer, this has no effect (see
-	// shouldRecreate).
+	// shouldRecreateBalancer).
 	desired.Recreate, actual.Unresponsive = true, true
 	return newPlanner(desired, actual).prepareFloatingIPsForDeletion()
 }

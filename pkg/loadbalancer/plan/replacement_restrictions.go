@@ -17,7 +17,7 @@ func Opens(desired tree.Desired, actual tree.Actual, next *tree.Balancer) string
 	switch {
 	case b == nil:
 		return ""
-	case disabled(b.AdminUp):
+	case isAdminDown(b.AdminUp):
 		return "it is disabled"
 	case len(b.VIPSecurityGroupIDs) > 0 && len(next.VIPSecurityGroupIDs) == 0 && desired.Balancer.VIPSecurityGroupIDs == nil:
 		return "its VIP has the security groups " + strings.Join(b.VIPSecurityGroupIDs, ", ")
@@ -37,7 +37,7 @@ func (pl *planner) lostListenerRestriction(next *tree.Listener) string {
 	if existing == nil || !pl.mayUseListener(existing) {
 		return ""
 	}
-	if disabled(existing.Settings.AdminUp) || existing.Pool != nil && disabled(existing.Pool.Settings.AdminUp) {
+	if isAdminDown(existing.Settings.AdminUp) || existing.Pool != nil && isAdminDown(existing.Pool.Settings.AdminUp) {
 		return "is disabled"
 	}
 	if existing.RequiresClientCertificate && next.Protocol == existing.Protocol {
@@ -47,10 +47,10 @@ func (pl *planner) lostListenerRestriction(next *tree.Listener) string {
 	if want := pl.desired.Balancer.Listener(next.Key()); want != nil && want.Settings.AllowedCIDRs != nil {
 		allowed = want.Settings.AllowedCIDRs
 	}
-	if clients := pl.allowedPrefixes(allowed); covers(clients, pl.allowedPrefixes(nil)) || covers(clients, pl.allowedPrefixes(next.Settings.AllowedCIDRs)) {
+	if clients := pl.parseAllowedCIDRs(allowed); containsAllPrefixes(clients, pl.parseAllowedCIDRs(nil)) || containsAllPrefixes(clients, pl.parseAllowedCIDRs(next.Settings.AllowedCIDRs)) {
 		return ""
 	}
 	return "allows only " + strings.Join(lists.Abridged(allowed, 3), ", ")
 }
 
-func disabled(adminUp *bool) bool { return adminUp != nil && !*adminUp }
+func isAdminDown(adminUp *bool) bool { return adminUp != nil && !*adminUp }

@@ -18,22 +18,22 @@ import (
 type managedGroups struct {
 	// owned are all existing security groups that belong to the Service, including duplicates.
 	owned []*tree.SecurityGroup
-	// keep is the security group that stays in use. It is nil if none is desired, or no existing group is suitable.
-	keep *tree.SecurityGroup
-	// ports contains the IDs of the Neutron ports that should have the security group.
-	ports sets.Set[string]
+	// groupToKeep is the security group that stays in use. It is nil if none is desired, or no existing group is suitable.
+	groupToKeep *tree.SecurityGroup
+	// desiredPortIDs contains the IDs of the Neutron ports that should have the security group.
+	desiredPortIDs sets.Set[string]
 }
 
-func (pl *planner) managedGroups() managedGroups {
+func (pl *planner) findManagedGroups() managedGroups {
 	m := managedGroups{owned: slices.DeleteFunc(lists.Pointers(pl.actual.SecurityGroups), func(g *tree.SecurityGroup) bool { return !pl.ownsSecurityGroup(g) })}
 	intent := pl.desired.SecurityGroup
 	if intent == nil {
 		return m
 	}
-	m.ports = sets.New(intent.PortIDs...)
+	m.desiredPortIDs = sets.New(intent.PortIDs...)
 	for _, g := range m.owned {
-		if !differ(intent.Stateless, &g.Stateless) && (m.keep == nil || pl.securityGroupScore(g) > pl.securityGroupScore(m.keep)) {
-			m.keep = g
+		if !bothSetAndDiffer(intent.Stateless, &g.Stateless) && (m.groupToKeep == nil || pl.securityGroupScore(g) > pl.securityGroupScore(m.groupToKeep)) {
+			m.groupToKeep = g
 		}
 	}
 	return m
@@ -45,23 +45,23 @@ func LacksSecurityGroup(desired tree.Desired, actual tree.Actual) bool {
 		return false
 	}
 	pl := newPlanner(desired, actual)
-	group := pl.managedGroups().keep
-	return group == nil || len(pl.createRules(group)) > 0
+	group := pl.findManagedGroups().groupToKeep
+	return group == nil || len(pl.createMissingRules(group)) > 0
 }
 
-// updateRules returns the steps that add missing rules to the existing security group. With the ovn provider, the steps
-// also delete the rules for source ranges that the Service no longer allows, because those rules still admit clients.
-// pruneSecurityGroups deletes the other obsolete rules later.
-func (pl *planner) updateRules() []step.Step {
-	group := pl.managedGroups().keep
+// updateSecurityGroupRules returns the steps that add missing rules to the existing security group. With the ovn
+// provider, the steps also delete the rules for source ranges that the Service no longer allows, because those rules
+// still admit clients. pruneSecurityGroups deletes the other obsolete rules later.
+func (pl *planner) updateSecurityGroupRules() []step.Step {
+	group := pl.findManagedGroups().groupToKeep
 	if group == nil {
 		return nil
 	}
 	sources, _ := pl.deleteObsoleteRules(group)
-	return append(pl.createRules(group), sources...)
+	return append(pl.createMissingRules(group), sources...)
 }
 
-func (pl *planner) createRules(group *tree.SecurityGroup) []step.Step {
+func (pl *planner) createMissingRules(group *tree.SecurityGroup) []step.Step {
 	missing := sets.New(pl.desired.SecurityGroup.Rules...)
 	for i := range group.Rules {
 		missing.Delete(group.Rules[i].RuleMatch)
@@ -79,15 +79,15 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	if intent == nil {
 		return nil
 	}
-	groups, ref := pl.managedGroups(), GroupRef{}
-	if groups.keep == nil {
+	groups, ref := pl.findManagedGroups(), GroupRef{}
+	if groups.groupToKeep == nil {
 		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: ptr.Deref(intent.Stateless, false)})
-		steps = append(steps, pl.createRules(&tree.SecurityGroup{})...)
+		steps = append(steps, pl.createMissingRules(&tree.SecurityGroup{})...)
 	} else {
-		ref.ID = groups.keep.ID
+		ref.ID = groups.groupToKeep.ID
 	}
 	for _, p := range lists.Pointers(pl.actual.Ports) {
-		if groups.missingOn(p) {
+		if groups.mustBeAddedTo(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs,
 				Add: &ref, Remove: groups.groupsToRemoveFrom(p)})
 		}
@@ -95,11 +95,11 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	return steps
 }
 
-// missingOn reports whether the managed security group has to be added to the port. A port without port security is
+// mustBeAddedTo reports whether the managed security group has to be added to the port. A port without port security is
 // skipped, because it filters nothing and Neutron rejects security groups on it.
-func (m managedGroups) missingOn(p *tree.Port) bool {
-	has := m.keep != nil && portHasGroup(p, m.keep.ID)
-	return p.PortSecurity && m.ports.Has(p.ID) && !has
+func (m managedGroups) mustBeAddedTo(p *tree.Port) bool {
+	has := m.groupToKeep != nil && portHasGroup(p, m.groupToKeep.ID)
+	return p.PortSecurity && m.desiredPortIDs.Has(p.ID) && !has
 }
 
 // portHasGroup reports whether the port has the security group. A node's port has one group per Service, so the list
@@ -126,18 +126,18 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 		return nil
 	}
 	var steps []step.Step
-	groups := pl.managedGroups()
+	groups := pl.findManagedGroups()
 	for _, p := range lists.Pointers(pl.actual.Ports) {
-		if remove := groups.groupsToRemoveFrom(p); len(remove) > 0 && !groups.missingOn(p) {
+		if remove := groups.groupsToRemoveFrom(p); len(remove) > 0 && !groups.mustBeAddedTo(p) {
 			steps = append(steps, SetPortGroups{PortID: p.ID, Revision: p.Revision, GroupIDs: p.SecurityGroupIDs, Remove: remove})
 		}
 	}
-	if groups.keep != nil {
-		_, others := pl.deleteObsoleteRules(groups.keep)
+	if groups.groupToKeep != nil {
+		_, others := pl.deleteObsoleteRules(groups.groupToKeep)
 		steps = append(steps, others...)
 	}
 	for _, g := range groups.owned {
-		if g != groups.keep {
+		if g != groups.groupToKeep {
 			steps = append(steps, DeleteSecurityGroup{ID: g.ID, Name: g.Name})
 		}
 	}
@@ -148,7 +148,7 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
 	var remove []string
 	for _, g := range m.owned {
-		stays := m.keep != nil && g.ID == m.keep.ID && m.ports.Has(p.ID)
+		stays := m.groupToKeep != nil && g.ID == m.groupToKeep.ID && m.desiredPortIDs.Has(p.ID)
 		if !stays && slices.Contains(p.SecurityGroupIDs, g.ID) {
 			remove = append(remove, g.ID)
 		}

@@ -79,7 +79,7 @@ func (s UpdatePool) String() string {
 func (s DeletePool) String() string { return "delete pool " + s.Name + reasonSuffix(s.Why) }
 
 func (s SetMembers) String() string {
-	changes := slices.Concat(prefixTargets("+", s.Added), prefixTargets("-", s.Removed), prefixTargets("~", s.Changed))
+	changes := slices.Concat(formatTargetsWithSign("+", s.Added), formatTargetsWithSign("-", s.Removed), formatTargetsWithSign("~", s.Changed))
 	text := fmt.Sprintf("set %s of pool %s", step.Count(len(s.Members), "member"), s.Pool)
 	if len(changes) > 0 {
 		text += " (" + strings.Join(lists.Abridged(changes, maxListed), " ") + ")"
@@ -107,7 +107,7 @@ func (r PoolRef) String() string {
 	return r.Key.String()
 }
 
-func prefixTargets(sign string, targets []tree.Target) []string {
+func formatTargetsWithSign(sign string, targets []tree.Target) []string {
 	return lists.Map(targets, func(t tree.Target) string { return sign + t.String() })
 }
 

@@ -12,42 +12,42 @@ import (
 
 // Targets maps each step to the load balancer that it changes, which is the Service's current or a previous one.
 type Targets struct {
-	// current is the ID of the Service's load balancer, or "" if it has none.
-	current string
-	// parents maps the ID of each listener, pool and floating IP to the ID of its load balancer.
-	parents map[string]string
+	// currentBalancerID is the ID of the Service's load balancer, or "" if it has none.
+	currentBalancerID string
+	// balancerIDByResource maps the ID of each listener, pool and floating IP to the ID of its load balancer.
+	balancerIDByResource map[string]string
 	// listeners contains all listeners by ID.
 	listeners map[string]*tree.Listener
 	// defaultPools contains the IDs of the pools that are the default pool of a listener.
 	defaultPools map[string]bool
 	// memberPorts contains the port numbers that existing members receive traffic on.
 	memberPorts map[int]bool
-	// certificates contains the Barbican references that the listeners use.
-	certificates sets.Set[string]
+	// usedCertificateRefs contains the Barbican references that the listeners use.
+	usedCertificateRefs sets.Set[string]
 }
 
 // NewTargets indexes the current and previous load balancers in actual.
 func NewTargets(actual *tree.Actual) Targets {
 	// memberPorts always contains 0, which means "any port" in a security group rule.
-	t := Targets{parents: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, certificates: sets.New[string](), memberPorts: map[int]bool{0: true}}
+	t := Targets{balancerIDByResource: map[string]string{}, listeners: map[string]*tree.Listener{}, defaultPools: map[string]bool{}, usedCertificateRefs: sets.New[string](), memberPorts: map[int]bool{0: true}}
 	all := lists.Pointers(actual.Former)
 	if actual.Balancer != nil {
-		t.current, all = actual.Balancer.ID, append(all, actual.Balancer)
+		t.currentBalancerID, all = actual.Balancer.ID, append(all, actual.Balancer)
 	}
 	for _, b := range all {
 		for _, l := range lists.Pointers(b.Listeners) {
-			t.certificates.Insert(l.Settings.Refs()...)
-			if t.parents[l.ID], t.listeners[l.ID] = b.ID, l; l.Pool != nil {
+			t.usedCertificateRefs.Insert(l.Settings.Refs()...)
+			if t.balancerIDByResource[l.ID], t.listeners[l.ID] = b.ID, l; l.Pool != nil {
 				t.defaultPools[l.Pool.ID] = true
 			}
 		}
 		for _, f := range actual.FloatingIPs {
 			if f.PortID != "" && f.PortID == b.Public().PortID {
-				t.parents[f.ID] = b.ID
+				t.balancerIDByResource[f.ID] = b.ID
 			}
 		}
 		for _, pool := range b.AllPools() {
-			t.parents[pool.ID] = b.ID
+			t.balancerIDByResource[pool.ID] = b.ID
 			for i := range pool.Members {
 				t.memberPorts[pool.Members[i].Port] = true
 			}
@@ -61,7 +61,7 @@ func NewTargets(actual *tree.Actual) Targets {
 // Barbican steps affect the Service's current load balancer.
 func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	if pool, ok := PoolOf(s); ok {
-		return cmp.Or(t.parents[pool.ID], t.current), true
+		return cmp.Or(t.balancerIDByResource[pool.ID], t.currentBalancerID), true
 	}
 	switch s := s.(type) {
 	case UpdateLoadBalancer:
@@ -71,24 +71,24 @@ func (t Targets) Of(s step.Step) (id string, octavia bool) {
 	case FailoverLoadBalancer:
 		id = s.ID
 	case UpdateListener:
-		id = t.parents[s.ID]
+		id = t.balancerIDByResource[s.ID]
 	case DeleteListener:
-		id = t.parents[s.ID]
+		id = t.balancerIDByResource[s.ID]
 	case DeletePool:
-		id = t.parents[s.ID]
+		id = t.balancerIDByResource[s.ID]
 	case DeleteFloatingIP:
-		return cmp.Or(t.parents[s.ID], t.current), false
+		return cmp.Or(t.balancerIDByResource[s.ID], t.currentBalancerID), false
 	case CreateLoadBalancer, CreateListener, CreatePool:
 	default:
-		return t.current, false
+		return t.currentBalancerID, false
 	}
-	return cmp.Or(id, t.current), true
+	return cmp.Or(id, t.currentBalancerID), true
 }
 
 // Former reports whether a step changes a previous load balancer of the Service rather than the current one.
 func (t Targets) Former(s step.Step) bool {
 	id, _ := t.Of(s)
-	return id != t.current
+	return id != t.currentBalancerID
 }
 
 // PoolOf returns the pool that a step changes, or whose members or monitor it writes.

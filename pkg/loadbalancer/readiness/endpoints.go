@@ -15,14 +15,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// unready reports whether an endpoint is neither ready nor terminating. The pod of such an endpoint might be waiting
+// isUnready reports whether an endpoint is neither ready nor terminating. The pod of such an endpoint might be waiting
 // for the gate.
-func unready(e discovery.Endpoint) bool {
+func isUnready(e discovery.Endpoint) bool {
 	return !ptr.Deref(e.Conditions.Ready, true) && !ptr.Deref(e.Conditions.Terminating, false) && e.TargetRef != nil && len(e.Addresses) > 0
 }
 
 func anyUnready(all []*discovery.EndpointSlice) bool {
-	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, unready) })
+	return slices.ContainsFunc(all, func(s *discovery.EndpointSlice) bool { return slices.ContainsFunc(s.Endpoints, isUnready) })
 }
 
 // markGatedPodsReady returns copies of the EndpointSlices, with pods marked as ready if they wait only for the
@@ -34,7 +34,7 @@ func markGatedPodsReady(all []*discovery.EndpointSlice, find func(name string) *
 		slice := *original
 		slice.Endpoints = slices.Clone(slice.Endpoints)
 		for i, e := range slice.Endpoints {
-			if !unready(e) {
+			if !isUnready(e) {
 				continue
 			}
 			if p := find(e.TargetRef.Name); p != nil && p.shouldBeMember() && slices.Contains(p.addresses, e.Addresses[0]) {
@@ -86,7 +86,7 @@ func Waiting(ctx context.Context, client kubernetes.Interface, service *v1.Servi
 	var found []WaitingPod
 	for _, p := range pods {
 		if p.waitsForGate() {
-			found = append(found, WaitingPod{p.Name, p.since})
+			found = append(found, WaitingPod{p.Name, p.containersReadyAt})
 		}
 	}
 	slices.SortFunc(found, func(a, b WaitingPod) int { return strings.Compare(a.Name, b.Name) })

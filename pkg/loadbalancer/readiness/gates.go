@@ -82,15 +82,15 @@ type Gates struct {
 	start       func()
 	started     chan struct{}
 	watchFailed atomic.Bool
-	// checks is the queue of Services to check, keyed by "namespace/name". The key "namespace/" is for pods that no
+	// checkQueue is the queue of Services to check, keyed by "namespace/name". The key "namespace/" is for pods that no
 	// Service selects. The queue is nil until pods are watched.
-	checks workqueue.TypedDelayingInterface[string]
+	checkQueue workqueue.TypedDelayingInterface[string]
 
 	mu sync.Mutex
 	// failures holds, by Service key, the error that prevents the Service's members from being updated.
 	failures map[string]string
-	// members holds the state of each waiting pod in each load balancer, by pod UID and then by Service UID.
-	members map[types.UID]map[types.UID]membership
+	// memberships holds the state of each waiting pod in each load balancer, by pod UID and then by Service UID.
+	memberships map[types.UID]map[types.UID]membership
 }
 
 // membership is the state of a waiting pod in the load balancer of one Service.
@@ -107,7 +107,7 @@ type membership struct {
 
 // New returns a Gates controller. It makes no API calls.
 func New(o Options) *Gates {
-	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, members: map[types.UID]map[types.UID]membership{}}
+	g := &Gates{options: o, started: make(chan struct{}), failures: map[string]string{}, memberships: map[types.UID]map[types.UID]membership{}}
 	g.start = sync.OnceFunc(func() { close(g.started) })
 	g.informer = informers.NewPodInformer(o.Kubernetes, metav1.NamespaceAll, 0, cache.Indexers{waitingIndex: func(object any) ([]string, error) {
 		if p, ok := object.(*pod); ok && p.waitsForGate() {
@@ -180,10 +180,10 @@ func (g *Gates) podChanged(before, after any) {
 	}
 	if old.waitsForGate() && !cur.waitsForGate() {
 		g.mu.Lock()
-		delete(g.members, old.UID)
+		delete(g.memberships, old.UID)
 		g.mu.Unlock()
 		// Trigger a check, so that the metric of waiting pods is updated.
-		g.checks.Add(cur.Namespace + "/")
+		g.checkQueue.Add(cur.Namespace + "/")
 	}
 	if old.readyIgnoringGate == cur.readyIgnoringGate || cur.ready {
 		// No member update is needed if readyIgnoringGate is unchanged. If the pod is fully ready, the change of its
@@ -193,10 +193,10 @@ func (g *Gates) podChanged(before, after any) {
 	services := lists.Filter(g.options.Services(), cur.selectedBy)
 	for _, service := range services {
 		g.options.Changed(service.Namespace, service.Name)
-		g.checks.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
+		g.checkQueue.AddAfter(service.Namespace+"/"+service.Name, recheckInterval)
 	}
 	if len(services) == 0 && cur.waitsForGate() {
-		g.checks.AddAfter(cur.Namespace+"/", serviceGracePeriod)
+		g.checkQueue.AddAfter(cur.Namespace+"/", serviceGracePeriod)
 	}
 }
 
@@ -213,7 +213,7 @@ func (g *Gates) Synced(namespace, name string, err error) {
 		g.failures[key] = err.Error()
 	}
 	if len(g.podsWaitingForGate(namespace)) > 0 {
-		g.checks.Add(key)
+		g.checkQueue.Add(key)
 	}
 }
 
@@ -239,15 +239,15 @@ func (g *Gates) Run(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	g.checks = workqueue.NewTypedDelayingQueue[string]()
-	context.AfterFunc(ctx, g.checks.ShutDown)
+	g.checkQueue = workqueue.NewTypedDelayingQueue[string]()
+	context.AfterFunc(ctx, g.checkQueue.ShutDown)
 	var workers sync.WaitGroup
 	for range checkWorkers {
 		workers.Go(func() {
-			for key, stop := g.checks.Get(); !stop && ctx.Err() == nil; key, stop = g.checks.Get() {
+			for key, stop := g.checkQueue.Get(); !stop && ctx.Err() == nil; key, stop = g.checkQueue.Get() {
 				g.syncGates(ctx, key)
 				g.updateWaitingMetric()
-				g.checks.Done(key)
+				g.checkQueue.Done(key)
 			}
 		})
 	}
@@ -272,8 +272,8 @@ func (g *Gates) syncGates(ctx context.Context, key string) {
 	for _, p := range pods {
 		switch wanted := lists.Filter(services, p.selectedBy); {
 		case slices.Contains(stillWaiting, p):
-		case len(wanted) == 0 && time.Since(p.since) < serviceGracePeriod:
-			g.checks.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.since))
+		case len(wanted) == 0 && time.Since(p.containersReadyAt) < serviceGracePeriod:
+			g.checkQueue.AddAfter(namespace+"/", serviceGracePeriod-time.Since(p.containersReadyAt))
 		case len(wanted) == 0:
 			g.openGate(ctx, p, nil, "NoLoadBalancer", "No load balancer uses pods with these labels as backends")
 		case g.isMemberForAllServices(p, wanted):
@@ -285,7 +285,7 @@ func (g *Gates) syncGates(ctx context.Context, key string) {
 func (g *Gates) isMemberForAllServices(p *pod, services []*v1.Service) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.members[p.UID][s.UID].joined })
+	return !slices.ContainsFunc(services, func(s *v1.Service) bool { return !g.memberships[p.UID][s.UID].joined })
 }
 
 // checkMembers compares pods with the members of a Service's load balancer, and returns the pods that must keep waiting.
@@ -315,15 +315,15 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 		case state == joined:
 			continue
 		case state == onlineUnconfirmed:
-			pause = min(pause, confirmationDelay(ports)-age)
+			pause = min(pause, onlineConfirmationDelay(ports)-age)
 		case state < missing && age < 2*monitorTimeout:
 			pause = min(pause, monitorPollInterval)
 		}
 		stillWaiting, worst = append(stillWaiting, p), max(worst, state)
-		overdue = overdue || state >= failing && time.Since(p.since) >= waitingEventDelay
+		overdue = overdue || state >= failing && time.Since(p.containersReadyAt) >= waitingEventDelay
 	}
 	if len(stillWaiting) > 0 {
-		g.checks.AddAfter(service.Namespace+"/"+service.Name, pause)
+		g.checkQueue.AddAfter(service.Namespace+"/"+service.Name, pause)
 	}
 	if overdue {
 		g.warnOfWaitingPods(service, stillWaiting, worst, err)
@@ -336,10 +336,10 @@ func (g *Gates) checkMembers(ctx context.Context, service *v1.Service, pods []*p
 func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPort, pools map[string][]tree.Member, memberIDs string) (memberState, time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.members[p.UID] == nil {
-		g.members[p.UID] = map[types.UID]membership{}
+	if g.memberships[p.UID] == nil {
+		g.memberships[p.UID] = map[types.UID]membership{}
 	}
-	m, known := g.members[p.UID][service.UID]
+	m, known := g.memberships[p.UID][service.UID]
 	if !known {
 		m.firstObserved, m.stableSince = time.Now(), time.Now()
 	}
@@ -351,10 +351,10 @@ func (g *Gates) updateMembership(p *pod, service *v1.Service, ports []spec.PodPo
 	age := time.Since(m.stableSince)
 	state := evaluateMembers(p.Name, ports, pools, age)
 	if state == missing {
-		delete(g.members[p.UID], service.UID)
+		delete(g.memberships[p.UID], service.UID)
 	} else {
 		m.joined = state == joined
-		g.members[p.UID][service.UID] = m
+		g.memberships[p.UID][service.UID] = m
 	}
 	return state, age
 }
@@ -401,7 +401,7 @@ func (g *Gates) openGate(ctx context.Context, p *pod, service *v1.Service, reaso
 			g.options.Events.Event(service, signals.PodsWait, "patch", fmt.Sprintf("Pod %s is a member of the load balancer, but its readiness gate condition cannot be set: %s", p.Name, err))
 		}
 		log.Error(err, "The readiness gate of a pod cannot be opened")
-		g.checks.AddAfter(key, recheckInterval)
+		g.checkQueue.AddAfter(key, recheckInterval)
 	}
 }
 

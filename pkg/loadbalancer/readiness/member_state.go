@@ -45,9 +45,9 @@ func (v memberState) String() string {
 	}[v]
 }
 
-// confirmationDelay returns how long Octavia can take to detect a failing member on these ports. Until then, a new
+// onlineConfirmationDelay returns how long Octavia can take to detect a failing member on these ports. Until then, a new
 // member's ONLINE status proves nothing.
-func confirmationDelay(ports []spec.PodPort) time.Duration {
+func onlineConfirmationDelay(ports []spec.PodPort) time.Duration {
 	var longest time.Duration
 	for _, port := range ports {
 		longest = max(longest, port.Detection)
@@ -60,7 +60,7 @@ func confirmationDelay(ports []spec.PodPort) time.Duration {
 // is:
 //
 //	missing            if a port has no ACTIVE member for the pod, unless the port waits for its certificate
-//	onlineUnconfirmed  if the member is ONLINE, but younger than confirmationDelay
+//	onlineUnconfirmed  if the member is ONLINE, but younger than onlineConfirmationDelay
 //	unchecked          if the health monitor has no result, until monitorTimeout
 //	failing            if the member fails while another passes, so that continuing a rollout would lose requests
 //	joined             otherwise
@@ -83,9 +83,9 @@ func evaluateMembers(pod string, ports []spec.PodPort, pools map[string][]tree.M
 			}
 			switch id, at := findMember(unmatched, port.Targets[pod]); {
 			case at >= 0:
-				worst = max(worst, evaluateHealth(unmatched[id], at, age, confirmationDelay(ports)))
+				worst = max(worst, evaluateHealth(unmatched[id], at, age, onlineConfirmationDelay(ports)))
 				delete(unmatched, id)
-			case !needsSecret || mayHavePool(unmatched, port):
+			case !needsSecret || anyPoolMayBelongToPort(unmatched, port):
 				return missing
 			}
 		}
@@ -110,9 +110,9 @@ func findMember(pools map[string][]tree.Member, targets []tree.Target) (pool str
 	return "", -1
 }
 
-// mayHavePool reports whether one of pools might belong to the port. The pools do not say which port they belong to, so
-// it assumes that a pool does if the pool is empty, or has one of the port's targets as a member.
-func mayHavePool(pools map[string][]tree.Member, port spec.PodPort) bool {
+// anyPoolMayBelongToPort reports whether one of pools might belong to the port. The pools do not say which port they
+// belong to, so it assumes that a pool does if the pool is empty, or has one of the port's targets as a member.
+func anyPoolMayBelongToPort(pools map[string][]tree.Member, port spec.PodPort) bool {
 	targets := slices.Concat(slices.Collect(maps.Values(port.Targets))...)
 	for _, members := range pools {
 		if len(members) == 0 || slices.ContainsFunc(members, func(m tree.Member) bool { return slices.Contains(targets, m.Target) }) {

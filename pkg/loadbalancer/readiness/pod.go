@@ -31,10 +31,10 @@ type pod struct {
 	addresses []string
 	// readyIgnoringGate is true if the pod meets all readiness conditions other than Gate.
 	readyIgnoringGate bool
-	// since is when the pod's containers became ready.
-	since time.Time
-	// openedAt is when the gate's condition became True. It is zero while the gate is closed.
-	openedAt time.Time
+	// containersReadyAt is when the pod's containers became ready.
+	containersReadyAt time.Time
+	// gateOpenedAt is when the gate's condition became True. It is zero while the gate is closed.
+	gateOpenedAt time.Time
 	// ready is the readiness that the kubelet reports.
 	ready bool
 }
@@ -47,13 +47,13 @@ func newPod(p *v1.Pod) *pod {
 	cached.Labels = p.Labels
 	cached.addresses = lists.Map(p.Status.PodIPs, func(ip v1.PodIP) string { return ip.IP })
 	if c := conditionOf(p, Gate); c.Status == v1.ConditionTrue {
-		cached.openedAt = cmp.Or(c.LastTransitionTime.Time, time.Unix(0, 0))
+		cached.gateOpenedAt = cmp.Or(c.LastTransitionTime.Time, time.Unix(0, 0))
 	}
 	containers, ready := conditionOf(p, v1.ContainersReady), conditionOf(p, v1.PodReady)
 	if p.DeletionTimestamp != nil || ready.Type == "" || containers.Status != v1.ConditionTrue {
 		return cached
 	}
-	cached.since = containers.LastTransitionTime.Time
+	cached.containersReadyAt = containers.LastTransitionTime.Time
 	cached.ready = ready.Status == v1.ConditionTrue
 	cached.readyIgnoringGate = cached.ready || ready.Reason == gatesNotReady && !slices.ContainsFunc(p.Spec.ReadinessGates, func(g v1.PodReadinessGate) bool {
 		return g.ConditionType != Gate && conditionOf(p, g.ConditionType).Status != v1.ConditionTrue
@@ -66,12 +66,12 @@ func conditionOf(p *v1.Pod, kind v1.PodConditionType) v1.PodCondition {
 }
 
 // waitsForGate reports whether the closed readiness gate is all that keeps the pod from being ready.
-func (p *pod) waitsForGate() bool { return p.readyIgnoringGate && p.openedAt.IsZero() }
+func (p *pod) waitsForGate() bool { return p.readyIgnoringGate && p.gateOpenedAt.IsZero() }
 
 // shouldBeMember reports whether the pod should be a member although its EndpointSlices list it as unready. That is the
 // case if it waits only for the gate, or if the gate is open and the EndpointSlices have not caught up.
 func (p *pod) shouldBeMember() bool {
-	return p.readyIgnoringGate && (p.ready || p.openedAt.IsZero() || time.Since(p.openedAt) < kubeletTimeout)
+	return p.readyIgnoringGate && (p.ready || p.gateOpenedAt.IsZero() || time.Since(p.gateOpenedAt) < kubeletTimeout)
 }
 
 func (p *pod) selectedBy(service *v1.Service) bool {

@@ -18,8 +18,8 @@ const childResourceTimeout = 2 * time.Minute
 
 // childResourceWatch records when each child resource became PENDING or ERROR, and the last TLS settings that worked.
 type childResourceWatch struct {
-	since   map[tree.Part]time.Time
-	goodTLS string
+	since          map[tree.Part]time.Time
+	lastWorkingTLS string
 }
 
 // Parts summarizes the state of the child resources (listeners, pools, members and health monitors) of an ACTIVE load
@@ -66,9 +66,9 @@ func (m *Memory) Watch(b *tree.Balancer) (p Parts) {
 	}
 	tls := encodeTLSSettings(b)
 	if m.childResources.since = since; len(since) == 0 {
-		m.childResources.goodTLS = tls
+		m.childResources.lastWorkingTLS = tls
 	}
-	p.TLSProven = tls == "" || tls == m.childResources.goodTLS
+	p.TLSProven = tls == "" || tls == m.childResources.lastWorkingTLS
 	return p
 }
 

@@ -18,13 +18,13 @@ const (
 	// doubles up to maxRepairDelay.
 	firstRepairDelay = 5 * time.Minute
 	maxRepairDelay   = 2 * time.Hour
-	// recentCreate is how long a successful create counts as proof that Octavia can create load balancers.
-	recentCreate = 2 * time.Minute
+	// recentCreateWindow is how long a successful create counts as proof that Octavia can create load balancers.
+	recentCreateWindow = 2 * time.Minute
 	// maxRecreations is how many load balancers can be recreated concurrently after a recent successful create.
 	maxRecreations = 2
-	// stalledAfter is the age at which an unfinished recreation counts as stalled. When Octavia next creates a load
-	// balancer, stalled recreations stop blocking new ones.
-	stalledAfter = 10 * time.Minute
+	// recreationStallTimeout is the age at which an unfinished recreation counts as stalled. When Octavia next creates a
+	// load balancer, stalled recreations stop blocking new ones.
+	recreationStallTimeout = 10 * time.Minute
 	// repairResetAfter is the time without an attempt after which the backoff is reset.
 	repairResetAfter = 6 * time.Hour
 )
@@ -94,7 +94,7 @@ func (r *Repairs) AllowRecreate(m *Memory, b *tree.Balancer) error {
 		r.failedTrials++
 	}
 	limit := 1
-	if time.Since(r.created) < recentCreate && r.created.After(m.failedSince) {
+	if time.Since(r.created) < recentCreateWindow && r.created.After(m.failedSince) {
 		limit = maxRecreations
 	}
 	if len(r.recreating) >= limit {
@@ -160,6 +160,6 @@ func (r *Repairs) Healthy(m *Memory, created bool) {
 	delete(r.recreating, m)
 	if created {
 		r.created, r.failedTrials = time.Now(), 0
-		maps.DeleteFunc(r.recreating, func(of *Memory, began time.Time) bool { return of == nil || time.Since(began) > stalledAfter })
+		maps.DeleteFunc(r.recreating, func(of *Memory, began time.Time) bool { return of == nil || time.Since(began) > recreationStallTimeout })
 	}
 }

@@ -31,9 +31,9 @@ const (
 	affinityTimeoutSetting = "session-affinity-timeout"
 )
 
-// withManualSettings returns a copy of the intent whose manualSettings, the values that an operator set directly in
-// Octavia, are up to date with f.Balancer. It reads only f.Version, f.Balancer, f.Shared and f.Exposed.
-func (intent Intent) withManualSettings(f Facts) Intent {
+// withUpdatedManualSettings returns a copy of the intent whose manualSettings, the values that an operator set directly
+// in Octavia, are up to date with f.Balancer. It reads only f.Version, f.Balancer, f.Shared and f.Exposed.
+func (intent Intent) withUpdatedManualSettings(f Facts) Intent {
 	adopts := intent.needsAdoption(f.Balancer, f.Shared)
 	upToDate := !adopts && (intent.manualSettings == nil || intent.manualSettingsCurrent)
 	if upToDate || intent.oversized {
@@ -47,7 +47,7 @@ func (intent Intent) withManualSettings(f Facts) Intent {
 	builder := r.newListenerBuilder()
 	if adopts {
 		builder.captureManualSettings()
-	} else if anyRefreshedFromCloud(builder.manualSettings) {
+	} else if cloudOverridesAnySavedValue(builder.manualSettings) {
 		builder.refreshManualSettings()
 	}
 	updateManualRanges(builder)
@@ -59,10 +59,10 @@ func (intent Intent) withManualSettings(f Facts) Intent {
 	return intent
 }
 
-// withManualSettingsFromActual calls withManualSettings for callers that do not know the Octavia API version. It
+// withManualSettingsFromActual calls withUpdatedManualSettings for callers that do not know the Octavia API version. It
 // assumes the newest version.
 func (intent Intent) withManualSettingsFromActual(actual tree.Actual) Intent {
-	return intent.withManualSettings(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
+	return intent.withUpdatedManualSettings(Facts{Version: tree.Version{Major: 2, Minor: math.MaxInt}, Balancer: actual.Balancer, Shared: !actual.Owned})
 }
 
 // needsAdoption reports whether another controller created b, and the values that were set on it directly in Octavia
@@ -95,7 +95,7 @@ func (builder *listenerBuilder) captureManualSettings() {
 // saveManualSetting saves a value found in Octavia so that the port keeps it. It skips settings that the Service or
 // cloud.conf specifies, and values left over from a removed annotation.
 func (builder *listenerBuilder) saveManualSetting(p *portIntent, name, value string) {
-	if !builder.isExplicitlySet(p, name) && !slices.ContainsFunc(controllingSettings(name), p.annotations.wasApplied) {
+	if !builder.isExplicitlySet(p, name) && !slices.ContainsFunc(settingsThatDetermine(name), p.annotations.wasAppliedAndNotInvalid) {
 		builder.manualSettings[stored.ManualSettingKey{Name: name, Port: p.key.String()}] = value
 	}
 }
@@ -108,7 +108,7 @@ func (builder *listenerBuilder) capturePortSettings(p *portIntent) {
 		return
 	}
 	if actual == nil {
-		actual = &tree.Listener{Protocol: desired.Protocol, Settings: builder.lastApplied.ReplacedListener(p.key), Pool: builder.existingPool(p)}
+		actual = &tree.Listener{Protocol: desired.Protocol, Settings: builder.lastApplied.ReplacedListenerSettings(p.key), Pool: builder.existingPool(p)}
 	}
 	builder.captureListenerProtocol(p, actual, desired)
 	builder.captureAllowedCIDRs(p, actual)
@@ -138,14 +138,14 @@ func (builder *listenerBuilder) captureListenerProtocol(p *portIntent, actual, d
 }
 
 func (builder *listenerBuilder) captureAllowedCIDRs(p *portIntent, actual *tree.Listener) {
-	allowed := parseRanges(actual.Settings.AllowedCIDRs)
+	allowed := rangesFromAllowedCIDRs(actual.Settings.AllowedCIDRs)
 	if allowed.blocksSomeClients(builder.vipFamilies...) && !builder.lastApplied.GlobalIPv6.Is(stored.Confined) {
 		builder.saveManualSetting(p, sourceRangesSetting, strings.Join(actual.Settings.AllowedCIDRs, ","))
 	}
 }
 
 func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desired *tree.Pool) {
-	if isProxy(actual.Protocol) && actual.Protocol != desired.Protocol {
+	if isProxyProtocol(actual.Protocol) && actual.Protocol != desired.Protocol {
 		builder.saveManualSetting(p, proxyProtocol, string(actual.Protocol))
 	}
 	if has := actual.Settings.Method; has != nil && *has != *desired.Settings.Method {
@@ -158,7 +158,7 @@ func (builder *listenerBuilder) capturePoolSettings(p *portIntent, actual, desir
 		return builder.undrainedWeight(&m) != 1 || m.Backup || hasOwnMonitorTarget
 	})
 	if tuned && !p.usesPodMembers {
-		builder.saveManualSetting(p, stored.TunedMembers, "weights and roles")
+		builder.saveManualSetting(p, stored.KeepMemberSettings, "weights and roles")
 	}
 }
 
@@ -169,7 +169,7 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 		return
 	}
 	kubeProxyPathWithoutMembers := probesKubeProxyPath(actual) && len(actual.Members) == 0
-	probesKubeProxy := p.healthCheckNodePort != 0 && (probedPort(actual) == p.healthCheckNodePort || kubeProxyPathWithoutMembers)
+	probesKubeProxy := p.healthCheckNodePort != 0 && (httpMonitorPortOf(actual) == p.healthCheckNodePort || kubeProxyPathWithoutMembers)
 	if probesKubeProxy || builder.mustProbeKubeProxy(p) {
 		return
 	}
@@ -185,7 +185,7 @@ func (builder *listenerBuilder) captureMonitorSettings(p *portIntent, actual *tr
 	}
 	port := ptr.Deref(monitorPortOf(actual), 0)
 	if port != 0 || p.healthCheckNodePort != 0 && actual.Monitor.Type == "HTTP" {
-		builder.saveManualSetting(p, stored.CheckedPort, strconv.Itoa(port))
+		builder.saveManualSetting(p, stored.HealthMonitorPort, strconv.Itoa(port))
 	}
 }
 
@@ -199,7 +199,7 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 		}
 	}
 	unmonitored := func(l *tree.Listener) bool { return l.Pool != nil && l.Pool.Monitor == nil }
-	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.UnwatchedPorts, "true")
+	saveIf(slices.ContainsFunc(builder.existing, unmonitored), stored.NoHealthMonitor, "true")
 	// With IP mode VIP, kube-proxy sends clients in the cluster straight to the pods, without the load balancer's TLS
 	// termination. Those clients might rely on connecting without TLS, so the Service keeps that IP mode.
 	annotatedMode, _ := builder.lastApplied.Annotation(stored.AnnotationKey{Name: ipMode})
@@ -207,23 +207,23 @@ func (builder *listenerBuilder) captureUpstreamBehavior() {
 	saveIf(bypassed && slices.ContainsFunc(builder.existing, isTerminatedHTTPS), ipMode, "vip")
 	publishesVIP := builder.facts.Balancer.HasVIP(builder.publishedAddresses[v1.IPv4Protocol])
 	saveIf(builder.families[0] == v1.IPv6Protocol && publishesVIP, stored.WithoutFloatingIP, "true")
-	saveIf(builder.managedGroupEnforcesRanges(), stored.OnlyNamedSources, "true")
-	saveIf(true, stored.PaddedKeys, strings.Join(builder.whitespaceIgnoredKeys, ","))
+	saveIf(builder.managedGroupEnforcesRanges(), stored.NoImplicitSources, "true")
+	saveIf(true, stored.WhitespaceIgnoredKeys, strings.Join(builder.whitespaceIgnoredKeys, ","))
 }
 
-// isRefreshedFromCloud reports whether a listener's current value in Octavia overrides the value saved in the
+// cloudOverridesSavedValue reports whether a listener's current value in Octavia overrides the value saved in the
 // load-balancer-settings annotation. This applies to:
 //   - certificates, which operators renew in Octavia
 //   - settings for which Octavia fills in a default, which cannot be told apart from an operator's choice
-//   - values that were too long to save, and for which the annotation has the placeholder stored.InCloud
-func isRefreshedFromCloud(name, value string) bool {
+//   - values that were too long to save, and for which the annotation has the placeholder stored.ValueTooLong
+func cloudOverridesSavedValue(name, value string) bool {
 	isCertificate := name == tlsContainer || name == sniContainers
-	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.InCloud
+	return isCertificate || annotationsByName[name].Default == octaviasDefault || value == stored.ValueTooLong
 }
 
-func anyRefreshedFromCloud(all stored.ManualSettings) bool {
+func cloudOverridesAnySavedValue(all stored.ManualSettings) bool {
 	for key, value := range all {
-		if isRefreshedFromCloud(key.Name, value) {
+		if cloudOverridesSavedValue(key.Name, value) {
 			return true
 		}
 	}
@@ -240,7 +240,7 @@ func (builder *listenerBuilder) refreshManualSettings() {
 	for _, l := range builder.existing {
 		for _, row := range rows {
 			key := stored.ManualSettingKey{Name: row.name, Port: l.Key().String()}
-			if value, saved := builder.manualSettings[key]; !saved || !isRefreshedFromCloud(row.name, value) {
+			if value, saved := builder.manualSettings[key]; !saved || !cloudOverridesSavedValue(row.name, value) {
 				continue
 			}
 			if now, known := row.get(l); known && (isTerminatedHTTPS(l) || !row.onlyTLS) {
@@ -254,7 +254,7 @@ func (builder *listenerBuilder) refreshManualSettings() {
 // controller preserves, for example "connection-limit=77 (TCP/80)". It returns "" if there are none.
 func (intent Intent) ManualSettings() string {
 	var all []string
-	for _, group := range intent.manualSettings.Grouped() {
+	for _, group := range intent.manualSettings.GroupByNameAndValue() {
 		if group.Ports[0] != "" && annotationsByName[group.Name].Default != octaviasDefault {
 			all = append(all, group.Name+"="+text.Short(group.Value)+" ("+strings.Join(lists.Abridged(group.Ports, 5), ", ")+")")
 		}
@@ -265,7 +265,7 @@ func (intent Intent) ManualSettings() string {
 // warnAboutManualSettings advises the user to copy allowed CIDRs and PROXY protocol settings from Octavia into the
 // Service, because they determine whether clients can connect.
 func (r *resolver) warnAboutManualSettings() {
-	for _, group := range r.manualSettings.Grouped() {
+	for _, group := range r.manualSettings.GroupByNameAndValue() {
 		ports := strings.Join(lists.Abridged(group.Ports, 5), ", ")
 		switch group.Name {
 		case sourceRangesSetting:
@@ -283,7 +283,7 @@ func (r *resolver) warnAboutManualSettings() {
 // copy in the Service's load-balancer-settings annotation.
 func NotedClients(service *v1.Service, port tree.Key) []string {
 	last := Input{Service: service}.lastApplied()
-	if allowed, found := last.Notes(service.Namespace+"/"+service.Name).Of(port, sourceRangesSetting); found {
+	if allowed, found := last.ManualSettingsFor(service.Namespace+"/"+service.Name).ValueForPort(port, sourceRangesSetting); found {
 		return splitCommas(allowed)
 	}
 	return nil

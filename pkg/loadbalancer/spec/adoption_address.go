@@ -73,7 +73,7 @@ func (intent *Intent) currentFloatingIP(actual tree.Actual) *tree.FloatingIP {
 // Such a Service gets no floating IP after the migration either, unless it sets the load-balancer-ip annotation.
 func (intent Intent) StaysPrivate(actual tree.Actual) *Notice {
 	b := actual.Balancer
-	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.Has(stored.WithoutFloatingIP)
+	adoptedWithoutFloatingIP := b != nil && actual.Owned && intent.withManualSettingsFromActual(actual).manualSettings.HasServiceWideValue(stored.WithoutFloatingIP)
 	if !adoptedWithoutFloatingIP || intent.floating.address.key == Prefix+balancerIP {
 		return nil
 	}

@@ -23,7 +23,7 @@ func (intent *Intent) Adopted(b *tree.Balancer, shared bool) bool {
 	}
 	// This controller tags every pool that it creates, so an untagged pool comes from another controller.
 	return slices.ContainsFunc(b.Listeners, func(l tree.Listener) bool {
-		return l.Pool != nil && !slices.ContainsFunc(l.Pool.Tags, intent.isOwnBalancerName) && intent.ownsChildResource(l.Tags, l.Name, l.Pool)
+		return l.Pool != nil && !slices.ContainsFunc(l.Pool.Tags, intent.isOwnBalancerName) && intent.ownsListenerOrPool(l.Tags, l.Name, l.Pool)
 	})
 }
 
@@ -33,9 +33,9 @@ func (intent *Intent) isOwnBalancerName(name string) bool {
 	return intent.service.MatchesBalancerName(name) || name == intent.cluster.BalancerName(intent.service) || name == owner.LegacyBalancerName(intent.service)
 }
 
-// ownsChildResource reports whether the listener or pool with the given tags and name belongs to the Service. For a
+// ownsListenerOrPool reports whether the listener or pool with the given tags and name belongs to the Service. For a
 // listener, pass its pool (or nil) as pool. For a pool, pass the pool itself.
-func (intent *Intent) ownsChildResource(tags []string, name string, pool *tree.Pool) bool {
+func (intent *Intent) ownsListenerOrPool(tags []string, name string, pool *tree.Pool) bool {
 	if services := owner.ServicesOfPart(tags, name); len(services) > 0 {
 		return slices.ContainsFunc(services, intent.isOwnBalancerName)
 	}

@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// intendedKey returns the corrected key if key is a known annotation name with a missing or wrong prefix, and ""
+// keyWithCorrectPrefix returns the corrected key if key is a known annotation name with a missing or wrong prefix, and ""
 // otherwise. Keys with the prefix of another program are not treated as mistakes: external-dns, for example, also has
 // an annotation named hostname.
-func intendedKey(key string) string {
+func keyWithCorrectPrefix(key string) string {
 	prefix, name := path.Split(key)
 	mayBeOurs := prefix == "" || strings.Contains(prefix, "openstack") || prefix == "service.beta.kubernetes.io/"
 	if !mayBeOurs {

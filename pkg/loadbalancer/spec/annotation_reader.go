@@ -96,7 +96,7 @@ func (r *reader) sanitizeAnnotations(in Input) {
 	texts, remainingBytes := make(map[string]string, len(r.rawValues)), maxRecordedBytes
 	for _, key := range slices.Sorted(maps.Keys(r.rawValues)) {
 		a, text, size := annotationsByName[annotationName(key)], strings.TrimSpace(r.rawValues[key]), 0
-		if a.Name == tags || slices.Contains(tagAnnotations, a.Name) || resetsOnRemoval(a.Name) {
+		if a.Name == tags || slices.Contains(tagAnnotations, a.Name) || needsResetOnRemoval(a.Name) {
 			encoded, _ := json.Marshal(text) // strings always marshal
 			size = len(key) + len(encoded)
 		}
@@ -275,8 +275,9 @@ func sortPrefixes(all []netip.Prefix) []netip.Prefix {
 	return slices.Compact(all)
 }
 
-// pattern parses an annotation as a glob or regular expression for subnet names, with the same rules as cloud.conf.
-func (s annotationScope) pattern(name string) setting[string] {
+// subnetNamePattern parses an annotation as a glob or regular expression for subnet names, with the same rules as
+// cloud.conf.
+func (s annotationScope) subnetNamePattern(name string) setting[string] {
 	return parseAnnotation(s, name, "", func(text string) (string, string) {
 		pattern, isExpression := strings.CutPrefix(strings.TrimPrefix(text, "!"), "~")
 		if _, err := regexp.Compile(pattern); isExpression && err != nil {

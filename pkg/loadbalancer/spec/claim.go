@@ -96,7 +96,7 @@ func MentionsOf(service *v1.Service) Mentions {
 		port, _ := config.ParseUUID(text)
 		m.Addresses = append(m.Addresses, port)
 	}
-	m.SharedWith = stored.SharedWith(service.Annotations[LoadBalancerSettings])
+	m.SharedWith = stored.ParseSharedWith(service.Annotations[LoadBalancerSettings])
 	return m
 }
 
@@ -151,7 +151,7 @@ func (intent Intent) WithoutKnownAddresses(lost []string) Intent {
 func BalancerID(service *v1.Service) string {
 	text := strings.TrimSpace(service.Annotations[LoadBalancerID])
 	id, _ := config.ParseUUID(text)
-	return stored.IDsOf(service).Resolve(cmp.Or(id, text))
+	return stored.BalancerIDsOf(service).CurrentIDFor(cmp.Or(id, text))
 }
 
 // Internal reports whether the Service must not be reachable from outside, because of its

@@ -5,6 +5,6 @@ var Names = annotationsByName
 
 // MatchName and MatchTags select subnets.
 var (
-	MatchName = matchName
-	MatchTags = matchTags
+	MatchName = matchesNamePattern
+	MatchTags = matchesTagSelector
 )

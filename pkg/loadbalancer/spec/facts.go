@@ -72,17 +72,17 @@ func (intent Intent) Needs() Needs {
 	hasSubnetAnnotation := intent.vip.subnet.key != "" || intent.vip.memberSubnetSetting.key != ""
 	forFloatingIP := searchesNetwork || selectsSubnet
 	forVIP := requestsVIP || hasSubnetAnnotation || slices.Contains(intent.families, v1.IPv6Protocol)
-	forMembers := intent.needsNodeAddressSelection() || intent.config.ManageSecurityGroups
+	forMembers := intent.needsSubnetToChooseNodeAddress() || intent.config.ManageSecurityGroups
 	return Needs{
 		ExternalNetworks: searchesNetwork || intent.needsInternalVIPCheck(),
 		Subnets:          forFloatingIP || forVIP || forMembers,
-		Ports:            intent.needsPorts() || intent.config.InternalLB && intent.needsInternalVIPCheck(),
+		Ports:            intent.needsNeutronPorts() || intent.config.InternalLB && intent.needsInternalVIPCheck(),
 		Port:             intent.vip.port.value,
 	}
 }
 
-// needsPorts reports whether the nodes' Neutron ports or a user-created VIP port have to be looked up.
-func (intent Intent) needsPorts() bool {
+// needsNeutronPorts reports whether the nodes' Neutron ports or a user-created VIP port have to be looked up.
+func (intent Intent) needsNeutronPorts() bool {
 	placed := intent.vip.subnet.value != "" || intent.vip.network.value != "" // else the VIP is in the subnet of a node
 	return !intent.hasConfiguredMemberSubnet() || !placed || intent.config.ManageSecurityGroups || intent.needsVIPSubnetSearch() || intent.vip.port.value != ""
 }
@@ -100,9 +100,9 @@ func (intent Intent) needsVIPSubnetSearch() bool {
 	return len(intent.families) > 1 || byNetwork && intent.families[0] == v1.IPv6Protocol
 }
 
-// needsNodeAddressSelection reports whether a node has several addresses of the Service's first IP family, and a member
-// subnet is configured. The subnet's CIDR is then needed to choose the member address.
-func (intent Intent) needsNodeAddressSelection() bool {
+// needsSubnetToChooseNodeAddress reports whether a node has several addresses of the Service's first IP family, and a
+// member subnet is configured. The subnet's CIDR is then needed to choose the member address.
+func (intent Intent) needsSubnetToChooseNodeAddress() bool {
 	return intent.hasConfiguredMemberSubnet() && slices.ContainsFunc(intent.nodes, func(n node) bool { return len(n.addressesOf(intent.families[0])) > 1 })
 }
 
@@ -131,9 +131,9 @@ func (f Facts) networkOf(vip tree.VIP) string {
 	return vip.NetworkID
 }
 
-// floatingNetworks returns the IDs of the external networks that might provide floating IPs. Networks with a visible
-// IPv4 subnet come first, followed by networks whose subnets are hidden from the project.
-func (f Facts) floatingNetworks() []string {
+// possibleFloatingNetworkIDs returns the IDs of the external networks that might provide floating IPs. Networks with a
+// visible IPv4 subnet come first, followed by networks whose subnets are hidden from the project.
+func (f Facts) possibleFloatingNetworkIDs() []string {
 	var visible, hidden []string
 	for _, n := range f.ExternalNetworks {
 		switch {
@@ -147,10 +147,10 @@ func (f Facts) floatingNetworks() []string {
 	return append(lists.Unique(visible), lists.Unique(hidden)...)
 }
 
-// reachable filters the given external networks to those whose floating IPs can reach the load balancer, best first. If
-// the routers on the VIP's subnet are known, these are the routers' gateway networks. Otherwise they are all networks
-// that Neutron has not reported as unreachable.
-func (g Gateways) reachable(networks []string) []string {
+// reachableNetworks filters the given external networks to those whose floating IPs can reach the load balancer, best
+// first. If the routers on the VIP's subnet are known, these are the routers' gateway networks. Otherwise they are all
+// networks that Neutron has not reported as unreachable.
+func (g Gateways) reachableNetworks(networks []string) []string {
 	if g.Complete || len(g.NetworkIDs) > 0 {
 		return lists.Filter(g.NetworkIDs, func(id string) bool { return slices.Contains(networks, id) })
 	}

@@ -43,7 +43,7 @@ func (intent Intent) Checks(f Facts) Checks {
 }
 
 // needsPortsForMemberSubnets reports whether the configured member subnet might be wrong for some nodes. Their Neutron
-// ports are then needed to find the right subnet. See memberSubnet and isWrongMemberSubnet.
+// ports are then needed to find the right subnet. See memberSubnetForFamily and isWrongMemberSubnet.
 func (r *resolver) needsPortsForMemberSubnets() bool {
 	public := r.facts.isExternalSubnet(r.configuredMemberSubnet()) || r.facts.isSharedPublicSubnet(r.configuredMemberSubnet())
 	chosen := r.facts.subnet(r.configuredMemberSubnet())

@@ -107,9 +107,9 @@ func headerField(header string) field {
 	}
 }
 
-// poolLocator adapts locate, which finds a setting in a pool, to take a listener. The returned function yields nil if
-// the listener has no pool.
-func poolLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
+// poolSettingLocator adapts locate, which finds a setting in a pool, to take a listener. The returned function yields
+// nil if the listener has no pool.
+func poolSettingLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil {
 			return nil
@@ -118,9 +118,9 @@ func poolLocator[T any](locate func(*tree.PoolSettings) **T) func(*tree.Listener
 	}
 }
 
-// monitorLocator adapts locate, which finds a setting in a health monitor, to take a listener. The returned function
-// yields nil if the listener has no monitor.
-func monitorLocator[T any](locate func(*tree.Monitor) **T) func(*tree.Listener) **T {
+// monitorSettingLocator adapts locate, which finds a setting in a health monitor, to take a listener. The returned
+// function yields nil if the listener has no monitor.
+func monitorSettingLocator[T any](locate func(*tree.Monitor) **T) func(*tree.Listener) **T {
 	return func(l *tree.Listener) **T {
 		if l.Pool == nil || l.Pool.Monitor == nil {
 			return nil

@@ -33,9 +33,9 @@ func (s annotationScope) readFloatingIntent(conf config.LoadBalancer, class *con
 	}
 	result.subnets = cmp.Or(
 		subnetSelector{class.FloatingSubnetID, class.FloatingSubnet, class.FloatingSubnetTags},
-		subnetSelector{s.uuid(floatSubnetID, "").value, s.pattern(floatSubnet).value, s.text(floatSubnetTags, "").value},
+		subnetSelector{s.uuid(floatSubnetID, "").value, s.subnetNamePattern(floatSubnet).value, s.text(floatSubnetTags, "").value},
 		subnetSelector{conf.FloatingSubnetID, conf.FloatingSubnet, conf.FloatingSubnetTags})
-	if text := s.text(portDescription, ""); text.key != "" || s.wasApplied(portDescription) {
+	if text := s.text(portDescription, ""); text.key != "" || s.wasAppliedAndNotInvalid(portDescription) {
 		result.portDescription = &text.value
 	}
 	return result
@@ -73,7 +73,7 @@ func (r *resolver) ipv4VIPSubnet() string {
 	}
 	vip := r.desired.Balancer.VIP
 	if vip.PortID == "" {
-		return cmp.Or(r.vipSubnet(v1.IPv4Protocol), r.preferredSubnet(vip.NetworkID, v1.IPv4Protocol))
+		return cmp.Or(r.desiredVIPSubnetID(v1.IPv4Protocol), r.preferredSubnet(vip.NetworkID, v1.IPv4Protocol))
 	}
 	if p := r.facts.port(vip.PortID); p != nil {
 		for _, ip := range p.FixedIPs {
@@ -106,12 +106,12 @@ func (r *resolver) resolveFloatingIP() {
 		desired.Unusable = true
 		return
 	}
-	if r.inVIPNetwork(desired.Address) {
+	if r.isAddressInVIPNetwork(desired.Address) {
 		r.rejectFloatingIP(desired, Problem{r.floating.address.key, desired.Address, "is in the load balancer's network, which has no floating IPs",
 			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})
 	}
-	networks := r.facts.floatingNetworks()
-	desired.NetworkID = r.floatingNetwork(networks)
+	networks := r.facts.possibleFloatingNetworkIDs()
+	desired.NetworkID = r.chooseFloatingNetwork(networks)
 	desired.Optional = desired.Address == "" && len(r.facts.Gateways.NetworkIDs) == 0 && r.facts.isSharedPublicSubnet(r.ipv4VIPSubnet())
 	switch {
 	case desired.Optional && (desired.NetworkID == "" || slices.Contains(desired.Unreachable, desired.NetworkID)):
@@ -127,16 +127,16 @@ func (r *resolver) resolveFloatingIP() {
 	}
 }
 
-// inVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
-func (r *resolver) inVIPNetwork(address string) bool {
+// isAddressInVIPNetwork reports whether an address is in the network of the load balancer's IPv4 address.
+func (r *resolver) isAddressInVIPNetwork(address string) bool {
 	vipSubnet := r.facts.subnet(r.ipv4VIPSubnet())
 	return vipSubnet != nil && slices.ContainsFunc(r.facts.Subnets, func(s tree.Subnet) bool { return s.NetworkID == vipSubnet.NetworkID && s.Contains(address) })
 }
 
-// floatingNetwork returns the ID of the network to allocate the floating IP from, or "". networks lists the external
-// networks to choose from. In order of preference, the result is the configured network, the network of the requested
-// address or subnet, or the first network that a router connects to the VIP.
-func (r *resolver) floatingNetwork(networks []string) string {
+// chooseFloatingNetwork returns the ID of the network to allocate the floating IP from, or "". networks lists the
+// external networks to choose from. In order of preference, the result is the configured network, the network of the
+// requested address or subnet, or the first network that a router connects to the VIP.
+func (r *resolver) chooseFloatingNetwork(networks []string) string {
 	if r.floating.network.value != "" {
 		return r.floating.network.value
 	}
@@ -146,7 +146,7 @@ func (r *resolver) floatingNetwork(networks []string) string {
 			return s.NetworkID
 		}
 	}
-	reachable := r.facts.Gateways.reachable(networks)
+	reachable := r.facts.Gateways.reachableNetworks(networks)
 	if len(reachable) == 0 && r.floating.address.value != "" {
 		reachable = networks // let Neutron report why it fails
 	}
@@ -196,11 +196,11 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	case choice.id != "":
 		desired.SubnetIDs = []string{choice.id}
 		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network && desired.Address == "" {
-			r.rejectSubnetChoice(desired, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
+			r.rejectSubnetSelector(desired, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
 		}
 	case choice != subnetSelector{} && desired.Address == "":
-		if desired.SubnetIDs = choice.match(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(desired.SubnetIDs) == 0 {
-			r.rejectSubnetChoice(desired, Problem{choice.settingName(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
+		if desired.SubnetIDs = choice.matchingSubnetIDs(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(desired.SubnetIDs) == 0 {
+			r.rejectSubnetSelector(desired, Problem{choice.settingName(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
 		}
 	}
 	for _, id := range desired.SubnetIDs {
@@ -210,10 +210,10 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	}
 }
 
-// rejectSubnetChoice records why the floating subnet settings match no subnet. It normally records p. If the
+// rejectSubnetSelector records why the floating subnet settings match no subnet. It normally records p. If the
 // floating-network-id annotation names a network that is not external, it reports that annotation instead, because it
 // is the real cause.
-func (r *resolver) rejectSubnetChoice(desired *tree.DesiredFloatingIP, p Problem) {
+func (r *resolver) rejectSubnetSelector(desired *tree.DesiredFloatingIP, p Problem) {
 	if configured := r.floating.network; configured.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.isExternalNetwork(desired.NetworkID) {
 		p = Problem{configured.key, desired.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}
 	}
@@ -255,27 +255,27 @@ func (s subnetSelector) String() string {
 	return strings.Join(parts, " and ")
 }
 
-// match returns the IDs of the matching subnets, ordered by subnet name.
-func (s subnetSelector) match(subnets []tree.Subnet) (ids []string) {
+// matchingSubnetIDs returns the IDs of the matching subnets, ordered by subnet name.
+func (s subnetSelector) matchingSubnetIDs(subnets []tree.Subnet) (ids []string) {
 	slices.SortStableFunc(subnets, func(a, b tree.Subnet) int { return cmp.Compare(a.Name, b.Name) })
 	for _, subnet := range subnets {
-		if matchName(s.name, subnet.Name) && matchTags(s.tags, subnet.Tags) {
+		if matchesNamePattern(s.name, subnet.Name) && matchesTagSelector(s.tags, subnet.Tags) {
 			ids = append(ids, subnet.ID)
 		}
 	}
 	return ids
 }
 
-// matchName reports whether the whole name matches the pattern. The pattern is a glob, or a regular expression if it
-// starts with "~". A leading "!" negates it. An empty pattern matches every name.
-func matchName(pattern, name string) bool {
+// matchesNamePattern reports whether the whole name matches the pattern. The pattern is a glob, or a regular expression
+// if it starts with "~". A leading "!" negates it. An empty pattern matches every name.
+func matchesNamePattern(pattern, name string) bool {
 	if pattern == "" {
 		return true
 	}
 	text, negated := strings.CutPrefix(pattern, "!")
 	expression, ok := strings.CutPrefix(text, "~")
 	if !ok {
-		expression = "^" + globExpression(text) + "$"
+		expression = "^" + globToRegexp(text) + "$"
 	}
 	compiled, err := regexp.Compile(expression)
 	if err != nil {
@@ -289,9 +289,9 @@ func matchName(pattern, name string) bool {
 // globToken matches one token of a glob: a wildcard, a list of alternatives, a character class or a single character.
 var globToken = regexp.MustCompile(`(?s)\*\*|\{[^}]*}|\[[^]]*]|.`)
 
-// globExpression converts a glob to a regular expression. "*" and "?" do not match a slash, but "**" does. "[a-z]" is a
+// globToRegexp converts a glob to a regular expression. "*" and "?" do not match a slash, but "**" does. "[a-z]" is a
 // character class, and "{a,b}" is a list of alternatives.
-func globExpression(glob string) string {
+func globToRegexp(glob string) string {
 	wildcards := map[string]string{"**": ".*", "*": "[^/]*", "?": "[^/]"}
 	return globToken.ReplaceAllStringFunc(glob, func(token string) string {
 		switch {
@@ -300,7 +300,7 @@ func globExpression(glob string) string {
 		case len(token) > 1 && token[0] == '{':
 			choices := strings.Split(token[1:len(token)-1], ",")
 			for i := range choices {
-				choices[i] = globExpression(choices[i])
+				choices[i] = globToRegexp(choices[i])
 			}
 			return "(?:" + strings.Join(choices, "|") + ")"
 		default:
@@ -309,9 +309,9 @@ func globExpression(glob string) string {
 	})
 }
 
-// matchTags reports whether tags contains any of the comma-separated tags in choice, or all of them if choice starts
-// with "&". A leading "!" negates the result. An empty choice always matches.
-func matchTags(choice string, tags []string) bool {
+// matchesTagSelector reports whether tags contains any of the comma-separated tags in choice, or all of them if choice
+// starts with "&". A leading "!" negates the result. An empty choice always matches.
+func matchesTagSelector(choice string, tags []string) bool {
 	if choice == "" {
 		return true
 	}

@@ -5,5 +5,5 @@ import "underlay/pkg/loadbalancer/tree"
 // MatchesFloatingSubnet reports whether a subnet matches the name pattern of floating-subnet and the tags of
 // floating-subnet-tags. Either may be "".
 func MatchesFloatingSubnet(pattern, tags string, subnet tree.Subnet) bool {
-	return matchName(pattern, subnet.Name) && matchTags(tags, subnet.Tags)
+	return matchesNamePattern(pattern, subnet.Name) && matchesTagSelector(tags, subnet.Tags)
 }

@@ -27,8 +27,8 @@ func GlobalIPv6(p netip.Prefix) bool {
 // any global range wider than /16, which is too wide to belong to one organization.
 func IPv6Internet(p netip.Prefix) bool { return GlobalIPv6(p) && p.Bits() < 16 }
 
-// hasGlobalVIP reports whether the load balancer has or might get a global IPv6 address.
-func (r *resolver) hasGlobalVIP() bool {
+// mayHaveGlobalVIP reports whether the load balancer has or might get a global IPv6 address.
+func (r *resolver) mayHaveGlobalVIP() bool {
 	if !slices.Contains(r.vipFamilies, v1.IPv6Protocol) {
 		return false
 	}
@@ -52,7 +52,7 @@ func (r *resolver) needsIPv6Restriction() bool {
 		// The source ranges decide who can connect, unless all ports keep a restriction from Underlay 0.3.0.
 		return findLegacyIPv6Restriction(r).coversAllPorts()
 	}
-	return r.internal && r.hasGlobalVIP()
+	return r.internal && r.mayHaveGlobalVIP()
 }
 
 // listenersCanRestrictClients reports whether the listeners' allowed_cidrs can restrict clients in every IP family of
@@ -63,11 +63,11 @@ func (r *resolver) listenersCanRestrictClients() bool {
 }
 
 // keepsPublicIPv6Access reports whether an internal Service stays reachable from the IPv6 internet, because it was
-// reachable before the controller began to block such access. findBackends must have run.
+// reachable before the controller began to block such access. resolveBackends must have run.
 func (r *resolver) keepsPublicIPv6Access() bool {
 	listeners := r.ownListeners()
 	last := &r.lastApplied
-	neverPublished := !r.hasIngress && (!last.Exists() || last.CopiedTo(r.namespacedName()))
+	neverPublished := !r.hasIngress && (!last.Exists() || last.IsCopyFromOtherService(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
 		// The load-balancer-settings annotation says that the Service was open to the IPv6 internet, but it might have
@@ -106,7 +106,7 @@ func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
 }
 
 func listenerAllowsIPv6Internet(l *tree.Listener) bool {
-	return parseRanges(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
+	return rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).allowsIPv6Internet() && l.Protocol != tree.Prometheus
 }
 
 // restrictsIPv6 reports whether the controller restricts the Service's global IPv6 address to internal clients.
@@ -115,9 +115,9 @@ func (r *resolver) restrictsIPv6() bool {
 	return canRestrict && r.needsIPv6Restriction() && !r.keepsPublicIPv6Access()
 }
 
-// recordGlobalIPv6 records who is allowed to connect to the load balancer's global IPv6 address, if it has one. applied
-// is the next value of the load-balancer-settings annotation.
-func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
+// recordGlobalIPv6Access records who is allowed to connect to the load balancer's global IPv6 address, if it has one.
+// applied is the next value of the load-balancer-settings annotation.
+func (r *resolver) recordGlobalIPv6Access(applied *stored.Settings) {
 	global := func(vip tree.VIP) bool { return GlobalIPv6(tree.ParseRange(vip.Address)) }
 	if !slices.ContainsFunc(r.facts.Balancer.VIPs(), global) {
 		return
@@ -126,22 +126,24 @@ func (r *resolver) recordGlobalIPv6(applied *stored.Settings) {
 		applied.GlobalIPv6.Set(stored.Public)
 		return
 	}
-	r.findBackends()
-	findLegacyIPv6Restriction(r).record(applied, r.internetRanges)
+	r.resolveBackends()
+	findLegacyIPv6Restriction(r).recordInSettings(applied, r.ipv6InternetRanges)
 	switch {
 	case r.keepsPublicIPv6Access():
 		applied.IPv6Clients.Set(stored.Open)
 	case r.restrictsIPv6():
 		applied.GlobalIPv6.Set(stored.Confined)
 	default:
-		applied.IPv6Clients.Set(stored.AsAsked)
+		applied.IPv6Clients.Set(stored.AsRequested)
 	}
 }
 
 // restrictIPv6Ranges returns the source ranges with every internet-wide IPv6 range narrowed to the internal clients.
 func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
 	internal := r.internalClientRanges(v1.IPv6Protocol)
-	hasVIPOrNode := func(s tree.Subnet) bool { return s.ID == r.vipSubnet(v1.IPv6Protocol) || r.hasNodeAddress(s) }
+	hasVIPOrNode := func(s tree.Subnet) bool {
+		return s.ID == r.desiredVIPSubnetID(v1.IPv6Protocol) || r.subnetHasNodeAddress(s)
+	}
 	internal = append(internal, cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...) // the VIP's and nodes' subnets count even on an external network
 	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
 	if r.facts.UsableNetworks == nil && wasRestricted {
@@ -150,8 +152,8 @@ func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
 	internal = lists.Filter(internal, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
 	internal = append(internal, prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
-	allowed := ranges.forFamilies(v1.IPv4Protocol)
-	for _, requested := range ranges.forFamilies(v1.IPv6Protocol) {
+	allowed := ranges.prefixesForFamilies(v1.IPv4Protocol)
+	for _, requested := range ranges.prefixesForFamilies(v1.IPv6Protocol) {
 		if IPv6Internet(requested) {
 			allowed = append(allowed, intersect(requested, internal)...)
 		} else {
@@ -221,28 +223,28 @@ func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool
 	return found
 }
 
-// toleratesPublicIPv6 reports whether an internal Service whose global IPv6 address is publicly reachable gets only a
-// warning, instead of being rejected. That is so if the address was already reachable, or if cloud.conf allows
+// onlyWarnsAboutPublicIPv6 reports whether an internal Service whose global IPv6 address is publicly reachable gets
+// only a warning, instead of being rejected. That is so if the address was already reachable, or if cloud.conf allows
 // unenforced source ranges.
-func (r *resolver) toleratesPublicIPv6() bool {
+func (r *resolver) onlyWarnsAboutPublicIPv6() bool {
 	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
 	return r.keepsPublicIPv6Access() || r.allowsNoNewClients() && hadAddress || r.config.AllowUnenforcedRanges
 }
 
-// withoutExposedIPv6 drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
+// withoutIPv6IfExposed drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
 // internet.
-func (intent Intent) withoutExposedIPv6(f Facts) Intent {
+func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
 	if !intent.internal || len(intent.families) < 2 || f.Balancer != nil {
 		return intent
 	}
 	r := intent.newResolver(f)
 	r.resolveBalancer()
 	r.resolveVIPSecurityGroups()
-	r.findBackends()
-	if found := r.findGlobalIPv6Leak(); found.certain && !r.toleratesPublicIPv6() {
+	r.resolveBackends()
+	if found := r.findGlobalIPv6Leak(); found.certain && !r.onlyWarnsAboutPublicIPv6() {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
-		intent.warnSingleStack(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
+		intent.warnAboutMissingIPFamily(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
 	}
 	return intent
 }
@@ -254,7 +256,7 @@ func (r *resolver) restrictIPv6Access() {
 	case found.cause == "":
 	case !found.certain:
 		r.addAdvice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
-	case r.toleratesPublicIPv6():
+	case r.onlyWarnsAboutPublicIPv6():
 		r.addWarning(!r.keepsPublicIPv6Access(), OpenAtGlobalAddress,
 			"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
@@ -262,7 +264,7 @@ func (r *resolver) restrictIPv6Access() {
 			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllowUnenforced)
 	}
 	r.legacyRestriction = findLegacyIPv6Restriction(r)
-	r.legacyRestriction.explainHowToLift(&r.Intent)
+	r.legacyRestriction.warnAboutRestriction(&r.Intent)
 	if r.restrictsIPv6() {
 		r.ranges = r.restrictIPv6Ranges(r.ranges)
 	}

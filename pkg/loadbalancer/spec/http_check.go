@@ -27,14 +27,14 @@ var (
 	monitorCodesPattern = regexp.MustCompile(`^[1-5]\d\d(?:(?:,[1-5]\d\d)*|-[1-5]\d\d)$`)
 )
 
-func parseCheckPath(text string) (path, advice string) {
+func parseHealthCheckPath(text string) (path, advice string) {
 	if text != "" && !monitorPathPattern.MatchString(text) {
 		return "", "start with a single slash, and percent-encode spaces, quotes, & and #"
 	}
 	return text, ""
 }
 
-func parseCheckCodes(text string) (codes, advice string) {
+func parseHealthCheckCodes(text string) (codes, advice string) {
 	codes = strings.Join(splitCommas(text), ",")
 	if first, last, isRange := strings.Cut(codes, "-"); text != "" && !monitorCodesPattern.MatchString(codes) || isRange && first > last {
 		return "", "use one status code, a list such as 200,204, or a range such as 200-299"
@@ -45,7 +45,7 @@ func parseCheckCodes(text string) (codes, advice string) {
 // readHTTPCheck reads the annotations for the port's HTTP health check. Service-wide annotations apply only to TCP
 // ports. chooseProtocols must have run.
 func (p *portIntent) readHTTPCheck(s annotationScope) {
-	path, codes := parseAnnotation(s, monitorPath, "", parseCheckPath), parseAnnotation(s, monitorCodes, "", parseCheckCodes)
+	path, codes := parseAnnotation(s, monitorPath, "", parseHealthCheckPath), parseAnnotation(s, monitorCodes, "", parseHealthCheckCodes)
 	method, protocol := s.enum(monitorMethod, ""), s.enum(monitorProtocol, "")
 	key := ""
 	for _, requested := range []setting[string]{protocol, method, codes, path} {
@@ -64,14 +64,14 @@ func (p *portIntent) readHTTPCheck(s annotationScope) {
 	}
 	if protocol.value != "tcp" {
 		p.monitor.http = &httpCheck{
-			key: key, protocol: strings.ToUpper(cmp.Or(protocol.value, p.memberProtocol())),
+			key: key, protocol: strings.ToUpper(cmp.Or(protocol.value, p.assumedMemberScheme())),
 			method: cmp.Or(method.value, "GET"), path: cmp.Or(path.value, "/"), codes: cmp.Or(codes.value, "200"),
 		}
 	}
 }
 
-// memberProtocol returns the protocol that the port's members are assumed to use, "http" or "https".
-func (p *portIntent) memberProtocol() string {
+// assumedMemberScheme returns the protocol that the port's members are assumed to use, "http" or "https".
+func (p *portIntent) assumedMemberScheme() string {
 	app := strings.ToLower(ptr.Deref(p.port.AppProtocol, ""))
 	passesTLS := p.listenerProtocol == tree.TCP && (appProtocols[app] == tree.HTTPS || app == "" && p.port.Port == 443)
 	if passesTLS || p.listenerProtocol == tree.HTTPS || ptr.Deref(p.tlsToMembers, false) {

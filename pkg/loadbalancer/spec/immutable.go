@@ -49,9 +49,9 @@ func (p immutableSetting) storedEntry(s *stored.Settings) *stored.Entry[string] 
 	}[p.name]
 }
 
-// wasRequested reports whether the setting's value in the cloud (p.actual) was explicitly requested, according to the
-// load-balancer-settings annotation.
-func (intent *Intent) wasRequested(p immutableSetting) bool {
+// wasActualValueRequested reports whether the setting's value in the cloud (p.actual) was explicitly requested,
+// according to the load-balancer-settings annotation.
+func (intent *Intent) wasActualValueRequested(p immutableSetting) bool {
 	entry := p.storedEntry(&intent.lastApplied)
 	return entry != nil && entry.Is(p.actual)
 }
@@ -78,12 +78,12 @@ func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 	unsupported := p.name == flavorID && !r.caps.Has(tree.Flavors) || p.name == zone && !r.caps.Has(tree.AvailabilityZones)
 	switch {
 	case unsupported: // a new load balancer would ignore it too
-		r.ignoreUnsupported(p.name, p.requested.key)
+		r.warnUnsupported(p.name, p.requested.key)
 	case r.canApplyByReplacingBalancer(p.name) && !r.facts.Shared && r.HasOpenRequest(r.facts.Balancer): // no warning: the load balancer is about to be replaced
 	case p.requested.value != "":
 		r.addWarning(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
 			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.adviceForImmutableSetting(p.name))
-	case r.wasRequested(p):
+	case r.wasActualValueRequested(p):
 		r.addAdvice(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.adviceForImmutableSetting(p.name))
 	}
 }
@@ -108,7 +108,7 @@ func (r *resolver) adviceForImmutableSetting(name string) string {
 // AddressNotices returns warnings for floating IP settings that have no effect because the existing floating IP is
 // kept. It also warns if the Service is still public because the annotation that should make it internal is invalid.
 func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, subnets []tree.Subnet) []Notice {
-	if public := intent.invalidInternalAnnotationWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
+	if public := intent.buildStillPublicWarning(actual); public != nil || len(intent.annotations.invalid.problemsFor(addressSettings)) > 0 {
 		return public
 	}
 	floating := desired.FloatingIP
@@ -124,7 +124,7 @@ func (intent Intent) AddressNotices(desired tree.Desired, actual tree.Actual, su
 		return s == nil || s.Contains(ip.Address)
 	}
 	annotated := slices.ContainsFunc([]string{floatNetworkID, floatSubnetID, floatSubnet, floatSubnetTags}, func(name string) bool {
-		return intent.annotations.annotation(name).value != ""
+		return intent.annotations.lookUpRawAnnotation(name).value != ""
 	})
 	newNotice := func(format string, args ...any) []Notice {
 		return []Notice{{Reason: SettingIsFixed, Message: fmt.Sprintf(format, args...) + "; " + adviceNewAddress, Advice: !annotated}}

@@ -62,9 +62,9 @@ type Intent struct {
 	// internalBehindFloatingIP is true if the method Confined has restricted an internal Service to internal clients
 	// because its load balancer has a floating IP.
 	hasSourceRanges, internalBehindFloatingIP bool
-	// internetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
-	internetRanges string
-	hostname       string
+	// ipv6InternetRanges lists the source ranges that cover the IPv6 internet (see IPv6Internet), separated by commas.
+	ipv6InternetRanges string
+	hostname           string
 	// hasIngress is true if the Service has a load balancer ingress in its status.
 	hasIngress bool
 	// publishedAddresses holds the address that the Service's status publishes for each IP family.
@@ -155,7 +155,7 @@ func Read(in Input) (Intent, error) {
 		for _, p := range deferrable {
 			invalid[p.Key] = cmp.Or(invalid[p.Key], p)
 		}
-		in.Service = invalid.removeFrom(in.Service)
+		in.Service = invalid.serviceWithoutInvalidValues(in.Service)
 	}
 }
 
@@ -188,14 +188,14 @@ func (r *reader) parseIntent(in Input) Intent {
 	r.readRequestedAddresses(in.Service, &intent)
 	intent.ranges = s.readSourceRanges(in.Service)
 	intent.hasSourceRanges = len(intent.ranges.value) > 0
-	intent.internetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.value, IPv6Internet), netip.Prefix.String), ",")
+	intent.ipv6InternetRanges = strings.Join(lists.Map(lists.Filter(intent.ranges.value, IPv6Internet), netip.Prefix.String), ",")
 	intent.prefersDualStack = ptr.Deref(in.Service.Spec.IPFamilyPolicy, "") == v1.IPFamilyPolicyPreferDualStack
 	intent.unroutedPods = findUnroutedPods(in)
 	in.Endpoints = intent.allowedEndpoints(in)
 	intent.readPorts(r, in, class)
 	intent.prometheus = s.readPrometheusIntent(in.Service)
 	intent.readNodes(s, in)
-	r.checkNodeCount(&intent)
+	r.checkNodeMemberCount(&intent)
 	intent.exemptions, intent.oversized = r.exemptions, r.oversized
 	intent.affinitySeconds = affinitySeconds(in.Service)
 	r.checkUnknownAnnotations(in.Service, &intent)
@@ -265,7 +265,7 @@ func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *con
 	if f := s.text(flavorID, ""); f.key != "" && f.value == "" {
 		result.flavor.value = "" // an empty annotation overrides the flavor in cloud.conf
 	}
-	if result.vipGroups.key == "" && s.wasApplied(vipGroups) {
+	if result.vipGroups.key == "" && s.wasAppliedAndNotInvalid(vipGroups) {
 		result.vipGroups = setting[[]string]{value: []string{}, key: Prefix + vipGroups}
 	}
 	if annotated := s.list(tags); annotated.key != "" {
@@ -310,7 +310,7 @@ func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
 			}
 		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
 			intent.warn(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggestAnnotation(name, names))
-		} else if intended := intendedKey(key); intended != "" && service.Annotations[intended] == "" {
+		} else if intended := keyWithCorrectPrefix(key); intended != "" && service.Annotations[intended] == "" {
 			intent.warn(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, intended)
 		}
 	}
@@ -339,9 +339,9 @@ func (intent *Intent) addWarning(affectsService bool, reason, format string, arg
 	intent.notices = append(intent.notices, Notice{Reason: reason, Message: fmt.Sprintf(format, args...), Advice: !affectsService})
 }
 
-// warnSingleStack warns that the load balancer lacks an address of the given IP family. The warning is only
+// warnAboutMissingIPFamily warns that the load balancer lacks an address of the given IP family. The warning is only
 // informational if ipFamilyPolicy is PreferDualStack and the Service requests no particular address of that family.
-func (intent *Intent) warnSingleStack(missing v1.IPFamily, format string, args ...any) {
+func (intent *Intent) warnAboutMissingIPFamily(missing v1.IPFamily, format string, args ...any) {
 	requestsAddress := intent.vip.addresses[missing].value != "" || missing == v1.IPv4Protocol && intent.floating.address.value != ""
 	intent.addWarning(!intent.prefersDualStack || requestsAddress, SingleStack, format, args...)
 }

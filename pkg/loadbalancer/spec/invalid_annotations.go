@@ -39,8 +39,8 @@ var (
 	// load balancer, because falling back to a default could put it in the wrong place for good, or send clients to the
 	// wrong nodes.
 	placementSettings = []string{subnetID, networkID, additionalSubnetID, portID, memberSubnetID, provider, flavorID, zone, nodeSelector}
-	// tlsSecuritySettings control the strength of encryption. While one is invalid, a new Service port gets a listener
-	// only if the setting can be copied from an existing port.
+	// tlsSecuritySettings control the strength of encryption. An invalid value blocks a port that starts or stops
+	// using TLS; see checkInvalidTLSAnnotations.
 	tlsSecuritySettings = []string{tlsVersions, tlsCiphers, tlsToMembers}
 )
 
@@ -65,9 +65,9 @@ func (d invalidAnnotations) problemsFor(names []string) []Problem {
 	return lists.Map(lists.Filter(names, d.has), func(name string) Problem { return cmp.Or(d[Prefix+name], d[name]) })
 }
 
-// removeFrom returns a copy of the Service without the invalid values. If the load-balancer-ip annotation is invalid,
-// it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
-func (d invalidAnnotations) removeFrom(original *v1.Service) *v1.Service {
+// serviceWithoutInvalidValues returns a copy of the Service without the invalid values. If the load-balancer-ip
+// annotation is invalid, it also clears spec.loadBalancerIP, which must not take effect in the annotation's place.
+func (d invalidAnnotations) serviceWithoutInvalidValues(original *v1.Service) *v1.Service {
 	service := original.DeepCopy()
 	maps.DeleteFunc(service.Annotations, func(key, _ string) bool { return d.has(key) })
 	if d.has(addressField) || d.has(balancerIP) {
@@ -79,9 +79,9 @@ func (d invalidAnnotations) removeFrom(original *v1.Service) *v1.Service {
 	return service
 }
 
-// invalidKey returns the key of the setting's annotation if its value is invalid, and "" otherwise. If the port has a
-// valid per-port annotation, the result is "" even if the Service-wide annotation is invalid.
-func (s annotationScope) invalidKey(name string) string {
+// keyOfInvalidAnnotation returns the key of the setting's annotation if its value is invalid, and "" otherwise. If the
+// port has a valid per-port annotation, the result is "" even if the Service-wide annotation is invalid.
+func (s annotationScope) keyOfInvalidAnnotation(name string) string {
 	if len(s.invalid) == 0 {
 		return ""
 	}
@@ -124,8 +124,8 @@ func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations)
 	preserved := map[stored.AnnotationKey]string{}
 	for key, p := range invalid {
 		intent.warn(SettingHeldBack, "%v. Until then, %s", p, describeEffectOfInvalidValue(key))
-		if value, found := intent.lastApplied.Annotation(storedKey(key)); found {
-			preserved[storedKey(key)] = value
+		if value, found := intent.lastApplied.Annotation(storedAnnotationKey(key)); found {
+			preserved[storedAnnotationKey(key)] = value
 		}
 	}
 	intent.applied.AddAnnotations(preserved)
@@ -138,7 +138,7 @@ func (intent *Intent) keepValuesOfInvalidAnnotations(invalid invalidAnnotations)
 		intent.creation.tags = nil
 	}
 	for _, name := range lists.Filter(tagAnnotations, invalid.has) {
-		intent.addedTags[name], _ = parseTags(string(tagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
+		intent.addedTags[name], _ = parseTags(string(storedTagsEntry(&intent.lastApplied, name).Value())) // an invalid stored list adds no tags
 	}
 	if invalid.has(memberSubnetID) {
 		intent.vip.memberSubnetSetting.value = intent.lastApplied.MemberSubnetID.Value()
@@ -219,7 +219,7 @@ func isIgnoredForWhitespace(in Input, key string) bool {
 	if key == internalLB && (trimmed != "true" || !isPublicIP(ShownAddress(in.Service))) {
 		return false
 	}
-	return in.lastApplied().NeverAppliedPadded(key, storedKey(key))
+	return in.lastApplied().WasIgnoredForWhitespace(key, storedAnnotationKey(key))
 }
 
 func isPublicIP(text string) bool {
@@ -227,9 +227,9 @@ func isPublicIP(text string) bool {
 	return err == nil && !address.IsPrivate()
 }
 
-// invalidInternalAnnotationWarning returns a warning if the Service is still public because its
+// buildStillPublicWarning returns a warning if the Service is still public because its
 // openstack-internal-load-balancer annotation is invalid. Otherwise it returns nil.
-func (intent *Intent) invalidInternalAnnotationWarning(actual tree.Actual) []Notice {
+func (intent *Intent) buildStillPublicWarning(actual tree.Actual) []Notice {
 	invalid := lists.First(intent.annotations.problems, func(p Problem) bool { return p.Key == internalLB })
 	if invalid == nil || actual.Balancer == nil {
 		return nil

@@ -31,14 +31,14 @@ func (c legacyIPv6Restriction) covers(port tree.Key) bool {
 // findLegacyIPv6Restriction returns the ports that Underlay 0.3.0 closed to the IPv6 internet. The first reconcile
 // after the upgrade finds them in the cloud. Later ones read them from the load-balancer-settings annotation.
 func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
-	if !r.internal || r.hasSourceRanges && r.internetRanges == "" || !r.hasGlobalVIP() {
+	if !r.internal || r.hasSourceRanges && r.ipv6InternetRanges == "" || !r.mayHaveGlobalVIP() {
 		return nil
 	}
 	last := &r.lastApplied
-	if last.WrittenSince040() {
+	if last.WrittenByV040OrLater() {
 		recorded := legacyIPv6Restriction(last.ConfinedPorts.Value().Items())
 		liftedSince := recorded.coversAllPorts() && last.IPv6Clients.HasValue()
-		if liftedSince || !last.ConfinedRanges.Is(stored.List(r.internetRanges)) {
+		if liftedSince || !last.ConfinedRanges.Is(stored.List(r.ipv6InternetRanges)) {
 			return nil
 		}
 		return recorded
@@ -54,28 +54,28 @@ func findLegacyIPv6Restriction(r *resolver) legacyIPv6Restriction {
 	return lists.Map(lists.Filter(r.ownListeners(), allowsOnlyInternalIPv6Clients), func(l *tree.Listener) string { return l.Key().String() })
 }
 
-// record saves the restricted ports in applied, the next value of the load-balancer-settings annotation. It also saves
-// internetRanges, the Service's internet-wide source ranges, so that a later reconcile notices when the user edits them
-// and ends the restriction.
-func (c legacyIPv6Restriction) record(applied *stored.Settings, internetRanges string) {
+// recordInSettings saves the restricted ports in applied, the next value of the load-balancer-settings annotation. It
+// also saves ipv6InternetRanges, the Service's internet-wide source ranges, so that a later reconcile notices when the
+// user edits them and ends the restriction.
+func (c legacyIPv6Restriction) recordInSettings(applied *stored.Settings, internetRanges string) {
 	if len(c) > 0 {
 		applied.ConfinedPorts.Set(stored.ListOf(c))
 		applied.ConfinedRanges.Set(stored.List(internetRanges))
 	}
 }
 
-// explainHowToLift queues an informational warning that lists the restricted ports, and tells the user how to end the
+// warnAboutRestriction queues an informational warning that lists the restricted ports, and tells the user how to end the
 // restriction.
-func (c legacyIPv6Restriction) explainHowToLift(intent *Intent) {
+func (c legacyIPv6Restriction) warnAboutRestriction(intent *Intent) {
 	if len(c) == 0 {
 		return
 	}
 	remedy := "list them in " + sourceRangesField
 	if intent.hasSourceRanges {
-		remedy = "replace " + intent.internetRanges + " in " + cmp.Or(intent.ranges.key, sourceRangesField) + " with their ranges"
+		remedy = "replace " + intent.ipv6InternetRanges + " in " + cmp.Or(intent.ranges.key, sourceRangesField) + " with their ranges"
 	}
 	everybody := "::/0"
-	if intent.internetRanges == everybody {
+	if intent.ipv6InternetRanges == everybody {
 		everybody = "2000::/3 and fc00::/7"
 	}
 	intent.addAdvice(IPv6ClientsRestricted, "the Service is internal, and allows only IPv6 clients inside the project, as it did before the upgrade (ports: %s); "+
@@ -86,7 +86,7 @@ func (c legacyIPv6Restriction) explainHowToLift(intent *Intent) {
 // internal clients: they contain all private IPv6 ranges, but no internet-wide range. It is false for the Prometheus
 // listener.
 func allowsOnlyInternalIPv6Clients(l *tree.Listener) bool {
-	allowed := parseRanges(l.Settings.AllowedCIDRs)
+	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
 	missing := func(p netip.Prefix) bool { return !slices.Contains(allowed.value, p) }
 	allowsPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol), missing)
 	return allowsPrivate && !allowed.allowsIPv6Internet() && l.Protocol != tree.Prometheus

@@ -22,7 +22,7 @@ func (r *resolver) resolveListeners() {
 			all = append(all, *l)
 		}
 	}
-	all = append(all, r.metricsListener()...)
+	all = append(all, r.buildMetricsListeners()...)
 	slices.SortFunc(all, func(a, b tree.Listener) int { return a.Key().Compare(b.Key()) })
 	for i := 1; i < len(all); i++ {
 		if all[i].Key() == all[i-1].Key() {
@@ -49,7 +49,7 @@ func (builder *listenerBuilder) buildListener(port portIntent) *tree.Listener {
 	if len(p.secrets) > 0 && !builder.setCertificates(p) {
 		return nil
 	}
-	l := &tree.Listener{Name: p.listenerName, Protocol: p.listenerProtocol, Port: p.key.Port, Settings: builder.listenerSettings(p)}
+	l := &tree.Listener{Name: p.listenerName, Protocol: p.listenerProtocol, Port: p.key.Port, Settings: builder.supportedListenerSettings(p)}
 	l.Pool = builder.buildPool(p)
 	builder.preserveSettings(p, l)
 	builder.preserveAllowedCIDRs(p, l)
@@ -122,9 +122,9 @@ func (r *resolver) checkProtocolSupport(p *portIntent) bool {
 	return len(r.problems) == before
 }
 
-// listenerSettings returns the port's listener settings that the API version and provider support. Each unsupported
-// setting causes a warning or an error.
-func (r *resolver) listenerSettings(p *portIntent) tree.ListenerSettings {
+// supportedListenerSettings returns the port's listener settings that the API version and provider support. Each
+// unsupported setting causes a warning or an error.
+func (r *resolver) supportedListenerSettings(p *portIntent) tree.ListenerSettings {
 	l := &tree.Listener{Settings: p.settings}
 	for _, row := range listenerFieldSettings {
 		if r.caps.Has(row.requiredFeature) {
@@ -134,7 +134,7 @@ func (r *resolver) listenerSettings(p *portIntent) tree.ListenerSettings {
 		if key := p.requestedBy[row.name]; key != "" && row.securityCritical {
 			r.rejectUnsupported(row.name, key)
 		} else {
-			r.ignoreUnsupported(row.name, key)
+			r.warnUnsupported(row.name, key)
 		}
 	}
 	if !r.caps.Has(tree.HSTSHeader) {

@@ -32,9 +32,9 @@ type manualRanges struct {
 func updateManualRanges(builder *listenerBuilder) {
 	m := manualRanges{builder: builder, allowed: map[string]string{}, previous: builder.lastApplied.NotedPorts.Value().ByPort(), current: nodePortsOf(builder.ports)}
 	if !builder.adopting {
-		m.allowed = builder.lastApplied.Notes(builder.namespacedName()).Ranges()
+		m.allowed = builder.lastApplied.ManualSettingsFor(builder.namespacedName()).AllowedCIDRsByPort()
 	}
-	maps.Copy(m.allowed, builder.manualSettings.Ranges())
+	maps.Copy(m.allowed, builder.manualSettings.AllowedCIDRsByPort())
 	if !builder.adopted && len(m.allowed) == 0 {
 		return
 	}
@@ -64,27 +64,27 @@ func (m manualRanges) readNodePortsAndCIDRs() {
 			nodePort = l.Pool.Members[0].Port
 		}
 		m.previous[port] = cmp.Or(m.previous[port], nodePort)
-		restricted := parseRanges(l.Settings.AllowedCIDRs).blocksSomeClients(m.builder.vipFamilies...)
-		if restricted && !m.controllerSetRanges() && !m.controllerRestrictedIPv6(l) {
+		restricted := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(m.builder.vipFamilies...)
+		if restricted && !m.controllerMightHaveSetCIDRs() && !m.controllerRestrictedIPv6(l) {
 			m.allowed[port] = strings.Join(l.Settings.AllowedCIDRs, ",")
 		}
 	}
 }
 
-// controllerSetRanges reports whether this controller might have written the listeners' allowed CIDRs. If so, they must
-// not be saved as an operator's setting.
-func (m manualRanges) controllerSetRanges() bool {
+// controllerMightHaveSetCIDRs reports whether this controller might have written the listeners' allowed CIDRs. If so,
+// they must not be saved as an operator's setting.
+func (m manualRanges) controllerMightHaveSetCIDRs() bool {
 	builder := m.builder
-	return builder.facts.Exposed || builder.lastApplied.ControllerSetRanges(builder.listenersCanRestrictClients())
+	return builder.facts.Exposed || builder.lastApplied.ControllerWroteAllowedCIDRs(builder.listenersCanRestrictClients())
 }
 
 // controllerRestrictedIPv6 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
 // block the IPv6 internet.
 func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
-	saved, actual := parseRanges(splitCommas(m.allowed[l.Key().String()])), parseRanges(l.Settings.AllowedCIDRs)
+	saved, actual := rangesFromAllowedCIDRs(splitCommas(m.allowed[l.Key().String()])), rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs)
 	needsRestriction := m.builder.lastApplied.GlobalIPv6.Is(stored.Confined) && saved.allowsIPv6Internet()
 	restrictsIPv4 := slices.Contains(m.builder.vipFamilies, v1.IPv4Protocol) && actual.blocksSomeClients(v1.IPv4Protocol)
-	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.forFamilies(v1.IPv4Protocol), saved.forFamilies(v1.IPv4Protocol))
+	editedIPv4 := restrictsIPv4 && !slices.Equal(actual.prefixesForFamilies(v1.IPv4Protocol), saved.prefixesForFamilies(v1.IPv4Protocol))
 	return needsRestriction && allowsOnlyInternalIPv6Clients(l) && !editedIPv4
 }
 
@@ -95,14 +95,14 @@ func (m manualRanges) controllerRestrictedIPv6(l *tree.Listener) bool {
 //   - if p is new, the previous ports, provided that they all have the same CIDRs
 func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	port := p.key.String()
-	if renumbered := findByNodePort(m.previous, port, m.current[port]); renumbered != "" {
+	if renumbered := findOtherPortByNodePort(m.previous, port, m.current[port]); renumbered != "" {
 		return m.allowed[renumbered]
 	}
 	if _, existed := m.previous[port]; existed || m.allowed[port] != "" {
 		return ""
 	}
 	for _, old := range slices.Sorted(maps.Keys(m.allowed)) {
-		if _, remains := m.current[old]; !remains && findByNodePort(m.current, old, m.previous[old]) == "" {
+		if _, remains := m.current[old]; !remains && findOtherPortByNodePort(m.current, old, m.previous[old]) == "" {
 			return m.allowed[old]
 		}
 	}
@@ -113,9 +113,9 @@ func (m manualRanges) inheritedCIDRs(p *portIntent) string {
 	return ""
 }
 
-// findByNodePort returns another Service port that has the given NodePort and the same transport protocol as port, or
-// "". Ports are written like "TCP/80", and all maps each one to its NodePort.
-func findByNodePort(all map[string]int, port string, nodePort int) string {
+// findOtherPortByNodePort returns another Service port that has the given NodePort and the same transport protocol as
+// port, or "". Ports are written like "TCP/80", and all maps each one to its NodePort.
+func findOtherPortByNodePort(all map[string]int, port string, nodePort int) string {
 	transport, _, _ := strings.Cut(port, "/")
 	for _, other := range slices.Sorted(maps.Keys(all)) {
 		if nodePort != 0 && all[other] == nodePort && other != port && strings.HasPrefix(other, transport) {
@@ -136,7 +136,7 @@ func nodePortsOf(ports []portIntent) map[string]int {
 // recordNodePorts saves each port's NodePort in applied if an operator set allowed CIDRs directly in Octavia. When the
 // user changes a port's number, a later reconcile recognizes the port by its NodePort, and keeps its allowed CIDRs.
 func (intent *Intent) recordNodePorts(applied *stored.Settings) {
-	if len(intent.manualSettings.Ranges()) == 0 {
+	if len(intent.manualSettings.AllowedCIDRsByPort()) == 0 {
 		applied.NotedPorts.Remove()
 		return
 	}
@@ -145,22 +145,22 @@ func (intent *Intent) recordNodePorts(applied *stored.Settings) {
 	})))
 }
 
-// lastAppliedWithRanges returns the load-balancer-settings annotation to write before the listeners are changed. It is
-// a copy of lastApplied with two additions:
+// lastAppliedWithManualCIDRs returns the load-balancer-settings annotation to write before the listeners are changed.
+// It is a copy of lastApplied with two additions:
 //   - the allowed CIDRs that were set directly in Octavia
 //   - whether the controller is about to write allowed CIDRs itself
 //
 // It removes no entry: if the Service is invalid, the intent is incomplete, and can lack entries that are still needed.
-func (intent *Intent) lastAppliedWithRanges() stored.Settings {
+func (intent *Intent) lastAppliedWithManualCIDRs() stored.Settings {
 	next := intent.lastApplied
-	notes := next.Notes(intent.namespacedName())
+	notes := next.ManualSettingsFor(intent.namespacedName())
 	if notes == nil {
 		return next
 	}
-	for port, allowed := range intent.manualSettings.Ranges() {
+	for port, allowed := range intent.manualSettings.AllowedCIDRsByPort() {
 		notes[stored.ManualSettingKey{Name: sourceRangesSetting, Port: port}] = allowed
 	}
-	next.SetNotes(intent.namespacedName(), notes)
+	next.SetManualSettings(intent.namespacedName(), notes)
 	if intent.applied.SourceRanges.HasValue() {
 		next.SourceRanges = intent.applied.SourceRanges
 	}

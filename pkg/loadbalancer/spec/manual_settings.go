@@ -9,7 +9,7 @@ import (
 )
 
 func (intent *Intent) loadManualSettings() {
-	intent.manualSettings = intent.lastApplied.Notes(intent.namespacedName())
+	intent.manualSettings = intent.lastApplied.ManualSettingsFor(intent.namespacedName())
 	intent.dropObsoleteManualSettings()
 }
 
@@ -39,7 +39,7 @@ func (intent *Intent) dropObsoleteManualSettings() {
 // cloud-provider-openstack. See captureUpstreamBehavior.
 func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 	switch name {
-	case stored.UnwatchedPorts:
+	case stored.NoHealthMonitor:
 		return slices.ContainsFunc(intent.ports, func(p portIntent) bool {
 			return p.healthCheckNodePort != 0 && !intent.isExplicitlySet(&p, enableMonitor)
 		})
@@ -47,18 +47,18 @@ func (intent *Intent) upstreamBehaviorStillApplies(name string) bool {
 		return intent.ipMode == ""
 	case stored.WithoutFloatingIP:
 		return !intent.internal
-	case stored.OnlyNamedSources:
+	case stored.NoImplicitSources:
 		return intent.hasSourceRanges
-	case stored.PaddedKeys:
+	case stored.WhitespaceIgnoredKeys:
 		return len(intent.whitespaceIgnoredKeys) > 0
 	default:
 		return false
 	}
 }
 
-// controllingSettings returns the names of all settings that can determine the value of the given setting. For example,
+// settingsThatDetermine returns the names of all settings that can determine the value of the given setting. For example,
 // the result for protocol includes x-forwarded-for, because that annotation turns a TCP listener into an HTTP listener.
-func controllingSettings(name string) []string {
+func settingsThatDetermine(name string) []string {
 	choosesProtocol := []string{protocol, useAppProtocol, tlsContainer, tlsSecrets}
 	switch name {
 	case tlsContainer:
@@ -67,7 +67,7 @@ func controllingSettings(name string) []string {
 		return append(choosesProtocol, forwardedFor, forwardedPort, forwardedProto)
 	case sniContainers:
 		return []string{sniContainers, tlsSecrets}
-	case monitorProtocol, stored.CheckedPort:
+	case monitorProtocol, stored.HealthMonitorPort:
 		return httpCheckAnnotations
 	case enableMonitor:
 		return append([]string{enableMonitor}, httpCheckAnnotations...)
@@ -80,14 +80,14 @@ func controllingSettings(name string) []string {
 
 // isExplicitlySet reports whether the Service or cloud.conf explicitly determines a setting of the port.
 func (intent *Intent) isExplicitlySet(p *portIntent, name string) bool {
-	return slices.ContainsFunc(controllingSettings(name), func(name string) bool {
-		return p.annotations.annotation(name).key != "" || intent.isSetByConfigOrSpec(name)
+	return slices.ContainsFunc(settingsThatDetermine(name), func(name string) bool {
+		return p.annotations.lookUpRawAnnotation(name).key != "" || intent.isSetByConfigOrSpec(name)
 	})
 }
 
-// annotation returns the key and the unparsed value of the annotation that specifies the named setting. The key is ""
-// if the annotation is unset, or is an Enum with an empty value.
-func (s annotationScope) annotation(name string) setting[string] {
+// lookUpRawAnnotation returns the key and the unparsed value of the annotation that specifies the named setting. The
+// key is "" if the annotation is unset, or is an Enum with an empty value.
+func (s annotationScope) lookUpRawAnnotation(name string) setting[string] {
 	found := s.text(name, "")
 	if found.value == "" && annotationsByName[name].Kind == Enum {
 		return setting[string]{}

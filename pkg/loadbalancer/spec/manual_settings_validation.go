@@ -28,7 +28,7 @@ func (intent *Intent) isValidManualValue(name, value string) bool {
 	case monitorPath:
 		return monitorPathPattern.MatchString(value)
 	case monitorCodes:
-		_, advice := parseCheckCodes(value)
+		_, advice := parseHealthCheckCodes(value)
 		return advice == ""
 	}
 	isPortSetting := slices.ContainsFunc(portSettings(), func(row portSetting) bool { return row.name == name })
@@ -36,22 +36,22 @@ func (intent *Intent) isValidManualValue(name, value string) bool {
 		return true // these settings have few valid values, and Octavia validates them
 	}
 	r := &reader{rawValues: map[string]string{Prefix + name: value}}
-	r.serviceScope().canonicalText(name)
+	r.serviceScope().readCanonicalValue(name)
 	return len(r.problems) == 0
 }
 
-// invalidValues returns the invalid items in the saved value of one setting. A value has several items if it is a list,
-// such as the SNI certificates.
-func (intent *Intent) invalidValues(name, value string) []settingValue {
-	if value == "" || value == stored.InCloud {
+// invalidItemsOfSetting returns the invalid items in the saved value of one setting. A value has several items if it is
+// a list, such as the SNI certificates.
+func (intent *Intent) invalidItemsOfSetting(name, value string) []settingValue {
+	if value == "" || value == stored.ValueTooLong {
 		return nil
 	}
-	return lists.Filter(normalizedValues(name, value), func(v settingValue) bool { return !intent.isValidManualValue(name, v.Value) })
+	return lists.Filter(splitSettingValues(name, value), func(v settingValue) bool { return !intent.isValidManualValue(name, v.Value) })
 }
 
 func (intent *Intent) invalidManualValues() (all []settingValue) {
-	for _, group := range intent.manualSettings.Grouped() {
-		all = append(all, intent.invalidValues(group.Name, group.Value)...)
+	for _, group := range intent.manualSettings.GroupByNameAndValue() {
+		all = append(all, intent.invalidItemsOfSetting(group.Name, group.Value)...)
 	}
 	return all
 }
@@ -60,8 +60,8 @@ func (intent *Intent) invalidManualValues() (all []settingValue) {
 // balancer already uses. It drops an invalid value with a warning. For an invalid default certificate it rejects the
 // Service instead, because dropping the certificate would turn off TLS.
 func (r *resolver) checkManualSettings() {
-	groups := lists.Filter(r.manualSettings.Grouped(), func(group stored.ManualSettingGroup) bool {
-		return !r.exemptions.hasAll(r.invalidValues(group.Name, group.Value))
+	groups := lists.Filter(r.manualSettings.GroupByNameAndValue(), func(group stored.ManualSettingGroup) bool {
+		return !r.exemptions.hasAll(r.invalidItemsOfSetting(group.Name, group.Value))
 	})
 	if len(groups) > 0 {
 		r.manualSettings = maps.Clone(r.manualSettings)

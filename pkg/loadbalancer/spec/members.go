@@ -25,14 +25,14 @@ type backend struct {
 	weight int
 }
 
-// findBackends sets r.backends to the address, Neutron port and subnet of each node in each of the Service's IP
+// resolveBackends sets r.backends to the address, Neutron port and subnet of each node in each of the Service's IP
 // families. It also sets r.preservedMemberSubnets, and warns if there is no backend.
-func (r *resolver) findBackends() {
+func (r *resolver) resolveBackends() {
 	for _, family := range r.families {
-		r.backends = append(r.backends, withWeights(r.backendsOf(family))...)
+		r.backends = append(r.backends, assignBackendWeights(r.buildBackendsForFamily(family))...)
 	}
 	slices.SortFunc(r.backends, func(x, y backend) int { return cmp.Compare(x.address, y.address) })
-	awaitsFirstNode := r.facts.Balancer == nil && r.awaitsNodes()
+	awaitsFirstNode := r.facts.Balancer == nil && r.isWaitingForFirstNode()
 	if len(r.backends) == 0 && !awaitsFirstNode && slices.ContainsFunc(r.ports, func(p portIntent) bool { return !p.usesPodMembers }) {
 		r.warn(NoMembers, "no node can serve the Service: %s", cmp.Or(r.noNodesReason, "no node has an address of its IP families"))
 	}
@@ -48,9 +48,10 @@ func (r *resolver) findBackends() {
 	}
 }
 
-// withWeights gives weight 1 to the backends that should get new connections, and leaves the others at 0. A draining
-// node gets new connections only if no serving node is ready. A node that is down gets them only if all nodes are down.
-func withWeights(backends []backend) []backend {
+// assignBackendWeights gives weight 1 to the backends that should get new connections, and leaves the others at 0. A
+// draining node gets new connections only if no serving node is ready. A node that is down gets them only if all nodes
+// are down.
+func assignBackendWeights(backends []backend) []backend {
 	best := nodeDown
 	for _, m := range backends {
 		if m.notReady {
@@ -67,23 +68,23 @@ func withWeights(backends []backend) []backend {
 	return backends
 }
 
-// backendsOf returns a backend for each node that has an address of the IP family. Nodes with the same address yield
-// one backend, preferably for the first node that is neither down nor being removed.
-func (r *resolver) backendsOf(family v1.IPFamily) []backend {
+// buildBackendsForFamily returns a backend for each node that has an address of the IP family. Nodes with the same
+// address yield one backend, preferably for the first node that is neither down nor being removed.
+func (r *resolver) buildBackendsForFamily(family v1.IPFamily) []backend {
 	chosen := r.facts.subnet(r.configuredMemberSubnet())
 	all, index := make([]backend, 0, len(r.nodes)), make(map[string]int, len(r.nodes))
-	configured, vipSubnetID := r.memberSubnet(family, chosen), r.vipSubnet(family)
-	mayOverride := r.mayOverrideMemberSubnet(configured)
+	configured, vipSubnetID := r.memberSubnetForFamily(family, chosen), r.desiredVIPSubnetID(family)
+	mayOverride := r.canOverrideMemberSubnet(configured)
 	adopted := r.adoptedMemberAddresses(family)
 	for i, n := range r.nodes {
-		m := backend{node: &r.nodes[i], address: n.addressIn(family, chosen), family: family}
+		m := backend{node: &r.nodes[i], address: n.preferredAddress(family, chosen), family: family}
 		if kept := slices.IndexFunc(n.addresses, adopted.Has); kept >= 0 && !adopted.Has(m.address) {
 			m.address = n.addresses[kept]
 		}
 		if m.address == "" {
 			continue
 		}
-		found := r.facts.portOf(n, m.address)
+		found := r.facts.findNodeNeutronPort(n, m.address)
 		m.port = found.port
 		m.subnet = cmp.Or(configured, found.subnet, vipSubnetID)
 		if mayOverride && (r.isWrongMemberSubnet(m.subnet, m.port) || r.mayLackRouteToNode(m.subnet, m.port)) {
@@ -121,7 +122,7 @@ func (r *resolver) adoptedMemberAddresses(family v1.IPFamily) sets.Set[string] {
 //   - The provider is ovn, which looks for a monitored member's port in the subnet's network
 //     (ovn_octavia_provider/helper.py, _get_member_lsp).
 func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
-	if !outsideSubnet(port, subnetID) {
+	if !isPortOutsideSubnet(port, subnetID) {
 		return false
 	}
 	if r.facts.isExternalSubnet(subnetID) {
@@ -135,20 +136,20 @@ func (r *resolver) isWrongMemberSubnet(subnetID string, port *tree.Port) bool {
 // That is assumed if the subnet is shared and has public addresses, and the port is neither in that subnet nor on an
 // external network.
 func (r *resolver) mayLackRouteToNode(subnetID string, port *tree.Port) bool {
-	return outsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
+	return isPortOutsideSubnet(port, subnetID) && r.facts.isSharedPublicSubnet(subnetID) && !r.facts.isExternalNetwork(port.NetworkID)
 }
 
-// outsideSubnet reports whether a port is known to have no address in the subnet.
-func outsideSubnet(port *tree.Port, subnetID string) bool {
+// isPortOutsideSubnet reports whether a port is known to have no address in the subnet.
+func isPortOutsideSubnet(port *tree.Port, subnetID string) bool {
 	return port != nil && !slices.ContainsFunc(port.FixedIPs, func(ip tree.FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// mayOverrideMemberSubnet reports whether new members are allowed to use their node's subnet in place of an unsuitable
+// canOverrideMemberSubnet reports whether new members are allowed to use their node's subnet in place of an unsuitable
 // configured subnet. It is false in these cases:
 //   - No subnet is configured, or it was set explicitly with member-subnet-id.
 //   - Existing members use the configured subnet, and the provider is not ovn. Adding the nodes' subnet would then
 //     change the address from which the load balancer connects to all members.
-func (r *resolver) mayOverrideMemberSubnet(configured string) bool {
+func (r *resolver) canOverrideMemberSubnet(configured string) bool {
 	if configured == "" || r.vip.memberSubnetSetting.value != "" {
 		return false
 	}
@@ -207,10 +208,10 @@ func (r *resolver) warnAboutWrongMemberSubnet(b *backend, subnetID string) {
 	}
 }
 
-// memberSubnet returns the ID of the configured member subnet if it has the IP family, and "" otherwise. chosen is the
-// configured subnet, or nil if the project cannot see it. A subnet that is not visible is assumed to have the Service's
-// preferred family.
-func (r *resolver) memberSubnet(family v1.IPFamily, chosen *tree.Subnet) string {
+// memberSubnetForFamily returns the ID of the configured member subnet if it has the IP family, and "" otherwise.
+// chosen is the configured subnet, or nil if the project cannot see it. A subnet that is not visible is assumed to have
+// the Service's preferred family.
+func (r *resolver) memberSubnetForFamily(family v1.IPFamily, chosen *tree.Subnet) string {
 	if chosen == nil && family == r.families[0] || chosen != nil && chosen.IPv6 == (family == v1.IPv6Protocol) {
 		return r.configuredMemberSubnet()
 	}
@@ -226,8 +227,8 @@ func (r *resolver) configuredMemberSubnet() string {
 	return cmp.Or(r.desired.Balancer.VIP.SubnetID, r.vip.subnet.value)
 }
 
-// vipSubnet returns the subnet ID of the desired VIP of the IP family, or "".
-func (r *resolver) vipSubnet(family v1.IPFamily) string {
+// desiredVIPSubnetID returns the subnet ID of the desired VIP of the IP family, or "".
+func (r *resolver) desiredVIPSubnetID(family v1.IPFamily) string {
 	for i, vip := range r.desired.Balancer.VIPs() {
 		vipFamily := familyOfAddress(vip.Address)
 		if vipFamily == "" && i < len(r.vipFamilies) {

@@ -40,10 +40,10 @@ func canProbeKubeProxy(transport tree.Protocol, caps tree.Capabilities) bool {
 	return caps.Has(tree.MonitorPort) && caps.Has(tree.Layer7) && (transport != tree.UDP || caps.Has(tree.UDPWithHTTPMonitor))
 }
 
-// healthMonitor returns the port's desired health monitor, or nil. With externalTrafficPolicy=Local, the port gets a
+// buildHealthMonitor returns the port's desired health monitor, or nil. With externalTrafficPolicy=Local, the port gets a
 // monitor by default if kube-proxy can be probed, because nodes without a pod drop the traffic. An annotation can
 // disable that monitor.
-func (p *portIntent) healthMonitor(caps tree.Capabilities) *tree.Monitor {
+func (p *portIntent) buildHealthMonitor(caps tree.Capabilities) *tree.Monitor {
 	local := p.healthCheckNodePort > 0 && canProbeKubeProxy(p.key.Transport, caps)
 	m := p.monitor
 	// The ovn provider monitors only TCP and UDP.
@@ -70,10 +70,10 @@ func (p *portIntent) newMonitor(kind string) *tree.Monitor {
 	return &tree.Monitor{Name: p.monitorName, Type: kind, Delay: &m.delay, Timeout: &m.timeout, MaxRetries: &m.retries, MaxRetriesDown: &m.retriesDown}
 }
 
-// tagIfUnmonitored adds owner.UnwatchedTag to a load balancer that another controller created, if a port with
+// tagBalancerIfUnmonitored adds owner.UnwatchedTag to a load balancer that another controller created, if a port with
 // externalTrafficPolicy=Local has no monitor. If Underlay is downgraded, the tag stops the older release from adding a
 // monitor.
-func (builder *listenerBuilder) tagIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
+func (builder *listenerBuilder) tagBalancerIfUnmonitored(p *portIntent, monitor *tree.Monitor) {
 	unmonitored := p.healthCheckNodePort != 0 && monitor == nil && p.monitor.enabled.key == ""
 	// Older releases of Underlay ignore the tag if manage-security-groups is enabled.
 	tagHasEffect := builder.caps.Has(tree.Tags) && !builder.config.ManageSecurityGroups
@@ -99,7 +99,7 @@ func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor)
 	why := "annotation " + p.monitor.enabled.key + " turns the health monitor off"
 	switch {
 	case p.hasInvalidAnnotation(enableMonitor):
-		why = "annotation " + p.annotations.invalidKey(enableMonitor) + " cannot be read"
+		why = "annotation " + p.annotations.keyOfInvalidAnnotation(enableMonitor) + " cannot be read"
 	case p.monitor.enabled.key != "":
 	case r.caps.ThirdParty():
 		why = fmt.Sprintf("the provider %s gets no health monitor by default; if it honors the monitor port of members, set annotation %s: \"true\"",

@@ -33,7 +33,7 @@ type node struct {
 }
 
 // nodeState says how suitable a node is for new connections of a Service; lower is better. New connections go only to
-// the nodes in the best state that is available. See withWeights.
+// the nodes in the best state that is available. See assignBackendWeights.
 type nodeState int
 
 const (
@@ -54,8 +54,8 @@ func isInitialized(n *v1.Node) bool {
 	return !nodestate.Uninitialized(n) && slices.ContainsFunc(n.Status.Addresses, func(a v1.NodeAddress) bool { return a.Type == v1.NodeInternalIP || a.Type == v1.NodeExternalIP })
 }
 
-// awaitsNodes reports whether the cluster is still waiting for its first eligible node to be initialized.
-func (intent *Intent) awaitsNodes() bool {
+// isWaitingForFirstNode reports whether the cluster is still waiting for its first eligible node to be initialized.
+func (intent *Intent) isWaitingForFirstNode() bool {
 	if len(intent.allNodes) == 0 {
 		return !intent.anyNodeInitialized
 	}
@@ -76,7 +76,7 @@ func (intent *Intent) readNodes(s annotationScope, in Input) {
 		switch {
 		case Down(n):
 			member.state = nodeDown
-		case member.drainingOrDown && !servesLocalPods(in, n, withPods):
+		case member.drainingOrDown && !mayHaveLocalPods(in, n, withPods):
 			member.state = nodeDraining
 		}
 		intent.allNodes = append(intent.allNodes, member)
@@ -90,13 +90,13 @@ func (intent *Intent) readNodes(s annotationScope, in Input) {
 	}
 }
 
-// servesLocalPods reports whether the Service has externalTrafficPolicy=Local and might still have pods on n, a node
+// mayHaveLocalPods reports whether the Service has externalTrafficPolicy=Local and might still have pods on n, a node
 // that is being removed. withPods is the result of nodesWithPods.
 //
 // Such a node must not be drained yet: no other node forwards to its pods, and autoscalers taint a node long before
 // they evict the pods. The health monitor or the EndpointSlices show when the pods are gone.
 // Source: KEP-3836, which drains nodes only for externalTrafficPolicy=Cluster.
-func servesLocalPods(in Input, n *v1.Node, withPods map[string]bool) bool {
+func mayHaveLocalPods(in Input, n *v1.Node, withPods map[string]bool) bool {
 	if in.Service.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
 		return false
 	}
@@ -163,9 +163,9 @@ func (n node) addressesOf(family v1.IPFamily) []string {
 	return lists.Filter(n.addresses, func(address string) bool { return familyOfAddress(address) == family })
 }
 
-// addressIn returns the node's first address of the IP family, or "". If subnet is not nil, an address in that subnet
-// is preferred.
-func (n node) addressIn(family v1.IPFamily, subnet *tree.Subnet) string {
+// preferredAddress returns the node's first address of the IP family, or "". If subnet is not nil, an address in that
+// subnet is preferred.
+func (n node) preferredAddress(family v1.IPFamily, subnet *tree.Subnet) string {
 	all := n.addressesOf(family)
 	if len(all) > 1 && subnet != nil {
 		all = append(lists.Filter(all, subnet.Contains), all...)

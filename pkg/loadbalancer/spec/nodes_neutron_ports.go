@@ -13,10 +13,10 @@ type portAndSubnet struct {
 	subnet string
 }
 
-// portOf returns the Neutron port that has the address and belongs to the node's server, and the ID of the address's
-// subnet. If the node's server is unknown, the port of any server qualifies, but only if no other server port has the
-// address. The result is the zero value if no port qualifies.
-func (f *Facts) portOf(n node, address string) portAndSubnet {
+// findNodeNeutronPort returns the Neutron port that has the address and belongs to the node's server, and the ID of the
+// address's subnet. If the node's server is unknown, the port of any server qualifies, but only if no other server port
+// has the address. The result is the zero value if no port qualifies.
+func (f *Facts) findNodeNeutronPort(n node, address string) portAndSubnet {
 	server := n.identity.Server(f.PortIndex.HasDevice)
 	var found portAndSubnet
 	for _, port := range f.PortIndex.WithAddress(address) {
@@ -38,7 +38,7 @@ func NodeSubnets(all []*v1.Node, ports []tree.Port) map[string][]string {
 	subnetsByAddress := map[string][]string{}
 	for _, n := range nodes {
 		for _, address := range n.addresses {
-			if found := facts.portOf(n, address); found.port != nil {
+			if found := facts.findNodeNeutronPort(n, address); found.port != nil {
 				subnetsByAddress[address] = append(subnetsByAddress[address], found.subnet)
 			}
 		}

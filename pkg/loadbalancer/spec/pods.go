@@ -51,9 +51,9 @@ func podsByPort(all []*discovery.EndpointSlice) map[string][]pod {
 	return found
 }
 
-// distinctPods sorts the pods of a port by address and removes duplicates. If all pods are terminating, it gives them
+// normalizePods sorts the pods of a port by address and removes duplicates. If all pods are terminating, it gives them
 // weight 1, so that the port still accepts new connections.
-func distinctPods(pods []pod) []pod {
+func normalizePods(pods []pod) []pod {
 	// A pod can briefly be in two EndpointSlices, one of which is stale.
 	pods = slices.SortedFunc(slices.Values(pods), func(a, b pod) int { return cmp.Or(a.Compare(b.Target), b.weight-a.weight) })
 	pods = slices.CompactFunc(pods, func(a, b pod) bool { return a.Target == b.Target })
@@ -109,9 +109,9 @@ func (r *resolver) podMembers(p *portIntent, monitorPort *int) []tree.Member {
 // it preserves the client's address, so a pod would reply to the client by a path that bypasses the load balancer.
 func (r *resolver) canReachPods() bool { return r.podRoutes && r.caps.Provider != tree.OVN }
 
-// targetPorts returns the port numbers to which the load balancer sends the traffic of a Service port: the NodePort or,
-// if the members are pods, the pods' ports. A numeric targetPort is included even before any pod exists.
-func (r *resolver) targetPorts(p *portIntent) []int {
+// memberPortNumbers returns the port numbers to which the load balancer sends the traffic of a Service port: the
+// NodePort or, if the members are pods, the pods' ports. A numeric targetPort is included even before any pod exists.
+func (r *resolver) memberPortNumbers(p *portIntent) []int {
 	if !p.usesPodMembers {
 		return []int{int(p.port.NodePort)}
 	}

@@ -23,18 +23,18 @@ const (
 func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
 	builder.preserveMethod(p)
 	monitor, monitorPort := builder.chooseMonitor(p)
-	pool := &tree.Pool{Name: p.poolName, Protocol: p.poolProtocol, Settings: builder.poolSettings(p), Monitor: monitor, Members: builder.desiredMembers(p, monitor)}
+	pool := &tree.Pool{Name: p.poolName, Protocol: p.poolProtocol, Settings: builder.buildPoolSettings(p), Monitor: monitor, Members: builder.desiredMembers(p, monitor)}
 	if !builder.caps.Has(tree.Weights) {
 		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
 	}
 	builder.reuseAdoptedPool(p, pool)
 	builder.preserveMemberSettings(p, pool.Members, monitorPort)
 	builder.warnAboutMissingMonitor(p, monitor)
-	builder.tagIfUnmonitored(p, monitor)
+	builder.tagBalancerIfUnmonitored(p, monitor)
 	return pool
 }
 
-func (r *resolver) poolSettings(p *portIntent) tree.PoolSettings {
+func (r *resolver) buildPoolSettings(p *portIntent) tree.PoolSettings {
 	s := tree.PoolSettings{Method: new(r.resolveMethod(p)), Persistence: &tree.Persistence{}}
 	r.applyAffinity(p, &s)
 	if r.caps.Has(tree.MemberTLS) {
@@ -104,23 +104,23 @@ func (r *resolver) applyAffinity(p *portIntent, s *tree.PoolSettings) {
 	}
 	switch amphora := tree.IsAmphora(r.caps.Provider); {
 	case amphora && p.key.Transport != tree.TCP:
-		s.Persistence.Timeout = r.affinityTimeout(p, sticky)
+		s.Persistence.Timeout = r.chooseAffinityTimeout(p, sticky)
 		return
 	case amphora:
-		s.Method = new(r.affinityMethod(p, *s.Method, sticky))
+		s.Method = new(r.chooseMethodForAffinity(p, *s.Method, sticky))
 	}
 	if r.affinitySeconds != defaultAffinitySeconds {
 		r.addAdvice(SettingNotSupported, "%s has no effect on port %s: only UDP and SCTP ports of an amphora have such a timeout", affinityTimeoutField, p.key)
 	}
 }
 
-// affinityMethod returns the algorithm for an amphora TCP pool with session affinity. chosen is the algorithm that
-// would apply without affinity. sticky is the existing pool's settings if that pool already has affinity, or nil.
+// chooseMethodForAffinity returns the algorithm for an amphora TCP pool with session affinity. chosen is the algorithm
+// that would apply without affinity. sticky is the existing pool's settings if that pool already has affinity, or nil.
 //
 // At every reload, HAProxy forgets which member each client uses. The SOURCE_IP algorithm hashes a client to the same
 // member again, so it is used instead of the default, ROUND_ROBIN. However, a pool that already has affinity and
 // ROUND_ROBIN keeps that algorithm, because a change would move clients to other members.
-func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
+func (r *resolver) chooseMethodForAffinity(p *portIntent, chosen string, sticky *tree.PoolSettings) string {
 	byDefault := p.method.key == "" && chosen == "ROUND_ROBIN"
 	if chosen == sourceIP || byDefault && (sticky == nil || ptr.Deref(sticky.Method, "") != chosen) {
 		return sourceIP
@@ -130,13 +130,13 @@ func (r *resolver) affinityMethod(p *portIntent, chosen string, sticky *tree.Poo
 	return chosen
 }
 
-// affinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of 360
-// seconds. sticky is the existing pool's settings if that pool already has affinity, or nil.
+// chooseAffinityTimeout returns the persistence timeout for an amphora UDP or SCTP pool, or 0 for Octavia's default of
+// 360 seconds. sticky is the existing pool's settings if that pool already has affinity, or nil.
 //
 // No timeout is added to a pool that already has affinity without one. After a downgrade, an older Underlay release
 // would expect no timeout, and could not reconcile the pool because Octavia cannot remove a timeout.
 // Source: octavia/common/jinja/lvs/templates/macros.j2.
-func (r *resolver) affinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
+func (r *resolver) chooseAffinityTimeout(p *portIntent, sticky *tree.PoolSettings) int {
 	switch {
 	case sticky != nil && sticky.Persistence.Timeout != 0:
 		return r.affinitySeconds

@@ -44,23 +44,24 @@ func (p *portIntent) readListenerFields(s annotationScope, onlyTLS bool) {
 		if row.onlyTLS != onlyTLS {
 			continue
 		}
-		requested, byDefault := s.canonicalText(row.name), annotationsByName[row.name].Default
+		requested, byDefault := s.readCanonicalValue(row.name), annotationsByName[row.name].Default
 		switch {
 		case requested.value != "" && requested.value != byDefault:
 			row.set(l, requested.value)
 			p.requestedBy[row.name] = requested.key
 		case byDefault != octaviasDefault:
 			row.set(l, byDefault)
-		case s.wasApplied(row.name):
+		case s.wasAppliedAndNotInvalid(row.name):
 			row.set(l, "") // the annotation was removed, so reset the field to Octavia's default
 		}
 	}
 	p.settings = l.Settings
 }
 
-// canonicalText validates an annotation, and returns its value in the format of field.get, for example a list joined by
-// commas. If the annotation is absent, the value is "". If it is invalid, the value is the default or zero value.
-func (s annotationScope) canonicalText(name string) setting[string] {
+// readCanonicalValue validates an annotation, and returns its value in the format of field.get, for example a list
+// joined by commas. If the annotation is absent, the value is "". If it is invalid, the value is the default or zero
+// value.
+func (s annotationScope) readCanonicalValue(name string) setting[string] {
 	found := s.text(name, "")
 	if found.key == "" {
 		return found
@@ -106,7 +107,7 @@ var sslHeaders = []string{
 // parsing code or no annotation.
 var portSettings = sync.OnceValue(func() []portSetting {
 	hsts := func(l *tree.Listener) **tree.HSTS { return &l.Settings.HSTS }
-	persistence := poolLocator(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
+	persistence := poolSettingLocator(func(s *tree.PoolSettings) **tree.Persistence { return &s.Persistence })
 	all := slices.Concat(listenerFieldSettings, []portSetting{
 		{name: sniContainers, onlyTLS: true, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.SNIContainerRefs })},
 		{name: hstsMaxAge, onlyTLS: true, requiredFeature: tree.HSTSHeader, field: structField(hsts,
@@ -119,7 +120,7 @@ var portSettings = sync.OnceValue(func() []portSetting {
 			func(h *tree.HSTS) string { return strconv.FormatBool(h.Preload) },
 			func(h *tree.HSTS, text string) { h.Preload = text == "true" && h.MaxAge > 0 })},
 
-		{name: tlsToMembers, field: boolField(poolLocator(func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }))},
+		{name: tlsToMembers, field: boolField(poolSettingLocator(func(s *tree.PoolSettings) **bool { return &s.TLSEnabled }))},
 		{name: affinitySetting, field: structField(persistence,
 			func(p *tree.Persistence) string { return strings.TrimSpace(p.Type + " " + p.CookieName) },
 			func(p *tree.Persistence, text string) { p.Type, p.CookieName, _ = strings.Cut(text, " ") })},
@@ -130,13 +131,13 @@ var portSettings = sync.OnceValue(func() []portSetting {
 			func(p *tree.Persistence) string { return p.Granularity },
 			func(p *tree.Persistence, text string) { p.Granularity = text })},
 
-		{name: monitorDelay, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.Delay }))},
-		{name: monitorTimeout, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.Timeout }))},
-		{name: monitorRetries, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.MaxRetries }))},
-		{name: monitorRetriesDown, field: numberField(monitorLocator(func(m *tree.Monitor) **int { return &m.MaxRetriesDown }))},
-		{name: monitorMethod, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.HTTPMethod }))},
-		{name: monitorPath, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.URLPath }))},
-		{name: monitorCodes, field: textField(monitorLocator(func(m *tree.Monitor) **string { return &m.ExpectedCodes }))},
+		{name: monitorDelay, field: numberField(monitorSettingLocator(func(m *tree.Monitor) **int { return &m.Delay }))},
+		{name: monitorTimeout, field: numberField(monitorSettingLocator(func(m *tree.Monitor) **int { return &m.Timeout }))},
+		{name: monitorRetries, field: numberField(monitorSettingLocator(func(m *tree.Monitor) **int { return &m.MaxRetries }))},
+		{name: monitorRetriesDown, field: numberField(monitorSettingLocator(func(m *tree.Monitor) **int { return &m.MaxRetriesDown }))},
+		{name: monitorMethod, field: textField(monitorSettingLocator(func(m *tree.Monitor) **string { return &m.HTTPMethod }))},
+		{name: monitorPath, field: textField(monitorSettingLocator(func(m *tree.Monitor) **string { return &m.URLPath }))},
+		{name: monitorCodes, field: textField(monitorSettingLocator(func(m *tree.Monitor) **string { return &m.ExpectedCodes }))},
 	})
 	for _, h := range headerAnnotations {
 		all = append(all, portSetting{name: h.name, field: headerField(h.header)})
@@ -158,9 +159,9 @@ func (row *portSetting) appliesTo(l *tree.Listener, caps tree.Capabilities) bool
 	return managed
 }
 
-// resetsOnRemoval reports whether the setting must be reset explicitly when its annotation is removed, because it has
+// needsResetOnRemoval reports whether the setting must be reset explicitly when its annotation is removed, because it has
 // no default that would overwrite the old value.
-func resetsOnRemoval(name string) bool {
+func needsResetOnRemoval(name string) bool {
 	return annotationsByName[name].Default == octaviasDefault || slices.Contains([]string{portDescription, vipGroups, tlsSecrets}, name)
 }
 

@@ -60,7 +60,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 	}
 	intent.ports, intent.poolKeys = make([]portIntent, 0, len(in.Service.Spec.Ports)), map[string]tree.Key{}
 	for i, port := range in.Service.Spec.Ports {
-		s := annotationScope{r, r.ports.refsFor(port)}
+		s := annotationScope{r, r.ports.annotationRefsFor(port)}
 		p := portIntent{
 			port: port, annotations: s, requestedBy: map[string]string{},
 			listenerName: owner.PartName("listener", i, name), poolName: owner.PartName("pool", i, name), monitorName: owner.PartName("monitor", i, name),
@@ -74,7 +74,7 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 		p.readHTTPCheck(tcpScope)
 		p.key = tree.Key{Transport: p.listenerProtocol.Transport(), Port: int(port.Port)}
 		if !hasNodePort(port) {
-			p.usesPodMembers, p.pods = true, distinctPods(pods[port.Name])
+			p.usesPodMembers, p.pods = true, normalizePods(pods[port.Name])
 		} else if in.Service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
 			p.healthCheckNodePort = int(in.Service.Spec.HealthCheckNodePort)
 		}
@@ -86,13 +86,13 @@ func (intent *Intent) readPorts(r *reader, in Input, class *config.LoadBalancerC
 // portIndex has the names and numbers of a Service's ports, to validate PORT in annotations of the form port.PORT.NAME.
 type portIndex struct {
 	names, numbers, tcpNumbers sets.Set[string]
-	// advice returns a hint for error messages that lists valid port names and numbers.
-	advice func() string
+	// validPortsHint returns a hint for error messages that lists valid port names and numbers.
+	validPortsHint func() string
 }
 
 func indexPorts(service *v1.Service) portIndex {
 	x := portIndex{names: sets.New[string](), numbers: sets.New[string](), tcpNumbers: sets.New[string]()}
-	x.advice = sync.OnceValue(func() string {
+	x.validPortsHint = sync.OnceValue(func() string {
 		return "use " + config.Alternatives(lists.Abridged(sets.List(x.names.Union(x.numbers)), 20))
 	})
 	for _, port := range service.Spec.Ports {
@@ -110,9 +110,9 @@ func indexPorts(service *v1.Service) portIndex {
 
 func isTCP(port v1.ServicePort) bool { return port.Protocol == v1.ProtocolTCP || port.Protocol == "" }
 
-// refsFor returns the values of PORT with which an annotation port.PORT.NAME can refer to the port: its name and its
-// number. The number is omitted if some port of the Service has that number as its name.
-func (i portIndex) refsFor(port v1.ServicePort) []string {
+// annotationRefsFor returns the values of PORT with which an annotation port.PORT.NAME can refer to the port: its name
+// and its number. The number is omitted if some port of the Service has that number as its name.
+func (i portIndex) annotationRefsFor(port v1.ServicePort) []string {
 	var all []string
 	if port.Name != "" {
 		all = append(all, port.Name)
@@ -141,9 +141,9 @@ func (r *reader) checkPortRef(intent *Intent, key, portRef string) {
 	switch x := r.ports; {
 	case x.names.Has(portRef), x.numbers.Has(portRef), len(x.numbers) == 0:
 	case isTuningAnnotation(annotationName(key)):
-		intent.warn(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.advice())
+		intent.warn(UnknownAnnotation, "annotation %s has no effect while the Service has no port %q; add the port, or %s", key, text.Short(portRef), x.validPortsHint())
 	default:
-		r.rejectWholeService(key, "", "the Service has no port "+strconv.Quote(text.Short(portRef)), x.advice())
+		r.rejectWholeService(key, "", "the Service has no port "+strconv.Quote(text.Short(portRef)), x.validPortsHint())
 	}
 }
 

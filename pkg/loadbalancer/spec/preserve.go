@@ -52,10 +52,10 @@ func (r *resolver) newListenerBuilder() *listenerBuilder {
 		}
 	}
 	for _, l := range r.facts.Balancer.Listeners {
-		if !r.ownsChildResource(l.Tags, l.Name, l.Pool) {
+		if !r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) {
 			continue
 		}
-		if l.Pool != nil && !r.ownsChildResource(l.Pool.Tags, l.Pool.Name, l.Pool) {
+		if l.Pool != nil && !r.ownsListenerOrPool(l.Pool.Tags, l.Pool.Name, l.Pool) {
 			l.Pool = nil
 		}
 		builder.existing = append(builder.existing, &l)
@@ -74,30 +74,30 @@ func (builder *listenerBuilder) setAdoptedDescription() {
 }
 
 func (p *portIntent) hasInvalidAnnotation(names ...string) bool {
-	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.invalidKey(name) != "" })
+	return slices.ContainsFunc(names, func(name string) bool { return p.annotations.keyOfInvalidAnnotation(name) != "" })
 }
 
 // fallbackListener returns the listener from which to copy the named setting while the port's annotation for it is
-// invalid: the port's existing listener or, for a new port, the result of similarListener. It returns nil if the
+// invalid: the port's existing listener or, for a new port, the result of findSimilarListener. It returns nil if the
 // annotation is valid or absent, or if there is no such listener.
 func (builder *listenerBuilder) fallbackListener(p *portIntent, name string) *tree.Listener {
 	switch actual := builder.existingByKey[p.key]; {
 	case !p.hasInvalidAnnotation(name):
 		return nil
 	case actual == nil:
-		return builder.similarListener(p, name)
+		return builder.findSimilarListener(p, name)
 	default:
 		return actual
 	}
 }
 
 // fallbackPool returns the pool from which to copy the named setting while the port's annotation for it is invalid: the
-// port's existing pool or, if it has none, the pool of similarListener. It returns nil if the annotation is valid or
+// port's existing pool or, if it has none, the pool of findSimilarListener. It returns nil if the annotation is valid or
 // absent, or if there is no such pool.
 func (builder *listenerBuilder) fallbackPool(p *portIntent, name string) *tree.Pool {
 	from := builder.fallbackListener(p, name)
 	if from != nil && from.Pool == nil {
-		from = builder.similarListener(p, name)
+		from = builder.findSimilarListener(p, name)
 	}
 	return ptr.Deref(from, tree.Listener{}).Pool
 }
@@ -110,7 +110,7 @@ func (builder *listenerBuilder) preserveSettings(p *portIntent, l *tree.Listener
 	}
 	for _, row := range lists.Pointers(portSettings()) {
 		text, preserved := builder.preservedValue(p, row)
-		if preserved && row.appliesTo(l, builder.caps) && builder.isCompatible(p, l, row.name, text) {
+		if preserved && row.appliesTo(l, builder.caps) && builder.isPreservedValueCompatible(p, l, row.name, text) {
 			row.set(l, text)
 		}
 	}
@@ -125,12 +125,12 @@ func (builder *listenerBuilder) preservedValue(p *portIntent, row *portSetting) 
 			return text, true
 		}
 	}
-	return builder.manualSettings.Of(p.key, row.name)
+	return builder.manualSettings.ValueForPort(p.key, row.name)
 }
 
-// isCompatible reports whether text, the value to keep for the named setting, works with the other settings of the
-// desired listener l. For example, an affinity timeout requires SOURCE_IP persistence.
-func (builder *listenerBuilder) isCompatible(p *portIntent, l *tree.Listener, name, text string) bool {
+// isPreservedValueCompatible reports whether text, the value to keep for the named setting, works with the other
+// settings of the desired listener l. For example, an affinity timeout requires SOURCE_IP persistence.
+func (builder *listenerBuilder) isPreservedValueCompatible(p *portIntent, l *tree.Listener, name, text string) bool {
 	switch name {
 	case monitorCodes:
 		return p.healthCheckNodePort == 0 || strings.Contains(text, "200") // on a healthy node, kube-proxy answers any request with 200
@@ -159,21 +159,21 @@ func (builder *listenerBuilder) existingPool(p *portIntent) *tree.Pool {
 	return lists.Find(builder.unattachedPools[int(p.port.NodePort)], func(pool *tree.Pool) bool { return pool.Protocol == p.poolProtocol })
 }
 
-// similarListener returns an existing listener from which the new port p can copy the named setting while its
+// findSimilarListener returns an existing listener from which the new port p can copy the named setting while its
 // annotation is invalid, or nil. A listener qualifies if it has a pool and the transport protocol of p, and if either
 // of these is true:
 //   - The same invalid annotation applies to the listener's port.
 //   - The listener's port was removed from the Service, so p might be that port with a new number.
 //
 // A listener with the same listener protocol as p is preferred.
-func (builder *listenerBuilder) similarListener(p *portIntent, name string) *tree.Listener {
-	key := p.annotations.invalidKey(name)
+func (builder *listenerBuilder) findSimilarListener(p *portIntent, name string) *tree.Listener {
+	key := p.annotations.keyOfInvalidAnnotation(name)
 	similar := lists.Filter(builder.existing, func(l *tree.Listener) bool {
 		if l.Pool == nil || l.Key().Transport != p.key.Transport {
 			return false
 		}
 		other := builder.portsByKey[l.Key()]
-		return other == nil || other.annotations.invalidKey(name) == key
+		return other == nil || other.annotations.keyOfInvalidAnnotation(name) == key
 	})
 	return cmp.Or(lists.Find(similar, func(l *tree.Listener) bool { return l.Protocol == p.listenerProtocol }), cmp.Or(similar...))
 }
@@ -190,9 +190,9 @@ func (intent Intent) withEffectiveProtocols(desired tree.Desired, actual tree.Ac
 			p.listenerProtocol = l.Protocol
 			p.poolProtocol = l.Pool.Protocol
 		}
-		needsProxy = needsProxy || isProxy(p.poolProtocol) || len(p.secrets) > 0
+		needsProxy = needsProxy || isProxyProtocol(p.poolProtocol) || len(p.secrets) > 0
 	}
-	if intent.manualSettings.Has(ipMode) && !needsProxy {
+	if intent.manualSettings.HasServiceWideValue(ipMode) && !needsProxy {
 		intent.ipMode = "vip"
 	}
 	return intent

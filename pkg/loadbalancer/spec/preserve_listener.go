@@ -7,7 +7,7 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-func isProxy(p tree.Protocol) bool { return p == tree.Proxy || p == tree.ProxyV2 }
+func isProxyProtocol(p tree.Protocol) bool { return p == tree.Proxy || p == tree.ProxyV2 }
 
 func parsesHTTP(p tree.Protocol) bool { return p == tree.HTTP || p == tree.TerminatedHTTPS }
 
@@ -25,16 +25,16 @@ func (builder *listenerBuilder) preserveProtocols(p *portIntent) {
 	if p.key.Transport != tree.TCP {
 		return
 	}
-	from := builder.protocolSource(p)
+	from := builder.findListenerToCopyProtocol(p)
 	if from != nil && from.Protocol != p.listenerProtocol && from.Protocol != tree.Prometheus {
 		p.copyProtocolFrom(from)
 	}
-	if manual, found := builder.manualSettings.Of(p.key, proxyProtocol); found {
+	if manual, found := builder.manualSettings.ValueForPort(p.key, proxyProtocol); found {
 		p.poolProtocol = tree.Protocol(manual)
 	}
 	switch pool := builder.fallbackPool(p, proxyProtocol); {
 	case pool == nil:
-	case isProxy(pool.Protocol):
+	case isProxyProtocol(pool.Protocol):
 		p.poolProtocol = pool.Protocol
 	default:
 		p.poolProtocol = defaultPoolProtocol(p.listenerProtocol)
@@ -65,14 +65,14 @@ func (builder *listenerBuilder) resolveTLSToMembers(p *portIntent) {
 // failOnInvalidAnnotation makes Resolve return an error for the port's invalid annotation with the given name. Without
 // this call, the annotation would only be skipped.
 func (builder *listenerBuilder) failOnInvalidAnnotation(p *portIntent, name string) {
-	builder.problems = append(builder.problems, builder.annotations.invalid[p.annotations.invalidKey(name)])
+	builder.problems = append(builder.problems, builder.annotations.invalid[p.annotations.keyOfInvalidAnnotation(name)])
 }
 
-// protocolSource returns a listener whose protocol the port must keep, or nil if the requested protocol applies. A
-// protocol is kept if it was set directly in Octavia, or if an annotation that selects it (use-app-protocol or a header
-// annotation) is invalid. An invalid annotation never turns TLS termination on or off.
-func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
-	actual, from := builder.existingByKey[p.key], builder.manualProtocolListener(p)
+// findListenerToCopyProtocol returns a listener whose protocol the port must keep, or nil if the requested protocol
+// applies. A protocol is kept if it was set directly in Octavia, or if an annotation that selects it (use-app-protocol
+// or a header annotation) is invalid. An invalid annotation never turns TLS termination on or off.
+func (builder *listenerBuilder) findListenerToCopyProtocol(p *portIntent) *tree.Listener {
+	actual, from := builder.existingByKey[p.key], builder.stubListenerForManualProtocol(p)
 	switch {
 	case p.hasExplicitProtocol || p.listenerProtocol == tree.TerminatedHTTPS:
 		return nil
@@ -96,13 +96,13 @@ func (builder *listenerBuilder) protocolSource(p *portIntent) *tree.Listener {
 	return from
 }
 
-// manualProtocolListener returns a stub listener with the port's protocol and certificate if these were set directly in
-// Octavia, or nil.
-func (builder *listenerBuilder) manualProtocolListener(p *portIntent) *tree.Listener {
-	if ref, found := builder.manualSettings.Of(p.key, tlsContainer); found {
+// stubListenerForManualProtocol returns a stub listener with the port's protocol and certificate if these were set
+// directly in Octavia, or nil.
+func (builder *listenerBuilder) stubListenerForManualProtocol(p *portIntent) *tree.Listener {
+	if ref, found := builder.manualSettings.ValueForPort(p.key, tlsContainer); found {
 		return &tree.Listener{Protocol: tree.TerminatedHTTPS, Settings: tree.ListenerSettings{DefaultTLSContainerRef: &ref, HSTS: &tree.HSTS{}}}
 	}
-	if manual, found := builder.manualSettings.Of(p.key, protocol); found {
+	if manual, found := builder.manualSettings.ValueForPort(p.key, protocol); found {
 		return &tree.Listener{Protocol: tree.Protocol(manual)}
 	}
 	return nil
@@ -114,7 +114,7 @@ func isTerminatedHTTPS(l *tree.Listener) bool { return l != nil && l.Protocol ==
 // settings.
 func (p *portIntent) copyProtocolFrom(l *tree.Listener) {
 	p.listenerProtocol = l.Protocol
-	if !isProxy(p.poolProtocol) {
+	if !isProxyProtocol(p.poolProtocol) {
 		p.poolProtocol = defaultPoolProtocol(l.Protocol)
 	}
 	if !parsesHTTP(l.Protocol) {
@@ -153,13 +153,13 @@ func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 //     them.
 //   - Underlay 0.3.0 closed the port to the IPv6 internet. It stays closed; see legacyIPv6Restriction.
 func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
-	text, isManual := builder.manualSettings.Of(p.key, sourceRangesSetting)
+	text, isManual := builder.manualSettings.ValueForPort(p.key, sourceRangesSetting)
 	if builder.hasVIPSecurityGroups() {
 		return
 	}
 	manual := splitCommas(text)
 	restrictIPv6 := func(ranges rangesIntent) {
-		l.Settings.AllowedCIDRs = lists.Map(builder.restrictIPv6Ranges(ranges).forFamilies(builder.vipFamilies...), netip.Prefix.String)
+		l.Settings.AllowedCIDRs = lists.Map(builder.restrictIPv6Ranges(ranges).prefixesForFamilies(builder.vipFamilies...), netip.Prefix.String)
 	}
 	switch {
 	case !isManual && builder.listenersCanRestrictClients() && builder.legacyRestriction.covers(p.key):
@@ -169,8 +169,8 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 	case !builder.caps.Has(tree.AllowedCIDRs):
 		builder.reject("port "+p.key.String(), text, "are allowed CIDRs that were set manually, and that "+builder.describeOctavia()+" cannot enforce",
 			"choose another provider with lb-provider, or list the clients in "+sourceRangesField)
-	case builder.restrictsIPv6() && parseRanges(manual).allowsIPv6Internet():
-		restrictIPv6(parseRanges(manual))
+	case builder.restrictsIPv6() && rangesFromAllowedCIDRs(manual).allowsIPv6Internet():
+		restrictIPv6(rangesFromAllowedCIDRs(manual))
 	default:
 		l.Settings.AllowedCIDRs = manual
 	}

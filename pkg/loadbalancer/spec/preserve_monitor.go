@@ -19,21 +19,21 @@ var httpCheckAnnotations = []string{monitorProtocol, monitorPath, monitorCodes, 
 // members must keep, or nil if they get the usual one. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) chooseMonitor(p *portIntent) (monitor *tree.Monitor, memberPort *int) {
 	if pool := builder.fallbackPool(p, enableMonitor); pool != nil {
-		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.invalidKey(enableMonitor)}
+		p.monitor.enabled = setting[bool]{value: pool.MonitorID != "", key: p.annotations.keyOfInvalidAnnotation(enableMonitor)}
 	}
 	requested := p.monitor.enabled
 	if !requested.value && requested.key != "" {
 		return nil, nil
 	}
 	if from := builder.fallbackMonitorPool(p); from != nil && from.Monitor != nil {
-		return p.monitorLike(from.Monitor), monitorPortOf(from)
+		return p.newMonitorFrom(from.Monitor), monitorPortOf(from)
 	}
 	onlyKubeProxy := builder.mustProbeKubeProxy(p)
-	if _, isManual := builder.manualSettings.Of(p.key, enableMonitor); isManual {
+	if _, isManual := builder.manualSettings.ValueForPort(p.key, enableMonitor); isManual {
 		p.monitor.enabled.value = true
 	}
 	if p.monitor.enabled.value || builder.getsMonitorByDefault(p) {
-		monitor = p.healthMonitor(builder.caps)
+		monitor = p.buildHealthMonitor(builder.caps)
 	}
 	if monitor == nil || onlyKubeProxy {
 		return monitor, nil
@@ -53,13 +53,13 @@ func (builder *listenerBuilder) mustProbeKubeProxy(p *portIntent) bool {
 // of that type. memberPort is the members' monitor_port if that was set directly in Octavia, or nil.
 func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, requested *tree.Monitor) (monitor *tree.Monitor, memberPort *int) {
 	monitor = requested
-	if kind, isManual := builder.manualSettings.Of(p.key, monitorProtocol); isManual {
+	if kind, isManual := builder.manualSettings.ValueForPort(p.key, monitorProtocol); isManual {
 		monitor = p.newMonitor(kind)
 		if kind == "HTTP" || kind == "HTTPS" {
 			monitor.HTTPMethod, monitor.URLPath, monitor.ExpectedCodes = new("GET"), new("/"), new("200")
 		}
 	}
-	if port, isManual := builder.manualSettings.Of(p.key, stored.CheckedPort); isManual {
+	if port, isManual := builder.manualSettings.ValueForPort(p.key, stored.HealthMonitorPort); isManual {
 		memberPort = new(atoiOrZero(port))
 	}
 	return monitor, memberPort
@@ -71,7 +71,7 @@ func (builder *listenerBuilder) applyManualMonitorSettings(p *portIntent, reques
 //   - A healthCheckNodePort or a valid annotation determines the type.
 //   - The existing monitor checks a healthCheckNodePort that the Service no longer has.
 func (builder *listenerBuilder) fallbackMonitorPool(p *portIntent) *tree.Pool {
-	decided := p.healthCheckNodePort != 0 || p.annotations.annotation(monitorProtocol).key != ""
+	decided := p.healthCheckNodePort != 0 || p.annotations.lookUpRawAnnotation(monitorProtocol).key != ""
 	if decided || builder.probesStaleHealthCheckPort(p, builder.existingPool(p)) {
 		return nil
 	}
@@ -89,9 +89,9 @@ func probesKubeProxyPath(pool *tree.Pool) bool {
 	return pool != nil && pool.Monitor != nil && ptr.Deref(pool.Monitor.URLPath, "") == kubeProxyPath
 }
 
-// probedPort returns the members' monitor port if the pool has an HTTP monitor. It returns 0 if the pool is nil, has no
-// such monitor, or checks its members at their protocol port.
-func probedPort(pool *tree.Pool) int {
+// httpMonitorPortOf returns the members' monitor port if the pool has an HTTP monitor. It returns 0 if the pool is nil,
+// has no such monitor, or checks its members at their protocol port.
+func httpMonitorPortOf(pool *tree.Pool) int {
 	if pool == nil || pool.Monitor == nil || len(pool.Members) == 0 {
 		return 0
 	}
@@ -107,7 +107,7 @@ func (builder *listenerBuilder) probesStaleHealthCheckPort(p *portIntent, pool *
 	if probesKubeProxyPath(pool) && len(pool.Members) == 0 { // without members, the monitor port is unknown
 		return p.healthCheckNodePort == 0 && builder.lastApplied.HealthCheckNodePort.HasValue()
 	}
-	port := probedPort(pool)
+	port := httpMonitorPortOf(pool)
 	if port == 0 || port == p.healthCheckNodePort {
 		return false
 	}
@@ -126,19 +126,19 @@ func (builder *listenerBuilder) getsMonitorByDefault(p *portIntent) bool {
 	switch {
 	case p.healthCheckNodePort == 0:
 		return false
-	case probedPort(actual) != 0, probesKubeProxyPath(actual) && len(actual.Members) == 0:
+	case httpMonitorPortOf(actual) != 0, probesKubeProxyPath(actual) && len(actual.Members) == 0:
 		return true
 	case builder.caps.ThirdParty():
 		return false
-	case !builder.manualSettings.Has(stored.UnwatchedPorts):
+	case !builder.manualSettings.HasServiceWideValue(stored.NoHealthMonitor):
 		return true
 	}
-	return builder.existingByKey[p.key] == nil && slices.ContainsFunc(builder.existing, func(l *tree.Listener) bool { return probedPort(l.Pool) == p.healthCheckNodePort })
+	return builder.existingByKey[p.key] == nil && slices.ContainsFunc(builder.existing, func(l *tree.Listener) bool { return httpMonitorPortOf(l.Pool) == p.healthCheckNodePort })
 }
 
-// monitorLike returns a monitor for the port with the type of other. It also copies the HTTP method, path and expected
+// newMonitorFrom returns a monitor for the port with the type of other. It also copies the HTTP method, path and expected
 // codes, unless annotations configure the HTTP check.
-func (p *portIntent) monitorLike(other *tree.Monitor) *tree.Monitor {
+func (p *portIntent) newMonitorFrom(other *tree.Monitor) *tree.Monitor {
 	m := p.newMonitor(other.Type)
 	m.HTTPMethod, m.URLPath, m.ExpectedCodes = other.HTTPMethod, other.URLPath, other.ExpectedCodes
 	if check := p.monitor.http; check != nil && other.URLPath != nil {

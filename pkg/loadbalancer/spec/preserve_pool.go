@@ -14,7 +14,7 @@ import (
 // preserveMethod keeps the port's load balancing algorithm if it was set directly in Octavia or its annotation is
 // invalid. The value is treated as if an annotation specified it. It modifies p, so the caller must pass a copy.
 func (builder *listenerBuilder) preserveMethod(p *portIntent) {
-	value, preserved := builder.manualSettings.Of(p.key, method)
+	value, preserved := builder.manualSettings.ValueForPort(p.key, method)
 	if pool := builder.fallbackPool(p, method); pool != nil && pool.Settings.Method != nil {
 		value, preserved = *pool.Settings.Method, true
 	}
@@ -36,7 +36,7 @@ func (builder *listenerBuilder) reuseAdoptedPool(p *portIntent, desired *tree.Po
 // survive a NodePort change. monitorPort is the monitor port to preserve, or nil.
 func (builder *listenerBuilder) preserveMemberSettings(p *portIntent, members []tree.Member, monitorPort *int) {
 	existing := ptr.Deref(builder.existingPool(p), tree.Pool{}).Members
-	_, tuned := builder.manualSettings.Of(p.key, stored.TunedMembers)
+	_, tuned := builder.manualSettings.ValueForPort(p.key, stored.KeepMemberSettings)
 	for _, m := range lists.Pointers(members) {
 		i, found := slices.BinarySearchFunc(existing, m.Address, func(actual tree.Member, address string) int { return cmp.Compare(actual.Address, address) })
 		actual := &tree.Member{}

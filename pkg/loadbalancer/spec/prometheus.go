@@ -33,9 +33,9 @@ func (s annotationScope) readPrometheusIntent(service *v1.Service) prometheusInt
 	return result
 }
 
-// metricsListener returns the desired Prometheus listener as a list of one, or nil if the listener is not requested or
-// not supported.
-func (r *resolver) metricsListener() []tree.Listener {
+// buildMetricsListeners returns the desired Prometheus listener as a list of one, or nil if the listener is not
+// requested or not supported.
+func (r *resolver) buildMetricsListeners() []tree.Listener {
 	if r.prometheus.port.value == 0 {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (r *resolver) metricsListener() []tree.Listener {
 		Protocol: tree.Prometheus, Port: r.prometheus.port.value,
 	}
 	ranges := rangesIntent(r.prometheus.ranges)
-	l.Settings.AllowedCIDRs = lists.Map(ranges.forFamilies(r.vipFamilies...), netip.Prefix.String)
+	l.Settings.AllowedCIDRs = lists.Map(ranges.prefixesForFamilies(r.vipFamilies...), netip.Prefix.String)
 	switch {
 	case len(l.Settings.AllowedCIDRs) == 0:
 		r.reject(Prefix+promRanges, "", "has no range in an IP family of the load balancer", "add a range in an IP family of the load balancer")

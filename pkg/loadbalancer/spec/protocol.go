@@ -11,8 +11,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// protocolOf converts a value of the protocol annotation to an Octavia listener protocol.
-func protocolOf(value string) tree.Protocol {
+// listenerProtocolOf converts a value of the protocol annotation to an Octavia listener protocol.
+func listenerProtocolOf(value string) tree.Protocol {
 	return tree.Protocol(strings.ToUpper(strings.ReplaceAll(value, "-", "_")))
 }
 
@@ -50,22 +50,22 @@ func (p *portIntent) chooseProtocols(s annotationScope, conf config.LoadBalancer
 		// could turn TLS on or off for the wrong port, so reject the Service instead.
 		s.blockingKeys = append(s.blockingKeys, Prefix+useAppProtocol)
 	}
-	if requested.explicitProtocol.value != "" && protocolOf(requested.explicitProtocol.value).Transport() != transport {
+	if requested.explicitProtocol.value != "" && listenerProtocolOf(requested.explicitProtocol.value).Transport() != transport {
 		s.reject(requested.explicitProtocol.key, requested.explicitProtocol.value, "does not match a port whose protocol is "+string(transport), "choose a protocol that uses "+string(transport)+", or change the port")
 		requested.explicitProtocol.value = ""
 	}
 	p.listenerProtocol, p.poolProtocol = transport, transport
 	if transport != tree.TCP {
-		s.rejectLayer7(requested, "is only for TCP ports")
+		s.rejectPerPortLayer7Settings(requested, "is only for TCP ports")
 		return
 	}
-	p.listenerProtocol = requested.protocol(app)
+	p.listenerProtocol = requested.chooseListenerProtocol(app)
 	p.hasExplicitProtocol = requested.explicitProtocol.value != "" || app != ""
 	p.poolProtocol = defaultPoolProtocol(p.listenerProtocol)
 	if parsesHTTP(p.listenerProtocol) {
-		p.insertHeaders(s, requested)
+		p.setInsertedHeaders(s, requested)
 	} else {
-		s.rejectLayer7(layer7Settings{headers: requested.headers}, "needs a listener that parses HTTP")
+		s.rejectPerPortLayer7Settings(layer7Settings{headers: requested.headers}, "needs a listener that parses HTTP")
 	}
 	switch requested.proxy.value {
 	case "true", "v1":
@@ -90,11 +90,11 @@ func (s annotationScope) readLayer7Settings(conf config.LoadBalancer) layer7Sett
 	return requested
 }
 
-// protocol returns the listener protocol of a TCP port; app is the one derived from appProtocol, or "".
-func (l layer7Settings) protocol(app tree.Protocol) tree.Protocol {
+// chooseListenerProtocol returns the listener protocol of a TCP port; app is the one derived from appProtocol, or "".
+func (l layer7Settings) chooseListenerProtocol(app tree.Protocol) tree.Protocol {
 	switch {
 	case l.explicitProtocol.value != "":
-		return protocolOf(l.explicitProtocol.value)
+		return listenerProtocolOf(l.explicitProtocol.value)
 	case l.cert.value != "" && (l.cert.perPort || app == tree.HTTPS):
 		return tree.TerminatedHTTPS
 	case l.cert.value == "" && slices.ContainsFunc(l.headers, func(h setting[string]) bool { return h.perPort }):
@@ -118,8 +118,8 @@ var appProtocols = map[string]tree.Protocol{
 	"tcp": tree.TCP, "tls": tree.TCP, "ssl": tree.TCP, "grpc": tree.TCP, "grpcs": tree.TCP, "kubernetes.io/h2c": tree.TCP,
 }
 
-// insertHeaders sets the headers that an HTTP or TERMINATED_HTTPS listener inserts.
-func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) {
+// setInsertedHeaders sets the headers that an HTTP or TERMINATED_HTTPS listener inserts.
+func (p *portIntent) setInsertedHeaders(s annotationScope, requested layer7Settings) {
 	p.settings.InsertHeaders = map[string]string{}
 	for _, h := range requested.headers {
 		p.settings.InsertHeaders[h.value] = "true"
@@ -134,9 +134,10 @@ func (p *portIntent) insertHeaders(s annotationScope, requested layer7Settings) 
 	}
 }
 
-// rejectLayer7 records a problem with the given message for each header, certificate or PROXY setting in requested that
-// comes from a per-port annotation. It ignores Service-wide annotations, which might be meant for other ports.
-func (s annotationScope) rejectLayer7(requested layer7Settings, message string) {
+// rejectPerPortLayer7Settings records a problem with the given message for each header, certificate or PROXY setting in
+// requested that comes from a per-port annotation. It ignores Service-wide annotations, which might be meant for other
+// ports.
+func (s annotationScope) rejectPerPortLayer7Settings(requested layer7Settings, message string) {
 	const advice = "remove it, or set it for another port"
 	for _, h := range requested.headers {
 		if h.perPort {

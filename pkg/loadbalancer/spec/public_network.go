@@ -61,7 +61,7 @@ func (r *resolver) vipMayBePublic() bool {
 // know that address, so no floating IP is added until the user explicitly requests one.
 func (r *resolver) keepsPublishedVIP() bool {
 	published := r.publishedAddresses[v1.IPv4Protocol]
-	publishesVIP := r.inVIPNetwork(published) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(published)
+	publishesVIP := r.isAddressInVIPNetwork(published) || r.facts.Balancer != nil && r.facts.Balancer.HasVIP(published)
 	return published != "" && publishesVIP && r.vipMayBePublic() && !r.explicitlyRequestsFloatingIP()
 }
 

@@ -28,13 +28,13 @@ func (s annotationScope) readSourceRanges(service *v1.Service) rangesIntent {
 	return rangesIntent{value: prefixes, key: sourceRangesField}
 }
 
-// parseRanges converts the allowed CIDRs of a listener to source ranges.
-func parseRanges(cidrs []string) rangesIntent {
+// rangesFromAllowedCIDRs converts the allowed CIDRs of a listener to source ranges.
+func rangesFromAllowedCIDRs(cidrs []string) rangesIntent {
 	return rangesIntent{value: lists.Map(cidrs, tree.ParseRange)}
 }
 
 func (i rangesIntent) allowsIPv6Internet() bool {
-	return slices.ContainsFunc(i.forFamilies(v1.IPv6Protocol), IPv6Internet)
+	return slices.ContainsFunc(i.prefixesForFamilies(v1.IPv6Protocol), IPv6Internet)
 }
 
 var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
@@ -46,14 +46,14 @@ var anyAddressPrefix = map[v1.IPFamily]netip.Prefix{
 // blocks all IPv6 clients, and ::/0 alone blocks all IPv4 clients.
 func (i rangesIntent) blocksSomeClients(families ...v1.IPFamily) bool {
 	return slices.ContainsFunc(families, func(family v1.IPFamily) bool {
-		return !slices.Contains(i.forFamilies(family), anyAddressPrefix[family])
+		return !slices.Contains(i.prefixesForFamilies(family), anyAddressPrefix[family])
 	})
 }
 
-// forFamilies returns the source ranges of the given IP families, or their /0 prefixes if the Service has no ranges.
-// The result is empty if all ranges belong to another family. That allows no client, and must never be treated as
-// allowing all.
-func (i rangesIntent) forFamilies(families ...v1.IPFamily) []netip.Prefix {
+// prefixesForFamilies returns the source ranges of the given IP families, or their /0 prefixes if the Service has no
+// ranges. The result is empty if all ranges belong to another family. That allows no client, and must never be treated
+// as allowing all.
+func (i rangesIntent) prefixesForFamilies(families ...v1.IPFamily) []netip.Prefix {
 	all := i.value
 	if len(all) == 0 {
 		all = []netip.Prefix{anyAddressPrefix[v1.IPv4Protocol], anyAddressPrefix[v1.IPv6Protocol]}
@@ -74,10 +74,10 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 		return intent, false
 	}
 	internal := r.internalClientRanges(v1.IPv4Protocol)
-	external := f.externalRanges()
+	external := f.externalSubnetCIDRs()
 	private := func(p netip.Prefix) bool { return neutron.Private(p) && !slices.ContainsFunc(external, p.Overlaps) }
 	var allowed []netip.Prefix
-	for _, requested := range intent.ranges.forFamilies(v1.IPv4Protocol) {
+	for _, requested := range intent.ranges.prefixesForFamilies(v1.IPv4Protocol) {
 		if private(requested) {
 			allowed = append(allowed, requested)
 		} else {
@@ -87,13 +87,13 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	if len(allowed) == 0 {
 		allowed = append(allowed, netip.MustParsePrefix("127.0.0.1/32")) // matches no client, whereas an empty list would allow all
 	}
-	allowed = append(allowed, intent.ranges.forFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
+	allowed = append(allowed, intent.ranges.prefixesForFamilies(v1.IPv6Protocol)...) // a floating IP does not expose the IPv6 VIP
 	intent.ranges.value = sortPrefixes(allowed)
 	intent.internalBehindFloatingIP = true
 	if byListeners {
 		return intent, r.findAmphoraAccessLeak().cause == ""
 	}
-	r.findBackends()
+	r.resolveBackends()
 	clusterAddrs := r.clusterAddresses()
 	found := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || clusterAddrs.MayCover(remote, internal) })
 	return intent, !found.certain

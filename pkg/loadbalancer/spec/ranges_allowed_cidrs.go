@@ -9,13 +9,13 @@ import (
 )
 
 // desiredAllowedCIDRs returns the allowed CIDRs for the Service's listeners. It returns nil if Octavia or the provider
-// does not support allowed CIDRs; checkRanges reports that case to the user.
+// does not support allowed CIDRs; checkSourceRangesEnforced reports that case to the user.
 func (r *resolver) desiredAllowedCIDRs() []string {
 	switch {
 	case r.hasVIPSecurityGroups() && r.caps.Has(tree.AllowedCIDRs), r.needsEmptyAllowedCIDRs(r.ranges):
 		return []string{}
 	case r.caps.Has(tree.AllowedCIDRs):
-		ranges := r.ranges.forFamilies(r.vipFamilies...)
+		ranges := r.ranges.prefixesForFamilies(r.vipFamilies...)
 		if len(ranges) == 0 {
 			r.reject(r.ranges.key, "", "has no range in an IP family of the load balancer, so no client could connect; it is not applied, and existing listeners keep their current allowed CIDRs", "add a range in an IP family of the load balancer")
 		}

@@ -55,7 +55,7 @@ func (r *resolver) ownListeners() []*tree.Listener {
 		return nil
 	}
 	return lists.Filter(lists.Pointers(r.facts.Balancer.Listeners), func(l *tree.Listener) bool {
-		return r.ownsChildResource(l.Tags, l.Name, l.Pool)
+		return r.ownsListenerOrPool(l.Tags, l.Name, l.Pool)
 	})
 }
 
@@ -98,9 +98,10 @@ func (r *resolver) toleratesUnenforcedRanges() bool {
 
 const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
 
-// checkRanges warns if the cloud does not enforce the source ranges. It rejects the Service instead if public clients
-// outside the ranges would gain access that they did not have before, unless cloud.conf sets allow-unenforced-ranges.
-func (r *resolver) checkRanges() {
+// checkSourceRangesEnforced warns if the cloud does not enforce the source ranges. It rejects the Service instead if
+// public clients outside the ranges would gain access that they did not have before, unless cloud.conf sets
+// allow-unenforced-ranges.
+func (r *resolver) checkSourceRangesEnforced() {
 	key := r.ranges.key
 	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
 		return
@@ -147,7 +148,7 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 	case !r.managedGroupEnforcesRanges():
 		return accessLeak{cause: "the provider ovn cannot restrict clients, and manage-security-groups is disabled", certain: true, public: true}
 	}
-	clusterAddrs, clients := r.clusterAddresses(), r.ranges.forFamilies(family)
+	clusterAddrs, clients := r.clusterAddresses(), r.ranges.prefixesForFamilies(family)
 	// Search the nodes' security groups for three kinds of rules:
 	//   - public: the rule allows internet addresses outside the source ranges.
 	//   - private: the rule allows any addresses outside the source ranges and the cluster.
@@ -168,31 +169,31 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 // adjustLeakSeverity returns the leak with a lower severity if it matters little:
 //   - The leak is not public if the load balancer has no public address of the IP family.
 //   - It is not certain either if, in addition, the source ranges cover all private networks.
-//   - It is neither public nor certain if allowsAllInOtherFamily is true.
+//   - It is neither public nor certain if allowsAllOnlyInOtherFamily is true.
 //
 // In the last two cases, the source ranges suggest that the user accepts these clients anyway.
 func (r *resolver) adjustLeakSeverity(found accessLeak, family v1.IPFamily) accessLeak {
 	if !r.isPubliclyReachable(family) {
-		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.forFamilies(family)) })
-		return accessLeak{cause: found.cause, certain: found.certain && !allPrivate && !r.allowsAllInOtherFamily(family)}
+		allPrivate := !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, family), func(p netip.Prefix) bool { return !neutron.Covered(p, r.ranges.prefixesForFamilies(family)) })
+		return accessLeak{cause: found.cause, certain: found.certain && !allPrivate && !r.allowsAllOnlyInOtherFamily(family)}
 	}
-	if r.allowsAllInOtherFamily(family) {
+	if r.allowsAllOnlyInOtherFamily(family) {
 		return accessLeak{cause: found.cause}
 	}
 	return found
 }
 
-// allowsAllInOtherFamily reports whether an external, dual-stack Service has no source range of the given IP family,
+// allowsAllOnlyInOtherFamily reports whether an external, dual-stack Service has no source range of the given IP family,
 // but allows all clients of the other family. An example is IPv6 if the only range is 0.0.0.0/0.
-func (r *resolver) allowsAllInOtherFamily(family v1.IPFamily) bool {
+func (r *resolver) allowsAllOnlyInOtherFamily(family v1.IPFamily) bool {
 	otherIsOpen := len(r.vipFamilies) > 1 && !r.ranges.blocksSomeClients(otherFamily(family))
-	return !r.internal && len(r.ranges.forFamilies(family)) == 0 && otherIsOpen
+	return !r.internal && len(r.ranges.prefixesForFamilies(family)) == 0 && otherIsOpen
 }
 
 // isPubliclyReachable reports whether the load balancer has a public address of the IP family.
 func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
 	if family == v1.IPv6Protocol {
-		return r.hasGlobalVIP()
+		return r.mayHaveGlobalVIP()
 	}
 	routed := func(vip tree.VIP) bool {
 		subnet := r.facts.subnet(vip.SubnetID)
@@ -215,7 +216,7 @@ func (r *resolver) findAmphoraAccessLeak() accessLeak {
 func (r *resolver) warnIfFamilyHasNoRanges() {
 	for _, family := range r.families {
 		published := len(r.vipFamilies) > 1 && slices.Contains(r.vipFamilies, family)
-		if published && len(r.ranges.forFamilies(family)) == 0 {
+		if published && len(r.ranges.prefixesForFamilies(family)) == 0 {
 			r.warn(AddressAdmitsNobody, "%s has no %s range, so no client can connect to the %s address; add one, or %s for all", r.ranges.key, family, family, anyAddressPrefix[family])
 		}
 	}
@@ -241,7 +242,7 @@ func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed fu
 			}
 			checked.Insert(filter)
 			for _, p := range lists.Pointers(r.ports) {
-				for _, number := range r.targetPorts(p) {
+				for _, number := range r.memberPortNumbers(p) {
 					flow := neutron.FlowTo(string(p.key.Transport), number, anyAddressPrefix[family])
 					found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 				}

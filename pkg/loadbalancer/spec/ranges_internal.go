@@ -24,7 +24,7 @@ func (f Facts) isExternalNetwork(id string) bool {
 	return slices.ContainsFunc(f.ExternalNetworks, func(n tree.Network) bool { return n.External && n.ID == id })
 }
 
-func (f Facts) externalRanges() []netip.Prefix {
+func (f Facts) externalSubnetCIDRs() []netip.Prefix {
 	return cidrsOf(lists.Filter(f.Subnets, func(s tree.Subnet) bool { return f.isExternalNetwork(s.NetworkID) }))
 }
 
@@ -40,7 +40,7 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 		used := networks.Has(s.NetworkID) || s.ID == r.vip.memberSubnet
 		return used && !r.facts.isExternalNetwork(s.NetworkID)
 	}))
-	internal = append(internal, r.clusterRanges()...)
+	internal = append(internal, r.internalClusterCIDRs()...)
 	// If pod addresses are routed, pods connect from their own addresses, so the nodes' pod CIDRs count as internal.
 	// With ovn they are omitted, because each would need a security group rule from the project's quota.
 	routed := r.podRoutes || family == v1.IPv6Protocol
@@ -50,11 +50,11 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	return prefixesOfFamily(internal, family)
 }
 
-// clusterRanges returns the CIDRs of --cluster-cidr that can be treated as internal clients. Private CIDRs always
+// internalClusterCIDRs returns the CIDRs of --cluster-cidr that can be treated as internal clients. Private CIDRs always
 // qualify. Other CIDRs are omitted if they cover the internet or overlap an external subnet.
-func (r *resolver) clusterRanges() []netip.Prefix {
+func (r *resolver) internalClusterCIDRs() []netip.Prefix {
 	return lists.Filter(lists.Map(r.clusterCIDRs, netip.Prefix.Masked), func(p netip.Prefix) bool {
-		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.externalRanges(), p.Overlaps)
+		outside := p.Bits() == 0 || IPv6Internet(p) || slices.ContainsFunc(r.facts.externalSubnetCIDRs(), p.Overlaps)
 		return neutron.Private(p) || !outside
 	})
 }
@@ -62,7 +62,7 @@ func (r *resolver) clusterRanges() []netip.Prefix {
 // podRangesOutsideClusterCIDR returns the nodes' pod CIDRs that --cluster-cidr does not cover, with adjacent CIDRs
 // merged.
 func (r *resolver) podRangesOutsideClusterCIDR() []netip.Prefix {
-	known := r.clusterRanges()
+	known := r.internalClusterCIDRs()
 	var stray, merged []netip.Prefix
 	for _, n := range r.allNodes {
 		for _, p := range lists.Map(n.podCIDRs, tree.ParseRange) {
@@ -85,9 +85,9 @@ func (r *resolver) podRangesOutsideClusterCIDR() []netip.Prefix {
 	return merged
 }
 
-// clusterAddresses returns the address ranges of the cluster's nodes and pods. findBackends must have run.
+// clusterAddresses returns the address ranges of the cluster's nodes and pods. resolveBackends must have run.
 func (r *resolver) clusterAddresses() *neutron.Inside {
-	in := &neutron.Inside{ClusterCIDRs: r.clusterRanges(), Pods: r.podRangesOutsideClusterCIDR(), CloudSubnets: cidrsOf(r.facts.Subnets)}
+	in := &neutron.Inside{ClusterCIDRs: r.internalClusterCIDRs(), Pods: r.podRangesOutsideClusterCIDR(), CloudSubnets: cidrsOf(r.facts.Subnets)}
 	subnets := sets.New[string]()
 	for _, m := range r.backends {
 		subnets.Insert(m.subnet)
@@ -95,7 +95,7 @@ func (r *resolver) clusterAddresses() *neutron.Inside {
 			in.AddPairs(m.port)
 		}
 	}
-	in.Subnets = cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return subnets.Has(s.ID) || r.hasNodeAddress(s) }))
+	in.Subnets = cidrsOf(lists.Filter(r.facts.Subnets, func(s tree.Subnet) bool { return subnets.Has(s.ID) || r.subnetHasNodeAddress(s) }))
 	return in
 }
 

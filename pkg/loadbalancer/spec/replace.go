@@ -31,7 +31,7 @@ func requestDigest(value string) string {
 
 // HasOpenRequest reports whether the user's request to replace load balancer b has yet to be carried out.
 func (intent *Intent) HasOpenRequest(b *tree.Balancer) bool {
-	request := requestDigest(intent.annotations.annotation(replace).value)
+	request := requestDigest(intent.annotations.lookUpRawAnnotation(replace).value)
 	return request != "" && !slices.Contains(intent.FulfilledRequests(b), request)
 }
 

@@ -42,7 +42,7 @@ type resolver struct {
 //
 // Resolve does not set Desired.Shared; the caller must do that.
 func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
-	r := intent.withManualSettings(f).withoutExposedIPv6(f).newResolver(f)
+	r := intent.withUpdatedManualSettings(f).withoutIPv6IfExposed(f).newResolver(f)
 	r.checkManualSettings()
 	r.resolveBalancer()
 	r.warnAboutImmutableSettings()
@@ -50,8 +50,8 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.checkInternalVIP()
 	r.warnAboutUnknownSubnets()
 	r.resolveVIPSecurityGroups()
-	r.findBackends()
-	r.checkRanges()
+	r.resolveBackends()
+	r.checkSourceRangesEnforced()
 	r.restrictIPv6Access()
 	r.resolveListeners()
 	r.warnAboutManualSettings()
@@ -113,10 +113,10 @@ func (r *resolver) resolveBalancer() {
 	b := &r.desired.Balancer
 	b.Name, b.Description = r.balancerName, r.cluster.BalancerDescription(r.service)
 	if r.caps.Has(tree.Tags) {
-		b.Tags = append([]string{r.cluster.Tag(), r.balancerName}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.ignoresTag)...)
+		b.Tags = append([]string{r.cluster.Tag(), r.balancerName}, slices.DeleteFunc(slices.Clone(r.creation.tags), r.warnIfTagIsSkipped)...)
 		slices.Sort(b.Tags)
 	} else if len(r.creation.tags) > 0 {
-		r.ignoreUnsupported(tags, Prefix+tags)
+		r.warnUnsupported(tags, Prefix+tags)
 	}
 	if r.facts.Balancer != nil {
 		r.copyImmutableSettings(r.facts.Balancer)
@@ -131,18 +131,18 @@ func (r *resolver) resolveBalancer() {
 	b.Provider = r.creation.provider.value
 	if b.FlavorID = r.creation.flavor.value; b.FlavorID != "" && !r.caps.Has(tree.Flavors) {
 		b.FlavorID = ""
-		r.ignoreUnsupported(flavorID, r.creation.flavor.key)
+		r.warnUnsupported(flavorID, r.creation.flavor.key)
 	}
 	if b.AvailabilityZone = r.creation.zone.value; b.AvailabilityZone != "" && !r.caps.Has(tree.AvailabilityZones) {
 		b.AvailabilityZone = ""
-		r.ignoreUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
+		r.warnUnsupported(zone, cmp.Or(r.creation.zone.key, "[LoadBalancer] "+zone))
 	}
 	r.resolveNewVIPs()
 }
 
-// ignoresTag reports whether a user's tag is skipped because it has the reserved prefix, and warns if so. A tag that
-// the load balancer already has is never skipped.
-func (r *resolver) ignoresTag(tag string) bool {
+// warnIfTagIsSkipped reports whether a user's tag is skipped because it has the reserved prefix, and warns if so. A tag
+// that the load balancer already has is never skipped.
+func (r *resolver) warnIfTagIsSkipped(tag string) bool {
 	if !slices.Contains(r.creation.reservedTags, tag) || r.facts.Balancer != nil && slices.Contains(r.facts.Balancer.Tags, tag) {
 		return false
 	}
@@ -210,7 +210,7 @@ func (r *resolver) copyImmutableSettings(actual *tree.Balancer) {
 		r.vipFamilies = r.families[:1]
 	}
 	if len(r.families) > 1 && len(r.vipFamilies) < 2 && r.canHaveAdditionalVIP(otherFamily(r.vipFamilies[0])) {
-		r.warnSingleStack(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
+		r.warnAboutMissingIPFamily(otherFamily(r.vipFamilies[0]), "the load balancer was created with one address, and a second one cannot be added later")
 	}
 }
 
@@ -247,9 +247,9 @@ func (r *resolver) warnAboutImmutableAddresses(actual *tree.Balancer) {
 	}
 }
 
-// ignoreUnsupported warns that the optional setting name is unsupported and has no effect. key is the annotation or
+// warnUnsupported warns that the optional setting name is unsupported and has no effect. key is the annotation or
 // cloud.conf option that requests the setting. If key is "", nothing requests it, and there is no warning.
-func (r *resolver) ignoreUnsupported(name, key string) {
+func (r *resolver) warnUnsupported(name, key string) {
 	if key != "" {
 		r.addAdvice(SettingNotSupported, "%s", r.noEffectMessage(name, key))
 	}

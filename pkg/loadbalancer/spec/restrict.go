@@ -43,8 +43,8 @@ func notAllowedMessage(by config.Restriction) string {
 // Service that already has a floating IP, because they do not affect that address.
 var floatingSubnetAnnotations = []string{floatSubnetID, floatSubnet, floatSubnetTags}
 
-// normalizedValues splits a setting's value into items that can be compared with the values in the cloud.
-func normalizedValues(name, value string) []settingValue {
+// splitSettingValues splits a setting's value into items that can be compared with the values in the cloud.
+func splitSettingValues(name, value string) []settingValue {
 	items := []string{strings.TrimSpace(value)}
 	if name == sniContainers || name == vipGroups {
 		items = splitCommas(value)
@@ -65,7 +65,7 @@ func forbiddenValues(conf *config.LoadBalancer, name, value string) []settingVal
 	if by == "" || !conf.Restricts(by) || strings.TrimSpace(value) == "" { // an empty value refers to no cloud resource
 		return nil
 	}
-	return normalizedValues(name, value)
+	return splitSettingValues(name, value)
 }
 
 // allows reports whether cloud.conf permits the value, or the Service already uses it.
@@ -79,7 +79,7 @@ func (intent *Intent) allForbiddenValues() (all []settingValue) {
 	for key, value := range intent.annotations.rawValues {
 		all = append(all, forbiddenValues(&intent.config, annotationName(key), value)...)
 	}
-	for _, group := range intent.manualSettings.Grouped() {
+	for _, group := range intent.manualSettings.GroupByNameAndValue() {
 		all = append(all, forbiddenValues(&intent.config, group.Name, group.Value)...)
 	}
 	if previous := intent.lastApplied.SubnetID.Value(); previous != intent.vip.subnet.value { // previousVIPSubnet may reuse this subnet

@@ -44,13 +44,13 @@ func (r *resolver) resolveSecurityGroup() {
 				})
 			}
 		}
-		subnets := r.memberCIDRs(family)
+		subnets := r.memberSubnetCIDRs(family)
 		sources := subnets
 		if r.caps.Provider == tree.OVN {
 			sources = r.clientCIDRs(family, subnets)
 		}
 		for i, p := range r.ports {
-			for _, port := range r.targetPorts(&r.ports[i]) {
+			for _, port := range r.memberPortNumbers(&r.ports[i]) {
 				allow(p.key.Transport, port, sources)
 			}
 			if p.healthCheckNodePort != 0 {
@@ -60,7 +60,7 @@ func (r *resolver) resolveSecurityGroup() {
 	}
 	slices.SortFunc(desired.Rules, tree.RuleMatch.Compare)
 	desired.Rules = slices.Compact(desired.Rules)
-	for _, port := range r.memberPorts(families) {
+	for _, port := range r.memberNeutronPorts(families) {
 		if port != nil && port.PortSecurity {
 			desired.PortIDs = append(desired.PortIDs, port.ID)
 		}
@@ -68,14 +68,14 @@ func (r *resolver) resolveSecurityGroup() {
 	desired.PortIDs = lists.Unique(desired.PortIDs)
 }
 
-// memberPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a warning
+// memberNeutronPorts returns the Neutron ports of the member nodes. An entry is nil if the port is unknown, and a warning
 // reports such nodes. If pods are members, the ports of all nodes are included, because a pod can run on any node.
-func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
+func (r *resolver) memberNeutronPorts(families []v1.IPFamily) (ports []*tree.Port) {
 	if r.hasPodMembers() {
 		for _, n := range r.allNodes {
 			for _, address := range n.addresses {
 				if slices.Contains(families, familyOfAddress(address)) {
-					ports = append(ports, r.facts.portOf(n, address).port)
+					ports = append(ports, r.facts.findNodeNeutronPort(n, address).port)
 				}
 			}
 		}
@@ -99,7 +99,7 @@ func (r *resolver) memberPorts(families []v1.IPFamily) (ports []*tree.Port) {
 // memberSubnets returns the subnet IDs of the desired members, which can differ from the subnets of the nodes. Pod
 // members have no subnet ID. For them it returns the VIP's subnet or, while that is unknown, the nodes' subnets.
 func (r *resolver) memberSubnets(family v1.IPFamily) []string {
-	ids, vipSubnetID, pods := sets.New[string](), r.vipSubnet(family), r.hasPodMembers()
+	ids, vipSubnetID, pods := sets.New[string](), r.desiredVIPSubnetID(family), r.hasPodMembers()
 	for _, l := range r.desired.Balancer.Listeners {
 		for _, m := range ptr.Deref(l.Pool, tree.Pool{}).Members {
 			if id := cmp.Or(ptr.Deref(m.SubnetID, ""), vipSubnetID); !ids.Has(id) && (m.SubnetID != nil || !pods) && familyOfAddress(m.Address) == family {
@@ -118,8 +118,8 @@ func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 	return sets.List(ids)
 }
 
-// memberCIDRs returns the CIDRs of the subnets from which the load balancer connects to the members.
-func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
+// memberSubnetCIDRs returns the CIDRs of the subnets from which the load balancer connects to the members.
+func (r *resolver) memberSubnetCIDRs(family v1.IPFamily) []netip.Prefix {
 	var all []netip.Prefix
 	for _, id := range r.memberSubnets(family) {
 		if s := r.facts.subnet(id); s == nil {
@@ -133,7 +133,7 @@ func (r *resolver) memberCIDRs(family v1.IPFamily) []netip.Prefix {
 
 // clientCIDRs returns the sources that the security group must allow if the provider preserves client addresses.
 func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []netip.Prefix {
-	all := r.ranges.forFamilies(family)
+	all := r.ranges.prefixesForFamilies(family)
 	if !r.ranges.blocksSomeClients(family) {
 		return all
 	}
@@ -141,16 +141,16 @@ func (r *resolver) clientCIDRs(family v1.IPFamily, subnets []netip.Prefix) []net
 	if monitored {
 		all = append(all, subnets...)
 	}
-	cluster := append(prefixesOfFamily(r.clusterRanges(), family), subnets...)
-	return sortPrefixes(append(all, lists.Filter(cluster, r.mayAllowImplicitSource)...))
+	cluster := append(prefixesOfFamily(r.internalClusterCIDRs(), family), subnets...)
+	return sortPrefixes(append(all, lists.Filter(cluster, r.shouldAllowUnlistedSource)...))
 }
 
-// mayAllowImplicitSource reports whether the Service's security group should allow a source that the source ranges do
+// shouldAllowUnlistedSource reports whether the Service's security group should allow a source that the source ranges do
 // not list, such as the pod CIDR. It is false only if another controller created the group from the source ranges, and
 // the group has no rule for that source yet.
-func (r *resolver) mayAllowImplicitSource(source netip.Prefix) bool {
+func (r *resolver) shouldAllowUnlistedSource(source netip.Prefix) bool {
 	adopted := lists.Find(lists.Pointers(r.facts.Groups), (*tree.SecurityGroup).Adopted)
-	if adopted == nil || !r.manualSettings.Has(stored.OnlyNamedSources) {
+	if adopted == nil || !r.manualSettings.HasServiceWideValue(stored.NoImplicitSources) {
 		return true
 	}
 	return slices.ContainsFunc(adopted.Rules, func(rule tree.Rule) bool { return rule.RemotePrefix == source.String() })

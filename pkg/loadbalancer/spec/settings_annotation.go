@@ -25,15 +25,16 @@ func (in Input) lastApplied() stored.Settings {
 	return stored.Parse(annotated).Merge(stored.Parse(in.Settings))
 }
 
-// storedKey converts an annotation key to the key under which the load-balancer-settings annotation records its value.
-func storedKey(key string) stored.AnnotationKey {
+// storedAnnotationKey converts an annotation key to the key under which the load-balancer-settings annotation records
+// its value.
+func storedAnnotationKey(key string) stored.AnnotationKey {
 	return stored.ParseAnnotationKey(strings.TrimPrefix(key, Prefix))
 }
 
-// wasApplied reports whether the last reconcile applied the annotation, which means that its setting must be reset if
-// the user has removed it. It is false while the annotation has an invalid value.
-func (s annotationScope) wasApplied(name string) bool {
-	return s.isInLastApplied(name) && s.invalidKey(name) == ""
+// wasAppliedAndNotInvalid reports whether the last reconcile applied the annotation, which means that its setting must
+// be reset if the user has removed it. It is false while the annotation has an invalid value.
+func (s annotationScope) wasAppliedAndNotInvalid(name string) bool {
+	return s.isInLastApplied(name) && s.keyOfInvalidAnnotation(name) == ""
 }
 
 func (s annotationScope) isInLastApplied(name string) bool {
@@ -49,8 +50,8 @@ func (s annotationScope) isInLastApplied(name string) bool {
 func (intent *Intent) settingsToRecord(annotations map[string]string) (all stored.Settings) {
 	resettable := map[stored.AnnotationKey]string{}
 	for key, text := range annotations {
-		if resetsOnRemoval(annotationName(key)) && text != "" {
-			resettable[storedKey(key)] = text
+		if needsResetOnRemoval(annotationName(key)) && text != "" {
+			resettable[storedAnnotationKey(key)] = text
 		}
 	}
 	all.AddAnnotations(resettable)
@@ -92,11 +93,11 @@ func (intent Intent) Recording(f Facts) Intent {
 	if f.Balancer == nil {
 		return intent
 	}
-	intent = intent.withManualSettings(f)
+	intent = intent.withUpdatedManualSettings(f)
 	r := intent.newResolver(f)
 	r.resolveBalancer()
 	r.recordRangeEnforcement(&intent.applied)
-	r.recordGlobalIPv6(&intent.applied)
+	r.recordGlobalIPv6Access(&intent.applied)
 	r.recordFloatingIPRequest(&intent.applied)
 	return intent
 }
@@ -120,7 +121,7 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	} else if len(intent.manualSettings) == 0 {
 		intent.manualSettings = nil
 	}
-	all.SetNotes(intent.namespacedName(), intent.manualSettings)
+	all.SetManualSettings(intent.namespacedName(), intent.manualSettings)
 	intent.recordNodePorts(&all)
 	all.SharedWith.Remove()
 	switch {
@@ -154,7 +155,7 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 		applied.EarlierRequests.Set(stored.ListOf(origin.EarlierRequests.Items()))
 	}
 	for _, p := range intent.immutableSettings(actual) {
-		if p.actual != "" && (p.requested.value == p.actual || intent.wasRequested(p)) {
+		if p.actual != "" && (p.requested.value == p.actual || intent.wasActualValueRequested(p)) {
 			p.storedEntry(applied).Set(p.actual)
 		}
 	}
@@ -168,7 +169,7 @@ func (intent Intent) SettingsAhead(actual tree.Actual) string {
 	if intent = intent.withManualSettingsFromActual(actual); intent.adopting {
 		return intent.Settings(actual, false)
 	}
-	if next := intent.lastAppliedWithRanges(); !next.Equal(intent.lastApplied) {
+	if next := intent.lastAppliedWithManualCIDRs(); !next.Equal(intent.lastApplied) {
 		return next.String()
 	}
 	return ""

@@ -14,17 +14,17 @@ import (
 // These limits prevent one Service from exhausting the controller's memory. Each port has its own copy of the members,
 // the source ranges and some other lists. docs/explanation/load-balancer-limits.md documents the limits.
 const (
-	maxPorts   = 10_000
-	maxEntries = 250_000 // list items, such as source ranges and tags, summed over all ports
-	maxMembers = 500_000
+	maxPorts     = 10_000
+	maxListItems = 250_000 // list items, such as source ranges and tags, summed over all ports
+	maxMembers   = 500_000
 )
 
 // listsCopiedPerPort are the list annotations, other than the source ranges, whose items are copied to every port.
 var listsCopiedPerPort = []string{sniContainers, tlsSecrets, tlsVersions, alpnProtocols, listenerTags, poolTags}
 
-// rejectSize records that the Service exceeds a size limit. Resolve then computes only the members of its existing
+// rejectOversized records that the Service exceeds a size limit. Resolve then computes only the members of its existing
 // ports.
-func (r *reader) rejectSize(advice, format string, args ...any) {
+func (r *reader) rejectOversized(advice, format string, args ...any) {
 	r.oversized = true
 	r.reject("spec.ports", "", "the Service is too large: "+fmt.Sprintf(format, args...), advice)
 }
@@ -34,21 +34,21 @@ func (r *reader) rejectSize(advice, format string, args ...any) {
 func (r *reader) checkSize(in *Input) {
 	ports := len(in.Service.Spec.Ports)
 	if ports > maxPorts {
-		r.rejectSize("split it into several Services", "it has %d ports, and the limit is %d", ports, maxPorts)
+		r.rejectOversized("split it into several Services", "it has %d ports, and the limit is %d", ports, maxPorts)
 	}
 	if UsesPodMembers(in.Service) {
 		targets, members := countPodMembers(in)
 		if ports = max(ports, targets); members > maxMembers {
-			r.rejectSize("split it into several Services", "its ports have %d endpoints in total, and the limit is %d", members, maxMembers)
+			r.rejectOversized("split it into several Services", "its ports have %d endpoints in total, and the limit is %d", members, maxMembers)
 			in.Endpoints = nil
 		}
 	}
 	entries := r.maxListItemsPerPort(in.Service)
-	if ports*entries <= maxEntries {
+	if ports*entries <= maxListItems {
 		return
 	}
-	r.rejectSize("merge ranges, or split it into several Services",
-		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxEntries)
+	r.rejectOversized("merge ranges, or split it into several Services",
+		"%d ports with %d source ranges, certificates and tags each result in %d entries, and the limit is %d", ports, entries, ports*entries, maxListItems)
 	for _, name := range listsCopiedPerPort {
 		if items := splitCommas(r.rawValues[Prefix+name]); len(items) > 0 {
 			r.rawValues[Prefix+name] = items[0][:min(len(items[0]), maxTextLength)]
@@ -56,8 +56,8 @@ func (r *reader) checkSize(in *Input) {
 	}
 }
 
-// checkNodeCount rejects a Service whose ports and nodes would result in too many members.
-func (r *reader) checkNodeCount(intent *Intent) {
+// checkNodeMemberCount rejects a Service whose ports and nodes would result in too many members.
+func (r *reader) checkNodeMemberCount(intent *Intent) {
 	ports := 0
 	for i := range intent.ports {
 		if !intent.ports[i].usesPodMembers {
@@ -65,7 +65,7 @@ func (r *reader) checkNodeCount(intent *Intent) {
 		}
 	}
 	if members := ports * len(intent.nodes); members > maxMembers {
-		r.rejectSize("choose fewer nodes with "+nodeSelector+", or split it into several Services",
+		r.rejectOversized("choose fewer nodes with "+nodeSelector+", or split it into several Services",
 			"%d ports with %d nodes each result in %d members, and the limit is %d", ports, len(intent.nodes), members, maxMembers)
 	}
 }
@@ -98,7 +98,7 @@ func (r *reader) maxListItemsPerPort(service *v1.Service) int {
 		entries += countItems(r.rawValues[Prefix+name])
 	}
 	longest := map[string]int{}
-	for _, group := range r.lastApplied.Notes(ServiceOf(service).String()).Grouped() {
+	for _, group := range r.lastApplied.ManualSettingsFor(ServiceOf(service).String()).GroupByNameAndValue() {
 		longest[group.Name] = max(longest[group.Name], countItems(group.Value)-1) // a single value does not count as a list
 	}
 	for _, items := range longest {

@@ -22,7 +22,7 @@ func (intent Intent) Status(desired tree.Desired, actual tree.Actual) *v1.LoadBa
 	intent = intent.withEffectiveProtocols(desired, actual)
 	status := &v1.LoadBalancerStatus{}
 	for _, address := range intent.addressesToPublish(desired, actual) {
-		status.Ingress = append(status.Ingress, intent.ingress(address))
+		status.Ingress = append(status.Ingress, intent.buildIngress(address))
 	}
 	return status
 }
@@ -41,7 +41,7 @@ func (intent Intent) addressesToPublish(desired tree.Desired, actual tree.Actual
 		return nil
 	}
 	var all []string
-	public := floatingAddress(desired, actual)
+	public := attachedFloatingIPAddress(desired, actual)
 	for _, vip := range actual.Balancer.VIPs() {
 		switch {
 		case vip.Address == "":
@@ -69,9 +69,9 @@ func (intent Intent) familyRank(address string) int {
 	return len(intent.families)
 }
 
-// floatingAddress returns the floating IP that is attached to the VIP port, or "". If there are several, it prefers the
-// requested address, and then the address in the Service's status.
-func floatingAddress(desired tree.Desired, actual tree.Actual) string {
+// attachedFloatingIPAddress returns the floating IP that is attached to the VIP port, or "". If there are several, it
+// prefers the requested address, and then the address in the Service's status.
+func attachedFloatingIPAddress(desired tree.Desired, actual tree.Actual) string {
 	all := lists.Map(lists.Filter(actual.FloatingIPs, actual.Balancer.Behind), func(f tree.FloatingIP) string { return f.Address })
 	if desired.FloatingIP != nil && slices.Contains(all, desired.FloatingIP.Address) {
 		return desired.FloatingIP.Address
@@ -82,11 +82,11 @@ func floatingAddress(desired tree.Desired, actual tree.Actual) string {
 	return cmp.Or(all...)
 }
 
-// ingress returns the status entry for one address. kube-proxy normally sends traffic for that address directly to the
-// pods, bypassing the load balancer. With the PROXY protocol, the pods would then miss the header, and with TLS
+// buildIngress returns the status entry for one address. kube-proxy normally sends traffic for that address directly to
+// the pods, bypassing the load balancer. With the PROXY protocol, the pods would then miss the header, and with TLS
 // termination, clients would get plain HTTP. In these cases, the entry prevents the bypass with IP mode Proxy or a
 // hostname, unless the Service specifies an IP mode.
-func (intent Intent) ingress(address string) v1.LoadBalancerIngress {
+func (intent Intent) buildIngress(address string) v1.LoadBalancerIngress {
 	proxied := slices.ContainsFunc(intent.ports, func(p portIntent) bool { return p.poolProtocol == tree.Proxy || p.poolProtocol == tree.ProxyV2 })
 	if proxied && intent.config.EnableIngressHostname && intent.ipMode == "" {
 		return v1.LoadBalancerIngress{Hostname: dnsLabel(address) + "." + strings.TrimPrefix(intent.config.IngressHostnameSuffix, ".")}

@@ -42,8 +42,8 @@ func parseTags(text string) (parsed []string, advice string) {
 	return parsed, ""
 }
 
-// tagsEntry returns the field of s that records the tags of the given annotation.
-func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
+// storedTagsEntry returns the field of s that records the tags of the given annotation.
+func storedTagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 	switch name {
 	case balancerTags:
 		return &s.BalancerTags
@@ -60,25 +60,25 @@ func tagsEntry(s *stored.Settings, name string) *stored.Entry[stored.List] {
 func (a tagsByAnnotation) record(applied *stored.Settings) {
 	for name, list := range a {
 		if len(list) > 0 {
-			tagsEntry(applied, name).Set(stored.ListOf(list))
+			storedTagsEntry(applied, name).Set(stored.ListOf(list))
 		}
 	}
 }
 
-// droppedTags returns the tags to remove: those that the named annotation had at the last reconcile, and that are not
+// tagsToRemove returns the tags to remove: those that the named annotation had at the last reconcile, and that are not
 // in desired. It returns nil while the annotation is invalid, and never returns a tag that identifies a Service or a
 // cluster.
-func (intent *Intent) droppedTags(name string, desired []string) []string {
+func (intent *Intent) tagsToRemove(name string, desired []string) []string {
 	if intent.annotations.invalid.has(name) {
 		return nil
 	}
-	return slices.DeleteFunc(tagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(desired, tag) || isOwnershipTag(tag) })
+	return slices.DeleteFunc(storedTagsEntry(&intent.lastApplied, name).Value().Items(), func(tag string) bool { return slices.Contains(desired, tag) || isOwnershipTag(tag) })
 }
 
 // obsoleteTags returns the tags that were applied to the load balancer and are no longer requested.
 func (intent *Intent) obsoleteTags() []string {
 	desired := slices.Concat(intent.creation.tags, intent.addedTags[balancerTags])
-	return append(intent.droppedTags(tags, desired), intent.droppedTags(balancerTags, desired)...)
+	return append(intent.tagsToRemove(tags, desired), intent.tagsToRemove(balancerTags, desired)...)
 }
 
 // addTags adds the user's tags to the desired load balancer, listeners and pools, and lists the listener and pool tags
@@ -88,7 +88,7 @@ func (r *resolver) addTags() {
 	if !r.caps.Has(tree.Tags) {
 		for _, name := range tagAnnotations {
 			if len(r.addedTags[name]) > 0 {
-				r.ignoreUnsupported(name, Prefix+name)
+				r.warnUnsupported(name, Prefix+name)
 			}
 		}
 		return
@@ -102,6 +102,6 @@ func (r *resolver) addTags() {
 			add(&l.Pool.Tags, poolTags)
 		}
 	}
-	r.desired.ObsoleteListenerTags = r.droppedTags(listenerTags, r.addedTags[listenerTags])
-	r.desired.ObsoletePoolTags = r.droppedTags(poolTags, r.addedTags[poolTags])
+	r.desired.ObsoleteListenerTags = r.tagsToRemove(listenerTags, r.addedTags[listenerTags])
+	r.desired.ObsoletePoolTags = r.tagsToRemove(poolTags, r.addedTags[poolTags])
 }

@@ -83,11 +83,11 @@ func (p *portIntent) setCertificateRefs(refs []string) {
 	if len(refs) > 0 {
 		p.settings.DefaultTLSContainerRef, refs = new(refs[0]), refs[1:]
 	}
-	p.setSNI(refs)
+	p.setSNICertificates(refs)
 }
 
-// setSNI sets the certificates for SNI; an empty list removes the existing ones.
-func (p *portIntent) setSNI(refs []string) {
+// setSNICertificates sets the certificates for SNI; an empty list removes the existing ones.
+func (p *portIntent) setSNICertificates(refs []string) {
 	p.settings.SNIContainerRefs = lists.Unique(append([]string{}, refs...))
 }
 

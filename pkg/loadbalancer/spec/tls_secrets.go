@@ -73,16 +73,16 @@ func (intent Intent) Secrets() []string {
 // might hold certificates for it.
 func HasCertificates(in Input) bool {
 	had := func(settings string) bool { return stored.Parse(settings).HasTLSSecrets() }
-	return len(secretsIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
+	return len(tlsSecretNamesIn(in.Service.Annotations)) > 0 || had(in.Service.Annotations[LoadBalancerSettings]) || had(in.Settings)
 }
 
 // NamesSecret reports whether a tls-secrets annotation of the Service refers to the given Secret in its namespace.
 func NamesSecret(service *v1.Service, secret string) bool {
-	return slices.Contains(secretsIn(service.Annotations), secret)
+	return slices.Contains(tlsSecretNamesIn(service.Annotations), secret)
 }
 
-// secretsIn returns the Secret names in all tls-secrets annotations, including per-port annotations.
-func secretsIn(annotations map[string]string) (names []string) {
+// tlsSecretNamesIn returns the Secret names in all tls-secrets annotations, including per-port annotations.
+func tlsSecretNamesIn(annotations map[string]string) (names []string) {
 	for key, text := range annotations {
 		if annotationName(key) == tlsSecrets {
 			names = append(names, splitCommas(text)...)
@@ -131,7 +131,7 @@ func (r *resolver) setCertificates(p *portIntent) bool {
 		refs = append(refs, lists.Filter(actual.Settings.SNIContainerRefs, func(ref string) bool { return r.storedCertificate(ref) == nil })...)
 	}
 	if secured && r.facts.Certificates[p.secrets[0]].Ref == "" && r.keepsDefaultCertificate(p, ptr.Deref(actual.Settings.DefaultTLSContainerRef, "")) {
-		p.setSNI(refs)
+		p.setSNICertificates(refs)
 	} else {
 		p.setCertificateRefs(refs)
 	}

@@ -39,7 +39,7 @@ func findUnroutedPods(in Input) (all []unroutedPod) {
 		for _, e := range lists.Pointers(s.Endpoints) {
 			p, serves := newPod(e, 0)
 			ready := serves && p.weight > 0
-			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.hostsAddress(p.Address) {
+			if n := nodes[ptr.Deref(e.NodeName, "")]; ready && n != nil && !n.hasNodeOrPodAddress(p.Address) {
 				all = append(all, unroutedPod{p, n})
 			}
 		}
@@ -54,8 +54,8 @@ func servesPortWithoutNodePort(s *discovery.EndpointSlice, service *v1.Service) 
 	})
 }
 
-// hostsAddress reports whether a canonical address is an address of the node, or is in one of its pod CIDRs.
-func (n node) hostsAddress(address string) bool {
+// hasNodeOrPodAddress reports whether a canonical address is an address of the node, or is in one of its pod CIDRs.
+func (n node) hasNodeOrPodAddress(address string) bool {
 	ip, _ := netip.ParseAddr(address)
 	return slices.Contains(n.addresses, address) || slices.ContainsFunc(n.podCIDRs, func(text string) bool {
 		cidr, err := netip.ParsePrefix(text)

@@ -17,7 +17,7 @@ func (r *resolver) resolveNewVIPs() {
 		r.resolveVIPOnPort()
 		return
 	}
-	vip, family := r.firstVIP()
+	vip, family := r.choosePrimaryVIP()
 	r.assignVIPAddress(&vip, family)
 	r.desired.Balancer.VIP = vip
 	r.vipFamilies = []v1.IPFamily{family}
@@ -84,15 +84,15 @@ func (r *resolver) resolveVIPOnPort() {
 	r.desired.Balancer.VIP, r.vipFamilies = vip, []v1.IPFamily{family}
 }
 
-// nodeSubnet returns the subnet of the first node, by name, whose Neutron port is known. It prefers nodes that become
-// members, and records a problem if it finds no subnet.
-func (r *resolver) nodeSubnet() string {
+// chooseSubnetFromNodes returns the subnet of the first node, by name, whose Neutron port is known. It prefers nodes
+// that become members, and records a problem if it finds no subnet.
+func (r *resolver) chooseSubnetFromNodes() string {
 	for _, n := range slices.Concat(r.nodes, r.allNodes) {
-		if subnet := r.subnetOf(n); subnet != "" {
+		if subnet := r.subnetOfNode(n); subnet != "" {
 			return subnet
 		}
 	}
-	if r.awaitsNodes() {
+	if r.isWaitingForFirstNode() {
 		r.problems = append(r.problems, noNodesProblem)
 		return ""
 	}
@@ -104,9 +104,9 @@ func (r *resolver) nodeSubnet() string {
 	return ""
 }
 
-// subnetOf returns the subnet ID of the node's first address in the Service's preferred IP family, or "".
-func (r *resolver) subnetOf(n node) string {
-	return r.facts.portOf(n, n.addressIn(r.families[0], nil)).subnet
+// subnetOfNode returns the subnet ID of the node's first address in the Service's preferred IP family, or "".
+func (r *resolver) subnetOfNode(n node) string {
+	return r.facts.findNodeNeutronPort(n, n.preferredAddress(r.families[0], nil)).subnet
 }
 
 // preferredSubnet returns the ID of a subnet with the given network and IP family, or "" if none is visible. It prefers
@@ -116,10 +116,10 @@ func (r *resolver) preferredSubnet(networkID string, family v1.IPFamily) string 
 	if len(all) == 0 {
 		return ""
 	}
-	return cmp.Or(lists.First(all, r.hasServers), &all[0]).ID
+	return cmp.Or(lists.First(all, r.subnetHasServers), &all[0]).ID
 }
 
-func (r *resolver) hasServers(subnet tree.Subnet) bool {
+func (r *resolver) subnetHasServers(subnet tree.Subnet) bool {
 	return r.facts.PortIndex.HasServersIn(subnet.ID)
 }
 
@@ -128,7 +128,7 @@ func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 	b := &r.desired.Balancer
 	vip := tree.VIP{SubnetID: cmp.Or(r.vip.additionalSubnet.value, r.preferredSubnet(r.facts.networkOf(b.VIP), family))}
 	if vip.SubnetID == "" {
-		r.warnSingleStack(family, "there is no %s address: the VIP's network has no subnet of that family", family)
+		r.warnAboutMissingIPFamily(family, "there is no %s address: the VIP's network has no subnet of that family", family)
 		return
 	}
 	if subnet := r.facts.subnet(vip.SubnetID); subnet != nil && familyOfSubnet(subnet) != family {
@@ -142,13 +142,13 @@ func (r *resolver) resolveAdditionalVIP(family v1.IPFamily) {
 // canHaveAdditionalVIP reports whether Octavia and the provider support additional VIPs, and warns if not.
 func (r *resolver) canHaveAdditionalVIP(family v1.IPFamily) bool {
 	if !r.caps.Has(tree.AdditionalVIPs) {
-		r.warnSingleStack(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
+		r.warnAboutMissingIPFamily(family, "there is no %s address: it needs %s, but this is %s", family, describeRequirement(additionalSubnetID), r.describeOctavia())
 	}
 	return r.caps.Has(tree.AdditionalVIPs)
 }
 
-// placementAnnotation returns the key of the annotation that selects the VIP's port, subnet or network, or "".
-func (v *vipIntent) placementAnnotation() string {
+// placementAnnotationKey returns the key of the annotation that selects the VIP's port, subnet or network, or "".
+func (v *vipIntent) placementAnnotationKey() string {
 	for _, s := range []setting[string]{v.port, v.subnet, v.network} {
 		if s.key != "" && s.value != "" {
 			return s.key
@@ -164,7 +164,7 @@ func (v *vipIntent) placementAnnotation() string {
 // network. If cloud.conf sets internal-lb, the operator's default network is trusted, so the result is true only if the
 // Service selects its own port, subnet or network.
 func (intent Intent) needsInternalVIPCheck() bool {
-	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotation() != "" || intent.vip.additionalSubnet.value != "")
+	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotationKey() != "" || intent.vip.additionalSubnet.value != "")
 }
 
 // checkInternalVIP warns if an internal Service has a VIP on a public network, where it is reachable without a floating
@@ -179,7 +179,7 @@ func (r *resolver) checkInternalVIP() {
 		r.reject(r.vip.port.key, b.VIP.PortID, "is not a port of the project, so internal-lb in cloud.conf cannot be enforced", "correct the ID, or remove it")
 	}
 	for i, vip := range b.VIPs() {
-		key := r.vip.placementAnnotation()
+		key := r.vip.placementAnnotationKey()
 		if i > 0 && r.vip.additionalSubnet.value != "" {
 			key = r.vip.additionalSubnet.key
 		} else if i > 0 && r.config.InternalLB {
@@ -225,7 +225,7 @@ func (r *resolver) isDefaultVIPSubnet(network, subnet string) bool {
 	if r.config.SubnetID != "" || r.config.NetworkID != "" {
 		return subnet == r.config.SubnetID || network == r.config.NetworkID
 	}
-	return slices.ContainsFunc(r.allNodes, func(n node) bool { return r.subnetOf(n) == subnet })
+	return slices.ContainsFunc(r.allNodes, func(n node) bool { return r.subnetOfNode(n) == subnet })
 }
 
 // warnAboutUnknownSubnets warns if an annotation refers to a subnet that is about to be used but is not visible to the

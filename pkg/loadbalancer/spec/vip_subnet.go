@@ -44,9 +44,9 @@ func (r *resolver) resolveSubnetNetworkConflict() {
 	}
 }
 
-// firstVIP returns the subnet or network for the primary VIP of a new load balancer, and the VIP's IP family. If the
-// subnet is visible, it determines the family.
-func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
+// choosePrimaryVIP returns the subnet or network for the primary VIP of a new load balancer, and the VIP's IP family.
+// If the subnet is visible, it determines the family.
+func (r *resolver) choosePrimaryVIP() (tree.VIP, v1.IPFamily) {
 	if previous := r.previousVIPSubnet(); previous != nil {
 		return tree.VIP{SubnetID: previous.ID}, familyOfSubnet(previous)
 	}
@@ -55,7 +55,7 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 	switch {
 	case vip.SubnetID != "":
 	case vip.NetworkID == "":
-		vip.SubnetID = r.nodeSubnet()
+		vip.SubnetID = r.chooseSubnetFromNodes()
 	case r.preferredSubnet(vip.NetworkID, family) == "":
 		vip.SubnetID = r.preferredSubnet(vip.NetworkID, otherFamily(family))
 	case slices.Contains(r.families, v1.IPv6Protocol): // given only a network, Octavia would choose an IPv4 subnet
@@ -69,12 +69,12 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 	actual := familyOfSubnet(subnet)
 	sibling := r.preferredSubnet(subnet.NetworkID, family)
 	switch {
-	case slices.Contains(r.families, actual), r.canTranslateFamilies() && r.publishesOrImpliesFamily(actual):
+	case slices.Contains(r.families, actual), r.canForwardAcrossIPFamilies() && r.wantsVIPOfFamily(actual):
 	case sibling != "":
 		vip.SubnetID = sibling
 		return vip, family
-	case !r.canTranslateFamilies():
-		r.reject(cmp.Or(r.vip.placementAnnotation(), subnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
+	case !r.canForwardAcrossIPFamilies():
+		r.reject(cmp.Or(r.vip.placementAnnotationKey(), subnetID), "", "selects a network without an "+string(family)+" subnet, and only a TCP proxy can forward between IP families",
 			"choose a subnet of a family in spec.ipFamilies")
 	}
 	return vip, actual
@@ -83,7 +83,7 @@ func (r *resolver) firstVIP() (tree.VIP, v1.IPFamily) {
 // previousVIPSubnet returns the subnet of the VIP in the Service's status, or nil if the normal choice of subnet
 // applies. It lets a recreated load balancer keep its address even if cloud.conf or the first node has changed.
 func (r *resolver) previousVIPSubnet() *tree.Subnet {
-	chooses := r.vip.placementAnnotation() != "" || len(r.vip.addresses) > 0
+	chooses := r.vip.placementAnnotationKey() != "" || len(r.vip.addresses) > 0
 	if chooses || r.lastApplied.SharedWith.HasValue() {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (r *resolver) previousVIPSubnet() *tree.Subnet {
 		if !s.Contains(r.publishedAddresses[r.families[0]]) || r.facts.isExternalSubnet(s.ID) {
 			return false
 		}
-		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, subnetID, s.ID) || r.hasNodeAddress(s)
+		return r.lastApplied.SubnetID.Is(s.ID) && r.exemptions.allows(&r.config, subnetID, s.ID) || r.subnetHasNodeAddress(s)
 	})
 	if len(found) != 1 || found[0].ID == r.vip.subnet.value {
 		return nil
@@ -99,42 +99,43 @@ func (r *resolver) previousVIPSubnet() *tree.Subnet {
 	return &found[0]
 }
 
-func (r *resolver) hasNodeAddress(s tree.Subnet) bool {
+func (r *resolver) subnetHasNodeAddress(s tree.Subnet) bool {
 	return slices.ContainsFunc(r.allNodes, func(n node) bool { return slices.ContainsFunc(n.addresses, s.Contains) })
 }
 
-// canTranslateFamilies reports whether every port can forward clients of one IP family to members of the other. That
-// requires TCP ports and a provider that proxies connections, which ovn does not. The members must also be nodes: an
-// amphora needs an address in the members' family, and pods have no Neutron subnet in which it could get one.
-func (r *resolver) canTranslateFamilies() bool {
+// canForwardAcrossIPFamilies reports whether every port can forward clients of one IP family to members of the other.
+// That requires TCP ports and a provider that proxies connections, which ovn does not. The members must also be nodes:
+// an amphora needs an address in the members' family, and pods have no Neutron subnet in which it could get one.
+func (r *resolver) canForwardAcrossIPFamilies() bool {
 	return r.caps.Provider != tree.OVN && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return p.key.Transport != tree.TCP || p.usesPodMembers })
 }
 
-// publishesOrImpliesFamily reports whether the Service should get a VIP of an IP family that spec.ipFamilies does not
-// list. It should if all addresses in its status have that family, or if its settings suggest so (see impliesFamily).
-func (r *resolver) publishesOrImpliesFamily(family v1.IPFamily) bool {
+// wantsVIPOfFamily reports whether the Service should get a VIP of an IP family that spec.ipFamilies does not
+// list. It should if all addresses in its status have that family, or if its settings suggest so (see
+// settingsSuggestIPFamily).
+func (r *resolver) wantsVIPOfFamily(family v1.IPFamily) bool {
 	published := r.publishedAddresses[family] != "" && r.publishedAddresses[otherFamily(family)] == ""
-	return published || r.impliesFamily(family)
+	return published || r.settingsSuggestIPFamily(family)
 }
 
-// impliesFamily reports whether the Service's settings suggest that the user wants a VIP of the IP family, for example
-// because all source ranges have that family.
-func (r *resolver) impliesFamily(family v1.IPFamily) bool {
-	chosen := family == v1.IPv6Protocol && r.vip.placementAnnotation() != ""
-	return chosen || len(r.ranges.forFamilies(otherFamily(family))) == 0
+// settingsSuggestIPFamily reports whether the Service's settings suggest that the user wants a VIP of the IP family,
+// for example because all source ranges have that family.
+func (r *resolver) settingsSuggestIPFamily(family v1.IPFamily) bool {
+	chosen := family == v1.IPv6Protocol && r.vip.placementAnnotationKey() != ""
+	return chosen || len(r.ranges.prefixesForFamilies(otherFamily(family))) == 0
 }
 
 // checkVIPFamily warns if the load balancer has no VIP in any IP family of the Service, unless the Service's settings
 // suggest that this is intended. It rejects the Service instead if the Service is about to start sharing that load
-// balancer and canTranslateFamilies is false.
+// balancer and canForwardAcrossIPFamilies is false.
 func (r *resolver) checkVIPFamily() {
 	actual := r.vipFamilies[0]
 	familyMatches := len(r.vipFamilies) > 1 || slices.Contains(r.families, actual)
-	translated := r.canTranslateFamilies() && r.impliesFamily(actual)
+	translated := r.canForwardAcrossIPFamilies() && r.settingsSuggestIPFamily(actual)
 	if familyMatches || translated {
 		return
 	}
-	if r.facts.Shared && !r.canTranslateFamilies() && len(r.ownListeners()) == 0 {
+	if r.facts.Shared && !r.canForwardAcrossIPFamilies() && len(r.ownListeners()) == 0 {
 		r.reject(LoadBalancerID, "", "names a load balancer without an "+string(r.families[0])+" address, and only a TCP proxy with nodes as members can forward between IP families",
 			"specify another load balancer, or remove it")
 		return
@@ -155,5 +156,5 @@ func (r *resolver) satisfiesSubnetSetting(actual *tree.Balancer) bool {
 		return false
 	}
 	family := familyOfSubnet(subnet)
-	return !slices.Contains(r.vipFamilies, family) && !r.impliesFamily(family)
+	return !slices.Contains(r.vipFamilies, family) && !r.settingsSuggestIPFamily(family)
 }

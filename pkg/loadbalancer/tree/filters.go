@@ -22,7 +22,7 @@ func FilterOf(groups ...*SecurityGroup) *neutron.Filter {
 		}
 		filter.Stateless = g.Stateless
 		for i := range g.Rules {
-			filter.Add(g.Rules[i].parse(g.ID))
+			filter.Add(g.Rules[i].toNeutronRule(g.ID))
 		}
 	}
 	return filter
@@ -30,7 +30,7 @@ func FilterOf(groups ...*SecurityGroup) *neutron.Filter {
 
 var anyCIDRByEtherType = map[string]string{"IPv4": "0.0.0.0/0", "IPv6": "::/0"}
 
-func (r *Rule) parse(groupID string) neutron.Rule {
+func (r *Rule) toNeutronRule(groupID string) neutron.Rule {
 	parsed := neutron.Rule{
 		ID: r.ID, GroupID: groupID, Direction: r.Direction, Protocol: r.Protocol, Ports: neutron.AllPorts,
 		Remote:        ParseRange(cmp.Or(r.RemotePrefix, anyCIDRByEtherType[r.EtherType])),

@@ -47,9 +47,9 @@ type Feature struct {
 	amphoraOnly bool
 }
 
-// xena is the minor API version that both Wallaby and Xena report. The amphora v2 driver became the default while the
-// API had this version.
-const xena = 24
+// xenaMinorVersion is the minor API version that both Wallaby and Xena report. The amphora v2 driver became the default
+// while the API had this version.
+const xenaMinorVersion = 24
 
 // always and never stand in for a minor API version in a Feature: every version supports the feature, or none does.
 const always, never = 0, -1
@@ -112,7 +112,7 @@ func (c Capabilities) Has(f Feature) bool {
 	if c.Provider == OVN {
 		return f.ovnSince != never && c.Version.AtLeast(f.ovnSince)
 	}
-	if IsAmphora(c.Provider) && c.Version.AtLeast(xena) && !c.Version.AtLeast(f.amphoraFixedIn) {
+	if IsAmphora(c.Provider) && c.Version.AtLeast(xenaMinorVersion) && !c.Version.AtLeast(f.amphoraFixedIn) {
 		return false
 	}
 	return f.since == always || c.Version.AtLeast(f.since)

@@ -54,7 +54,7 @@ func (in *Input) chooseFloatingIP() choice {
 	if c.current != nil {
 		return in.keepOrReplaceCurrent(c)
 	}
-	return in.chooseInitial(c)
+	return in.chooseForVIPWithoutFloatingIP(c)
 }
 
 // keepOrReplaceCurrent chooses between the floating IP on the VIP and the one that the Service requests.
@@ -64,7 +64,7 @@ func (in *Input) keepOrReplaceCurrent(c choice) choice {
 	case mayReplace && in.canAttach(c.requested) && !in.tooEarlyToMove(c.requested):
 		c.chosen = c.requested
 		c.replacesOthers = true
-	case mayReplace && c.requested == nil && in.canCreate():
+	case mayReplace && c.requested == nil && in.canCreateFloatingIP():
 		c.create = true
 		c.replacesOthers = true
 	default:
@@ -73,8 +73,8 @@ func (in *Input) keepOrReplaceCurrent(c choice) choice {
 	return c
 }
 
-// chooseInitial selects a floating IP for a VIP that has none.
-func (in *Input) chooseInitial(c choice) choice {
+// chooseForVIPWithoutFloatingIP selects a floating IP for a VIP that has none.
+func (in *Input) chooseForVIPWithoutFloatingIP(c choice) choice {
 	desired := in.Desired.FloatingIP
 	usable := lists.Filter(in.floatingIPs(), func(f *tree.FloatingIP) bool {
 		return in.canAttach(f) && !slices.Contains(desired.Unreachable, f.NetworkID)
@@ -91,11 +91,11 @@ func (in *Input) chooseInitial(c choice) choice {
 	case !in.ownsBalancer(), desired.Address != "":
 		c.chosen = published
 	default:
-		c.chosen = cmp.Or(lists.Find(usable, in.onReplacedBalancer), published, lists.Find(usable, in.reusable))
+		c.chosen = cmp.Or(lists.Find(usable, in.onReplacedBalancer), published, lists.Find(usable, in.isReusable))
 	}
 	c.notReady = desired.Unusable || in.Actual.Claims.Private != "" || in.tooEarlyToMove(c.chosen)
 	if c.chosen == nil && c.requested == nil {
-		c.create = in.ownsBalancer() && in.canCreate() && !c.notReady
+		c.create = in.ownsBalancer() && in.canCreateFloatingIP() && !c.notReady
 	}
 	return c
 }
@@ -104,8 +104,9 @@ func (in *Input) canAttach(f *tree.FloatingIP) bool {
 	return f != nil && ActionFor(Facts{Attachment: in.attachment(f), Denied: in.claim(f).Denied != "", Chosen: true}) == Attach
 }
 
-// canCreate reports whether a new floating IP can be created: its network is known, and nothing blocks the creation.
-func (in *Input) canCreate() bool {
+// canCreateFloatingIP reports whether a new floating IP can be created: its network is known, and nothing blocks the
+// creation.
+func (in *Input) canCreateFloatingIP() bool {
 	return in.Desired.FloatingIP.NetworkID != "" && in.Desired.FloatingIP.BlockedReason == ""
 }
 
@@ -114,9 +115,9 @@ func (in *Input) onReplacedBalancer(f *tree.FloatingIP) bool {
 	return in.DeletesBalancer && in.Actual.Balancer.Behind(*f)
 }
 
-// reusable reports whether a floating IP belongs to the Service, and is in the network and subnet from which a new
+// isReusable reports whether a floating IP belongs to the Service, and is in the network and subnet from which a new
 // floating IP would be allocated.
-func (in *Input) reusable(f *tree.FloatingIP) bool {
+func (in *Input) isReusable(f *tree.FloatingIP) bool {
 	desired := in.Desired.FloatingIP
 	inNetwork := desired.NetworkID == "" || f.NetworkID == "" || desired.NetworkID == f.NetworkID
 	inSubnet := len(desired.CIDRs) == 0 || slices.ContainsFunc(desired.CIDRs, func(cidr string) bool {
@@ -169,11 +170,12 @@ func (in *Input) explainUnmetRequest(c choice) error {
 	case !in.ownsBalancer():
 		return nil
 	}
-	return in.checkAvailable(c)
+	return in.checkFloatingIPAvailable(c)
 }
 
-// checkAvailable returns an error that explains why the requested or selected floating IP cannot be used now, or nil.
-func (in *Input) checkAvailable(c choice) error {
+// checkFloatingIPAvailable returns an error that explains why the requested or selected floating IP cannot be used now,
+// or nil.
+func (in *Input) checkFloatingIPAvailable(c choice) error {
 	desired, wanted := in.Desired.FloatingIP, c.chosen
 	if desired.Address != "" {
 		wanted = c.requested

@@ -64,7 +64,7 @@ func Decide(in Input) Decision {
 	c := in.chooseFloatingIP()
 	d := Decision{Create: c.create, Problem: in.explainUnmetRequest(c)}
 	for _, f := range in.floatingIPs() {
-		a := &FloatingIPState{FloatingIP: f, Facts: in.facts(f, c), PreviousBalancer: in.abandonedBalancerOf(f)}
+		a := &FloatingIPState{FloatingIP: f, Facts: in.buildFacts(f, c), PreviousBalancer: in.abandonedBalancerOf(f)}
 		a.Action = ActionFor(a.Facts)
 		a.NewDescription = in.newDescription(a)
 		d.Addresses = append(d.Addresses, a)
@@ -72,9 +72,9 @@ func Decide(in Input) Decision {
 	return d
 }
 
-// facts collects the inputs from which ActionFor selects the action for f.
-func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
-	retained := in.Desired.KeepFloatingIP || in.isPinned(f)
+// buildFacts collects the inputs from which ActionFor selects the action for f.
+func (in *Input) buildFacts(f *tree.FloatingIP, c choice) Facts {
+	retained := in.Desired.KeepFloatingIP || in.isPinnedByService(f)
 	// A Service that is being cleaned up must mark a retained floating IP in its description, so that no Service
 	// deletes it later. ActionFor ignores denied addresses, so do not set Denied even if another Service has priority
 	// for f.
@@ -84,7 +84,7 @@ func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
 		Denied:     in.claim(f).Denied != "" && !mustMarkRetained,
 		Chosen:     f == c.chosen,
 		NotReady:   c.notReady,
-		Needed:     in.isNeeded(f, c),
+		Needed:     in.mustStayInPlace(f, c),
 		Contested:  in.claim(f).Contested || in.replacedByHandover(f),
 		Created:    in.createdByCluster(f),
 		Retained:   retained || in.claim(f).Pinned || in.replacedManually(f, c),
@@ -92,8 +92,8 @@ func (in *Input) facts(f *tree.FloatingIP, c choice) Facts {
 	}
 }
 
-// isPinned reports whether f must not be deleted because the Service explicitly requests its address.
-func (in *Input) isPinned(f *tree.FloatingIP) bool {
+// isPinnedByService reports whether f must not be deleted because the Service explicitly requests its address.
+func (in *Input) isPinnedByService(f *tree.FloatingIP) bool {
 	return f.Address != "" && f.Address == in.Desired.PinnedAddress
 }
 
@@ -147,7 +147,7 @@ func (in *Input) attachedToVIP(f *tree.FloatingIP) bool {
 // isOnVacatedPort reports whether f is attached to a load balancer or port that no Service is going to use. See
 // Vacated.
 func (in *Input) isOnVacatedPort(f *tree.FloatingIP) bool {
-	if onPortOf(in.Actual.Balancer, f) {
+	if isAttachedToBalancer(in.Actual.Balancer, f) {
 		lastOnUserBalancer := in.Desired.Gone && len(in.OtherServices) == 0 && in.createdForService(f)
 		return in.DeletesBalancer || lastOnUserBalancer
 	}
@@ -158,21 +158,21 @@ func (in *Input) isOnVacatedPort(f *tree.FloatingIP) bool {
 // onRequestedPort reports whether a floating IP is attached to the VIP port that the Service specifies, and no other
 // Service uses it there.
 func (in *Input) onRequestedPort(f *tree.FloatingIP) bool {
-	onPrevious := slices.ContainsFunc(in.Actual.Former, func(b tree.Balancer) bool { return onPortOf(&b, f) })
+	onPrevious := slices.ContainsFunc(in.Actual.Former, func(b tree.Balancer) bool { return isAttachedToBalancer(&b, f) })
 	servesOthers := onPrevious && in.abandonedBalancerOf(f) == nil
 	return f.PortID != "" && f.PortID == in.Desired.Balancer.VIP.PortID && !servesOthers
 }
 
 func (in *Input) abandonedBalancerOf(f *tree.FloatingIP) *Abandoned {
-	return lists.First(in.Abandoned, func(b Abandoned) bool { return onPortOf(b.Balancer, f) })
+	return lists.First(in.Abandoned, func(b Abandoned) bool { return isAttachedToBalancer(b.Balancer, f) })
 }
 
-func onPortOf(b *tree.Balancer, f *tree.FloatingIP) bool {
+func isAttachedToBalancer(b *tree.Balancer, f *tree.FloatingIP) bool {
 	return b != nil && f.PortID != "" && f.PortID == b.Public().PortID
 }
 
-// isNeeded reports whether f has to stay where it is, even if it is not the selected floating IP.
-func (in *Input) isNeeded(f *tree.FloatingIP, c choice) bool {
+// mustStayInPlace reports whether f has to stay where it is, even if it is not the selected floating IP.
+func (in *Input) mustStayInPlace(f *tree.FloatingIP, c choice) bool {
 	attached := in.attachment(f) == Attached
 	switch {
 	case f.Address != "" && f.Address == in.Desired.ReservedAddress:

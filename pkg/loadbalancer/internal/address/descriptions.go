@@ -59,7 +59,7 @@ func (in *Input) createdByCluster(f *tree.FloatingIP) bool {
 	case in.Actual.Balancer == nil:
 		return in.onRequestedPort(f)
 	default:
-		return onPortOf(in.Actual.Balancer, f)
+		return isAttachedToBalancer(in.Actual.Balancer, f)
 	}
 }
 
@@ -95,9 +95,9 @@ func (in *Input) newDescription(a *FloatingIPState) string {
 	outlivesBalancer := a.Attachment == Vacated && !releasedFirst
 	// When the owner of a shared load balancer is deleted, its floating IP stays attached for the other Services. The
 	// last of them deletes the floating IP, unless its description marks it as kept.
-	leftToGuests := in.Desired.Gone && in.Actual.Owned && a.Attachment == Elsewhere && onPortOf(in.Actual.Balancer, a.FloatingIP)
+	leftToGuests := in.Desired.Gone && in.Actual.Owned && a.Attachment == Elsewhere && isAttachedToBalancer(in.Actual.Balancer, a.FloatingIP)
 	switch {
-	case leftToGuests && a.Created && in.isPinned(a.FloatingIP):
+	case leftToGuests && a.Created && in.isPinnedByService(a.FloatingIP):
 		return cluster.KeptFloatingIPDescription(service)
 	case a.Action == Ignore, !a.Created:
 		return ""

@@ -21,10 +21,10 @@ func TestTraffic(t *testing.T) {
 		want            repair.Traffic
 	}{
 		{"amphora", "+", repair.Unknown},
-		{"amphora", "..", repair.Quiet},
-		{"amphora", "......", repair.Silent},
+		{"amphora", "..", repair.BrieflyIdle},
+		{"amphora", "......", repair.LongIdle},
 		{"amphora", ".+....", repair.Flowing},
-		{"amphora", ".+.....", repair.Silent},
+		{"amphora", ".+.....", repair.LongIdle},
 		{"amphora", "......+", repair.Flowing},
 		{"amphora", "oooooooo", repair.Flowing},
 		{"amphora", "......!", repair.Unreadable},

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// SlowWrite separates the two causes of a failed update. If the update took at least this long, Octavia could not
-	// reach the amphora: by default it tries to connect for ten minutes. If the update failed sooner, the amphora
-	// rejected the configuration, which takes only seconds.
-	SlowWrite = time.Minute
+	// UnreachableThreshold separates the two causes of a failed update. If the update took at least this long, Octavia
+	// could not reach the amphora: by default it tries to connect for ten minutes. If the update failed sooner, the
+	// amphora rejected the configuration, which takes only seconds.
+	UnreachableThreshold = time.Minute
 	// maxPause limits how long writes to a load balancer are suspended after Octavia could not reach its amphora.
 	maxPause = time.Hour
 	// probePause is how long writes are suspended after a no-op update, sent to test the amphora, has failed.
@@ -63,7 +63,7 @@ type balancerState struct {
 	pausedUntil, lastFailover time.Time
 }
 
-func (t *Tracker) update(id string, change func(*balancerState)) {
+func (t *Tracker) updateState(id string, change func(*balancerState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.entries == nil {
@@ -80,7 +80,7 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 	if b == nil || b.Provisioning == tree.PendingCreate || b.Provisioning == tree.PendingDelete {
 		return Status{InEffect: b}
 	}
-	t.update(b.ID, func(e *balancerState) {
+	t.updateState(b.ID, func(e *balancerState) {
 		e.updateFrom(b)
 		s = Status{
 			Broken: e.inError || e.unresponsive, Unresponsive: e.unresponsive, InEffect: e.inEffect,
@@ -95,12 +95,12 @@ func (t *Tracker) Observe(b *tree.Balancer) (s Status) {
 }
 
 // updateFrom updates the state from an observation of b. It marks the amphora as unresponsive in two cases:
-//   - An update took at least SlowWrite, and left child resources in ERROR.
-//   - Child resources were already in ERROR, and another update has been PENDING for twice SlowWrite.
+//   - An update took at least UnreachableThreshold, and left child resources in ERROR.
+//   - Child resources were already in ERROR, and another update has been PENDING for twice UnreachableThreshold.
 func (e *balancerState) updateFrom(b *tree.Balancer) {
 	if b.Provisioning.Pending() {
 		e.markPending(time.Now())
-		retryHangs := e.childResourcesFailed && e.pendingUntil.Sub(e.pendingFrom) >= 2*SlowWrite
+		retryHangs := e.childResourcesFailed && e.pendingUntil.Sub(e.pendingFrom) >= 2*UnreachableThreshold
 		e.unresponsive = e.unresponsive || retryHangs
 		return
 	}
@@ -111,7 +111,7 @@ func (e *balancerState) updateFrom(b *tree.Balancer) {
 	switch {
 	case !e.childResourcesFailed:
 		e.unresponsive = false
-	case pendingFor >= SlowWrite:
+	case pendingFor >= UnreachableThreshold:
 		e.unresponsive = true
 		e.pausedUntil = time.Now().Add(min(2*pendingFor, maxPause))
 	}
@@ -129,19 +129,19 @@ func (e *balancerState) markPending(since time.Time) {
 
 // RecordPending records that the load balancer has been PENDING for d.
 func (t *Tracker) RecordPending(id string, d time.Duration) {
-	t.update(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
+	t.updateState(id, func(e *balancerState) { e.markPending(time.Now().Add(-d)) })
 }
 
 // RestoreUnresponsive marks b as unresponsive again after a controller restart, without testing the amphora. It does so
 // only if b has child resources in ERROR and has not been observed since the restart. Call it before Observe if a
 // replacement for b already exists.
 func (t *Tracker) RestoreUnresponsive(b *tree.Balancer) {
-	t.update(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
+	t.updateState(b.ID, func(e *balancerState) { e.unresponsive = e.unresponsive || e.inEffect == nil && b.HasFailedParts() })
 }
 
 // RecordProbe records the result of a probe, which is a no-op update that tests whether the amphora responds.
 func (t *Tracker) RecordProbe(id string, failed bool) {
-	t.update(id, func(e *balancerState) {
+	t.updateState(id, func(e *balancerState) {
 		if e.unresponsive = failed; failed && time.Now().After(e.pausedUntil) {
 			e.pausedUntil = time.Now().Add(probePause)
 		}
@@ -150,7 +150,7 @@ func (t *Tracker) RecordProbe(id string, failed bool) {
 
 // RecordFailover records that a failover was requested, and whether the cloud denied it.
 func (t *Tracker) RecordFailover(b *tree.Balancer, denied bool) {
-	t.update(b.ID, func(e *balancerState) {
+	t.updateState(b.ID, func(e *balancerState) {
 		e.lastFailover = time.Now()
 		if denied && !slices.Contains(t.failoverDenied, b.Provider) {
 			t.failoverDenied = append(t.failoverDenied, b.Provider)

@@ -28,10 +28,10 @@ const (
 type trafficWatch struct {
 	result   repair.Traffic
 	lastRead time.Time
-	// last are the latest statistics. quietSince is when the statistics last showed traffic or, if they never did, when
-	// they were first read.
-	last       tree.Statistics
-	quietSince time.Time
+	// lastStatistics are the latest statistics. quietSince is when the statistics last showed traffic or, if they never
+	// did, when they were first read.
+	lastStatistics tree.Statistics
+	quietSince     time.Time
 	// failingSince is when reads of the statistics began to fail. It is zero if the latest read succeeded.
 	failingSince time.Time
 }
@@ -40,18 +40,18 @@ func (w *trafficWatch) recordStatistics(stats tree.Statistics) {
 	switch quiet := time.Since(w.quietSince); {
 	case w.quietSince.IsZero():
 		w.result, w.quietSince = repair.Unknown, time.Now()
-	case stats.ShowTraffic(w.last):
+	case stats.ShowTraffic(w.lastStatistics):
 		w.result, w.quietSince = repair.Flowing, time.Now()
 	case quiet >= GracePeriod:
-		w.result = repair.Silent
+		w.result = repair.LongIdle
 	case quiet >= statisticsPeriod && w.result != repair.Flowing:
-		w.result = repair.Quiet
+		w.result = repair.BrieflyIdle
 	}
-	w.last, w.failingSince = stats, time.Time{}
+	w.lastStatistics, w.failingSince = stats, time.Time{}
 }
 
 // recordReadFailure records that the statistics could not be read. The previous result stays valid for a grace period,
-// and then becomes repair.Unreadable. A result of repair.Silent gets no grace period: it justifies replacing the load
+// and then becomes repair.Unreadable. A result of repair.LongIdle gets no grace period: it justifies replacing the load
 // balancer, and clients might have returned since the last successful read.
 func (w *trafficWatch) recordReadFailure() {
 	if w.failingSince.IsZero() {
@@ -61,7 +61,7 @@ func (w *trafficWatch) recordReadFailure() {
 	if w.result == repair.Flowing {
 		limit = busyGracePeriod
 	}
-	if w.result == repair.Silent || time.Since(w.failingSince) >= limit {
+	if w.result == repair.LongIdle || time.Since(w.failingSince) >= limit {
 		w.result = repair.Unreadable
 	}
 }
@@ -70,7 +70,7 @@ func (w *trafficWatch) recordReadFailure() {
 // Unless fresh is true, it calls read at most once per statisticsPeriod, and returns the previous result in between.
 func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statistics, error)) repair.Traffic {
 	var result repair.Traffic
-	t.update(b.ID, func(e *balancerState) {
+	t.updateState(b.ID, func(e *balancerState) {
 		result = e.traffic.result
 		if fresh = fresh || time.Since(e.traffic.lastRead) >= statisticsPeriod; fresh {
 			e.traffic.lastRead = time.Now()
@@ -78,7 +78,7 @@ func (t *Tracker) Traffic(b *tree.Balancer, fresh bool, read func() (tree.Statis
 	})
 	if fresh {
 		stats, err := read()
-		t.update(b.ID, func(e *balancerState) {
+		t.updateState(b.ID, func(e *balancerState) {
 			if err != nil {
 				e.traffic.recordReadFailure()
 			} else {

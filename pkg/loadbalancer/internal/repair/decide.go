@@ -2,12 +2,12 @@
 // controller's actions, the Service's condition and the dry runs of the command-line tool all use this decision.
 package repair
 
-// State classifies a load balancer by whether Octavia can still update it.
-type State int
+// BalancerState classifies a load balancer by whether Octavia can still update it.
+type BalancerState int
 
 const (
 	// Healthy means that the load balancer accepts changes.
-	Healthy State = iota
+	Healthy BalancerState = iota
 	// Broken means that the load balancer is in ERROR, or that its amphora accepts no changes. It might still forward
 	// traffic.
 	Broken
@@ -23,10 +23,10 @@ const (
 	Unknown Traffic = iota
 	// Flowing means that a client was connected within the last health.GracePeriod.
 	Flowing
-	// Quiet means that there is no traffic, but health.GracePeriod has not elapsed yet.
-	Quiet
-	// Silent means that there has been no traffic for at least health.GracePeriod.
-	Silent
+	// BrieflyIdle means that there is no traffic, but health.GracePeriod has not elapsed yet.
+	BrieflyIdle
+	// LongIdle means that there has been no traffic for at least health.GracePeriod.
+	LongIdle
 	// Unreadable means that reads of the statistics fail, and the last result can no longer be trusted.
 	Unreadable
 	// NotReported means that the statistics show no traffic, but the provider is not known to count connections.
@@ -45,9 +45,9 @@ const (
 	Ready
 )
 
-// Evidence holds the facts about a load balancer that Decide uses.
-type Evidence struct {
-	State   State
+// BalancerFacts holds the facts about a load balancer that Decide uses.
+type BalancerFacts struct {
+	State   BalancerState
 	Traffic Traffic
 	// Outdated is true if the load balancer is missing a change that one of its Services needs.
 	Outdated bool
@@ -75,18 +75,18 @@ type Evidence struct {
 	Replacement         ReplacementState
 }
 
-// ServesNobody reports whether the load balancer has never started, or shows no sign of serving a client.
-func (e Evidence) ServesNobody() bool {
-	return e.State == NeverStarted || e.Traffic == Silent || e.OnlyStaleMembers
+// AppearsToServeNoClients reports whether the load balancer has never started, or shows no sign of serving a client.
+func (e BalancerFacts) AppearsToServeNoClients() bool {
+	return e.State == NeverStarted || e.Traffic == LongIdle || e.OnlyStaleMembers
 }
 
 // WorksAsDesired reports whether the load balancer is healthy, or at least has traffic and an up-to-date configuration.
-func (e Evidence) WorksAsDesired() bool {
+func (e BalancerFacts) WorksAsDesired() bool {
 	return e.State == Healthy || e.Traffic == Flowing && !e.Outdated
 }
 
 // MayBeDown reports whether the load balancer is unhealthy and there is no proof that it still serves clients.
-func (e Evidence) MayBeDown() bool {
+func (e BalancerFacts) MayBeDown() bool {
 	return e.State != Healthy && (e.Traffic != Flowing || e.OnlyStaleMembers)
 }
 
@@ -118,9 +118,9 @@ const (
 	HasTraffic
 	// MayHaveTraffic means that the load balancer is broken, but it is not known whether clients still use it.
 	MayHaveTraffic
-	// AddressCannotMove means that a replacement would cause downtime, because Evidence.AddressMovable is false.
+	// AddressCannotMove means that a replacement would cause downtime, because BalancerFacts.AddressMovable is false.
 	AddressCannotMove
-	// ReplacementUnsafe means that a replacement is needed, but Evidence.Unsafe is true.
+	// ReplacementUnsafe means that a replacement is needed, but BalancerFacts.Unsafe is true.
 	ReplacementUnsafe
 	// TurnedOff means that cloud.conf disables automatic replacement.
 	TurnedOff
@@ -152,12 +152,12 @@ type Decision struct {
 }
 
 // Decide chooses whether to keep, fail over or replace the load balancer that e describes.
-func Decide(e Evidence) Decision {
+func Decide(e BalancerFacts) Decision {
 	reason, wanted := e.needsReplacement()
 	automatic := e.State == Broken && reason != UserRequest
 	// Unlike a replacement, a failover loses no configuration or address. It is therefore already worth trying after a
-	// short time without traffic (Quiet).
-	worthFailover := automatic && (wanted || e.Traffic == Quiet)
+	// short time without traffic (BrieflyIdle).
+	worthFailover := automatic && (wanted || e.Traffic == BrieflyIdle)
 	failsOver := worthFailover && e.CanFailOver
 	downtimeAllowed := reason == UserRequest || reason == NoMembersLeft || reason == NoTraffic
 	switch {
@@ -185,7 +185,7 @@ func Decide(e Evidence) Decision {
 }
 
 // needsTestBeforeFailover reports whether a test load balancer must first prove that new amphorae work.
-func (e Evidence) needsTestBeforeFailover() bool {
+func (e BalancerFacts) needsTestBeforeFailover() bool {
 	mayForward := !e.OnlyStaleMembers
 	canBuild := !e.Unsafe && e.Replacement != Ready
 	return e.NewAmphoraeUntested && mayForward && canBuild
@@ -201,7 +201,7 @@ func reasonForTestBalancer(reason Reason, wanted bool) Reason {
 }
 
 // needsReplacement reports whether the load balancer should be replaced, and the reason for either answer.
-func (e Evidence) needsReplacement() (_ Reason, wanted bool) {
+func (e BalancerFacts) needsReplacement() (_ Reason, wanted bool) {
 	switch {
 	case e.Requested:
 		return UserRequest, true
@@ -213,7 +213,7 @@ func (e Evidence) needsReplacement() (_ Reason, wanted bool) {
 		return NothingToDo, false
 	case e.OnlyStaleMembers:
 		return NoMembersLeft, true
-	case e.Traffic == Silent:
+	case e.Traffic == LongIdle:
 		return NoTraffic, true
 	case e.Outdated:
 		return NeedsChange, true

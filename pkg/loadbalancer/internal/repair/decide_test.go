@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// allEvidence yields every value of Evidence. A new field needs no change here unless it is an enumeration.
-func allEvidence(t *testing.T) iter.Seq[Evidence] {
+// allEvidence yields every value of BalancerFacts. A new field needs no change here unless it is an enumeration.
+func allEvidence(t *testing.T) iter.Seq[BalancerFacts] {
 	sizes := map[string]int{"bool": 2, "State": int(NeverStarted) + 1, "Traffic": int(NotReported) + 1, "ReplacementState": int(Ready) + 1}
-	return func(yield func(Evidence) bool) {
+	return func(yield func(BalancerFacts) bool) {
 		for n := 0; ; n++ {
-			var e Evidence
+			var e BalancerFacts
 			rest := n
 			for field, value := range reflect.ValueOf(&e).Elem().Fields() {
 				size := sizes[field.Type.Name()]
@@ -33,7 +33,7 @@ func allEvidence(t *testing.T) iter.Seq[Evidence] {
 }
 
 func TestDecide_AllEvidence(t *testing.T) {
-	if v := Decide(Evidence{}); v != (Decision{}) || v.Action != Keep {
+	if v := Decide(BalancerFacts{}); v != (Decision{}) || v.Action != Keep {
 		t.Errorf("without evidence: got %+v", v)
 	}
 	reasons := map[Reason]bool{}
@@ -48,7 +48,7 @@ func TestDecide_AllEvidence(t *testing.T) {
 		deletes, served := v.Action == MoveFloatingIP || v.Action == Recreate, e.State != NeverStarted
 		automatic := e.State == Broken && !e.Requested
 		allowed := automatic && !e.Unsafe && !e.AutoReplaceDisabled
-		servesNobody, current := e.Traffic == Silent || e.OnlyStaleMembers, !e.Outdated && !e.OnlyStaleMembers
+		servesNobody, current := e.Traffic == LongIdle || e.OnlyStaleMembers, !e.Outdated && !e.OnlyStaleMembers
 
 		rule("a deletion needs a ready replacement", deletes && served, e.Replacement == Ready)
 		rule("an unsafe replacement is not built", e.Unsafe, v.Action == Keep || v.Action == FailOver)
@@ -75,8 +75,8 @@ func TestDecide_AllEvidence(t *testing.T) {
 
 func TestEvidence_BrokenBalancer(t *testing.T) {
 	for traffic := range NotReported + 1 {
-		e := Evidence{State: Broken, Traffic: traffic}
-		if got, want := e.ServesNobody(), traffic == Silent; got != want {
+		e := BalancerFacts{State: Broken, Traffic: traffic}
+		if got, want := e.AppearsToServeNoClients(), traffic == LongIdle; got != want {
 			t.Errorf("ServesNobody with traffic %d: got %t, want %t", traffic, got, want)
 		}
 		if got, want := e.WorksAsDesired(), traffic == Flowing; got != want {

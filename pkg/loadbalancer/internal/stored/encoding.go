@@ -11,14 +11,14 @@ func Parse(text string) Settings {
 	if err := json.Unmarshal([]byte(text), &entries); err != nil || entries == nil {
 		return Settings{}
 	}
-	s := fromEntries(entries)
+	s := settingsFromEntries(entries)
 	s.exists = true
 	return s
 }
 
-// SharedWith returns the Settings.SharedWith entry of a load-balancer-settings annotation, or "". It is faster than
+// ParseSharedWith returns the Settings.SharedWith entry of a load-balancer-settings annotation, or "". It is faster than
 // Parse in the usual case that the entry is absent.
-func SharedWith(text string) string {
+func ParseSharedWith(text string) string {
 	if !strings.Contains(text, sharedWithKey) {
 		return ""
 	}
@@ -32,15 +32,15 @@ func (s Settings) String() string {
 	return string(text)
 }
 
-func fromEntries(entries map[string]string) Settings {
-	s := Settings{notes: map[manualEntryKey]string{}, replacedListeners: map[string]replacedListener{}, annotations: map[AnnotationKey]string{}}
+func settingsFromEntries(entries map[string]string) Settings {
+	s := Settings{manualEntries: map[manualEntryKey]string{}, replacedListeners: map[string]replacedListenerJSON{}, annotations: map[AnnotationKey]string{}}
 	for key, text := range entries {
 		if fieldOf, found := fields[key]; found {
 			fieldOf(&s).setText(text)
-		} else if note, found := strings.CutPrefix(key, notePrefix); found {
-			s.notes[manualEntryKey(note)] = text
+		} else if note, found := strings.CutPrefix(key, manualKeyPrefix); found {
+			s.manualEntries[manualEntryKey(note)] = text
 		} else if port, found := strings.CutPrefix(key, replacedListenerPrefix); found {
-			s.replacedListeners[port] = replacedListener(text)
+			s.replacedListeners[port] = replacedListenerJSON(text)
 		} else {
 			s.annotations[ParseAnnotationKey(key)] = text
 		}
@@ -57,8 +57,8 @@ func (s Settings) entries() map[string]string {
 	for port, listener := range s.replacedListeners {
 		all[replacedListenerPrefix+port] = string(listener)
 	}
-	for note, text := range s.notes {
-		all[notePrefix+string(note)] = text
+	for note, text := range s.manualEntries {
+		all[manualKeyPrefix+string(note)] = text
 	}
 	for key, fieldOf := range fields {
 		if text, present := fieldOf(&s).text(); present {

@@ -44,7 +44,7 @@ func TestParse_ReleasesRoundTrip(t *testing.T) {
 			t.Errorf("%s, Service %s:\n got %s\nwant %s", f.commit, f.service, got, f.text)
 		}
 		// The controller rebuilds these entries from their parsed values.
-		s.SetNotes(s.NotedFor.Value(), s.Notes("default/"+f.service))
+		s.SetManualSettings(s.NotedFor.Value(), s.ManualSettingsFor("default/"+f.service))
 		if got := s.String(); got != f.text {
 			t.Errorf("%s, Service %s, after rewriting the notes:\n got %s\nwant %s", f.commit, f.service, got, f.text)
 		}
@@ -71,7 +71,7 @@ func TestParse_FillsEachField(t *testing.T) {
 	want.FulfilledRequest.Set("digest")
 	want.LimitedBy.Set(ByNodesInternal)
 	want.GlobalIPv6.Set(Confined)
-	want.IPv6Clients.Set(AsAsked)
+	want.IPv6Clients.Set(AsRequested)
 	want.ConfinedPorts.Set(EveryPort)
 	want.ConfinedRanges.Set("::/0")
 	want.Adopted.Set("lb")
@@ -95,7 +95,7 @@ func TestParse_FillsEachField(t *testing.T) {
 // A field without a row in fields would never be stored.
 func TestSettings_EachFieldHasOneKey(t *testing.T) {
 	var s Settings
-	keys := map[field][]string{}
+	keys := map[untypedEntry][]string{}
 	for key, fieldOf := range fields {
 		keys[fieldOf(&s)] = append(keys[fieldOf(&s)], key)
 	}
@@ -103,7 +103,7 @@ func TestSettings_EachFieldHasOneKey(t *testing.T) {
 		if !declared.IsExported() {
 			continue
 		}
-		if got := keys[value.Addr().Interface().(field)]; len(got) != 1 {
+		if got := keys[value.Addr().Interface().(untypedEntry)]; len(got) != 1 {
 			t.Errorf("%s has the keys %q, want one", declared.Name, got)
 		}
 	}
@@ -142,7 +142,7 @@ func TestParse_KeepsUnknownEntriesAndValues(t *testing.T) {
 
 func TestSharedWith(t *testing.T) {
 	for text, want := range map[string]string{`{"shared-with":"lb"}`: "lb", `{"tags":"shared-with"}`: "", `{"shared-with":1}`: "", "": ""} {
-		if got := SharedWith(text); got != want {
+		if got := ParseSharedWith(text); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
@@ -161,12 +161,12 @@ func FuzzParse(f *testing.F) {
 		}
 		wantEntries(t, s, want)
 		for key, value := range want {
-			hasPrefix := strings.HasPrefix(key, notePrefix) || strings.HasPrefix(key, replacedListenerPrefix)
+			hasPrefix := strings.HasPrefix(key, manualKeyPrefix) || strings.HasPrefix(key, replacedListenerPrefix)
 			if got, present := s.Annotation(ParseAnnotationKey(key)); !hasPrefix && (got != value || !present) {
 				t.Fatalf("%q: got %q, want %q", key, got, value)
 			}
 		}
-		s.Notes(s.NotedFor.Value()).Grouped()
+		s.ManualSettingsFor(s.NotedFor.Value()).GroupByNameAndValue()
 		s.NotedPorts.Value().ByPort()
 
 		merged := map[string]string{}

@@ -23,8 +23,8 @@ func (e *Entry[T]) Set(value T) { *e = Entry[T]{value: value, present: true} }
 // Remove makes the entry absent.
 func (e *Entry[T]) Remove() { *e = Entry[T]{} }
 
-// field is an Entry of any type, for the parser and the encoder.
-type field interface {
+// untypedEntry is an Entry of any type, for the parser and the encoder.
+type untypedEntry interface {
 	text() (text string, present bool)
 	setText(text string)
 }

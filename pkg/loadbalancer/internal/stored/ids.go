@@ -16,24 +16,24 @@ const ConditionReplaced = "LoadBalancerReplaced"
 
 const idsSeparator = " replaces "
 
-// IDs holds the ID of a Service's load balancer, and the IDs of those that it replaced, oldest first.
-type IDs struct {
+// BalancerIDs holds the ID of a Service's load balancer, and the IDs of those that it replaced, oldest first.
+type BalancerIDs struct {
 	Current string
 	Former  []string
 }
 
-// IDsOf reads the Service's LoadBalancerReplaced condition. It returns the zero value if there is none.
-func IDsOf(service *v1.Service) IDs {
+// BalancerIDsOf reads the Service's LoadBalancerReplaced condition. It returns the zero value if there is none.
+func BalancerIDsOf(service *v1.Service) BalancerIDs {
 	condition := meta.FindStatusCondition(service.Status.Conditions, ConditionReplaced)
 	if condition == nil {
-		return IDs{}
+		return BalancerIDs{}
 	}
 	current, former, _ := strings.Cut(condition.Message, idsSeparator)
-	return IDs{Current: current, Former: List(former).Items()}
+	return BalancerIDs{Current: current, Former: List(former).Items()}
 }
 
-// Resolve maps the ID of a replaced load balancer to the current ID, and returns any other ID unchanged.
-func (ids IDs) Resolve(id string) string {
+// CurrentIDFor maps the ID of a replaced load balancer to the current ID, and returns any other ID unchanged.
+func (ids BalancerIDs) CurrentIDFor(id string) string {
 	if slices.Contains(ids.Former, id) {
 		return ids.Current
 	}
@@ -41,7 +41,7 @@ func (ids IDs) Resolve(id string) string {
 }
 
 // Condition encodes the IDs as a Service condition. It returns nil if the load balancer was never replaced.
-func (ids IDs) Condition() *metav1.Condition {
+func (ids BalancerIDs) Condition() *metav1.Condition {
 	if len(ids.Former) == 0 {
 		return nil
 	}

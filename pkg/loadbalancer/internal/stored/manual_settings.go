@@ -28,28 +28,28 @@ type ManualSettingKey struct {
 const (
 	// SourceRanges holds a listener's allowed CIDRs. It is also the JSON key of Settings.SourceRanges.
 	SourceRanges = "source-ranges"
-	// CheckedPort holds the port on which the health monitor checks the members.
-	CheckedPort = "health-monitor-port"
-	// TunedMembers means that members keep the weight, backup flag and monitor address that were set in Octavia.
-	TunedMembers = "members"
-	// UnwatchedPorts means that the load balancer had no health monitor, despite externalTrafficPolicy=Local.
-	UnwatchedPorts = "no-health-monitor"
+	// HealthMonitorPort holds the port on which the health monitor checks the members.
+	HealthMonitorPort = "health-monitor-port"
+	// KeepMemberSettings means that members keep the weight, backup flag and monitor address that were set in Octavia.
+	KeepMemberSettings = "members"
+	// NoHealthMonitor means that the load balancer had no health monitor, despite externalTrafficPolicy=Local.
+	NoHealthMonitor = "no-health-monitor"
 	// WithoutFloatingIP means that the load balancer had no floating IP at the takeover, although its Service is
 	// external. It is recorded only if the Service's first IP family is IPv6.
 	WithoutFloatingIP = "no-floating-ip"
-	// OnlyNamedSources means that, at the takeover, the Service's security group already enforced its source
+	// NoImplicitSources means that, at the takeover, the Service's security group already enforced its source
 	// ranges. To avoid widening access, the controller adds no rules for other sources, such as the pod CIDR.
-	OnlyNamedSources = "no-cluster-sources"
-	// PaddedKeys lists the annotations that had no effect at the takeover, because their values had leading or trailing
-	// white space.
-	PaddedKeys = "white-space"
+	NoImplicitSources = "no-cluster-sources"
+	// WhitespaceIgnoredKeys lists the annotations that had no effect at the takeover, because their values had leading or
+	// trailing white space.
+	WhitespaceIgnoredKeys = "white-space"
 )
 
 const (
-	notePrefix = "manual."
-	// InCloud is stored in place of a value that is too long for the annotation. The listener then keeps its current
+	manualKeyPrefix = "manual."
+	// ValueTooLong is stored in place of a value that is too long for the annotation. The listener then keeps its current
 	// value in Octavia.
-	InCloud = "*"
+	ValueTooLong = "*"
 	// maxManualSettingsBytes limits the total size of the "manual.*" values in the annotation.
 	maxManualSettingsBytes = 64 << 10
 )
@@ -58,45 +58,46 @@ const (
 // "source-ranges@TCP/80,TCP/443" for two ports.
 type manualEntryKey string
 
-// Notes returns the saved values that were set directly in Octavia. service is the Service's NAMESPACE/NAME. The result
-// is nil if nothing was saved, or if the values were saved for a different Service whose manifest was copied.
-func (s Settings) Notes(service string) ManualSettings {
+// ManualSettingsFor returns the saved values that were set directly in Octavia. service is the Service's
+// NAMESPACE/NAME. The result is nil if nothing was saved, or if the values were saved for a different Service whose
+// manifest was copied.
+func (s Settings) ManualSettingsFor(service string) ManualSettings {
 	if !s.NotedFor.Is(service) {
 		return nil
 	}
 	all := ManualSettings{}
-	for _, entry := range slices.Sorted(maps.Keys(s.notes)) {
+	for _, entry := range slices.Sorted(maps.Keys(s.manualEntries)) {
 		name, ports, _ := strings.Cut(string(entry), "@")
 		for port := range strings.SplitSeq(ports, ",") {
-			all[ManualSettingKey{name, port}] = s.notes[entry]
+			all[ManualSettingKey{name, port}] = s.manualEntries[entry]
 		}
 	}
 	return all
 }
 
-// CopiedTo reports whether the annotation was copied to service (NAMESPACE/NAME) from another Service's manifest. That
-// is the case if NotedFor holds a different Service.
-func (s Settings) CopiedTo(service string) bool {
+// IsCopyFromOtherService reports whether the annotation was copied to service (NAMESPACE/NAME) from another Service's
+// manifest. That is the case if NotedFor holds a different Service.
+func (s Settings) IsCopyFromOtherService(service string) bool {
 	return s.NotedFor.HasValue() && !s.NotedFor.Is(service)
 }
 
-// SetNotes saves the values that were set directly in Octavia, and the Service that they belong to. A nil map removes
-// both.
-func (s *Settings) SetNotes(service string, all ManualSettings) {
-	s.notes = map[manualEntryKey]string{}
+// SetManualSettings saves the values that were set directly in Octavia, and the Service that they belong to. A nil map
+// removes both.
+func (s *Settings) SetManualSettings(service string, all ManualSettings) {
+	s.manualEntries = map[manualEntryKey]string{}
 	if all == nil {
 		s.NotedFor.Remove()
 		return
 	}
 	s.NotedFor.Set(service)
 	room := maxManualSettingsBytes
-	for _, group := range all.Grouped() {
+	for _, group := range all.GroupByNameAndValue() {
 		entry := manualEntryKey(strings.TrimSuffix(group.Name+"@"+strings.Join(group.Ports, ","), "@"))
 		if len(group.Value) > room {
-			s.notes[entry] = InCloud
+			s.manualEntries[entry] = ValueTooLong
 			continue
 		}
-		s.notes[entry] = group.Value
+		s.manualEntries[entry] = group.Value
 		room -= len(group.Value)
 	}
 }
@@ -107,8 +108,8 @@ type ManualSettingGroup struct {
 	Ports       []string
 }
 
-// Grouped groups the ports by setting name and value, and sorts the groups in that order.
-func (all ManualSettings) Grouped() (groups []ManualSettingGroup) {
+// GroupByNameAndValue groups the ports by setting name and value, and sorts the groups in that order.
+func (all ManualSettings) GroupByNameAndValue() (groups []ManualSettingGroup) {
 	inOrder := func(a, b ManualSettingKey) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(all[a], all[b]), cmp.Compare(a.Port, b.Port))
 	}
@@ -123,20 +124,22 @@ func (all ManualSettings) Grouped() (groups []ManualSettingGroup) {
 	return groups
 }
 
-// Of returns the value of a port's setting. found is false if there is none, or if it was too long to store.
-func (all ManualSettings) Of(port tree.Key, name string) (text string, found bool) {
+// ValueForPort returns the value of a port's setting. found is false if there is none, or if it was too long to store.
+func (all ManualSettings) ValueForPort(port tree.Key, name string) (text string, found bool) {
 	if len(all) == 0 {
 		return "", false
 	}
 	text, found = all[ManualSettingKey{name, port.String()}]
-	return text, found && text != InCloud
+	return text, found && text != ValueTooLong
 }
 
-// Has reports whether the named setting has a Service-wide value.
-func (all ManualSettings) Has(name string) bool { return all[ManualSettingKey{Name: name}] != "" }
+// HasServiceWideValue reports whether the named setting has a Service-wide value.
+func (all ManualSettings) HasServiceWideValue(name string) bool {
+	return all[ManualSettingKey{Name: name}] != ""
+}
 
-// Ranges returns the allowed CIDRs that were set directly in Octavia, by port. The result is never nil.
-func (all ManualSettings) Ranges() map[string]string {
+// AllowedCIDRsByPort returns the allowed CIDRs that were set directly in Octavia, by port. The result is never nil.
+func (all ManualSettings) AllowedCIDRsByPort() map[string]string {
 	byPort := map[string]string{}
 	for key, value := range all {
 		if key.Name == SourceRanges {

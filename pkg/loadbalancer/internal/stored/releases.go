@@ -19,10 +19,10 @@ func (s Settings) PredatesIPv6State() bool {
 	return s.PredatesAdoptedEntry() && !hasState
 }
 
-// WrittenSince040 reports whether the settings have an entry that only Underlay 0.4.0 or later writes. A false result
-// proves that an older release wrote the settings only for an internal Service with a global IPv6 address, because only
-// that kind of Service always gets such an entry.
-func (s Settings) WrittenSince040() bool {
+// WrittenByV040OrLater reports whether the settings have an entry that only Underlay 0.4.0 or later writes. A false
+// result proves that an older release wrote the settings only for an internal Service with a global IPv6 address,
+// because only that kind of Service always gets such an entry.
+func (s Settings) WrittenByV040OrLater() bool {
 	return s.LimitedBy.HasValue() || s.IPv6Clients.HasValue() || s.NotedFor.HasValue()
 }
 
@@ -30,14 +30,15 @@ func (s Settings) WrittenSince040() bool {
 // LimitedBy. A missing entry does not prove that, because later releases omit it if the listeners allow all clients.
 func (s Settings) MayPredateLimitedBy() bool { return !s.LimitedBy.HasValue() }
 
-// ControllerSetRanges reports whether this controller, rather than a user, wrote the allowed CIDRs of a load balancer
-// that it took over. listenersCanRestrict is true if allowed CIDRs work for all of the load balancer's IP families.
+// ControllerWroteAllowedCIDRs reports whether this controller, rather than a user, wrote the allowed CIDRs of a load
+// balancer that it took over. listenersCanRestrict is true if allowed CIDRs work for all of the load balancer's IP
+// families.
 //
 // The result is true if either of these holds:
 //   - The SourceRanges entry is set. Underlay 0.4.0 did not write this entry.
 //   - LimitedBy is ByListeners, and the IPv6 entries offer no other explanation for it. Underlay 0.4.0 also wrote
 //     ByListeners for an internal Service merely because the Service had a global IPv6 address.
-func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
+func (s Settings) ControllerWroteAllowedCIDRs(listenersCanRestrict bool) bool {
 	if s.SourceRanges.HasValue() {
 		return true
 	}
@@ -46,15 +47,15 @@ func (s Settings) ControllerSetRanges(listenersCanRestrict bool) bool {
 	return s.LimitedBy.Is(ByListeners) && !forIPv6
 }
 
-// NeverAppliedPadded reports whether an annotation has never taken effect because its value has leading or trailing
+// WasIgnoredForWhitespace reports whether an annotation has never taken effect because its value has leading or trailing
 // white space, as in " true". key is the annotation's full key, and entry is its parsed form.
-func (s Settings) NeverAppliedPadded(key string, entry AnnotationKey) bool {
+func (s Settings) WasIgnoredForWhitespace(key string, entry AnnotationKey) bool {
 	switch {
 	case !s.exists:
 		return true
-	// Underlay 0.4.0 and later set NotedFor, and list the ignored annotations under PaddedKeys.
+	// Underlay 0.4.0 and later set NotedFor, and list the ignored annotations under WhitespaceIgnoredKeys.
 	case s.NotedFor.HasValue():
-		return slices.Contains(List(s.notes[PaddedKeys]).Items(), key)
+		return slices.Contains(List(s.manualEntries[WhitespaceIgnoredKeys]).Items(), key)
 	// Underlay 0.2.0 or 0.3.0 wrote the settings. 0.2.0 applied all annotations, and never set Adopted. 0.3.0 saved
 	// each annotation that it applied to an adopted load balancer, so an annotation that was not saved was ignored.
 	default:

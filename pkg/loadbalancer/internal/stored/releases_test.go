@@ -53,12 +53,12 @@ func TestPredatesIPv6State(t *testing.T) {
 }
 
 func TestWrittenSince040(t *testing.T) {
-	wantResults(t, Settings.WrittenSince040, map[string]bool{
+	wantResults(t, Settings.WrittenByV040OrLater, map[string]bool{
 		"": false, `{"adopted":"lb","global-ipv6":"confined"}`: false,
 		`{"clients-limited-by":"nodes"}`: true, `{"ipv6-clients":"open"}`: true, `{"noted":"shop/web"}`: true,
 	})
 	for _, service := range []string{"ipv6-internal", "ipv6-ranges", "adopted-"} {
-		wantOfReleases(t, not(Settings.WrittenSince040), service, "0.2.0 0.3.0")
+		wantOfReleases(t, not(Settings.WrittenByV040OrLater), service, "0.2.0 0.3.0")
 	}
 }
 
@@ -70,7 +70,7 @@ func TestMayPredateLimitedBy(t *testing.T) {
 
 func TestControllerSetRanges(t *testing.T) {
 	const byListeners = `{"clients-limited-by":"listeners"`
-	canConfine := func(s Settings) bool { return s.ControllerSetRanges(true) }
+	canConfine := func(s Settings) bool { return s.ControllerWroteAllowedCIDRs(true) }
 	wantResults(t, canConfine, map[string]bool{
 		"{}":                             false,
 		`{"clients-limited-by":"nodes"}`: false,
@@ -80,7 +80,7 @@ func TestControllerSetRanges(t *testing.T) {
 		byListeners + `,"global-ipv6":"confined"}`:                         false,
 		byListeners + `,"global-ipv6":"confined","source-ranges":"named"}`: true,
 	})
-	wantResults(t, func(s Settings) bool { return s.ControllerSetRanges(false) }, map[string]bool{
+	wantResults(t, func(s Settings) bool { return s.ControllerWroteAllowedCIDRs(false) }, map[string]bool{
 		byListeners + `}`: true, byListeners + `,"ipv6-clients":"as asked"}`: false,
 	})
 	wantOfReleases(t, not(canConfine), "adopted-ranges", "0.2.0")
@@ -89,7 +89,7 @@ func TestControllerSetRanges(t *testing.T) {
 
 func TestNeverAppliedPadded(t *testing.T) {
 	const key = "loadbalancer.openstack.org/proxy-protocol"
-	neverApplied := func(s Settings) bool { return s.NeverAppliedPadded(key, AnnotationKey{Name: "proxy-protocol"}) }
+	neverApplied := func(s Settings) bool { return s.WasIgnoredForWhitespace(key, AnnotationKey{Name: "proxy-protocol"}) }
 	wantResults(t, neverApplied, map[string]bool{
 		"": true, "{}": false,
 		`{"adopted":"lb"}`:                                          true,

@@ -8,13 +8,13 @@ import (
 
 const replacedListenerPrefix = "replaced-listener."
 
-// replacedListener is a JSON object with the settings of a listener that was deleted in order to change the port's
+// replacedListenerJSON is a JSON object with the settings of a listener that was deleted in order to change the port's
 // protocol. Only Underlay 0.3.0 writes it.
-type replacedListener string
+type replacedListenerJSON string
 
-// ReplacedListener returns the saved settings of a listener that Underlay 0.3.0 deleted in order to change the port's
-// protocol. It returns the zero value if the entry is absent or malformed.
-func (s Settings) ReplacedListener(port tree.Key) tree.ListenerSettings {
+// ReplacedListenerSettings returns the saved settings of a listener that Underlay 0.3.0 deleted in order to change the
+// port's protocol. It returns the zero value if the entry is absent or malformed.
+func (s Settings) ReplacedListenerSettings(port tree.Key) tree.ListenerSettings {
 	var l struct {
 		AllowedCIDRs    []string `json:"cidrs"`
 		ConnectionLimit *int     `json:"limit"`

@@ -21,9 +21,9 @@ type Settings struct {
 	// requesting it.
 	Tags, BalancerTags, ListenerTags, PoolTags Entry[List]
 	// ManageSecurityGroups records that manage-security-groups was enabled in cloud.conf.
-	ManageSecurityGroups Entry[Switch]
+	ManageSecurityGroups Entry[BoolSetting]
 
-	// SharedWith is the name of the load balancer, if the Service uses one that it does not own.
+	// ParseSharedWith is the name of the load balancer, if the Service uses one that it does not own.
 	SharedWith Entry[string]
 	// SharedPortID is the VIP port of a shared load balancer that another Service created. It is set only after this
 	// Service has inherited the load balancer's floating IP from that Service.
@@ -63,7 +63,7 @@ type Settings struct {
 	// IgnoredAddress is a spec.loadBalancerIP that had no effect when this controller took over the load balancer.
 	IgnoredAddress Entry[string]
 	// SourceRanges is present if this controller manages the allowed CIDRs of a load balancer that it took over.
-	SourceRanges Entry[Origin]
+	SourceRanges Entry[SettingOrigin]
 	// NotedFor is the namespace/name of the Service that the "manual.*" keys were saved for. If it differs from the
 	// Service's own name, the annotation was copied from another Service's manifest.
 	NotedFor Entry[string]
@@ -75,9 +75,9 @@ type Settings struct {
 	// that it took over from another controller.
 	HealthCheckNodePort Entry[Number]
 
-	// notes holds the "manual.*" keys: values that were set directly in Octavia.
-	notes             map[manualEntryKey]string
-	replacedListeners map[string]replacedListener
+	// manualEntries holds the "manual.*" keys: values that were set directly in Octavia.
+	manualEntries     map[manualEntryKey]string
+	replacedListeners map[string]replacedListenerJSON
 	// annotations holds all other keys: last applied annotation values, and unknown keys of a later release.
 	annotations map[AnnotationKey]string
 
@@ -85,43 +85,43 @@ type Settings struct {
 }
 
 // fields maps each JSON key that has a dedicated field in Settings to an accessor for that field.
-var fields = map[string]func(*Settings) field{
-	"flavor-id":              func(s *Settings) field { return &s.FlavorID },
-	"availability-zone":      func(s *Settings) field { return &s.AvailabilityZone },
-	"subnet-id":              func(s *Settings) field { return &s.SubnetID },
-	"network-id":             func(s *Settings) field { return &s.NetworkID },
-	"port-id":                func(s *Settings) field { return &s.PortID },
-	"additional-subnet-id":   func(s *Settings) field { return &s.AdditionalSubnetID },
-	"floating-network-id":    func(s *Settings) field { return &s.FloatingNetworkID },
-	"member-subnet-id":       func(s *Settings) field { return &s.MemberSubnetID },
-	"tags":                   func(s *Settings) field { return &s.Tags },
-	"load-balancer-tags":     func(s *Settings) field { return &s.BalancerTags },
-	"listener-tags":          func(s *Settings) field { return &s.ListenerTags },
-	"pool-tags":              func(s *Settings) field { return &s.PoolTags },
-	"manage-security-groups": func(s *Settings) field { return &s.ManageSecurityGroups },
-	sharedWithKey:            func(s *Settings) field { return &s.SharedWith },
-	"shared-port-id":         func(s *Settings) field { return &s.SharedPortID },
-	"replaces":               func(s *Settings) field { return &s.Replaces },
-	"replace":                func(s *Settings) field { return &s.FulfilledRequest },
-	"earlier-requests":       func(s *Settings) field { return &s.EarlierRequests },
-	"clients-limited-by":     func(s *Settings) field { return &s.LimitedBy },
-	"global-ipv6":            func(s *Settings) field { return &s.GlobalIPv6 },
-	"ipv6-clients":           func(s *Settings) field { return &s.IPv6Clients },
-	"confined-ports":         func(s *Settings) field { return &s.ConfinedPorts },
-	"confined-ranges":        func(s *Settings) field { return &s.ConfinedRanges },
-	"floating-ip-request":    func(s *Settings) field { return &s.FloatingIPRequest },
-	"adopted":                func(s *Settings) field { return &s.Adopted },
-	"ignored-address":        func(s *Settings) field { return &s.IgnoredAddress },
-	SourceRanges:             func(s *Settings) field { return &s.SourceRanges },
-	"noted":                  func(s *Settings) field { return &s.NotedFor },
-	"noted-ports":            func(s *Settings) field { return &s.NotedPorts },
-	"health-check-node-port": func(s *Settings) field { return &s.HealthCheckNodePort },
+var fields = map[string]func(*Settings) untypedEntry{
+	"flavor-id":              func(s *Settings) untypedEntry { return &s.FlavorID },
+	"availability-zone":      func(s *Settings) untypedEntry { return &s.AvailabilityZone },
+	"subnet-id":              func(s *Settings) untypedEntry { return &s.SubnetID },
+	"network-id":             func(s *Settings) untypedEntry { return &s.NetworkID },
+	"port-id":                func(s *Settings) untypedEntry { return &s.PortID },
+	"additional-subnet-id":   func(s *Settings) untypedEntry { return &s.AdditionalSubnetID },
+	"floating-network-id":    func(s *Settings) untypedEntry { return &s.FloatingNetworkID },
+	"member-subnet-id":       func(s *Settings) untypedEntry { return &s.MemberSubnetID },
+	"tags":                   func(s *Settings) untypedEntry { return &s.Tags },
+	"load-balancer-tags":     func(s *Settings) untypedEntry { return &s.BalancerTags },
+	"listener-tags":          func(s *Settings) untypedEntry { return &s.ListenerTags },
+	"pool-tags":              func(s *Settings) untypedEntry { return &s.PoolTags },
+	"manage-security-groups": func(s *Settings) untypedEntry { return &s.ManageSecurityGroups },
+	sharedWithKey:            func(s *Settings) untypedEntry { return &s.SharedWith },
+	"shared-port-id":         func(s *Settings) untypedEntry { return &s.SharedPortID },
+	"replaces":               func(s *Settings) untypedEntry { return &s.Replaces },
+	"replace":                func(s *Settings) untypedEntry { return &s.FulfilledRequest },
+	"earlier-requests":       func(s *Settings) untypedEntry { return &s.EarlierRequests },
+	"clients-limited-by":     func(s *Settings) untypedEntry { return &s.LimitedBy },
+	"global-ipv6":            func(s *Settings) untypedEntry { return &s.GlobalIPv6 },
+	"ipv6-clients":           func(s *Settings) untypedEntry { return &s.IPv6Clients },
+	"confined-ports":         func(s *Settings) untypedEntry { return &s.ConfinedPorts },
+	"confined-ranges":        func(s *Settings) untypedEntry { return &s.ConfinedRanges },
+	"floating-ip-request":    func(s *Settings) untypedEntry { return &s.FloatingIPRequest },
+	"adopted":                func(s *Settings) untypedEntry { return &s.Adopted },
+	"ignored-address":        func(s *Settings) untypedEntry { return &s.IgnoredAddress },
+	SourceRanges:             func(s *Settings) untypedEntry { return &s.SourceRanges },
+	"noted":                  func(s *Settings) untypedEntry { return &s.NotedFor },
+	"noted-ports":            func(s *Settings) untypedEntry { return &s.NotedPorts },
+	"health-check-node-port": func(s *Settings) untypedEntry { return &s.HealthCheckNodePort },
 }
 
 const sharedWithKey = "shared-with"
 
 // Exists reports whether the settings were parsed from a valid annotation, even an empty one. True means that this
-// controller has reconciled the Service before, unless the annotation was copied (see CopiedTo).
+// controller has reconciled the Service before, unless the annotation was copied (see IsCopyFromOtherService).
 func (s Settings) Exists() bool { return s.exists }
 
 // Merge returns the union of the entries of s and other. If both have an entry, the value in other wins, even if it is
@@ -129,7 +129,7 @@ func (s Settings) Exists() bool { return s.exists }
 func (s Settings) Merge(other Settings) Settings {
 	all := s.entries()
 	maps.Copy(all, other.entries())
-	merged := fromEntries(all)
+	merged := settingsFromEntries(all)
 	merged.exists = s.exists || other.exists
 	return merged
 }

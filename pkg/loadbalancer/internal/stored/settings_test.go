@@ -32,7 +32,7 @@ func TestSettings_CopyIsIndependent(t *testing.T) {
 	original := Parse(text)
 	copied := original
 	copied.AddAnnotations(map[AnnotationKey]string{{Name: "tls-ciphers"}: "b"})
-	copied.SetNotes("shop/other", ManualSettings{{Name: "ip-mode"}: "proxy"})
+	copied.SetManualSettings("shop/other", ManualSettings{{Name: "ip-mode"}: "proxy"})
 	if got := original.String(); got != text {
 		t.Errorf("the original has become %s", got)
 	}
@@ -59,21 +59,21 @@ func TestHasTLSSecrets(t *testing.T) {
 func TestNotes_BelongToOneService(t *testing.T) {
 	notes := ManualSettings{{"connection-limit", "TCP/80"}: "7", {"connection-limit", "TCP/443"}: "7", {"connection-limit", "UDP/53"}: "8", {Name: "ip-mode"}: "vip"}
 	var s Settings
-	s.SetNotes("shop/web", notes)
+	s.SetManualSettings("shop/web", notes)
 	const want = `{"manual.connection-limit@TCP/443,TCP/80":"7","manual.connection-limit@UDP/53":"8","manual.ip-mode":"vip","noted":"shop/web"}`
 	if got := s.String(); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
-	if diff := cmp.Diff(notes, s.Notes("shop/web")); diff != "" || s.CopiedTo("shop/web") {
+	if diff := cmp.Diff(notes, s.ManualSettingsFor("shop/web")); diff != "" || s.IsCopyFromOtherService("shop/web") {
 		t.Errorf("the Service has lost notes (-want +got):\n%s", diff)
 	}
-	if !notes.Has("ip-mode") || notes.Has("connection-limit") {
+	if !notes.HasServiceWideValue("ip-mode") || notes.HasServiceWideValue("connection-limit") {
 		t.Error("Has does not report exactly the notes about the whole Service")
 	}
-	if got := s.Notes("shop/copy"); got != nil || !s.CopiedTo("shop/copy") {
+	if got := s.ManualSettingsFor("shop/copy"); got != nil || !s.IsCopyFromOtherService("shop/copy") {
 		t.Errorf("a copy has the notes %v", got)
 	}
-	if s.SetNotes("shop/web", nil); s.String() != "{}" || s.CopiedTo("shop/copy") {
+	if s.SetManualSettings("shop/web", nil); s.String() != "{}" || s.IsCopyFromOtherService("shop/copy") {
 		t.Errorf("got %s without notes", s)
 	}
 }
@@ -81,19 +81,19 @@ func TestNotes_BelongToOneService(t *testing.T) {
 func TestNotes_LongValuesStayInTheCloud(t *testing.T) {
 	long := strings.Repeat("x", maxManualSettingsBytes)
 	var s Settings
-	s.SetNotes("shop/web", ManualSettings{{"a", "TCP/80"}: long, {"b", "TCP/80"}: "y"})
-	notes := s.Notes("shop/web")
-	if got, found := notes.Of(port80, "a"); got != long || !found {
+	s.SetManualSettings("shop/web", ManualSettings{{"a", "TCP/80"}: long, {"b", "TCP/80"}: "y"})
+	notes := s.ManualSettingsFor("shop/web")
+	if got, found := notes.ValueForPort(port80, "a"); got != long || !found {
 		t.Errorf("got %d bytes of a value that fits", len(got))
 	}
-	if got, found := notes.Of(port80, "b"); got != InCloud || found {
+	if got, found := notes.ValueForPort(port80, "b"); got != ValueTooLong || found {
 		t.Errorf("got %q, %t for a value beyond the limit", got, found)
 	}
 }
 
 func TestNotes_Ranges(t *testing.T) {
 	notes := ManualSettings{{SourceRanges, "TCP/80"}: "192.0.2.0/24", {"connection-limit", "TCP/443"}: "7"}
-	if diff := cmp.Diff(map[string]string{"TCP/80": "192.0.2.0/24"}, notes.Ranges()); diff != "" {
+	if diff := cmp.Diff(map[string]string{"TCP/80": "192.0.2.0/24"}, notes.AllowedCIDRsByPort()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
@@ -112,8 +112,8 @@ func TestReplacedListener(t *testing.T) {
 		},
 		`{"cidrs":["192.0.2.0/24"],"limit":"damaged"}`: {},
 	} {
-		s := fromEntries(map[string]string{"replaced-listener.TCP/80": entry})
-		if diff := cmp.Diff(want, s.ReplacedListener(port80)); diff != "" {
+		s := settingsFromEntries(map[string]string{"replaced-listener.TCP/80": entry})
+		if diff := cmp.Diff(want, s.ReplacedListenerSettings(port80)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", entry, diff)
 		}
 	}

@@ -40,8 +40,8 @@ const (
 	// Open means that the address stays open to all clients. It was already open under an Underlay release that did not
 	// restrict access to the global IPv6 addresses of internal Services.
 	Open IPv6Clients = "open"
-	// AsAsked means that the Service's own source ranges or security groups determine who can connect.
-	AsAsked IPv6Clients = "as asked"
+	// AsRequested means that the Service's own source ranges or security groups determine who can connect.
+	AsRequested IPv6Clients = "as asked"
 )
 
 // FloatingIPRequest is the network ID from the floating-network-id annotation, or NoFloatingIP or AnyNetwork.
@@ -55,17 +55,17 @@ const (
 	AnyNetwork FloatingIPRequest = "any"
 )
 
-// Origin says where the value of a setting comes from.
-type Origin string
+// SettingOrigin says where the value of a setting comes from.
+type SettingOrigin string
 
 // Named means that the Service or cloud.conf specifies the setting explicitly.
-const Named Origin = "named"
+const Named SettingOrigin = "named"
 
-// Switch is a boolean setting. Its entry is absent while the setting is off.
-type Switch string
+// BoolSetting is a boolean setting. Its entry is absent while the setting is off.
+type BoolSetting string
 
-// On is the only value of a Switch.
-const On Switch = "true"
+// On is the only value of a BoolSetting.
+const On BoolSetting = "true"
 
 // Number is a decimal integer.
 type Number string
