@@ -28,9 +28,9 @@ func annotatedBalancerID(service *v1.Service) string {
 	return id
 }
 
-// setBalancerID adds the current load balancer's ID to the patch, normally as the load-balancer-id annotation. If the
-// user set the annotation and that load balancer has since been replaced, the annotation stays unchanged. The condition
-// stored.ConditionReplaced maps the IDs of replaced load balancers to the current ID.
+// setBalancerID adds the current load balancer's ID to the patch, in two places:
+//   - the load-balancer-id annotation, unless the user set it to a load balancer that has since been replaced
+//   - after a replacement, the status condition stored.ConditionReplaced, which also lists the former IDs
 func (p *servicePatch) setBalancerID(service *v1.Service, observed *observation) {
 	b, referenced, annotated := observed.actual.Balancer, spec.BalancerID(service), annotatedBalancerID(service)
 	ids := stored.BalancerIDs{Current: b.ID, Former: b.Origin().Predecessors()}

@@ -240,8 +240,8 @@ func (r *jobRun) mustWaitForPendingWrite(nextCallsOctavia bool) bool {
 	return nextCallsOctavia || r.lastOperation == inventory.Delete || r.wroteBalancerFields
 }
 
-// recordStepResult records the result of a step's API call. A member update that needs further calls is not done yet.
-// No step is added to Result.Done after a failure, so that Done remains a prefix of Steps.
+// recordStepResult records the result of a step's API call. A step is added to Result.Done only after its last call,
+// because a member update can need several. No step is added after a failure, so that Done remains a prefix of Steps.
 func (r *jobRun) recordStepResult(ctx context.Context, s step.Step, err error) {
 	if err == nil && r.memberChange == nil {
 		klog.FromContext(ctx).Info("Applied", "step", s.String())

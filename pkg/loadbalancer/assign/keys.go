@@ -27,8 +27,8 @@ const (
 	// byName finds a Service and its cloud resources by the Service's namespace/name, and other resources by their own
 	// name.
 	byName
-	// byOwner finds the Services that share another Service's load balancer. The text is the owner's namespace/name, or
-	// the load balancer's name if that is not a kube_service_* name.
+	// byOwner finds the Services that share another Service's load balancer. They are found by the owner's
+	// namespace/name, or by the load balancer's name if that is not a kube_service_* name.
 	byOwner
 	// byReplaced finds a load balancer by the ID of the load balancer that it was created to replace.
 	byReplaced

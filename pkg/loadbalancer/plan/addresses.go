@@ -156,7 +156,7 @@ func (pl *planner) cleanUpPreviousFloatingIPs(b *tree.Balancer) []step.Step {
 }
 
 // mustKeepPreviousBalancer reports whether a previous load balancer of the Service has to stay for now. It stays while
-// the current load balancer is being created, or is not ready for the floating IP that previous still has.
+// the current load balancer is being created, and while its floating IP cannot move to the current one yet.
 func (pl *planner) mustKeepPreviousBalancer(previous *tree.Balancer) bool {
 	if pl.balancer != nil && pl.balancer.Provisioning == tree.PendingCreate {
 		return true

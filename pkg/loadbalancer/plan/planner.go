@@ -56,9 +56,9 @@ func newPlanner(desired tree.Desired, actual tree.Actual) *planner {
 	if actual.Owned && pl.desired.Service.MatchesBalancerName(b.Name) {
 		pl.ownNames = append(pl.ownNames, b.Name)
 	}
-	// The load balancer's name contains the value that --cluster-name had when it was created. The flag might have
-	// changed since, so accept the Service's name under that cluster name too when matching listeners and pools. Do so
-	// even if another Service owns the load balancer.
+	// --cluster-name might have changed since the load balancer was created, and the load balancer's name contains the
+	// original value. Build this Service's kube_service_* name with that value too, so that its listeners and pools
+	// still match. Do so even if another Service owns the load balancer.
 	if clusterName := owner.ClusterOfBalancerName(b.Name); clusterName != "" && pl.createdByCluster(b) {
 		pl.ownNames = append(pl.ownNames, owner.Cluster{Name: clusterName}.BalancerName(desired.Service))
 	}

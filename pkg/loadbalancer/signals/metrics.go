@@ -107,9 +107,8 @@ func CountRepair() { balancersRepaired.Inc() }
 // CountGroupRepair increments the metric of security groups that the controller repaired.
 func CountGroupRepair() { groupsRepaired.Inc() }
 
-// SetNotReady updates the underlay_service_not_ready gauge of a Service whose reason for not being ready has changed
-// from before to reason. It removes the old series and adds the new one. An empty reason means that the Service is
-// ready, and adds no series.
+// SetNotReady updates the underlay_service_not_ready gauge of a Service. It removes the series with the previous reason
+// (before), and adds one with the current reason. An empty reason means that the Service is ready, and adds no series.
 func SetNotReady(service owner.Service, before, reason string) {
 	servicesNotReady.DeleteLabelValues(service.Namespace, service.Name, before)
 	if reason != "" {

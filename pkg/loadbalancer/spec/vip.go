@@ -17,7 +17,7 @@ type vipIntent struct {
 	additionalSubnet      setting[string]
 	// addresses holds the requested VIP of each IP family. A family without an entry can get any address.
 	addresses map[v1.IPFamily]setting[string]
-	// memberSubnetForFamily is the ID of the members' subnet: the value of member-subnet-id, or else of subnet-id in
+	// memberSubnet is the ID of the members' subnet: the value of member-subnet-id, or else of subnet-id in
 	// cloud.conf. If it is empty, the members use the configured VIP subnet, if there is one.
 	memberSubnet string
 	// memberSubnetSetting is member-subnet-id from the annotation, the class or cloud.conf.

@@ -23,7 +23,7 @@ type Settings struct {
 	// ManageSecurityGroups records that manage-security-groups was enabled in cloud.conf.
 	ManageSecurityGroups Entry[BoolSetting]
 
-	// ParseSharedWith is the name of the load balancer, if the Service uses one that it does not own.
+	// SharedWith is the name of the load balancer, if the Service uses one that it does not own.
 	SharedWith Entry[string]
 	// SharedPortID is the VIP port of a shared load balancer that another Service created. It is set only after this
 	// Service has inherited the load balancer's floating IP from that Service.
