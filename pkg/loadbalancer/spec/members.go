@@ -48,20 +48,20 @@ func (r *resolver) resolveBackends() {
 	}
 }
 
-// assignBackendWeights gives weight 1 to the backends that should get new connections, and leaves the others at 0. A
-// draining node gets new connections only if no serving node is ready. A node that is down gets them only if all nodes
-// are down.
+// assignBackendWeights gives weight 1 to the backends that should get new connections, and leaves the others at 0. Those
+// are the nodes in the best available state. While no serving node is ready, the draining nodes that are ready get new
+// connections too.
 func assignBackendWeights(backends []backend) []backend {
-	best := nodeDown
+	best, bestReady := nodeDown, nodeDown
 	for _, m := range backends {
-		if m.notReady {
-			best = min(best, max(m.state, nodeDraining))
-		} else {
-			best = min(best, m.state)
+		best = min(best, m.state)
+		if !m.notReady {
+			bestReady = min(bestReady, m.state)
 		}
 	}
 	for _, m := range lists.Pointers(backends) {
-		if m.state <= best {
+		isFallback := bestReady == nodeDraining && m.state == nodeDraining && !m.notReady
+		if m.state == best || isFallback {
 			m.weight = 1
 		}
 	}
