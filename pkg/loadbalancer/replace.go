@@ -290,6 +290,12 @@ func (p *replacer) mayCreateReplacement(r *reconcile, observed *observation) boo
 		replaces := b.Origin().Replaces
 		return replaces != "" && replaces != observed.balancerID() && observed.kube.Cluster.Marked(b.Tags, b.Description)
 	})
+	if a.Action == repair.PrepareReplacement {
+		// Creating a second load balancer does not affect clients, so it need not wait for the recreation of a deleted one.
+		pending = lists.Filter(pending, func(b *tree.Balancer) bool {
+			return slices.ContainsFunc(observed.projectBalancers, func(old *tree.Balancer) bool { return old.ID == b.Origin().Replaces })
+		})
+	}
 	return p.limiter.allow(keyOf(service), kind, lists.Map(pending, func(b *tree.Balancer) string { return b.ID }), a.Action == repair.PrepareReplacement && !restores)
 }
 

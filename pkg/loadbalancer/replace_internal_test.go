@@ -532,3 +532,31 @@ func TestUseCurrentSettings_RefusesWiderAccess(t *testing.T) {
 		return err != nil
 	})
 }
+
+func TestReplacer_WaitsForPendingCreate(t *testing.T) {
+	for name, test := range map[string]struct {
+		action     repair.Action
+		oldDeleted bool
+		want       bool
+	}{
+		"replacement after a replacement": {repair.PrepareReplacement, false, false},
+		"replacement after a recreation":  {repair.PrepareReplacement, true, true},
+		"recreation after a recreation":   {repair.Recreate, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newSharedFixture()
+			f.repair.Action, f.repair.candidate = test.action, nil
+			old, pending := &tree.Balancer{ID: "old"}, f.repair.replacement.balancer
+			pending.ID, pending.Provisioning, pending.Tags = "pending", tree.PendingCreate, []string{f.owner.kube.Cluster.Tag()}
+			writeOrigin(&pending, owner.Origin{Replaces: old.ID})
+			f.owner.projectBalancers = []*tree.Balancer{&pending}
+			if !test.oldDeleted {
+				f.owner.projectBalancers = append(f.owner.projectBalancers, old)
+			}
+			p := &replacer{limiter: newCreateLimiter(nil)}
+			if got := p.mayCreateReplacement(f.reconcile, f.owner); got != test.want {
+				t.Errorf("got %t, want %t", got, test.want)
+			}
+		})
+	}
+}
