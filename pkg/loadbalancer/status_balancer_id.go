@@ -121,11 +121,18 @@ func (observed *observation) danglingIDsOfSharingServices() (ids []string) {
 		if id == "" || !self.MatchesBalancerName(spec.MentionsOf(s).SharedWith) {
 			continue
 		}
-		if !slices.ContainsFunc(observed.projectBalancers, func(b *tree.Balancer) bool { return b.ID == id || slices.Contains(b.Origin().Predecessors(), id) }) {
+		if observed.isDanglingID(id) {
 			ids = append(ids, id)
 		}
 	}
 	return lists.Unique(ids)
+}
+
+// isDanglingID reports whether no load balancer has this ID, or lists it as a predecessor.
+func (observed *observation) isDanglingID(id string) bool {
+	return !slices.ContainsFunc(observed.projectBalancers, func(b *tree.Balancer) bool {
+		return b.ID == id || slices.Contains(b.Origin().Predecessors(), id)
+	})
 }
 
 // differsIgnoringBalancerID is like spec.Differs, but ignores the load-balancer-id annotation, which some operators keep removing

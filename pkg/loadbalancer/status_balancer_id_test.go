@@ -303,3 +303,49 @@ func TestRecreation_GuestMovesMeanwhile(t *testing.T) {
 		w.wantServedAt(w.shows("other"), "other", "api")
 	})
 }
+
+// Each guest recreates a load balancer for its own address, so the deleted one has two successors.
+func TestRecreation_GuestsOfDifferentIPFamilies(t *testing.T) {
+	onGlobalIPv6(t, []string{"max-shared-lb=3"}, func(_ *testing.T, w *fixture, _ *process) {
+		w.service("web", fourAndSix)
+		w.settle(2 * time.Minute)
+		w.share("api", nil, tcp(81))
+		w.share("admin", onlySix, tcp(82))
+		pass(time.Minute)
+		first, ipv4, ipv6 := w.balancer("web").ID, w.shows("api"), w.shows("admin")
+		w.delete("web")
+		pass(2 * time.Minute)
+		w.cloud.SetLoadBalancerPace(stockPace)
+		w.cloud.DeleteLoadBalancer(first)
+		pass(6 * time.Minute)
+		w.wantServedAt(ipv4, "api")
+		w.wantServedAt(ipv6, "admin")
+	})
+}
+
+func TestBalancerID_GuestReturnsFromNodePort(t *testing.T) {
+	// The load balancer of a reinstalled owner does not list the ID that the guest has in its annotation.
+	for _, reinstalled := range []bool{true, false} {
+		life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
+			w.share("api", nil, tcp(81))
+			w.settle(time.Minute)
+			first := w.balancer("web").ID
+			p.end()
+			w.cloud.DeleteLoadBalancer(first)
+			if reinstalled {
+				w.lose("web")
+				w.service("web", nil)
+			}
+			defer w.start().end()
+			pass(3 * time.Minute)
+			for _, serviceType := range []v1.ServiceType{v1.ServiceTypeNodePort, v1.ServiceTypeLoadBalancer} {
+				w.change("api", func(s *v1.Service) { s.Spec.Type = serviceType })
+				pass(time.Minute)
+			}
+			w.wantServedAt(w.shows("web"), "web", "api")
+			if !reinstalled {
+				w.wantAnnotatedID("api", first)
+			}
+		})
+	}
+}

@@ -155,8 +155,12 @@ func (c *Controller) removeConditionsAndAnnotations(ctx context.Context, state *
 	if !deleted && observed != nil && assign.Served(state.service) {
 		patch.annotate(state.service, spec.LoadBalancerAddress, nil)
 		patch.annotate(state.service, spec.LoadBalancerSettings, nil)
-		if observed.controllerWroteIDAnnotation() {
+		switch ids, annotated := stored.BalancerIDsOf(state.service), annotatedBalancerID(state.service); {
+		case observed.controllerWroteIDAnnotation():
 			patch.annotate(state.service, spec.LoadBalancerID, nil)
+		case slices.Contains(ids.Former, annotated) && observed.isDanglingID(annotated):
+			// Only the condition that this patch removes maps the annotation's ID to the shared load balancer.
+			patch.annotate(state.service, spec.LoadBalancerID, &ids.Current)
 		}
 	}
 	return c.patchService(ctx, state, &patch)

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	netutils "k8s.io/utils/net"
+
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
@@ -57,7 +59,9 @@ func (l *lookup) isInactive(b *tree.Balancer) bool {
 
 // resolveReplacedBalancerID changes a.balancerID from a replaced load balancer to the one that now serves its traffic.
 func (a *assigner) resolveReplacedBalancerID() {
-	serves := func(b *tree.Balancer) bool { return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) }
+	serves := func(b *tree.Balancer) bool {
+		return b.Provisioning != tree.PendingDelete && a.hasTakenOver(b) && a.hasPublishedIPFamily(b)
+	}
 	next := lists.Find(a.replacementsOf(a.balancerID), serves)
 	if referenced := a.balancer(a.balancerID); referenced == nil || referenced.Provisioning == tree.PendingDelete {
 		later := lists.Filter(sortedByID(a.balancers.find(key{byPredecessor, a.balancerID})), a.hasClusterTag)
@@ -66,6 +70,13 @@ func (a *assigner) resolveReplacedBalancerID() {
 	if next != nil {
 		a.balancerID = next.ID
 	}
+}
+
+// hasPublishedIPFamily reports whether b has a VIP in the IP family of the Service's first address, or the Service has no
+// address. If an IPv4 and an IPv6 Service shared a deleted load balancer, each can recreate one for its own family.
+func (a *assigner) hasPublishedIPFamily(b *tree.Balancer) bool {
+	family := netutils.IPFamilyOfString(a.claim.Shown)
+	return a.claim.Shown == "" || slices.ContainsFunc(b.VIPs(), func(vip tree.VIP) bool { return netutils.IPFamilyOfString(vip.Address) == family })
 }
 
 // inactiveBalancersOf returns the inactive load balancers that are related to b: the old one that b has replaced, and
