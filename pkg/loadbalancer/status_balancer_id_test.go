@@ -349,3 +349,27 @@ func TestBalancerID_GuestReturnsFromNodePort(t *testing.T) {
 		})
 	}
 }
+
+// The recreated load balancer does not start, so its owner deletes it and tries again. The guest keeps waiting meanwhile.
+func TestRecreation_GuestWaitsDuringSlowDeletion(t *testing.T) {
+	life(t, 2, nil, internal, func(_ *testing.T, w *fixture, _ *process) {
+		w.share("api", internal, tcp(81))
+		w.settle(time.Minute)
+		address, slow := w.shows("web"), stockPace
+		slow.Delete = 2 * time.Minute
+		w.cloud.SetLoadBalancerPace(slow)
+		w.cloud.SetAmphoraBootFault(simulator.BootWithoutHost)
+		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
+		w.within(10*time.Minute, "the owner deletes the new load balancer", func() bool {
+			all := w.cloud.LoadBalancers()
+			return w.creates() > 0 && len(all) == 1 && all[0].ProvisioningStatus == "PENDING_DELETE"
+		})
+		w.cloud.SetAmphoraBootFault(simulator.NoBootFault)
+		// The owner has this ID if the controller wrote its status during the attempt.
+		w.change("web", annotate("load-balancer-id", w.cloud.LoadBalancers()[0].ID))
+		pass(10 * time.Second)
+		w.change("api", annotate("timeout-client-data", "60000"))
+		pass(8 * time.Minute)
+		w.wantServedAt(address, "web", "api")
+	})
+}

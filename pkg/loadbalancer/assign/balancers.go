@@ -240,7 +240,8 @@ func (a *assigner) willRecreateBalancer(c *claimant) bool {
 	if c.balancerID == "" {
 		return c.claim.Valid
 	}
-	lostItsOwn := !c.wasGuest() && a.balancer(c.balancerID) == nil
+	own := a.balancer(c.balancerID)
+	lostItsOwn := !c.wasGuest() && (own == nil || own.Provisioning == tree.PendingDelete)
 	lostOne := c.balancerID == a.balancerID || lostItsOwn
 	return lostOne && Served(c.service)
 }
