@@ -8,7 +8,7 @@ import (
 
 // allEvidence yields every value of BalancerFacts. A new field needs no change here unless it is an enumeration.
 func allEvidence(t *testing.T) iter.Seq[BalancerFacts] {
-	sizes := map[string]int{"bool": 2, "State": int(NeverStarted) + 1, "Traffic": int(NotReported) + 1, "ReplacementState": int(Ready) + 1}
+	sizes := map[string]int{"bool": 2, "BalancerState": int(NeverStarted) + 1, "Traffic": int(NotReported) + 1, "ReplacementState": int(Ready) + 1}
 	return func(yield func(BalancerFacts) bool) {
 		for n := 0; ; n++ {
 			var e BalancerFacts
