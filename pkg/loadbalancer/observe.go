@@ -50,8 +50,8 @@ type observation struct {
 	notices []spec.Notice
 	// invalidErr describes the Service's invalid settings.
 	invalidErr error
-	// reliableValues says whether the desired members and source ranges can still be applied when other settings are invalid
-	// (see invalidErr).
+	// reliableValues marks the desired members and source ranges as safe to apply although other settings are invalid (see
+	// invalidErr).
 	reliableValues plan.Certain
 	references     referenceChecker
 	// deniedErr describes the requested resources that the Service cannot have now, such as another Service's port.

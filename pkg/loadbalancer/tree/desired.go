@@ -93,8 +93,8 @@ type DesiredSecurityGroup struct {
 	// PortIDs are the sorted IDs of the member nodes' ports that must have the security group. The group is removed
 	// from every other port.
 	PortIDs []string
-	// Stateless says whether the ports require a stateless or a stateful group. If it is nil, an existing group of
-	// either kind is acceptable.
+	// Stateless is true if the ports require a stateless group, and false if they require a stateful one. If it is nil,
+	// an existing group of either kind is acceptable.
 	Stateless *bool
 }
 
