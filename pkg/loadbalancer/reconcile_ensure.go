@@ -51,7 +51,7 @@ func (c *Controller) runEnsureIteration(ctx context.Context, r *reconcile) itera
 	}
 	var repair *repairJob
 	if !observed.shouldRunBeforeRepair(steps) {
-		repair = c.replacer.nextJob(r, observed, failure)
+		repair = c.replacer.nextJob(ctx, r, observed, failure)
 	}
 	c.recordObservationEvents(ctx, r, observed)
 	routine := failure == nil && repair == nil && plan.Routine(steps)

@@ -67,6 +67,8 @@ func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, obse
 	a, history := &observed.repair, &r.state.replacements
 	for _, b := range observed.assigned.Standby {
 		p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
+	}
+	for _, b := range observed.projectBalancers {
 		if b.Provisioning == tree.PendingCreate {
 			p.limiter.recordPending(b.ID)
 		}
@@ -151,7 +153,7 @@ func (p *replacer) requeueWhenNotPending(ctx context.Context, service string, b 
 
 // nextJob returns the next job of a failover or replacement, or nil if there is nothing to do now. failure is the error
 // that blocks the Service's regular steps, if any.
-func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *repairJob {
+func (p *replacer) nextJob(ctx context.Context, r *reconcile, observed *observation, failure error) *repairJob {
 	a := &observed.repair
 	if job := cmp.Or(p.deleteUnusedBalancerJob(r, observed), p.reclaimQuotaJob(r, observed, failure)); job != nil {
 		return job
@@ -169,7 +171,7 @@ func (p *replacer) nextJob(r *reconcile, observed *observation, failure error) *
 		return p.jobUnlessBackingOff(r, observed, a.takeoverSteps()...)
 	case a.Action == repair.FailOver && !locked:
 		return &repairJob{observed: observed, steps: a.outlineSteps()}
-	case a.Action == repair.Recreate && !locked:
+	case a.Action == repair.Recreate && !locked && !p.waitsForOtherAmphorae(ctx, r, observed):
 		return p.recreateJob(r, observed)
 	}
 	return nil
@@ -321,6 +323,24 @@ func (a *repairAssessment) hasTooManyUnusedBalancers() bool {
 	all, kind := a.replacement.services[0].assigned.Standby, kindOf(&a.replacement.balancer)
 	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
 	return len(ofKind) >= maxUnusedBalancersOfKind || len(all) >= maxUnusedBalancers
+}
+
+// waitsForOtherAmphorae reports whether to postpone deleting the load balancer, because Octavia is creating another one
+// on its network. Neutron could give the freed VIP to the port of that load balancer's amphora. The wait ends at most
+// slowAttemptThreshold after the trial load balancer was complete, so that a series of creates cannot prolong it.
+func (p *replacer) waitsForOtherAmphorae(ctx context.Context, r *reconcile, observed *observation) bool {
+	for _, b := range observed.projectBalancers {
+		if b.Provisioning != tree.PendingCreate || !tree.IsAmphora(b.Provider) || b.VIP.NetworkID != observed.actual.Balancer.VIP.NetworkID {
+			continue
+		}
+		waited := max(time.Since(p.limiter.recordPending(b.ID)), time.Since(r.state.replacements.completeSince))
+		if waited < slowAttemptThreshold {
+			p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
+			r.requeueAfter(slowAttemptThreshold - waited)
+			return true
+		}
+	}
+	return false
 }
 
 // recreateJob returns the job that deletes the load balancer and creates another at its addresses. It returns nil if a

@@ -1,10 +1,12 @@
 package loadbalancer
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -35,7 +37,7 @@ func TestReplacer_ReservesFreedVIP(t *testing.T) {
 	for name, free := range map[string]func(*replacer, *sharedFixture){
 		"load balancer is recreated": func(p *replacer, f *sharedFixture) {
 			f.repair.Action, f.repair.candidate = repair.Recreate, f.next
-			p.nextJob(f.reconcile, f.owner, nil)
+			p.nextJob(context.Background(), f.reconcile, f.owner, nil)
 		},
 		"holder of the original VIP is deleted": func(p *replacer, f *sharedFixture) {
 			writeOrigin(f.old, owner.Origin{Restores: f.next.VIP.Address})
@@ -88,7 +90,7 @@ func TestReplacer_NextJobDeletesBalancer(t *testing.T) {
 			f.reconcile.state.retries.Hold(retry.Key(steps[len(steps)-1]), errTest, retry.Invalid)
 		}, false},
 	}.run(t, func(f *sharedFixture) bool {
-		job := newTestReplacer(f).nextJob(f.reconcile, f.owner, nil)
+		job := newTestReplacer(f).nextJob(context.Background(), f.reconcile, f.owner, nil)
 		return job != nil && hasStep[plan.DeleteLoadBalancer](job.steps)
 	})
 }
@@ -557,6 +559,42 @@ func TestReplacer_WaitsForPendingCreate(t *testing.T) {
 			if got := p.mayCreateReplacement(f.reconcile, f.owner); got != test.want {
 				t.Errorf("got %t, want %t", got, test.want)
 			}
+		})
+	}
+}
+
+func TestReplacer_WaitsForOtherAmphorae(t *testing.T) {
+	other := func(f *sharedFixture) *tree.Balancer { return f.owner.projectBalancers[0] }
+	for name, test := range map[string]struct {
+		change func(*replacer, *sharedFixture)
+		want   time.Duration
+	}{
+		"create on the same network": {func(*replacer, *sharedFixture) {}, slowAttemptThreshold},
+		"create on another network":  {func(_ *replacer, f *sharedFixture) { other(f).VIP.NetworkID = "other" }, 0},
+		"create without an amphora":  {func(_ *replacer, f *sharedFixture) { other(f).Provider = tree.OVN }, 0},
+		"update":                     {func(_ *replacer, f *sharedFixture) { other(f).Provisioning = tree.PendingUpdate }, 0},
+		"no trial":                   {func(_ *replacer, f *sharedFixture) { f.history.completeSince = time.Time{} }, 0},
+		"trial was complete earlier": {func(*replacer, *sharedFixture) { time.Sleep(time.Minute) }, slowAttemptThreshold - time.Minute},
+		"create is stuck": {func(p *replacer, f *sharedFixture) {
+			f.repair.leadsReplacement = false
+			p.recordAttemptProgress(context.Background(), f.reconcile, f.owner)
+			time.Sleep(slowAttemptThreshold)
+			f.history.completeSince = time.Now()
+		}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, pending := newSharedFixture(), newTestBalancer()
+				c, _ := f.newController(t)
+				defer c.replacer.waits.Wait()
+				pending.ID, pending.Provisioning = "pending", tree.PendingCreate
+				f.owner.projectBalancers, f.history.completeSince = []*tree.Balancer{pending}, time.Now()
+				test.change(c.replacer, f)
+				waits := c.replacer.waitsForOtherAmphorae(t.Context(), f.reconcile, f.owner)
+				if got := max(0, time.Until(f.reconcile.requeueAt)); got != test.want || waits != (test.want > 0) {
+					t.Errorf("got %t and a requeue after %s, want a wait of %s", waits, got, test.want)
+				}
+			})
 		})
 	}
 }

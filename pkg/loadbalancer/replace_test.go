@@ -321,6 +321,22 @@ func TestReplace_PrivateAddressTaken(t *testing.T) {
 	})
 }
 
+func TestReplace_KeepsVIPWhileAnotherAmphoraStarts(t *testing.T) {
+	life(t, 2, nil, internal, func(t *testing.T, w *fixture, _ *process) {
+		old, address := w.balancer("web"), w.shows("web")
+		w.change("web", annotate("replace", "1"))
+		// Unless web waits, the amphora of api gets its port while the VIP of web is free.
+		pass(18 * time.Second)
+		w.service("api", internal)
+		w.within(40*time.Second, "the deletion begins", func() bool { return w.cloud.LoadBalancer(old.ID).ProvisioningStatus != "ACTIVE" })
+		if w.balancer("api").ProvisioningStatus == "PENDING_CREATE" {
+			t.Error("the load balancer is deleted while another one is in PENDING_CREATE")
+		}
+		pass(2 * time.Minute)
+		w.wantServedAt(address, "web")
+	})
+}
+
 func TestRepair_WaitsForAPerson(t *testing.T) {
 	outdate := func(w *fixture, id string) { w.cloud.StopAmphoraAgent(id); w.join(2) }
 	for name, tt := range map[string]struct {
