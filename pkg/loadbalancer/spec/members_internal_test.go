@@ -39,3 +39,15 @@ func TestNewPod_NotReadyServesOnlyWhileTerminating(t *testing.T) {
 		}
 	}
 }
+
+// A node remains Ready for a while after its server has stopped.
+func TestAssignBackendWeights_FallbackSkipsStoppedNode(t *testing.T) {
+	backends := assignBackendWeights([]backend{
+		{node: &node{state: nodeServing, notReady: true}}, {node: &node{state: nodeDraining}}, {node: &node{state: nodeDown}},
+	})
+	for i, want := range []int{1, 1, 0} {
+		if got := backends[i].weight; got != want {
+			t.Errorf("backend %d: got weight %d, want %d", i, got, want)
+		}
+	}
+}
