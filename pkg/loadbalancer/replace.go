@@ -35,6 +35,8 @@ const (
 	maxAddressRejections = 3
 	// childResourcePollInterval is the minimum time between checks of a new load balancer's unfinished child resources.
 	childResourcePollInterval = 3 * time.Second
+	// amphoraStartMargin is the assumed error of an estimate of when Octavia finishes creating a load balancer.
+	amphoraStartMargin = time.Minute
 )
 
 // replacer fails over and replaces load balancers, as decided by assessRepair. It waits for Octavia in the background,
@@ -325,18 +327,25 @@ func (a *repairAssessment) hasTooManyUnusedBalancers() bool {
 	return len(ofKind) >= maxUnusedBalancersOfKind || len(all) >= maxUnusedBalancers
 }
 
-// waitsForOtherAmphorae reports whether to postpone deleting the load balancer, because Octavia is creating another one
-// on its network. Neutron could give the freed VIP to the port of that load balancer's amphora. The wait ends at most
-// slowAttemptThreshold after the trial load balancer was complete, so that a series of creates cannot prolong it.
+// waitsForOtherAmphorae reports whether to postpone deleting the load balancer, because another one on its network is
+// about to get the port of its amphora. Neutron could give the freed VIP to that port. The other create is expected to
+// take as long as that of the trial load balancer, give or take amphoraStartMargin.
 func (p *replacer) waitsForOtherAmphorae(ctx context.Context, r *reconcile, observed *observation) bool {
+	// Octavia has already freed the VIP of a load balancer that failed to start (AllocateVIP.revert in network_tasks.py).
+	if observed.repair.evidence.State == repair.NeverStarted {
+		return false
+	}
+	history := &r.state.replacements
 	for _, b := range observed.projectBalancers {
 		if b.Provisioning != tree.PendingCreate || !tree.IsAmphora(b.Provider) || b.VIP.NetworkID != observed.actual.Balancer.VIP.NetworkID {
 			continue
 		}
-		waited := max(time.Since(p.limiter.recordPending(b.ID)), time.Since(r.state.replacements.completeSince))
-		if waited < slowAttemptThreshold {
+		untilStart := history.completeSince.Sub(history.beganAt) - time.Since(p.limiter.recordPending(b.ID))
+		// The second limit keeps a series of creates from prolonging the wait.
+		wait := min(untilStart+amphoraStartMargin, slowAttemptThreshold-time.Since(history.completeSince))
+		if untilStart < amphoraStartMargin && wait > 0 {
 			p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
-			r.requeueAfter(slowAttemptThreshold - waited)
+			r.requeueAfter(wait)
 			return true
 		}
 	}

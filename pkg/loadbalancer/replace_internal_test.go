@@ -569,17 +569,17 @@ func TestReplacer_WaitsForOtherAmphorae(t *testing.T) {
 		change func(*replacer, *sharedFixture)
 		want   time.Duration
 	}{
-		"create on the same network": {func(*replacer, *sharedFixture) {}, slowAttemptThreshold},
-		"create on another network":  {func(_ *replacer, f *sharedFixture) { other(f).VIP.NetworkID = "other" }, 0},
-		"create without an amphora":  {func(_ *replacer, f *sharedFixture) { other(f).Provider = tree.OVN }, 0},
-		"update":                     {func(_ *replacer, f *sharedFixture) { other(f).Provisioning = tree.PendingUpdate }, 0},
-		"no trial":                   {func(_ *replacer, f *sharedFixture) { f.history.completeSince = time.Time{} }, 0},
-		"trial was complete earlier": {func(*replacer, *sharedFixture) { time.Sleep(time.Minute) }, slowAttemptThreshold - time.Minute},
-		"create is stuck": {func(p *replacer, f *sharedFixture) {
+		"create is about to finish": {func(*replacer, *sharedFixture) {}, 30*time.Second + amphoraStartMargin},
+		"create has just begun":     {func(_ *replacer, f *sharedFixture) { f.history.beganAt = time.Now().Add(-75 * time.Second) }, 0},
+		"create on another network": {func(_ *replacer, f *sharedFixture) { other(f).VIP.NetworkID = "other" }, 0},
+		"create without an amphora": {func(_ *replacer, f *sharedFixture) { other(f).Provider = tree.OVN }, 0},
+		"update":                    {func(_ *replacer, f *sharedFixture) { other(f).Provisioning = tree.PendingUpdate }, 0},
+		"VIP is already free":       {func(_ *replacer, f *sharedFixture) { f.repair.evidence.State = repair.NeverStarted }, 0},
+		"earlier waits count":       {func(*replacer, *sharedFixture) { time.Sleep(slowAttemptThreshold - time.Second) }, time.Second},
+		"create is overdue": {func(p *replacer, f *sharedFixture) {
 			f.repair.leadsReplacement = false
 			p.recordAttemptProgress(context.Background(), f.reconcile, f.owner)
-			time.Sleep(slowAttemptThreshold)
-			f.history.completeSince = time.Now()
+			time.Sleep(30*time.Second + amphoraStartMargin)
 		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -588,7 +588,8 @@ func TestReplacer_WaitsForOtherAmphorae(t *testing.T) {
 				c, _ := f.newController(t)
 				defer c.replacer.waits.Wait()
 				pending.ID, pending.Provisioning = "pending", tree.PendingCreate
-				f.owner.projectBalancers, f.history.completeSince = []*tree.Balancer{pending}, time.Now()
+				f.owner.projectBalancers = []*tree.Balancer{pending}
+				f.history.beganAt, f.history.completeSince = time.Now().Add(-30*time.Second), time.Now()
 				test.change(c.replacer, f)
 				waits := c.replacer.waitsForOtherAmphorae(t.Context(), f.reconcile, f.owner)
 				if got := max(0, time.Until(f.reconcile.requeueAt)); got != test.want || waits != (test.want > 0) {
