@@ -99,12 +99,13 @@ func TestRestart_CatchesUp(t *testing.T) {
 	}
 	w.Remove("node-1")
 	w.JoinAll(4, 4)
-	w.Lead(quick...)
+	second := w.Start(quick...)
+	leader := w.LedBy(second, "", 2*time.Minute)
 	w.Settled(time.Minute)
 
-	w.Controllers()[1].Kill()
+	second.Kill()
 	w.Cloud.ResetCalls()
-	w.Lead(quick...) // it takes the lease over, and finds nothing to do
+	w.LedBy(w.Start(quick...), leader, 2*time.Minute) // it takes the lease over, and finds nothing to do
 	w.Until(time.Minute, "the router is read twice", func(context.Context) bool { return w.Cloud.Count("GET /v2.0/routers/*") >= 2 })
 	if router, port := w.writes(); router+port > 0 {
 		t.Errorf("a restart with nothing to do wrote the router %d times and ports %d times", router, port)
