@@ -43,7 +43,7 @@ func moveOntoCeph(all []service) {
 		case "cinder":
 			s.packages = append(s.packages, "ceph-mon", "ceph-osd", "ceph-common", "python3-rbd", "qemu-utils")
 			s.workers = append(s.workers, console("cinder-backup-posix", "cinder.cmd.backup",
-				"--config-file", "/etc/cinder/cinder.conf", "--config-file", "/etc/cinder/posix.conf"))
+				"--config-file", "/etc/cinder/cinder.conf", "--config-file", "/etc/cinder/backup.conf", "--config-file", "/etc/cinder/posix.conf"))
 			s.furnish = furnishCinder(cephBackend, filesBackend)
 		case "nova":
 			// Each attached RBD image is a FUSE mount, which ends with the mount namespace of nova-compute.

@@ -27,7 +27,7 @@ func cinder() service {
 		workers: []process{
 			console("cinder-scheduler", "cinder.cmd.scheduler"),
 			console("cinder-volume", "cinder.cmd.volume"),
-			console("cinder-backup", "cinder.cmd.backup"),
+			console("cinder-backup", "cinder.cmd.backup", "--config-file", "/etc/cinder/cinder.conf", "--config-file", "/etc/cinder/backup.conf"),
 		},
 		furnish: furnishCinder(filesBackend),
 	}
