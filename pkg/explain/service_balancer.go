@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/text"
+	"underlay/internal/timestamp"
 	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -209,10 +210,9 @@ func (f *serviceFacts) stuck(since string) bool {
 
 // age returns how long ago a timestamp of Octavia is.
 func (f *serviceFacts) age(since string) (_ time.Duration, known bool) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} {
-		if at, err := time.Parse(layout, since); err == nil {
-			return f.now.Sub(at), true
-		}
+	at := timestamp.Parse(since)
+	if at.IsZero() {
+		return 0, false
 	}
-	return 0, false
+	return f.now.Sub(at), true
 }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"underlay/internal/timestamp"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -32,7 +33,7 @@ func (c *Client) CreationTimes(ctx context.Context) (map[string]time.Time, error
 		found, err := session.Collect[entry](ctx, c.session, listing)
 		unread = append(unread, err)
 		for _, e := range found {
-			times[e.ID] = parseCreationTime(cmp.Or(e.CreatedAt, e.Created))
+			times[e.ID] = timestamp.Parse(cmp.Or(e.CreatedAt, e.Created))
 		}
 	}
 	return times, errors.Join(unread...)
@@ -54,17 +55,7 @@ func (c *Client) DatedMembers(ctx context.Context, poolID string) ([]tree.Member
 	times := map[string]time.Time{}
 	for _, e := range found {
 		members = append(members, e.octaviaMember)
-		times[e.ID] = parseCreationTime(e.CreatedAt)
+		times[e.ID] = timestamp.Parse(e.CreatedAt)
 	}
 	return membersToTree(members), times, nil
-}
-
-// parseCreationTime returns the zero time for text that is no time. Octavia writes UTC without a zone.
-func parseCreationTime(text string) time.Time {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05"} {
-		if at, err := time.Parse(layout, text); err == nil {
-			return at
-		}
-	}
-	return time.Time{}
 }
