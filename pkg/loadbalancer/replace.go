@@ -37,6 +37,8 @@ const (
 	childResourcePollInterval = 3 * time.Second
 	// amphoraStartMargin is the assumed error of an estimate of when Octavia finishes creating a load balancer.
 	amphoraStartMargin = time.Minute
+	// outageStartMargin replaces amphoraStartMargin for a Service that may be down, where every wait prolongs the outage.
+	outageStartMargin = 20 * time.Second
 )
 
 // replacer fails over and replaces load balancers, as decided by assessRepair. It waits for Octavia in the background,
@@ -69,8 +71,6 @@ func (p *replacer) recordAttemptProgress(ctx context.Context, r *reconcile, obse
 	a, history := &observed.repair, &r.state.replacements
 	for _, b := range observed.assigned.Standby {
 		p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
-	}
-	for _, b := range observed.projectBalancers {
 		if b.Provisioning == tree.PendingCreate {
 			p.limiter.recordPending(b.ID)
 		}
@@ -329,21 +329,24 @@ func (a *repairAssessment) hasTooManyUnusedBalancers() bool {
 
 // waitsForOtherAmphorae reports whether to postpone deleting the load balancer, because another one on its network is
 // about to get the port of its amphora. Neutron could give the freed VIP to that port. The other create is expected to
-// take as long as that of the trial load balancer, give or take amphoraStartMargin.
+// take as long as that of the trial load balancer, give or take a margin.
 func (p *replacer) waitsForOtherAmphorae(ctx context.Context, r *reconcile, observed *observation) bool {
 	// Octavia has already freed the VIP of a load balancer that failed to start (AllocateVIP.revert in network_tasks.py).
 	if observed.repair.evidence.State == repair.NeverStarted {
 		return false
 	}
-	history := &r.state.replacements
+	history, margin := &r.state.replacements, amphoraStartMargin
+	if observed.repair.evidence.MayBeDown() {
+		margin = outageStartMargin
+	}
 	for _, b := range observed.projectBalancers {
 		if b.Provisioning != tree.PendingCreate || !tree.IsAmphora(b.Provider) || b.VIP.NetworkID != observed.actual.Balancer.VIP.NetworkID {
 			continue
 		}
-		untilStart := history.completeSince.Sub(history.beganAt) - time.Since(p.limiter.recordPending(b.ID))
+		untilStart := history.candidateStartedAt.Sub(history.beganAt) - time.Since(p.inventory.FirstSeen(b.ID))
 		// The second limit keeps a series of creates from prolonging the wait.
-		wait := min(untilStart+amphoraStartMargin, slowAttemptThreshold-time.Since(history.completeSince))
-		if untilStart < amphoraStartMargin && wait > 0 {
+		wait := min(untilStart+margin, slowAttemptThreshold-time.Since(history.completeSince))
+		if untilStart < margin && wait > 0 {
 			p.requeueWhenNotPending(ctx, keyOf(observed.kube.Service), b)
 			r.requeueAfter(wait)
 			return true

@@ -63,8 +63,8 @@ type replacementHistory struct {
 	// candidateID is the ID of the new load balancer that is being prepared, and updatedAt is its updated_at value in
 	// Octavia.
 	candidateID, updatedAt string
-	// candidateStarted is true once the candidate has been ACTIVE.
-	candidateStarted bool
+	// candidateStartedAt is when the controller first observed the candidate ACTIVE, or zero.
+	candidateStartedAt time.Time
 	// candidateChangedAt is when the controller first observed the candidate's current updatedAt value.
 	// completeSince is when the candidate got all the configuration that its Services need, or zero.
 	candidateChangedAt, completeSince time.Time
@@ -130,7 +130,7 @@ func (h *replacementHistory) forgetFailures() {
 func (h *replacementHistory) recordCandidateState(a *repairAssessment) (started bool) {
 	b := a.candidate
 	if h.candidateID != b.ID {
-		h.candidateID, h.candidateStarted, h.candidateChangedAt, h.completeSince = b.ID, false, time.Now(), time.Time{}
+		h.candidateID, h.candidateStartedAt, h.candidateChangedAt, h.completeSince = b.ID, time.Time{}, time.Now(), time.Time{}
 	}
 	// The start time is unknown if the attempt began before the controller restarted.
 	if h.beganAt.IsZero() {
@@ -147,7 +147,8 @@ func (h *replacementHistory) recordCandidateState(a *repairAssessment) (started 
 	case !complete && time.Since(h.beganAt) < stalledAttemptTimeout:
 		h.completeSince = time.Time{}
 	}
-	started = !h.candidateStarted && b.Provisioning == tree.Active
-	h.candidateStarted = h.candidateStarted || started
+	if started = h.candidateStartedAt.IsZero() && b.Provisioning == tree.Active; started {
+		h.candidateStartedAt = time.Now()
+	}
 	return started
 }

@@ -565,6 +565,11 @@ func TestReplacer_WaitsForPendingCreate(t *testing.T) {
 
 func TestReplacer_WaitsForOtherAmphorae(t *testing.T) {
 	other := func(f *sharedFixture) *tree.Balancer { return f.owner.projectBalancers[0] }
+	down := func(trial time.Duration) func(*replacer, *sharedFixture) {
+		return func(_ *replacer, f *sharedFixture) {
+			f.repair.evidence.State, f.history.beganAt = repair.Broken, time.Now().Add(-trial)
+		}
+	}
 	for name, test := range map[string]struct {
 		change func(*replacer, *sharedFixture)
 		want   time.Duration
@@ -575,10 +580,15 @@ func TestReplacer_WaitsForOtherAmphorae(t *testing.T) {
 		"create without an amphora": {func(_ *replacer, f *sharedFixture) { other(f).Provider = tree.OVN }, 0},
 		"update":                    {func(_ *replacer, f *sharedFixture) { other(f).Provisioning = tree.PendingUpdate }, 0},
 		"VIP is already free":       {func(_ *replacer, f *sharedFixture) { f.repair.evidence.State = repair.NeverStarted }, 0},
+		"outage":                    {down(10 * time.Second), 10*time.Second + outageStartMargin},
+		"outage, and a slow create": {down(30 * time.Second), 0},
 		"earlier waits count":       {func(*replacer, *sharedFixture) { time.Sleep(slowAttemptThreshold - time.Second) }, time.Second},
+		"trial took long to configure": {func(_ *replacer, f *sharedFixture) {
+			time.Sleep(time.Minute)
+			f.history.completeSince = time.Now()
+		}, 30*time.Second + amphoraStartMargin},
 		"create is overdue": {func(p *replacer, f *sharedFixture) {
-			f.repair.leadsReplacement = false
-			p.recordAttemptProgress(context.Background(), f.reconcile, f.owner)
+			p.inventory.Created(*other(f))
 			time.Sleep(30*time.Second + amphoraStartMargin)
 		}, 0},
 	} {
@@ -589,7 +599,7 @@ func TestReplacer_WaitsForOtherAmphorae(t *testing.T) {
 				defer c.replacer.waits.Wait()
 				pending.ID, pending.Provisioning = "pending", tree.PendingCreate
 				f.owner.projectBalancers = []*tree.Balancer{pending}
-				f.history.beganAt, f.history.completeSince = time.Now().Add(-30*time.Second), time.Now()
+				f.history.beganAt, f.history.candidateStartedAt, f.history.completeSince = time.Now().Add(-30*time.Second), time.Now(), time.Now()
 				test.change(c.replacer, f)
 				waits := c.replacer.waitsForOtherAmphorae(t.Context(), f.reconcile, f.owner)
 				if got := max(0, time.Until(f.reconcile.requeueAt)); got != test.want || waits != (test.want > 0) {

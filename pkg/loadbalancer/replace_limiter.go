@@ -19,7 +19,7 @@ const (
 	// waiterTTL is how long the limiter remembers that a Service is waiting for its turn or for quota. A waiting Service
 	// retries before this time is over, which renews the entry.
 	waiterTTL = 90 * time.Second
-	// pendingTTL is how long the limiter remembers when a load balancer entered PENDING_CREATE.
+	// pendingTTL is how long the limiter remembers when a replacement entered PENDING_CREATE.
 	pendingTTL = 24 * time.Hour
 )
 
@@ -47,7 +47,7 @@ type createLimiter struct {
 	mu sync.Mutex
 	// lastSuccess records when a replacement of each kind last became ACTIVE. A failure removes the entry.
 	lastSuccess map[balancerKind]time.Time
-	// pending records when each load balancer was first observed in PENDING_CREATE, by load balancer ID.
+	// pending records when each replacement was first observed in PENDING_CREATE, by load balancer ID.
 	pending map[string]time.Time
 	// waiting holds the Services whose last call to allow returned false, and granted holds those that got true.
 	waiting, granted map[string]limiterRequest
@@ -134,11 +134,10 @@ func (l *createLimiter) getOrSetPendingTime(id string) time.Time {
 	return l.pending[id]
 }
 
-// recordPending records that the load balancer is in PENDING_CREATE, and returns when that was first observed.
-func (l *createLimiter) recordPending(id string) time.Time {
+func (l *createLimiter) recordPending(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.getOrSetPendingTime(id)
+	l.getOrSetPendingTime(id)
 }
 
 func (l *createLimiter) recordSuccess(kind balancerKind) {

@@ -71,6 +71,8 @@ type Inventory struct {
 
 // cacheEntry holds the cached child resources of one load balancer, and the data that decides whether they are current.
 type cacheEntry struct {
+	// firstSeen is when the controller created the load balancer, or first read it.
+	firstSeen time.Time
 	// used is true if a caller has requested the load balancer, so every refresh of the list must include it.
 	// otherProject is true if the load balancer can be read by ID, but is missing from the project's list.
 	used, otherProject bool
@@ -249,9 +251,16 @@ func (i *Inventory) recordBalancerList(all []tree.Balancer, listed map[string]bo
 // entry returns the cache entry of a load balancer, and creates it if necessary. The caller must hold i.mu.
 func (i *Inventory) entry(id string) *cacheEntry {
 	if i.entries[id] == nil {
-		i.entries[id] = &cacheEntry{}
+		i.entries[id] = &cacheEntry{firstSeen: time.Now()}
 	}
 	return i.entries[id]
+}
+
+// FirstSeen returns when the controller created the load balancer, or first read it.
+func (i *Inventory) FirstSeen(id string) time.Time {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.entry(id).firstSeen
 }
 
 func (i *Inventory) inOtherProject(id string) bool {
