@@ -73,6 +73,7 @@ func (s *tracer) newInput(ctx context.Context) *assign.Input {
 		FloatingIPs: Pointers(s.read.FloatingIPs(ctx).Value),
 		Groups:      Pointers(s.read.Groups(ctx).Value),
 		Index:       &assign.Index{},
+		Now:         s.now,
 	}
 }
 

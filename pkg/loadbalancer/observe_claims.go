@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -65,7 +66,7 @@ func (observed *observation) setDepartingServices() {
 func (c *Controller) readAssignmentInput(ctx context.Context, kube kubeState) (in *assign.Input, err error) {
 	in = &assign.Input{
 		Cluster: kube.Cluster, Config: c.options.Config, Classes: c.options.Classes,
-		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.addressConflicts.index,
+		Services: kube.services, Nodes: kube.Nodes, Trees: map[string]*tree.Balancer{}, Index: &c.addressConflicts.index, Now: time.Now(),
 	}
 	in.Balancers, err = c.inventory.Balancers(ctx, kube.since, kube.Cluster.Tag(), spec.BalancerID(kube.Service))
 	if errors.Is(err, inventory.ErrUnreadable) {

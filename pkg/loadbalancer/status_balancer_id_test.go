@@ -350,26 +350,65 @@ func TestBalancerID_GuestReturnsFromNodePort(t *testing.T) {
 	}
 }
 
-// The recreated load balancer does not start, so its owner deletes it and tries again. The guest keeps waiting meanwhile.
+// deleteFailedRecreation deletes the load balancer of web and api. Its recreation fails, so web starts to delete the new
+// one, which takes 2 minutes. deleteFailedRecreation returns the ID of the new one.
+func (f *fixture) deleteFailedRecreation() string {
+	slow := stockPace
+	slow.Delete = 2 * time.Minute
+	f.cloud.SetLoadBalancerPace(slow)
+	f.cloud.SetAmphoraBootFault(simulator.BootWithoutHost)
+	f.cloud.DeleteLoadBalancer(f.balancer("web").ID)
+	f.within(10*time.Minute, "the owner deletes the new load balancer", func() bool {
+		all := f.cloud.LoadBalancers()
+		return f.creates() > 0 && len(all) == 1 && all[0].ProvisioningStatus == "PENDING_DELETE"
+	})
+	f.cloud.SetAmphoraBootFault(simulator.NoBootFault)
+	id := f.cloud.LoadBalancers()[0].ID
+	// The owner has this ID if the controller wrote its status during the attempt.
+	f.change("web", annotate("load-balancer-id", id))
+	return id
+}
+
 func TestRecreation_GuestWaitsDuringSlowDeletion(t *testing.T) {
 	life(t, 2, nil, internal, func(_ *testing.T, w *fixture, _ *process) {
 		w.share("api", internal, tcp(81))
 		w.settle(time.Minute)
-		address, slow := w.shows("web"), stockPace
-		slow.Delete = 2 * time.Minute
-		w.cloud.SetLoadBalancerPace(slow)
-		w.cloud.SetAmphoraBootFault(simulator.BootWithoutHost)
-		w.cloud.DeleteLoadBalancer(w.balancer("web").ID)
-		w.within(10*time.Minute, "the owner deletes the new load balancer", func() bool {
-			all := w.cloud.LoadBalancers()
-			return w.creates() > 0 && len(all) == 1 && all[0].ProvisioningStatus == "PENDING_DELETE"
-		})
-		w.cloud.SetAmphoraBootFault(simulator.NoBootFault)
-		// The owner has this ID if the controller wrote its status during the attempt.
-		w.change("web", annotate("load-balancer-id", w.cloud.LoadBalancers()[0].ID))
+		address := w.shows("web")
+		w.deleteFailedRecreation()
 		pass(10 * time.Second)
 		w.change("api", annotate("timeout-client-data", "60000"))
 		pass(8 * time.Minute)
 		w.wantServedAt(address, "web", "api")
+	})
+}
+
+func TestRecreation_GuestStopsWaitingForStuckDeletion(t *testing.T) {
+	life(t, 2, nil, internal, func(_ *testing.T, w *fixture, _ *process) {
+		w.share("api", internal, tcp(81))
+		w.settle(time.Minute)
+		address := w.shows("api")
+		w.cloud.SetLoadBalancerStatus(w.deleteFailedRecreation(), "PENDING_DELETE")
+		w.within(12*time.Minute, "the guest is served again", func() bool {
+			return slices.ContainsFunc(w.cloud.LoadBalancers(), func(b simulator.LoadBalancerState) bool {
+				return b.ProvisioningStatus == "ACTIVE" && b.VIPAddress == address && len(b.Listeners) == 1 && b.Listeners[0].Port == 81
+			})
+		})
+	})
+}
+
+// Only the guest's status records that its ID stands for the owner's load balancer, and a restore drops the status.
+func TestBalancerID_GuestIsRestoredWithoutStatus(t *testing.T) {
+	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
+		w.share("api", nil, tcp(81))
+		w.settle(time.Minute)
+		w.change("api", annotate("load-balancer-id", "00000000-0000-4000-8000-000000000000"))
+		pass(2 * time.Minute)
+		p.end()
+		backup := w.get("api")
+		w.lose("api")
+		w.service("api", func(s *v1.Service) { s.Annotations = backup.Annotations }, backup.Spec.Ports...)
+		defer w.start().end()
+		pass(5 * time.Minute)
+		w.wantServedAt(w.shows("web"), "web", "api")
 	})
 }

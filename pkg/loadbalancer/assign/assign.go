@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -54,6 +55,8 @@ type Input struct {
 	Subnets []tree.Subnet
 	// Index caches lookups between calls. If it is nil, each call indexes all lists again.
 	Index *Index
+	// Now is the time of the observation.
+	Now time.Time
 }
 
 // Grant describes the cloud resources that are assigned to one Service, which the Service is allowed to use and change.

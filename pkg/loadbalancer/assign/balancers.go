@@ -6,13 +6,19 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/internal/timestamp"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
+
+// deletionTimeout is how long guests wait for their owner while Octavia deletes the owner's load balancer. A load
+// balancer stays in PENDING_DELETE if the Octavia worker stops during the deletion.
+const deletionTimeout = 5 * time.Minute
 
 // chooseBalancer decides which load balancer the Service uses. That depends on the load balancer in the annotation
 // load-balancer-id:
@@ -187,7 +193,8 @@ func (a *assigner) possibleRecreatedBalancers() []*tree.Balancer {
 // mayBeRecreatedBalancer reports whether b could have been created in place of the deleted load balancer that the Service
 // shared. It is a preliminary check; isRecreatedBalancer makes the decision.
 func (a *assigner) mayBeRecreatedBalancer(b *tree.Balancer) bool {
-	shared := a.wasGuest() && a.hasIngressStatus()
+	// A Service that was restored from a backup has no status, but its tag is still on the load balancer.
+	shared := a.wasGuest() && (a.hasIngressStatus() || slices.ContainsFunc(b.Tags, a.matchesServiceName))
 	if !shared || !a.hasClusterTag(b) || b.Provisioning == tree.PendingDelete {
 		return false
 	}
@@ -241,9 +248,14 @@ func (a *assigner) willRecreateBalancer(c *claimant) bool {
 		return c.claim.Valid
 	}
 	own := a.balancer(c.balancerID)
-	lostItsOwn := !c.wasGuest() && (own == nil || own.Provisioning == tree.PendingDelete)
+	lostItsOwn := !c.wasGuest() && (own == nil || a.deletionBeganRecently(own))
 	lostOne := c.balancerID == a.balancerID || lostItsOwn
 	return lostOne && Served(c.service)
+}
+
+// deletionBeganRecently reports whether b entered PENDING_DELETE less than deletionTimeout ago.
+func (a *assigner) deletionBeganRecently(b *tree.Balancer) bool {
+	return b.Provisioning == tree.PendingDelete && a.Now.Sub(timestamp.Parse(b.UpdatedAt)) < deletionTimeout
 }
 
 // sharingServiceWithPriority returns the other Service on the load balancer that has priority for the address in this
