@@ -398,17 +398,37 @@ func TestRecreation_GuestStopsWaitingForStuckDeletion(t *testing.T) {
 
 // Only the guest's status records that its ID stands for the owner's load balancer, and a restore drops the status.
 func TestBalancerID_GuestIsRestoredWithoutStatus(t *testing.T) {
-	life(t, 2, nil, nil, func(_ *testing.T, w *fixture, p *process) {
-		w.share("api", nil, tcp(81))
-		w.settle(time.Minute)
-		w.change("api", annotate("load-balancer-id", "00000000-0000-4000-8000-000000000000"))
-		pass(2 * time.Minute)
-		p.end()
-		backup := w.get("api")
-		w.lose("api")
-		w.service("api", func(s *v1.Service) { s.Annotations = backup.Annotations }, backup.Spec.Ports...)
-		defer w.start().end()
-		pass(5 * time.Minute)
-		w.wantServedAt(w.shows("web"), "web", "api")
-	})
+	for name, test := range map[string]struct {
+		remove        func(*fixture, string)
+		restoredName  string
+		wantBalancers int
+	}{
+		"its listener still exists": {(*fixture).lose, "api", 1},
+		"it was deleted":            {(*fixture).delete, "api", 1},
+		"as a copy":                 {func(*fixture, string) {}, "copy", 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			life(t, 2, nil, nil, func(t *testing.T, w *fixture, p *process) {
+				w.share("api", nil, tcp(81))
+				w.settle(time.Minute)
+				w.change("api", annotate("load-balancer-id", "00000000-0000-4000-8000-000000000000"))
+				pass(2 * time.Minute)
+				backup := w.get("api")
+				test.remove(w, "api")
+				if w.get("api") != nil {
+					pass(time.Minute)
+				}
+				p.end()
+				w.service(test.restoredName, func(s *v1.Service) { s.Annotations = backup.Annotations }, tcp(81))
+				defer w.start().end()
+				pass(5 * time.Minute)
+				if got := len(w.cloud.LoadBalancers()); got != test.wantBalancers {
+					t.Errorf("got %d load balancers, want %d", got, test.wantBalancers)
+				}
+				if got, want := w.shows("api"), w.shows("web"); got != want || w.shows(test.restoredName) == "" {
+					t.Errorf("api has the address %q and %s has %q, want %s for api", got, test.restoredName, w.shows(test.restoredName), want)
+				}
+			})
+		})
+	}
 }

@@ -118,7 +118,10 @@ func (a *assigner) balancerToShare() *tree.Balancer {
 		return nil
 	case b == nil:
 		g.MissingID = a.balancerID
-		return a.findRecreatedBalancer()
+		// A Service without a status might be a copy, so the checks below apply to it.
+		if b = a.findRecreatedBalancer(); b == nil || a.hasIngressStatus() {
+			return b
+		}
 	case a.Cluster.HandedOver(b.Tags):
 		a.recordHandedOver(b)
 		return nil
@@ -193,8 +196,8 @@ func (a *assigner) possibleRecreatedBalancers() []*tree.Balancer {
 // mayBeRecreatedBalancer reports whether b could have been created in place of the deleted load balancer that the Service
 // shared. It is a preliminary check; isRecreatedBalancer makes the decision.
 func (a *assigner) mayBeRecreatedBalancer(b *tree.Balancer) bool {
-	// A Service that was restored from a backup has no status, but its tag is still on the load balancer.
-	shared := a.wasGuest() && (a.hasIngressStatus() || slices.ContainsFunc(b.Tags, a.matchesServiceName))
+	// A Service that was restored from a backup has its address only in an annotation.
+	shared := a.wasGuest() && (a.hasIngressStatus() || a.hasAddress(b, a.service.Annotations[spec.LoadBalancerAddress]))
 	if !shared || !a.hasClusterTag(b) || b.Provisioning == tree.PendingDelete {
 		return false
 	}

@@ -167,7 +167,10 @@ func TestOf_GuestJoinsOnlySuccessor(t *testing.T) {
 	publishesVIP := func(s *scene) { show(s.api, private) }
 	expect(t, changes{apiShares, lbRecreated}, func(s *scene) bool { return s.grant(s.api).Balancer != nil }, expectations[bool]{
 		"same owner":                       {nil, true},
-		"copied manifest":                  {changes{apiWithoutStatus}, false},
+		"guest is being deleted":           {changes{leaving}, true},
+		"restored":                         {changes{apiWithoutStatus}, true},
+		"restored, at another address":     {changes{apiWithoutStatus, ipGone}, false},
+		"restored, and being deleted":      {changes{apiWithoutStatus, leaving}, false},
 		"another cluster's":                {changes{ofTwin}, false},
 		"being deleted":                    {changes{lbDeleting}, false},
 		"owner is still to recreate it":    {changes{lbNamedAfterDB}, false},
