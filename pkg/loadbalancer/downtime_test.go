@@ -26,8 +26,9 @@ const (
 	recreateDowntime = 3 * time.Minute
 	// recoveryLimit is how long a load balancer may stay down once the controller can replace it.
 	recoveryLimit = 15 * time.Minute
-	// requestLimit is how long a request may stay open once the controller can fulfill it.
-	requestLimit = 15 * time.Minute
+	// requestLimit is how long a request may stay open once the controller can fulfill it. In the worst case, the
+	// request waits for a backoff of 5 minutes, a repair, and another such backoff.
+	requestLimit = 16 * time.Minute
 	// retryLimit is how long a Service whose load balancer was deleted may wait for the next create.
 	retryLimit = time.Minute
 	// failedCreateTime is the time allowed for each create that a recreateFault makes fail.
