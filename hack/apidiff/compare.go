@@ -30,6 +30,9 @@ func (r release) incompatible(released, current *module) []string {
 	return slices.Compact(all)
 }
 
+// versionUpdate matches a new value of the constants that name the versions of Kubernetes and etcd in the tests.
+var versionUpdate = regexp.MustCompile(`^underlay/sandbox/kubernetes: (KubernetesVersion|EtcdVersion|BuildHint): value changed `)
+
 func packageChanges(released *types.Package, current *module) []string {
 	now, found := current.packages[released.Path()]
 	if !found {
@@ -37,8 +40,8 @@ func packageChanges(released *types.Package, current *module) []string {
 	}
 	var all []string
 	for _, change := range apidiff.Changes(released, now).Changes {
-		if !change.Compatible {
-			all = append(all, released.Path()+": "+change.Message)
+		if message := released.Path() + ": " + change.Message; !change.Compatible && !versionUpdate.MatchString(message) {
+			all = append(all, message)
 		}
 	}
 	return all

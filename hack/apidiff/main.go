@@ -78,6 +78,9 @@ func check(ctx context.Context, repository string, r release) error {
 	if err := unpack(ctx, repository, commit, releasedTree); err != nil {
 		return err
 	}
+	if err := useCurrentDependencies(repository, releasedTree); err != nil {
+		return err
+	}
 	for from, to := range r.moved {
 		if err := movePackage(releasedTree, from, to); err != nil {
 			return fmt.Errorf("move %s in the release: %w", from, err)
@@ -106,6 +109,21 @@ func unpack(ctx context.Context, repository, commit, into string) error {
 	}
 	_, err := output(ctx, into, "tar", "-xf", archive)
 	return err
+}
+
+// useCurrentDependencies gives a release the go.mod and go.sum of the working tree. Otherwise each release's versions of
+// the dependencies would be compiled too, although their types are compared only by name.
+func useCurrentDependencies(repository, releasedTree string) error {
+	for _, name := range []string{"go.mod", "go.sum"} {
+		content, err := os.ReadFile(filepath.Join(repository, name))
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(releasedTree, name), content, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // output runs a program in a folder.

@@ -26,6 +26,7 @@ var edits = []struct{ dir, released, current, want string }{
 	{"pkg/method", "type I interface{}", "type I interface{ M() }", "I.M: added"},
 	{"pkg/moved", `import "underlay/internal/tool/here"; var V here.T`, `import "underlay/internal/here"; var V here.T`, ""},
 	{"pkg/volumes/node", `import "io"; var V io.Reader`, `import "io"; var V io.Writer`, "V: changed from io.Reader to io.Writer"},
+	{"sandbox/kubernetes", `const KubernetesVersion, EtcdVersion = "1", "1"`, `const KubernetesVersion = "2"`, "EtcdVersion: removed"},
 	{"sandbox/pace", "func F() {}", "func F(...int) {}", "F: changed from func() to func(...int)"},
 }
 
@@ -71,8 +72,10 @@ func TestCheck_WithoutHistory(t *testing.T) {
 func releasedRepository(t *testing.T) string {
 	t.Helper()
 	repository := t.TempDir()
-	if err := os.WriteFile(filepath.Join(repository, "go.mod"), []byte("module underlay\n\ngo 1.26.0\n"), 0o600); err != nil {
-		t.Fatal(err)
+	for name, content := range map[string]string{"go.mod": "module underlay\n\ngo 1.26.0\n", "go.sum": ""} {
+		if err := os.WriteFile(filepath.Join(repository, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	for _, edit := range edits {
 		writePackage(t, filepath.Join(repository, edit.dir), edit.released)

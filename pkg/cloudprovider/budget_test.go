@@ -44,7 +44,7 @@ type manager struct {
 }
 
 // slowServices lets the service controller have the nodes before the Services: its first node
-// sync reads without a lock what its workers write (cloud-provider v0.37.2, controllers/service).
+// sync reads without a lock what its workers write (cloud-provider v0.37.4, controllers/service).
 type slowServices struct{ coreinformers.ServiceInformer }
 
 func (s slowServices) Informer() cache.SharedIndexInformer {

@@ -53,12 +53,6 @@ func (v *yamlValue) setScalar(written string, decode func(any) error) error {
 	return nil
 }
 
-// UnmarshalText gets "null" and "~" in quotes, for which the parser does not call UnmarshalYAML.
-func (v *yamlValue) UnmarshalText(text []byte) error {
-	v.content = string(text)
-	return nil
-}
-
 // scalar returns the written text of a scalar, and "" for any other content.
 func scalar(content any) string {
 	if l, isLiteral := content.(literal); isLiteral {

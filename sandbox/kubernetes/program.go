@@ -11,8 +11,8 @@ import (
 
 // Versions of what Build makes. The build module pins the same ones.
 const (
-	KubernetesVersion = "v1.37.2"
-	EtcdVersion       = "v3.7.0"
+	KubernetesVersion = "v1.37.3"
+	EtcdVersion       = "v3.7.5"
 )
 
 // ControlPlane programs, by the names that Build and Binaries use.

@@ -9,7 +9,7 @@ import (
 )
 
 // LateServices gives the framework's service controller its first Service a second after the nodes. Its first node sync
-// reads without a lock what its workers write (cloud-provider v0.37.2, controllers/service), which the race detector
+// reads without a lock what its workers write (cloud-provider v0.37.4, controllers/service), which the race detector
 // would report.
 func LateServices(services coreinformers.ServiceInformer) coreinformers.ServiceInformer {
 	return lateServices{services}

@@ -6,7 +6,7 @@ import (
 )
 
 // Races finds the reports of the race detector in a log, but for three within Kubernetes' libraries
-// (v0.37.2), in which nothing of ours has a part:
+// (v0.37.4), in which nothing of ours has a part:
 //
 //   - The service controller writes the cached state of a Service while its node sync reads it
 //     (k8s.io/cloud-provider, controllers/service/controller.go:339).
