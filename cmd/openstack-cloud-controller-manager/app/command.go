@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,16 +53,14 @@ func NewCommand(stop <-chan struct{}) *cobra.Command {
 		return p
 	}
 	cmd = app.NewCloudControllerManagerCommand(defaults, initialize, controllers(func() *provider.Provider { return running }), names.CCMControllerAliases(), own.sets(), stop)
-	featureGates := cmd.Flags().Lookup("feature-gates")
-	featureGates.Value = gateFlag{featureGates.Value, utilfeature.DefaultMutableFeatureGate}
-	featureGates.Usage = strings.Replace(featureGates.Usage, "Options are:", "Gates of other Kubernetes components are accepted and have no effect. Options are:", 1)
 	cmd.Use = "openstack-cloud-controller-manager"
 	cmd.Long = `Runs the Kubernetes cloud controllers for OpenStack. They initialize nodes,
 remove nodes whose servers were deleted, manage load balancers for Services of
 type LoadBalancer, and optionally manage pod routes. Pass the path of cloud.conf
 in --cloud-config.`
 	addDeprecatedFlags(cmd.Flags())
-	filterLogs(cmd)
+	ignoreUnknownGates(cmd, utilfeature.DefaultMutableFeatureGate)
+	filterLogs(cmd) // added later, so it runs before the warnings about gates
 	runE := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkFiles(cmd.Flags()); err != nil {

@@ -1,48 +1,52 @@
 package app
 
 import (
-	_ "embed"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-base/featuregate"
 	"k8s.io/klog/v2"
 )
 
-// gateList has the names of all feature gates that any Kubernetes component has or had, one in each
-// line. test/install/manifests compares it with the Kubernetes version of the tests, and writes it with
-// -update.
-//
-//go:embed gates.txt
-var gateList string
-
-// gateFlag is --feature-gates. Clusters set it to the same value for all components: gates of other
-// components are logged and have no effect, unknown ones are errors.
-type gateFlag struct {
-	pflag.Value
-	known featuregate.MutableFeatureGate
+// ignoreUnknownGates makes the command warn about feature gates that it does not know, instead of exiting. Many
+// clusters pass the same gates to all components, and their Kubernetes can be newer than this program.
+func ignoreUnknownGates(cmd *cobra.Command, known featuregate.MutableFeatureGate) {
+	flag := cmd.Flags().Lookup("feature-gates")
+	gates := gateFlag{Value: flag.Value, known: known, unknown: sets.New[string]()}
+	flag.Value = gates
+	flag.Usage = strings.Replace(flag.Usage, "Options are:", "An unknown gate is ignored with a warning. Options are:", 1)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		for _, name := range sets.List(gates.unknown) {
+			klog.Warningf("Ignoring unknown feature gate %q: it is misspelled, or belongs to another component or Kubernetes version", name)
+		}
+		return run(cmd, args)
+	}
 }
 
-// Set parses "Name=true,Other=false".
+// gateFlag is the value of --feature-gates. It collects the unknown gates, and passes on the others.
+type gateFlag struct {
+	pflag.Value
+	known   featuregate.MutableFeatureGate
+	unknown sets.Set[string]
+}
+
+// Set parses "Name=true,Other=false". Malformed entries are passed on too, so that they remain errors.
 func (g gateFlag) Set(text string) error {
-	have, others := g.known.GetAll(), []string(nil)
-	kubernetes := sets.New(strings.Fields(gateList)...)
-	own := slices.DeleteFunc(strings.Split(text, ","), func(one string) bool {
-		name, value, _ := strings.Cut(one, "=")
+	known := g.known.GetAll()
+	entries := slices.DeleteFunc(strings.Split(text, ","), func(entry string) bool {
+		name, value, _ := strings.Cut(entry, "=")
 		name = strings.TrimSpace(name)
-		_, has := have[featuregate.Feature(name)]
-		_, wrong := strconv.ParseBool(strings.TrimSpace(value))
-		other := !has && kubernetes.Has(name) && wrong == nil
-		if other {
-			others = append(others, name)
+		_, isKnown := known[featuregate.Feature(name)]
+		if _, err := strconv.ParseBool(strings.TrimSpace(value)); err != nil || isKnown || name == "" {
+			return false
 		}
-		return other
+		g.unknown.Insert(name)
+		return true
 	})
-	if len(others) > 0 {
-		klog.Background().Info("These feature gates belong to other Kubernetes components and have no effect here", "featureGates", others)
-	}
-	return g.Value.Set(strings.Join(own, ","))
+	return g.Value.Set(strings.Join(entries, ","))
 }
