@@ -116,7 +116,7 @@ func (d *demo) run(ctx context.Context) error {
 	defer d.background.Wait()
 	defer cancel()
 	d.screen.title("Underlay", "pod routes without an overlay network, load balancers and volumes",
-		"Kubernetes "+kube.KubernetesVersion+" and the cloud controller manager, on a simulated OpenStack")
+		"Kubernetes and the cloud controller manager, on a simulated OpenStack")
 	if err := d.start(ctx); err != nil {
 		return err
 	}

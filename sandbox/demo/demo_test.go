@@ -75,7 +75,7 @@ func TestDemo_Once(t *testing.T) {
 		t.Fatalf("got %v, want success\n%s", err, out)
 	}
 	for _, want := range []string{
-		"Add 2 nodes", "Add a node: node-3", "Delete the server of a node: node-2", "- | 10.244.", "router write",
+		"Kubernetes " + apiServerVersion(t) + ": etcd", "Add 2 nodes", "Add a node: node-3", "Delete the server of a node: node-2", "- | 10.244.", "router write",
 		"Create a Service of type LoadBalancer: web", "web      + address", "Hello from node-", "web      − member removed", "deleted with its load balancer and floating IP",
 		"in place of the CSI sidecars", "/dev/vdb on node-2", "data     − detached", "/dev/vdb on node-3",
 		"leader lease released", "State directory           removed", "correct at every stage",
@@ -87,6 +87,20 @@ func TestDemo_Once(t *testing.T) {
 	if t.Failed() {
 		t.Log(out)
 	}
+}
+
+// apiServerVersion returns the version that the demo's kube-apiserver prints, which can be that of KUBEBUILDER_ASSETS.
+func apiServerVersion(t *testing.T) string {
+	t.Helper()
+	binaries, err := kube.BuildQuick(t.Context(), nil, kube.APIServer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.CommandContext(t.Context(), binaries[kube.APIServer], "--version").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(strings.TrimPrefix(string(out), "Kubernetes "))
 }
 
 func TestDemo_OnceFailureKeepsLogs(t *testing.T) {

@@ -114,10 +114,19 @@ func (d *demo) startCluster(ctx context.Context) error {
 	}
 	return d.screen.Step(label, func(say func(string)) (string, error) {
 		say("starting " + parts)
-		if err := d.cluster.StartCluster(ctx); err != nil || d.options.Kubeconfig != "" {
-			return parts, err // a cluster of the user's may have objects of these names
+		if err := d.cluster.StartCluster(ctx); err != nil {
+			return "", err
 		}
-		return parts, d.describeController(ctx)
+		// The API server is asked because KUBEBUILDER_ASSETS or the user's cluster can have any version.
+		version, err := d.cluster.Client.Discovery().ServerVersionWithContext(ctx)
+		if err != nil {
+			return "", fmt.Errorf("read the version of Kubernetes: %w", err)
+		}
+		running := "Kubernetes " + version.GitVersion + ": " + parts
+		if d.options.Kubeconfig != "" {
+			return running, nil // a cluster of the user's may have objects of these names
+		}
+		return running, d.describeController(ctx)
 	})
 }
 
