@@ -170,16 +170,22 @@ func TestNode_AddressChanged(t *testing.T) {
 	}
 }
 
+// TestNode_ManyAtOnce starts the controller after all nodes have their pod CIDRs. For nodes that join while it runs, the
+// number of writes depends on the machine's speed: TestBudget_GradualJoins in pkg/routes counts those in virtual time.
 func TestNode_ManyAtOnce(t *testing.T) {
 	skip.Large(t)
 	const nodes = 40
 	w := newCluster(t, sandbox.Options{Cloud: simulator.Options{MaxRoutes: 100}, NodeGrace: time.Minute, Heartbeat: 20 * time.Second})
-	w.Lead() // with the periods of production
-	w.Cloud.ResetCalls()
 	w.JoinAll(1, nodes)
+	w.Until(time.Minute, "all nodes have pod CIDRs", func(ctx context.Context) bool {
+		all, err := w.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		return err == nil && !slices.ContainsFunc(all.Items, func(node corev1.Node) bool { return len(node.Spec.PodCIDRs) == 0 })
+	})
+	w.Cloud.ResetCalls()
+	w.Lead() // with the periods of production
 	w.Settled(2 * time.Minute)
 	router, port := w.writes()
-	if router > 5 || port > nodes {
-		t.Errorf("%d nodes cold: %d router writes and %d port writes, want at most 5 and %d", nodes, router, port, nodes)
+	if router > 1 || port > nodes {
+		t.Errorf("%d nodes cold: %d router writes and %d port writes, want at most 1 and %d", nodes, router, port, nodes)
 	}
 }
