@@ -15,10 +15,14 @@ var (
 	V040    = Release{"0.4.0", "6c221a4fdd49146d2b59710a936c1b97a850a594"}
 	V050    = Release{"0.5.0", "28dc150499e10cee48029fc85a8bedb5ca91af73"}
 	V060    = Release{"0.6.0", "f48c01d374cb44958e5563fc50cf56786462588e"}
+	V070    = Release{"0.7.0", "472560cf8c918fe5fea44b86d42af40df23fc088"}
 )
 
 // All returns the releases, oldest first.
-func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060} }
+func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060, V070} }
+
+// Latest returns the newest release.
+func Latest() Release { return All()[len(All())-1] }
 
 // Since returns first and all later releases.
 func Since(first Release) []Release { return All()[slices.Index(All(), first):] }

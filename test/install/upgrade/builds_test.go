@@ -35,9 +35,13 @@ func builds(t *testing.T, release releases.Release, name string) (old, current b
 // compiling lets tests that run in parallel build a release once.
 var compiling sync.Mutex
 
-// oldBuild is a release, which is built once and kept, as Kubernetes is.
+// oldBuild is a release, which is built once and kept, as Kubernetes is. With -short, a test that needs
+// another release than the latest is skipped.
 func oldBuild(t *testing.T, release releases.Release) build {
 	t.Helper()
+	if testing.Short() && release != releases.Latest() {
+		t.Skip("compiles an older release: run make release-tests")
+	}
 	old := build{tree: t.TempDir(), release: release}
 	released(t, release, old.tree)
 	cache, err := os.UserCacheDir()
