@@ -229,8 +229,8 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-provisioner
-      # The image tag.
-      tag: v6.3.0
+      # The image tag. Defaults to v6.4.1. Set it if the repository is a mirror.
+      tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
     # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
@@ -247,8 +247,8 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-attacher
-      # The image tag.
-      tag: v4.13.0
+      # The image tag. Defaults to v4.13.1. Set it if the repository is a mirror.
+      tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
     # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
@@ -263,8 +263,8 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-resizer
-      # The image tag.
-      tag: v2.3.0
+      # The image tag. Defaults to v2.3.1. Set it if the repository is a mirror.
+      tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
     # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.
@@ -281,8 +281,8 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-snapshotter
-      # The image tag.
-      tag: v8.7.0
+      # The image tag. Defaults to v8.7.1. Set it if the repository is a mirror.
+      tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
     # Requests and limits. Default: 10m CPU, and 32Mi to 512Mi.

@@ -95,7 +95,7 @@ spec:
               readOnly: true
         # Claims become volumes. The metadata tell a volume's claim, for --pvc-annotations and events.
         - name: csi-provisioner
-          image: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+          image: registry.k8s.io/sig-storage/csi-provisioner:v6.4.1
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           args:
@@ -124,7 +124,7 @@ spec:
         # attacher compares, for which it lists all volumes of the project, other clusters' too: by default
         # each minute.
         - name: csi-attacher
-          image: registry.k8s.io/sig-storage/csi-attacher:v4.13.0
+          image: registry.k8s.io/sig-storage/csi-attacher:v4.13.1
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           args:
@@ -150,7 +150,7 @@ spec:
               mountPath: /csi
         # Claims that ask for more get it, and for another VolumeAttributesClass too.
         - name: csi-resizer
-          image: registry.k8s.io/sig-storage/csi-resizer:v2.3.0
+          image: registry.k8s.io/sig-storage/csi-resizer:v2.3.1
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           args:
@@ -176,7 +176,7 @@ spec:
         # Snapshots. It needs the CRDs and the controller of external-snapshotter: leave this container out where
         # the cluster has none.
         - name: csi-snapshotter
-          image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.0
+          image: registry.k8s.io/sig-storage/csi-snapshotter:v8.7.1
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           args:

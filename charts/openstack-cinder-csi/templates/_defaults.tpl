@@ -14,6 +14,7 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- with .Installed.workload -}}
       {{- $_ = set $.Installed "nodes" (lookup "apps/v1" "DaemonSet" $.Release.Namespace (printf "%s-nodeplugin" (trimSuffix "-controllerplugin" .metadata.name))) -}}
     {{- end -}}
+    {{- include "openstack-cinder-csi.unsetFormerTags" . -}}
     {{- include "openstack-cinder-csi.inherit" (list . $reused) -}}
     {{- include "openstack-cinder-csi.noteUnknown" . -}}
 

@@ -61,7 +61,43 @@ supported: the values of an old release may still have them.
   {{- if include "openstack-cinder-csi.tooOld" . -}}
     {{- $image = (index ((first .).Files.Get "files/values.yaml" | fromYaml).csi $name).image -}}
   {{- end -}}
-  {{- printf "%s:%v" $image.repository $image.tag -}}
+  {{- $tag := $image.tag -}}
+  {{- if not $tag }}{{ $tag = include "openstack-cinder-csi.defaultTag" (list (first .) $name $image.repository) }}{{ end -}}
+  {{- printf "%s:%v" $image.repository $tag -}}
+{{- end -}}
+
+{{/*
+The tag of a sidecar whose values have none, from the root, its name and its repository. Values that were written for
+charts up to 0.7.0 can name a mirror that has only the versions of those charts, so a mirror keeps these versions.
+*/}}
+{{- define "openstack-cinder-csi.defaultTag" -}}
+  {{- $name := index . 1 -}}
+  {{- $current := get (dict "provisioner" "v6.4.1" "attacher" "v4.13.1" "resizer" "v2.3.1" "snapshotter" "v8.7.1") $name -}}
+  {{- $mirrored := get (include "openstack-cinder-csi.formerTags" . | fromJson) $name -}}
+  {{- if include "openstack-cinder-csi.public" (last .) -}}
+    {{- $current -}}
+  {{- else -}}
+    {{- include "openstack-cinder-csi.note" (list (first .) (printf "csi-%s stays at %s, which lacks security fixes, because its repository is a mirror. Copy %s to the mirror, and set csi.%s.image.tag to it." $name $mirrored $current $name)) -}}
+    {{- $mirrored -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* The tags in the values.yaml of charts up to 0.7.0, as JSON. */}}
+{{- define "openstack-cinder-csi.formerTags" -}}
+  {{- dict "provisioner" "v6.3.0" "attacher" "v4.13.0" "resizer" "v2.3.0" "snapshotter" "v8.7.0" | toJson -}}
+{{- end -}}
+
+{{/*
+Unsets the former default tag of a sidecar whose mirrored tag is in the annotation underlay/kept-values. The former
+default comes with --reuse-values or a copy of the old values.yaml, and must not replace the tag that the mirror has.
+*/}}
+{{- define "openstack-cinder-csi.unsetFormerTags" -}}
+  {{- $kept := dig "metadata" "annotations" "underlay/kept-values" "" .Installed.workload | default "{}" | fromJson -}}
+  {{- range $name, $former := include "openstack-cinder-csi.formerTags" . | fromJson -}}
+    {{- $image := (index $.Values.csi $name).image -}}
+    {{- $isKept := and (eq (toString $.Values.keepInstalled) "true") (dig "csi" $name "image" "tag" "" $kept) -}}
+    {{- if and $isKept (eq (toString $image.tag) $former) }}{{ $_ := set $image "tag" nil }}{{ end -}}
+  {{- end -}}
 {{- end -}}
 
 {{- define "openstack-cinder-csi.tooOld" -}}

@@ -131,6 +131,20 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 			releases.V060, driverRelease("csi: {plugin: {image: {repository: registry.test/csi, tag: v1}}}\nstorageClass: {delete: {isDefault: true}}"),
 			[]string{"registry.test/csi:v1", "is-default-class", "csi-cinder-sc-retain"},
 		},
+		{
+			releases.V070, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue, cidr: 10.244.0.0/16}"),
+			[]string{"registry.test/ccm:v1", "value: blue", "--cluster-cidr=10.244.0.0/16"},
+		},
+		{
+			releases.V070, driverRelease(`
+csi:
+  plugin: {image: {repository: registry.test/csi, tag: v1}}
+  provisioner: {image: {tag: v6.3.0}}
+  attacher: {image: {tag: v4.13.0}}
+  resizer: {image: {tag: v2.3.0}}
+  snapshotter: {image: {tag: v8.7.0}}`),
+			[]string{"csi-provisioner:v6.3.0", "csi-attacher:v4.13.0", "csi-resizer:v2.3.0", "csi-snapshotter:v8.7.0"},
+		},
 	} {
 		t.Run(test.from.Version+" "+test.release.Name, func(t *testing.T) {
 			release := test.release
@@ -141,6 +155,21 @@ func TestReleased_UpgradeAndBack(t *testing.T) {
 			cluster.Rollback(t, release, 1)
 		})
 	}
+}
+
+// TestReleased_ReuseValuesKeepsSidecars: --reuse-values passes the default tags of one chart to the next.
+func TestReleased_ReuseValuesKeepsSidecars(t *testing.T) {
+	const mirror, mirrored = "--set=csi.attacher.image.repository=mirror.example.com/csi-attacher", "mirror.example.com/csi-attacher:v4.10.0"
+	cluster := helm.Start(t, helm.V4)
+	release := installed(t, cluster, driverRelease("csi: {attacher: {image: {repository: mirror.example.com/csi-attacher}}}"), "reused")
+	defer cluster.Uninstall(t, release)
+	released := asReleased(t, release, releases.V070)
+	cluster.Upgrade(t, released, driverImage, mirror)
+	hasTexts(t, "with --reuse-values", cluster.Upgrade(t, release, "--reuse-values"), mirrored, "csi-provisioner:v6.3.0")
+	hasTexts(t, "with keepInstalled=false", planned(t, cluster, release, driverImage, "--set=keepInstalled=false,csi.attacher.image.tag=v4.13.0"),
+		"csi-attacher:v4.13.0")
+	hasTexts(t, "the next upgrade", cluster.Upgrade(t, release, driverImage, mirror), mirrored)
+	hasTexts(t, "the rollback with --reuse-values", cluster.Upgrade(t, released, "--reuse-values"), mirrored, "csi-provisioner:v6.3.0")
 }
 
 func TestUpgrade_WarnsOfDroppedRoutes(t *testing.T) {

@@ -15,10 +15,6 @@ var (
 	sidecarsMod []byte
 	//go:embed build/sidecars.sum
 	sidecarsSum []byte
-	//go:embed build/provisioner.mod
-	provisionerMod []byte
-	//go:embed build/provisioner.sum
-	provisionerSum []byte
 )
 
 // Names are those of the programs, which their images have as well.
@@ -27,21 +23,15 @@ var Names = []string{"csi-provisioner", "csi-attacher", "csi-resizer", "csi-snap
 // SnapshotController is the one that a cluster has once, for all drivers.
 const SnapshotController = "snapshot-controller"
 
-var (
-	sidecars    = pinned.Module{Name: "csi-sidecars", Mod: sidecarsMod, Sum: sidecarsSum}
-	provisioner = pinned.Module{Name: "csi-provisioner", Mod: provisionerMod, Sum: provisionerSum}
-)
+var sidecars = pinned.Module{Name: "csi-sidecars", Mod: sidecarsMod, Sum: sidecarsSum}
 
-// sources has for each of Names the module that pins it, and the one with the package cmd/NAME.
-var sources = map[string]struct {
-	pinned.Module
-	upstream string
-}{
-	"csi-provisioner":  {provisioner, "github.com/kubernetes-csi/external-provisioner/v6"},
-	"csi-attacher":     {sidecars, "github.com/kubernetes-csi/external-attacher/v4"},
-	"csi-resizer":      {sidecars, "github.com/kubernetes-csi/external-resizer/v2"},
-	"csi-snapshotter":  {sidecars, snapshotterModule},
-	SnapshotController: {sidecars, snapshotterModule},
+// sources has for each of Names the module with the package cmd/NAME.
+var sources = map[string]string{
+	"csi-provisioner":  "github.com/kubernetes-csi/external-provisioner/v6",
+	"csi-attacher":     "github.com/kubernetes-csi/external-attacher/v4",
+	"csi-resizer":      "github.com/kubernetes-csi/external-resizer/v2",
+	"csi-snapshotter":  snapshotterModule,
+	SnapshotController: snapshotterModule,
 }
 
 // Modules with the manifests of the snapshot controller.
@@ -52,5 +42,5 @@ const (
 
 // Program returns the path of the program with one of Names, for a test that runs it without a container.
 func Program(ctx context.Context, name string) (string, error) {
-	return sources[name].Build(ctx, sources[name].upstream+"/cmd/"+name, "", func(string) {})
+	return Binary(ctx, name, func(string) {})
 }

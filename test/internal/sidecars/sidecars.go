@@ -58,7 +58,7 @@ func Build(ctx context.Context, dir string, say func(string), manifests ...strin
 
 // Binary returns the path of one of Names, which it builds unless the cache has it.
 func Binary(ctx context.Context, name string, say func(string)) (string, error) {
-	return sources[name].Build(ctx, sources[name].upstream+"/cmd/"+name, "", say)
+	return sidecars.Build(ctx, sources[name]+"/cmd/"+name, "", say)
 }
 
 // WriteDefinitions writes the file Definitions(dir) alone.

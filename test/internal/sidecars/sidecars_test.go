@@ -46,13 +46,13 @@ func TestVersions_MatchManifests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, m := range sources {
+	for name, module := range sources {
 		if name == SnapshotController {
 			continue // its manifest is external-snapshotter's
 		}
-		want := regexp.MustCompile(`(?m)^\s` + regexp.QuoteMeta(m.upstream) + ` (v\S+)`).FindSubmatch(m.Mod)
+		want := regexp.MustCompile(`(?m)^\s` + regexp.QuoteMeta(module) + ` (v\S+)`).FindSubmatch(sidecarsMod)
 		if want == nil {
-			t.Errorf("%s.mod does not require the module of %s", m.Name, name)
+			t.Errorf("sidecars.mod does not require the module of %s", name)
 			continue
 		}
 		ref, err := refOf(name, []string{string(shipped)})
