@@ -36,14 +36,19 @@ QUICK         := env GOFLAGS="$$GOFLAGS $(QUICK_VARIANT)"
 # A plain go test skips the labs.
 export UNDERLAY_LABS := all
 
-# The compiler and the linker are faster when they collect garbage only near a limit. Tests get the GOGC of the argument.
-GO         := env GOGC=off GOMEMLIMIT=768MiB go
-test_flags  = -vet=off -timeout 40m -exec 'env -u GOMEMLIMIT GOGC=$(1)'
+# The compiler and the linker are faster when they collect garbage only near a limit. Do not start tests through -exec: the
+# go command retries a start that fails with "text file busy" only if it starts the test program itself.
+RARE_GC    := env GOGC=off GOMEMLIMIT=768MiB
+GO         := $(RARE_GC) go
+TEST_FLAGS := -vet=off -timeout 40m -toolexec '$(RARE_GC)'
 
-# TEST prints a line for each package. LAB prints all that its tests see.
-SUMMARY := $(GO) tool -modfile=hack/tools/go.mod gotestsum --format=pkgname --format-hide-empty-pkg
-TEST    := $(SUMMARY) -- $(call test_flags,100) -count=1
-LAB     := $(GO) test $(call test_flags,100) -count=1 -v
+# TEST prints a line for each package. LAB prints all that its tests see. Neither uses cached results.
+SUMMARY := go tool -modfile=hack/tools/go.mod gotestsum --format=pkgname --format-hide-empty-pkg
+TEST    := $(SUMMARY) -- $(TEST_FLAGS) -count=1
+LAB     := go test $(TEST_FLAGS) -count=1 -v
+
+# CACHED are arguments for SUMMARY. They allow cached results, except for tests that can start a process.
+CACHED := --raw-command -- go run ./hack/gotest $(TEST_FLAGS)
 
 # NO_CLOUD hides the shell's cloud from a command. The others start a real OpenStack for a command, unless one is up.
 NO_CLOUD     := env $(foreach name,$(filter OS_% UNDERLAY_OPENSTACK%,$(.VARIABLES)),-u $(name))
@@ -57,7 +62,7 @@ UNIT = $(shell go list ./... | grep -vE '^underlay/test/(alerts|conformance|cont
 
 # QUICK_TEST runs no labs but those on the Kubernetes of the demo. The slowest of QUICK_PACKAGES start first.
 # test/week has only a slow test, so it is not even linked.
-QUICK_TEST     = $(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300)
+QUICK_TEST     = $(NO_CLOUD) UNDERLAY_LABS=demo GOGC=300 $(QUICK) $(SUMMARY) --hide-summary=skipped $(CACHED) -short -p 4 --
 QUICK_PACKAGES = ./test/e2e ./pkg/loadbalancer ./internal/tool/cleanup ./test/agreement ./test/servers $(filter-out underlay/test/week,$(UNIT))
 
 # importing lists the packages in whose fields $(1) or $(2) of `go list` an import matches $(3).
@@ -68,7 +73,7 @@ importing = $(shell go list -f '{{.ImportPath}} {{join .$(1) " "}} {{join .$(2) 
 CONCURRENT = $(filter-out underlay/pkg/handover,$(call importing,Imports,Imports,sync|sync/atomic))
 RACED      = $(filter-out underlay/cmd/%,$(CONCURRENT))
 
-# The service controller of k8s.io/cloud-provider v0.37.2 writes its cache without a lock (controller.go:339), which any
+# The service controller of k8s.io/cloud-provider v0.37.4 writes its cache without a lock (controller.go:339), which any
 # test with node changes can hit. Only that package is left uninstrumented.
 RACE := -race -gcflags=k8s.io/cloud-provider/controllers/service=-race=false
 
@@ -96,16 +101,18 @@ demo: ## Run Underlay on a real Kubernetes and a simulated OpenStack
 		$(QUICK) $(GO) build -o $(BIN)/start-demo ./hack/demo
 	@$(QUICK) $(BIN)/start-demo $(DEMO_FLAGS)
 
-test: ## Run the quick tests: no root, no cloud (FULL=yes: test-full)
+test: ## Run the quick tests, without root (PACKAGES=, FULL=yes)
 ifneq ($(FULL),)
 	$(if $(NO_MICROMAMBA),@echo 'Left out because micromamba is not in PATH: $(NO_MICROMAMBA)')
 	$(if $(UNDERLAY_OPENSTACK),@echo 'Left out because the cloud of openstack.env is used: $(ON_TESTBEDS)')
 	$(MAKE) test-full PARTS='$(filter-out $(NO_MICROMAMBA),$(if $(UNDERLAY_OPENSTACK),$(WITH_CLOUD),$(PARTS)))'
+else ifneq ($(PACKAGES),)
+	@$(QUICK_TEST) $(PACKAGES)
 else
 	@echo 'Building the programs and the tests; the first results take a minute or more.'
 	@$(MAKE) --silent build-demo DEMO_PACKAGES='$(DEMO_PROGRAMS:%=./cmd/%) ./hack/controlplane'
 	@$(BIN)/demo/controlplane
-	@$(QUICK_TEST) -short -count=1 -p 4 $(QUICK_PACKAGES)
+	@$(QUICK_TEST) $(QUICK_PACKAGES)
 	@echo 'Skipped tests are slow, or need root or a program: make test-full runs them.'
 endif
 
@@ -137,6 +144,10 @@ $(BIN)/.built $(BIN)/underlay $(BIN)/cinder-csi-plugin: go.mod go.sum $(shell fi
 push: ## Push the images to REGISTRY (ONLY=, ARCH=, IMAGE_FLAGS=-h)
 	@go run ./hack/image -push $(IMAGE_ARGS)
 
+release-tests: ## What CI leaves to a release: older upgrades, slow race tests
+	$(NO_CLOUD) $(LAB) -timeout 90m ./test/install/upgrade
+	@$(MAKE) --no-print-directory test-race SHORT=
+
 RELEASE_ARGS = -version "$(VERSION)" -registry "$(REGISTRY)" -only "$(ONLY)" -ldflags "$(LDFLAGS)" \
 	$(if $(PLATFORMS),-platforms "$(PLATFORMS)") $(RELEASE_FLAGS)
 
@@ -153,7 +164,8 @@ vulncheck: ## Look for known vulnerabilities (needs the internet)
 	go tool -modfile=hack/tools/go.mod govulncheck $(or $(VULNCHECK_ARGS),./cmd/...)
 
 generate: ## Update the reference pages and the files for nodes
-	go run ./hack/docs && go run ./hack/nodefiles
+	$(QUICK) $(GO) run ./hack/docs
+	$(QUICK) $(GO) run ./hack/nodefiles
 
 docs: ## Build the manual as a site into bin/site (needs mkdocs)
 	@command -v mkdocs >/dev/null || { echo 'This needs MkDocs with its theme Material (on Debian: apt-get install mkdocs mkdocs-material).' >&2; exit 1; }
@@ -211,8 +223,8 @@ EXEMPT     = ^underlay/internal/testing/$(if $(CI),,$(subst $() ,,$(patsubst %,|
 
 # Processes of one thread, one more than there are cores, cost less than processes of many threads.
 test-unit: ## All tests of packages; fails below 80 % coverage
-	@$(NO_CLOUD) GOMAXPROCS=1 nice -n 5 $(SUMMARY) --format=standard-quiet -- $(call test_flags,300) \
-		-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover $(UNIT) | \
+	@$(NO_CLOUD) GOMAXPROCS=1 GOGC=300 nice -n 5 $(SUMMARY) --format=standard-quiet $(CACHED) \
+		-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -parallel 2 -cover -- $(UNIT) | \
 		go run ./hack/coverage -min 80 -only '^underlay/(pkg|internal|sandbox|cmd/[^/]*/app)' -except '$(EXEMPT)'
 
 cover: test-unit ## The same as test-unit
@@ -220,16 +232,16 @@ cover: test-unit ## The same as test-unit
 test-short: ## What make test leaves to CI: slow tests, the race detector
 	@SHORT=1 hack/parts test-slow test-race
 
-# SLOW packages have short tests that make test skips. Those of the RACED packages run in test-race.
+# SLOW packages have short tests that make test skips.
 SLOW = $(sort $(shell grep -rl --include='*_test.go' 'skip\.Slow' cmd hack internal pkg sandbox test | sed 's|/[^/]*$$||; s|^|underlay/|'))
 
 # CRASH_TESTS fail or kill a controller at each of its calls. They are too large for the race detector.
 CRASH_TESTS := -run '^Test(Faults|(Group)?Lifecycle)_' ./pkg/loadbalancer ./pkg/routes ./pkg/volumes/controller
 
 test-slow: ## The part of test-short without the race detector
-	@$(NO_CLOUD) UNDERLAY_WITHOUT=all $(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) \
-		-short -count=1 -p 3 ./test/e2e ./sandbox/demo $(filter-out $(RACED),$(SLOW))
-	@$(NO_CLOUD) $(SUMMARY) -- $(call test_flags,300) -count=1 $(CRASH_TESTS)
+	@$(NO_CLOUD) UNDERLAY_WITHOUT=all GOGC=300 $(SUMMARY) --hide-summary=skipped -- $(TEST_FLAGS) \
+		-short -count=1 -p 3 ./pkg/loadbalancer ./test/e2e ./sandbox/demo $(SLOW)
+	@$(NO_CLOUD) GOGC=300 $(TEST) $(CRASH_TESTS)
 
 # A lab that does not skip builds or installs something into the cache folder, which stays empty otherwise.
 LAB_PACKAGES = ./sandbox/cluster ./sandbox/demo ./sandbox/kubernetes $(filter-out $(UNIT),$(shell go list ./test/...))
@@ -237,7 +249,7 @@ LAB_PACKAGES = ./sandbox/cluster ./sandbox/demo ./sandbox/kubernetes $(filter-ou
 test-plain: ## The labs skip under a plain go test, and build nothing
 	@cache=$$(mktemp -d); trap 'rm -rf "$$cache"' EXIT; \
 		$(NO_CLOUD) UNDERLAY_LABS= GOCACHE="$$(go env GOCACHE)" XDG_CACHE_HOME="$$cache" $(QUICK) \
-		$(SUMMARY) --hide-summary=skipped -- $(call test_flags,300) -timeout 5m -count=1 $(LAB_PACKAGES); \
+		$(SUMMARY) --hide-summary=skipped -- $(TEST_FLAGS) -timeout 5m -count=1 $(LAB_PACKAGES); \
 		! find "$$cache" -mindepth 1 -maxdepth 2 | sed 's/^/A lab did not skip, and wrote /' | grep .
 
 test-darwin: ## Compile the tree and its tests for macOS on arm64
@@ -247,14 +259,14 @@ flakes: ## make test, repeated and shuffled under load (TIME=20m)
 	@$(QUICK) $(GO) run ./hack/controlplane
 	@$(NO_CLOUD) UNDERLAY_LABS=demo $(QUICK) hack/flakes $(or $(TIME),20m) $(or $(PACKAGES),$(QUICK_PACKAGES))
 
-# The low priority lets labs that run at the same time meet their deadlines.
-RACE_TEST = $(NO_CLOUD) $(if $(SHORT),UNDERLAY_WITHOUT=all) CGO_ENABLED=1 nice -n 10 $(SUMMARY) --hide-summary=skipped -- \
-	$(call test_flags,300) -timeout 60m -short $(RACE)
+# The low priority lets labs that run at the same time meet their deadlines. SHORT skips the tests that make test skips.
+RACE_TEST = $(NO_CLOUD) $(if $(SHORT),UNDERLAY_LABS=demo) CGO_ENABLED=1 GOGC=300 nice -n 10 $(SUMMARY) --hide-summary=skipped -- \
+	$(TEST_FLAGS) -timeout 60m -short -count=1 $(RACE)
 
 # pkg/loadbalancer takes longer than all other packages together, so two processes share its tests.
 FIRST_HALF := '^Test[A-N]'
 
-test-race: ## The race detector on packages that import sync (SHORT=1)
+test-race: ## The race detector (SHORT=1: only the quick tests)
 	@set -- $${CC:-gcc}; command -v "$$1" >/dev/null || { echo 'The race detector needs a C compiler (on Debian: apt-get install gcc libc6-dev).' >&2; exit 1; }
 	@$(RACE_TEST) $(filter-out underlay/pkg/loadbalancer,$(if $(SHORT),$(RACED),$(CONCURRENT)))
 	@printf '%s\n' -run -skip | xargs -P 2 -I FILTER $(RACE_TEST) FILTER $(FIRST_HALF) ./pkg/loadbalancer
@@ -268,10 +280,11 @@ test-simulator: ## The simulator with the openstack command, and in a browser
 test-guides: ## The commands of the tutorial and the everyday guides
 	$(NO_CLOUD) $(LAB) ./test/e2e/guides
 
+# With -short, only the latest release is compiled and upgraded.
 INSTALL_ALL   := ./test/install/... ./test/internal/helm ./test/alerts
-INSTALL_SHORT := ./test/install/upgrade ./test/install/charts ./test/install/manifests ./test/alerts
+INSTALL_SHORT := -short ./test/install/upgrade ./test/install/charts ./test/install/manifests ./test/alerts
 
-test-install: ## Charts, alerts, upgrades (SHORT=1: only these), releases
+test-install: ## Charts, alerts, upgrades, releases (SHORT=1: as in CI)
 	$(NO_CLOUD) $(LAB) -p 2 -skip Containerfiles $(if $(SHORT),$(INSTALL_SHORT),$(INSTALL_ALL))
 
 test-kubernetes: ## Older Kubernetes (needs micromamba; VERSIONS=1.30)

@@ -15,6 +15,7 @@ jobs:
     timeout-minutes: 90
     env:
       QUICK_VARIANT: '' # all steps share the optimized packages, which saves time and disk space
+      GOFLAGS: -count=1 # no cached test results
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:

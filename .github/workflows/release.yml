@@ -17,7 +17,7 @@ jobs:
 
   upgrade:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 150
     permissions:
       contents: read
     steps:
@@ -31,6 +31,7 @@ jobs:
           check-latest: true
       - run: make kubernetes
       - run: env -u CI make test-install SHORT=1
+      - run: env -u CI make release-tests
 
   publish:
     needs: [test, upgrade]

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ var hollowPrograms = []string{
 
 // hollowProgram prints its command line. It fails where make calls itself without end, and on the word in $FAIL.
 const hollowProgram = `#!/bin/sh
-echo "ran ${0##*/} $*" >&2
+echo "ran ${0##*/} $* with GOFLAGS=$GOFLAGS" >&2
 [ "$1" != save ] || : >"$2"
 case "$*" in *"${FAIL:-nothing fails}"*) exit 1 ;; esac
 [ "${MAKELEVEL:-0}" -lt 5 ]
@@ -64,7 +65,7 @@ func runHollow(t *testing.T, command string, morePrograms ...string) (string, er
 func TestFull_RunsEachPartOnce(t *testing.T) {
 	skip.Large(t)
 	const (
-		quick      = "-short -count=1 -p 4 ./test/e2e"
+		quick      = "-short -p 4 -- ./test/e2e"
 		guests     = "-timeout 150m ./test/guests"
 		amphorae   = "testbed -with ovn,octavia,barbican,amphora run hack/parts"
 		cilium     = "^TestCilium_"
@@ -111,6 +112,20 @@ func TestFull_WithoutMicromamba(t *testing.T) {
 	out, err := runHollow(t, "FULL=yes .ci/run")
 	if err != nil || strings.Contains(out, "ran older-kubernetes") || !strings.Contains(out, "micromamba") {
 		t.Errorf("got %v, want the other parts and a note:\n%s", err, out)
+	}
+}
+
+// TestCI_GoTestFlags: CI uses no cached result. With -exec, a test program can fail to start with "text file busy".
+func TestCI_GoTestFlags(t *testing.T) {
+	out, err := runHollow(t, "FULL=yes .ci/run")
+	commands := regexp.MustCompile(`ran go (test|tool .* gotestsum) .*`).FindAllString(out, -1)
+	if err != nil || len(commands) == 0 {
+		t.Fatalf("got %v, want commands that run tests:\n%s", err, out)
+	}
+	for _, command := range commands {
+		if !strings.Contains(command, "-count=1") || strings.Contains(command, " -exec") {
+			t.Errorf("want -count=1 and no -exec: %s", command)
+		}
 	}
 }
 

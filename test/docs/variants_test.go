@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -13,13 +14,35 @@ func TestMakefile_OptimizesWhatIsShipped(t *testing.T) {
 	const showFlags = `printf '%s\n' '#!/bin/sh' '[ $1 = list ] || echo flags: $GOFLAGS >&2' >path/go; `
 	for targets, want := range map[string]string{
 		"build image push release publish bench": gocommand.Variant,
-		"demo build-demo test":                   quick,
+		"demo build-demo test generate":          quick,
 	} {
 		for target := range strings.FieldsSeq(targets) {
 			out, err := runHollow(t, showFlags+"make "+target)
 			all, asWanted := strings.Count(out, "flags: "), strings.Count(out, "flags: "+want+"\n")
 			if err != nil || all == 0 || asWanted != all {
 				t.Errorf("make %s: got %v and\n%swant %s", target, err, out, want)
+			}
+		}
+	}
+}
+
+func TestMakefile_TestPackages(t *testing.T) {
+	out, err := runHollow(t, "make test PACKAGES=./pkg/routes")
+	if err != nil || !strings.Contains(out, "-- ./pkg/routes with") || !strings.Contains(out, "-N -l") || strings.Contains(out, "controlplane") {
+		t.Errorf("got %v, want only the tests of pkg/routes, with the flags of the demo:\n%s", err, out)
+	}
+}
+
+func TestMakefile_ReleaseTests(t *testing.T) {
+	const showLabs = `printf '%s\n' '#!/bin/sh' 'echo "$UNDERLAY_LABS: $*" >&2' >path/go; `
+	for command, want := range map[string][]string{
+		"make release-tests SHORT=1": {`all: test .* -timeout 90m ./test/install/upgrade`, `all: tool .* -race `},
+		"make test-race SHORT=1":     {`demo: tool .* -race `},
+	} {
+		out, err := runHollow(t, showLabs+command)
+		for _, pattern := range want {
+			if err != nil || !regexp.MustCompile(pattern).MatchString(out) {
+				t.Errorf("%s: got %v and\n%swant %s", command, err, out, pattern)
 			}
 		}
 	}
@@ -32,8 +55,8 @@ func TestCI_RunsWhatMakeTestLeaves(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, want := range []string{
-		"-short -race", "-run ^Test[A-N] ./pkg/loadbalancer", "-skip ^Test[A-N] ./pkg/loadbalancer",
-		"controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "./test/install/upgrade", "./hack/apidiff",
+		"-short -count=1 -race", "-run ^Test[A-N] ./pkg/loadbalancer", "-skip ^Test[A-N] ./pkg/loadbalancer",
+		"controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "-short ./test/install/upgrade", "./hack/apidiff",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
