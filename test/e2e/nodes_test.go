@@ -184,8 +184,8 @@ func TestNode_ManyAtOnce(t *testing.T) {
 	w.Cloud.ResetCalls()
 	w.Lead() // with the periods of production
 	w.Settled(2 * time.Minute)
-	router, port := w.writes()
-	if router > 1 || port > nodes {
-		t.Errorf("%d nodes cold: %d router writes and %d port writes, want at most 1 and %d", nodes, router, port, nodes)
+	router, port := w.Cloud.Count("PUT */routers/*/add_extraroutes"), w.Cloud.Count("PUT */ports/*")
+	if router != 1 || port > nodes {
+		t.Errorf("%d nodes cold: %d writes of routes and %d port writes, want 1 and at most %d", nodes, router, port, nodes)
 	}
 }
