@@ -41,9 +41,11 @@ import (
 // the reason that it gives, and why that is right. docs/developing/design-of-volumes.md
 // shows them.
 var skipped = map[string]string{
-	"ControllerPublishVolume.readonly field not supported": "Nova has no read-only attachment: the node mounts read-only",
-	"NodeGetVolumeHealth not supported":                    "health is told by the controller, from what Cinder says; the node's part is alpha",
-	"NodeGetStorageHealth not supported":                   "a node has no storage of its own; alpha",
+	"ControllerPublishVolume.readonly field not supported":     "Nova has no read-only attachment: the node mounts read-only",
+	"NodeGetVolumeHealth not supported":                        "health is told by the controller, from what Cinder says; the node's part is alpha",
+	"NodeGetStorageHealth not supported":                       "a node has no storage of its own; alpha",
+	"ControllerGetNodeInfo not supported":                      "the node reads its own zone and attach limit; alpha",
+	"NodeGetInfo.controller_get_node_info field not supported": "it belongs to ControllerGetNodeInfo",
 }
 
 // Run runs every case with volumes of one access type, "mount" or "block". A case
