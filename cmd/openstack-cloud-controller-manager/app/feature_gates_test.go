@@ -58,3 +58,9 @@ func TestFeatureGates_MalformedFails(t *testing.T) {
 		}
 	}
 }
+
+func TestCommand_AcceptsUnknownGate(t *testing.T) {
+	if err := NewCommand(nil).ParseFlags([]string{"--feature-gates=LeaderElectionRecovery=true"}); err != nil {
+		t.Error(err)
+	}
+}
