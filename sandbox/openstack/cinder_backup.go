@@ -23,6 +23,33 @@ func (c *Cloud) SetBackupService(running bool) {
 	c.cinder.noBackupService = !running
 }
 
+// RestartBackupService interrupts all backups and restores, and changes their statuses as cinder-backup does when it
+// starts (cinder/backup/manager.py, _cleanup_one_backup). A volume that Cinder creates from a backup stays in creating,
+// and up to 2024.1 the snapshot of a backup stays in backing-up.
+func (c *Cloud) RestartBackupService() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cinder.settle()
+	if !c.cinder.noBackupService {
+		c.cinder.interruptRestores()
+		c.cinder.interruptBackups()
+	}
+}
+
+func (c *cinder) interruptBackups() {
+	for _, b := range c.backups.where(func(b *cinderBackup) bool { return b.Status == cinderCreating }) {
+		c.forgetWork(b)
+		if v := c.volumes.byID[b.volumeID]; v != nil && v.Status == cinderBackingUp {
+			c.transitionTo(v, v.previousStatus)
+		}
+		if n := c.snapshots.byID[b.snapshotID]; n != nil && c.version.resetsSnapshots() {
+			c.transitionTo(n, cinderAvailable)
+		}
+		b.failReason = "incomplete backup reset on manager restart"
+		c.transitionTo(b, cinderFailed)
+	}
+}
+
 func (c *cinder) registerBackups(t routeTable) {
 	list := cinderList[*cinderBackup]{
 		cloud: c.cloud, links: "backups_links",
@@ -126,9 +153,10 @@ func (c *cinder) createBackup(r *request) (any, error) {
 	}
 	b.Name, b.Description = given(wanted.Name), given(wanted.Description)
 	maps.Copy(b.Metadata, wanted.Metadata)
-	b.dataAt = b.Created
 	if b.snapshotID != "" {
 		b.dataAt = source.base().Created
+	} else { // the API saves the record a second time
+		b.dataAt, b.Updated = b.Created, b.Created
 	}
 	if b.zone == "" && c.version.fillsBackupZone() && !c.noBackupService {
 		b.zone = v.zone
@@ -211,6 +239,7 @@ func (c *cinder) backUp(b *cinderBackup, v *cinderVolume, source cinderSource, r
 		})
 		return
 	}
+	c.later(b, min(c.pace.Create, c.pace.Backup)/2, func() { b.Updated = c.now() }) // the scheduler stores the host
 	size := b.size
 	c.later(b, c.pace.Backup/2, func() {
 		b.content, b.sourceSize = source.read()

@@ -76,6 +76,8 @@ type BackupState struct {
 	Incremental                  bool
 	Metadata                     map[string]string
 	Created                      time.Time
+	// ParentID is the backup on which an incremental one is based.
+	ParentID string
 }
 
 // Backups are all backups of all projects, oldest first.
@@ -85,10 +87,14 @@ func (c *Cloud) Backups() []BackupState {
 	c.cinder.settle()
 	all := make([]BackupState, 0, len(c.cinder.backups.rows))
 	for _, b := range c.cinder.backups.rows {
-		all = append(all, BackupState{
+		state := BackupState{
 			ID: b.ID, Name: b.Name, Status: b.Status, FailReason: b.failReason, VolumeID: b.volumeID, SnapshotID: b.snapshotID,
 			SizeGiB: b.size, Incremental: b.parent != nil, Metadata: maps.Clone(b.Metadata), Created: b.Created,
-		})
+		}
+		if b.parent != nil {
+			state.ParentID = b.parent.ID
+		}
+		all = append(all, state)
 	}
 	return all
 }

@@ -49,4 +49,5 @@ func oldestCinderWith(microversion int) CinderRelease {
 func (r CinderRelease) recordsSourceBackup() bool { return r > CinderTrain }
 func (r CinderRelease) schedulesBackups() bool    { return r > CinderTrain }
 func (r CinderRelease) fillsBackupZone() bool     { return r <= CinderTrain || r > CinderBobcat }
+func (r CinderRelease) resetsSnapshots() bool     { return r >= CinderEpoxy }
 func (r CinderRelease) skipsZeros() bool          { return r > CinderZed }

@@ -100,6 +100,22 @@ func (c *cinder) restore(job cinderRestore) {
 	c.later(b, c.pace.Backup, func() { c.transitionTo(b, cinderAvailable) })
 }
 
+func (c *cinder) interruptRestores() {
+	for _, v := range c.volumes.rows {
+		switch b := c.backups.byID[v.backupID]; {
+		case v.Status == cinderRestoring:
+			c.forgetWork(v)
+			c.transitionTo(v, cinderBadRestore)
+		case v.Status == cinderCreating && b != nil && b.Status == backupRestoring:
+			c.forgetWork(v)
+		}
+	}
+	for _, b := range c.backups.where(func(b *cinderBackup) bool { return b.Status == backupRestoring }) {
+		c.forgetWork(b)
+		c.transitionTo(b, cinderAvailable)
+	}
+}
+
 // transfer returns the content and the status in which a restore leaves its volume. The reason of
 // a failure is a message about the backup, not about the volume.
 func (c *cinder) transfer(job cinderRestore) (content, status string) {
