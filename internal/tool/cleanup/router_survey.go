@@ -58,30 +58,39 @@ func taggedIDs(router routes.Router) []string {
 // staleRoutes returns the routes whose next hop is unused. It omits those whose destination is too wide for one node,
 // or as a value of --cluster-cidr would also select a route that is in use.
 func staleRoutes(all []routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) []routes.LeftoverRoute {
-	inUse := lists.Filter(all, func(r routes.LeftoverRoute) bool { return !isUnusedAddress(r.NextHop, interfaces, project) })
+	inUse := lists.Filter(all, func(r routes.LeftoverRoute) bool { return !hasUnusedNextHop(r, interfaces, project) })
 	return lists.Filter(all, func(r routes.LeftoverRoute) bool {
 		selected := func(other routes.LeftoverRoute) bool { return neutron.Within(destinationOf(other), destinationOf(r)) }
 		return destinationOf(r).Bits() >= minNodeCIDRBits && !slices.ContainsFunc(inUse, selected)
 	})
 }
 
-// isUnusedAddress reports whether an address is on one of a router's internal subnets, and no device has it as a fixed or
-// a virtual IP.
-func isUnusedAddress(address string, interfaces []routes.Interface, project leftovers.Project) bool {
-	ip, _ := netip.ParseAddr(address) // no prefix contains an invalid one
+// hasUnusedNextHop reports whether the next hop is on one of a router's internal subnets, and no port uses or reserves it.
+func hasUnusedNextHop(route routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) bool {
+	hop, _ := netip.ParseAddr(route.NextHop) // no prefix contains an invalid one
 	subnet := lists.First(interfaces, func(i routes.Interface) bool {
 		cidr, err := netip.ParsePrefix(i.CIDR)
-		return err == nil && cidr.Contains(ip)
+		return err == nil && cidr.Contains(hop)
 	})
 	isVirtualIP := func(pair neutron.AddressPair) bool {
 		prefix, ok := pair.Prefix()
-		return ok && prefix.IsSingleIP() && prefix.Contains(ip)
+		return ok && prefix.IsSingleIP() && prefix.Contains(hop)
 	}
-	return subnet != nil && !slices.ContainsFunc(project.Ports, func(port neutron.Port) bool {
-		hasDevice := project.Servers[port.DeviceID] != "" || port.DeviceID != "" && !strings.HasPrefix(port.DeviceOwner, "compute:")
-		return hasDevice && port.NetworkID == subnet.NetworkID &&
-			(slices.Contains(port.Addresses(), address) || slices.ContainsFunc(port.AddressPairs, isVirtualIP))
-	})
+	// A pod range never contains a node's address, whereas a gateway's pair, such as 0.0.0.0/0, often does.
+	isPodRange := func(pair neutron.AddressPair) bool {
+		prefix, ok := pair.Prefix()
+		return ok && neutron.Within(destinationOf(route), prefix) && !prefix.Contains(hop)
+	}
+	usesHop := func(port neutron.Port) bool {
+		hasAddress := slices.Contains(port.Addresses(), hop.String())
+		if port.DeviceID == "" {
+			// The port reserves its address, unless it has outlived a node and still has the pair for its pods.
+			return hasAddress && !slices.ContainsFunc(port.AddressPairs, isPodRange)
+		}
+		deviceExists := project.Servers[port.DeviceID] != "" || !strings.HasPrefix(port.DeviceOwner, "compute:")
+		return deviceExists && (hasAddress || slices.ContainsFunc(port.AddressPairs, isVirtualIP))
+	}
+	return subnet != nil && !slices.ContainsFunc(project.Ports, func(port neutron.Port) bool { return port.NetworkID == subnet.NetworkID && usesHop(port) })
 }
 
 func destinationOf(route routes.LeftoverRoute) netip.Prefix {
