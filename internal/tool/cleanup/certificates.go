@@ -19,7 +19,7 @@ func (o *job) certificates(ctx context.Context, client *openstack.Client, projec
 	if o.ClusterID == "" {
 		return nil
 	}
-	all, err := storedCertificates(ctx, client)
+	all, err := storedCertificates(ctx, client, o.containerStore)
 	kept := found.KeptListeners(project)
 	var phase []chain
 	for _, c := range all {
@@ -45,10 +45,11 @@ func servedAfterHandover(project leftovers.Project, cluster owner.Cluster, ref s
 	})
 }
 
-// storedCertificates lists those of all clusters. A credential that may not list them has not stored any.
-func storedCertificates(ctx context.Context, client *openstack.Client) ([]tree.Certificate, error) {
+// storedCertificates lists those of all clusters. A credential that may not list them has not stored any. With
+// container-store=external, Barbican may be unreachable, and has only certificates from before that setting.
+func storedCertificates(ctx context.Context, client *openstack.Client, containerStore string) ([]tree.Certificate, error) {
 	all, err := client.StoredCertificates(ctx, "")
-	if err != nil && !errors.Is(err, cloud.ErrUnsupported) && !errors.Is(err, cloud.ErrDenied) {
+	if err != nil && containerStore != "external" && !errors.Is(err, cloud.ErrUnsupported) && !errors.Is(err, cloud.ErrDenied) {
 		return nil, fmt.Errorf("list certificates: %w", err)
 	}
 	return all, nil

@@ -39,3 +39,32 @@ func TestCleanup_Certificates(t *testing.T) {
 		}
 	})
 }
+
+func TestCleanup_UnreachableBarbican(t *testing.T) {
+	for store, want := range map[string]struct{ code, balancers int }{"barbican": {exitFailed, 3}, "external": {0, 1}} {
+		t.Run(store, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, _ := withOrphans(t)
+				w.Conf = w.WriteFile("cloud.conf", w.ReadFile(w.Conf)+"\n[LoadBalancer]\ncontainer-store="+store+"\n")
+				w.Cloud.AddFault(simulator.Fault{Match: "* /v1/secrets*", Kind: simulator.DropBefore})
+				if code, out := w.removeOrphans(); code != want.code {
+					t.Errorf("orphans: got exit code %d and\n%s", code, out)
+				}
+				w.Die(w.Stack)
+				w.project().expect(Options{ClusterID: blue.UID}, want.code)
+				if got := w.BalancerNames(); len(got) != want.balancers {
+					t.Errorf("got load balancers %v, want %d", got, want.balancers)
+				}
+			})
+		})
+	}
+}
+
+func TestCleanup_CertificatesFromBeforeExternalStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := withOrphans(t)
+		w.Conf = w.WriteFile("cloud.conf", w.ReadFile(w.Conf)+"\n[LoadBalancer]\ncontainer-store=external\n")
+		w.Die(w.Stack)
+		w.project().expect(Options{ClusterID: blue.UID}, 0, "delete the Barbican certificate of Service shop/web")
+	})
+}

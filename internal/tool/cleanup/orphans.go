@@ -90,7 +90,7 @@ func (o *job) findOrphans(ctx context.Context) (*removal, error) {
 	if search.project, err = ReadProject(ctx, state.Snapshot); err != nil {
 		return nil, err
 	}
-	if search.certificates, err = storedCertificates(ctx, state.Cloud); err != nil {
+	if search.certificates, err = storedCertificates(ctx, state.Cloud, state.Config.LoadBalancer.ContainerStore); err != nil {
 		return nil, err
 	}
 	if search.project, err = survey(ctx, state.Cloud, search.project); err != nil {

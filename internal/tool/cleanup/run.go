@@ -35,6 +35,8 @@ type job struct {
 	Options
 	// configuredRouter is the router-id of cloud.conf. The next cluster may have the same file.
 	configuredRouter string
+	// containerStore is the container-store of cloud.conf.
+	containerStore string
 	// atHand is the cluster that the kubeconfig leads to.
 	atHand clusterAtHand
 }
@@ -63,7 +65,7 @@ func (o *job) run(ctx context.Context, out io.Writer) error {
 
 // runIn is run for a cluster that is gone, in its cloud.
 func (o *job) runIn(ctx context.Context, out io.Writer, cfg *config.Config, client *openstack.Client) error {
-	o.configuredRouter = cfg.Route.RouterID
+	o.configuredRouter, o.containerStore = cfg.Route.RouterID, cfg.LoadBalancer.ContainerStore
 	client, err := o.openRegion(ctx, out, cfg, client)
 	if err != nil {
 		return err
