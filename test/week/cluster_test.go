@@ -40,6 +40,7 @@ type cluster struct {
 	model         cloudmodel.Model
 	cloud         *cloudtest.Cloud
 	api           kubernetes.Interface
+	managerFile   string
 	managerConfig *config.Config
 	driver        *controller.Service
 	// nodes are the current ones, oldest first. nodesAdded counts deleted ones too.
@@ -64,8 +65,12 @@ func newCluster(t *testing.T, model cloudmodel.Model, rules accessRules) *cluste
 		t: t, model: model, cloud: cloud, recorder: &recorder{t: t, cloud: cloud.Cloud},
 		api: kubetest.NewAPI(&v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, UID: clusterID}}),
 	}
-	c.managerConfig = c.newConfig(rules.manager, c.managerSettings()...)
-	c.driver = c.newDriver(c.newConfig(rules.driver))
+	c.managerFile = c.newConfigFile(rules.manager, c.managerSettings()...)
+	c.managerConfig = c.readConfig(c.managerFile)
+	c.driver = c.newDriver(c.readConfig(c.newConfigFile(rules.driver)))
+	if !model.OnShared {
+		c.addStaticRoute()
+	}
 	c.initialObjects = c.countObjects()
 	return c
 }

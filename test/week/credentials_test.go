@@ -27,8 +27,8 @@ var (
 	}
 )
 
-// newConfig returns a cloud.conf with a new application credential, followed by the lines.
-func (c *cluster) newConfig(ruleFiles []string, lines ...string) *config.Config {
+// newConfigFile returns a cloud.conf with a new application credential, followed by the lines.
+func (c *cluster) newConfigFile(ruleFiles []string, lines ...string) string {
 	var spec simulator.ApplicationCredentialSpec
 	for _, file := range ruleFiles {
 		text, err := os.ReadFile(file)
@@ -38,8 +38,11 @@ func (c *cluster) newConfig(ruleFiles []string, lines ...string) *config.Config 
 		spec.AccessRules = append(spec.AccessRules, rules...)
 	}
 	credential := c.cloud.AddApplicationCredential(spec)
-	text := fmt.Sprintf("[Global]\nauth-url=%s\napplication-credential-id=%s\napplication-credential-secret=%q\n%s\n",
+	return fmt.Sprintf("[Global]\nauth-url=%s\napplication-credential-id=%s\napplication-credential-secret=%q\n%s\n",
 		simulator.IdentityURL(simulator.Endpoint), credential.ID, credential.Secret, strings.Join(lines, "\n"))
+}
+
+func (c *cluster) readConfig(text string) *config.Config {
 	cfg, report := config.Read(strings.NewReader(text), "cloud.conf", config.Env{})
 	must(c.t, report.Err())
 	return cfg

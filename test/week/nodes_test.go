@@ -63,7 +63,7 @@ func (c *cluster) pendingNodeChange() string {
 		return "Node not deleted"
 	case slices.ContainsFunc(list.Items, func(n v1.Node) bool { return routes.Uninitialized(&n) }):
 		return "Node not initialized"
-	case !c.model.OnShared && len(c.cloud.Router(c.cloud.RouterID).Routes) != len(c.nodes):
+	case !c.model.OnShared && len(c.cloud.Router(c.cloud.RouterID).Routes) != c.initialObjects["route"]+len(c.nodes):
 		return "routes not updated"
 	}
 	for _, balancer := range c.cloud.LoadBalancers() {

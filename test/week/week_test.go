@@ -7,6 +7,9 @@
 //   - New is the number of volumes that were created, temporary ones included.
 //   - The lines below a row have the calls that the cloud refused with 401, 403 or 413, and the reasons of Underlay's Warnings.
 //
+// Where the nodes have a router, it has an administrator's static route from the start. `underlay cleanup` runs after the
+// leak check, so that it hides no leak.
+//
 // Time is virtual, and idle hours cost nothing because nothing polls in them: the controller manager runs only on the
 // mornings when nodes or Services change, the CSI driver runs without its health probe, and RPCs are retried only
 // within a step.
@@ -27,12 +30,14 @@ import (
 	"k8s.io/klog/v2"
 
 	"underlay/internal/testing/cloudmodel"
+	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/*.txt")
 
 func TestMain(m *testing.M) {
+	kubetest.HideKubeconfig()
 	klog.SetLogger(logr.Discard())
 	utilruntime.ErrorHandlers = nil // the default handler sleeps by a clock that the bubbles do not share
 	debug.SetGCPercent(800)
@@ -81,6 +86,7 @@ func (c *cluster) week() {
 		if c.managerConfig.LoadBalancer.Enabled {
 			c.step("Service", c.createPlainService)
 			c.step("Service with TLS", c.createTLSService)
+			c.step("share a load balancer", c.createGuestService)
 		}
 	})
 	c.step("4 PVCs of 100 GiB", func() outcome { return c.createClaims(large) })
@@ -96,6 +102,9 @@ func (c *cluster) week() {
 		c.step("add a node", func() outcome { return c.addNodes(1) })
 		c.step("drain a node", func() outcome { return c.drainOldestNode(large) })
 		c.step("delete its server", c.deleteOldestServer)
+		if c.managerConfig.LoadBalancer.Enabled {
+			c.step("replace the shared one", c.replaceSharedBalancer)
+		}
 	})
 	c.step("full backups", func() outcome { return c.backUp(large, "a|wed") })
 	c.step("expire Tue", func() outcome { return c.expire(large, "Tue") })
@@ -125,6 +134,11 @@ func (c *cluster) week() {
 		c.step("delete nodes", c.deleteNodes)
 	})
 	c.step("leak check", c.findLeaks)
+	c.step("cleanup, list", c.listClusters)
+	c.step("cleanup, remove", c.cleanUpCluster)
+	if !c.model.OnShared {
+		c.step("static route check", c.checkStaticRoute)
+	}
 }
 
 // logf logs only with -v, so that a failure prints just the diff.
