@@ -32,7 +32,7 @@ func (t Tools) mkfsArguments(ctx context.Context, kind, path string, options []s
 	var own []string
 	switch kind {
 	case "ext2", "ext3", "ext4":
-		own = []string{"-F", "-m0", "-E", "nodiscard"}
+		own, options = []string{"-F", "-m0"}, withNoDiscard(options)
 	case "xfs":
 		own = append([]string{"-f", "-K"}, t.disableNewFeatures(ctx, options)...)
 	case "btrfs":
