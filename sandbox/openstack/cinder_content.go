@@ -35,7 +35,7 @@ func (c *Cloud) ReadVolume(id string) string {
 	defer c.mu.Unlock()
 	c.cinder.settle()
 	switch v := c.cinder.volumes.byID[id]; {
-	case v == nil:
+	case v == nil, v.Status == cinderRestoring, v.Status == cinderCreating && v.backupID != "":
 		return ""
 	case v.truncated:
 		return "truncated " + v.content

@@ -87,12 +87,12 @@ func (c *cinder) restore(job cinderRestore) {
 	rest := c.pace.Backup / 10
 	c.later(v, c.pace.Backup-rest, func() {
 		content, status := c.transfer(job)
+		v.content, v.truncated = content, status == cinderAvailable && c.truncates(job)
 		c.later(v, rest, func() {
 			intoOriginal := b.volumeID == v.ID && v.Metadata["src_backup_id"] == ""
 			if status != cinderBadRestore && !intoOriginal && c.version.recordsSourceBackup() {
 				v.Metadata["src_backup_id"] = b.ID
 			}
-			v.content, v.truncated = content, status == cinderAvailable && c.truncates(job)
 			c.transitionTo(v, status)
 		})
 	})

@@ -131,6 +131,12 @@ func (c *Client) RestoreBackup(ctx context.Context, backupID, volumeID string) e
 	})
 }
 
+// RulesAllowRestore is false if the token has access rules, and none of them allows RestoreBackup.
+func (c *Client) RulesAllowRestore(ctx context.Context) bool {
+	identity, err := c.session.Identity(ctx)
+	return err != nil || identity.Allows == nil || identity.Allows(http.MethodPost, "/v3/"+identity.Project+"/backups/ID/restore")
+}
+
 // DeleteBackup implements controller.Backups. The deletion is asynchronous.
 func (c *Client) DeleteBackup(ctx context.Context, id string) error {
 	return c.byID(ctx, session.Request{Op: opBackupDelete, Service: c.backups, Path: []string{"backups", id}})

@@ -173,3 +173,14 @@ func TestClusterID(t *testing.T) {
 		t.Errorf("got %v, want a denial", err)
 	}
 }
+
+func TestCheckVolumeHandle(t *testing.T) {
+	a := newAPI(t)
+	a.text = `{"kind": "PersistentVolumeList", "items": [{"metadata": {"name": "imported"}, "spec": {"csi": {"volumeHandle": "v-1"}}}]}`
+	if err := a.reader.CheckVolumeHandle(t.Context(), "v-1"); err != nil {
+		t.Errorf("a volume with a PersistentVolume: got %v", err)
+	}
+	if err := a.reader.CheckVolumeHandle(t.Context(), "v-2"); !errors.Is(err, cloud.ErrNotFound) {
+		t.Errorf("a volume without one: got %v", err)
+	}
+}

@@ -86,6 +86,12 @@ type backupRestorer interface {
 	RestoreBackup(ctx context.Context, backupID, volumeID string) error
 }
 
+// restoreRules is an optional part of Cloud. Without it, only a refusal shows that restores are not allowed.
+type restoreRules interface {
+	// RulesAllowRestore is false if the access rules of the credentials are known to lack RestoreBackup. It makes no call.
+	RulesAllowRestore(ctx context.Context) bool
+}
+
 // backupInspector is an optional part of Cloud. Without it, all backups are listed, and Cinder's release is unknown.
 type backupInspector interface {
 	// NewestBackups lists the project's newest backups, oldest first. more is true if there may be older ones.

@@ -92,14 +92,19 @@ type project struct {
 	deletedSnapshots recentIDs
 	postponed        postponedDeletions
 	// backupLocks are held from a check until the write that depends on it: by volume ID to create or delete a backup,
-	// and by backup ID to restore one.
-	backupLocks    keylock.Locks
-	restoreDenial  restoreDenial
+	// by zone to create one, and by backup ID to restore one.
+	backupLocks keylock.Locks
+	// restoreDenied is true if the credentials did not allow the last restore into an existing volume.
+	restoreDenied  atomic.Bool
 	refusedBackups refusedBackups
+	// awaitedBackups has the backups for which another one has waited; see backup_scheduling.go.
+	awaitedBackups recentIDs
 	// failedRestores has the backups whose restore has failed lately.
 	failedRestores recentIDs
 	// notExtendable has the names of volumes that are restored at their requested size; see restore_larger.go.
 	notExtendable recentIDs
+	// extended has the IDs of restored volumes whose extension this process has requested.
+	extended recentIDs
 	// emptyBackups has the volume IDs, by backup ID, of backups without data that have outlived their VolumeSnapshots.
 	emptyBackups sync.Map
 }

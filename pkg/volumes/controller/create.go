@@ -26,8 +26,8 @@ type creation struct {
 	requested bool
 	// restoreRequested is the same for the POST that restores a backup into the volume.
 	restoreRequested bool
-	// backup is the one to restore, after this call has read it.
-	backup volumeCopy
+	// facts is nil until this call has read the backup to restore.
+	facts *restoreFacts
 	// preferredZone is a zone that was requested although any zone is acceptable. anyZone is true
 	// after that failed; Cinder then chooses.
 	preferredZone string
@@ -52,13 +52,11 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	s.addClusterID(ctx, o.metadata)
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
-	if r.GetVolumeContentSource() != nil {
-		err = whileCopying(err)
-	}
 	if err := s.report(ctx, operation{"CreateVolume", "create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
 		return nil, err
 	}
 	c.warnOfZone(ctx, v)
+	c.warnOfSingleAttachment(ctx, v, r.GetVolumeCapabilities())
 	return &csi.CreateVolumeResponse{Volume: s.describeCreated(o, v, r.GetVolumeContentSource())}, nil
 }
 
@@ -85,6 +83,16 @@ func (c *creation) warnOfZone(ctx context.Context, v block.Volume) {
 	}
 }
 
+// warnOfSingleAttachment records an event if a ReadOnlyMany PVC can be used on only one node. That is no error, because
+// all its Pods may run there. ReadWriteMany is refused in this case.
+func (c *creation) warnOfSingleAttachment(ctx context.Context, v block.Volume, capabilities []*csi.VolumeCapability) {
+	if !v.Multiattach && slices.ContainsFunc(capabilities, func(c *csi.VolumeCapability) bool { return manyNodes(c.GetAccessMode().GetMode()) }) {
+		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventNotMultiattach, v.ID, fmt.Sprintf(
+			"The PVC is ReadOnlyMany, but volume type %q does not support multiattach, so its Pods can run on only one node at a time. "+
+				"To use it on several nodes, create it with a StorageClass whose parameter type names a volume type with multiattach", v.Type))
+	}
+}
+
 // run repeats until the volume is available or has failed.
 func (c *creation) run(ctx context.Context) (block.Volume, error) {
 	for {
@@ -105,12 +113,8 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 		}
 		switch rule.Action {
 		case verdict.Done:
-			switch {
-			case c.awaitsRestore(v):
-				err = c.restore(ctx, v)
-			case c.awaitsExtension(v):
-				err = c.extend(ctx, v)
-			default:
+			var ready bool
+			if ready, err = c.checkRestored(ctx, v); ready {
 				return v, c.finish(ctx, v, duplicates)
 			}
 		case verdict.Act:
@@ -128,12 +132,27 @@ func (c *creation) run(ctx context.Context) (block.Volume, error) {
 	}
 }
 
-// checkExisting returns an error unless the call can continue with the volume.
+// checkExisting returns an error unless the call can continue with the volume. It reads the backup of a restore that an
+// earlier call has begun.
 func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 	if err := c.compare(ctx, v); err != nil {
 		return err
 	}
-	return c.warnOfEarlierRestore(ctx, v)
+	if c.facts != nil || !c.s.isRestored(c.request, v) {
+		return nil
+	}
+	backup, err := c.p.volumeCopy(ctx, c.request.sourceSnapshotID)
+	if err != nil {
+		return err
+	}
+	if !backup.backup && backup.status != block.SnapshotGone {
+		return status.Errorf(codes.AlreadyExists, "volume %s (%s) exists, and was not created from snapshot %s", v.Name, v.ID, backup.id)
+	}
+	if c.facts, err = c.readRestoreFacts(ctx, backup); err != nil {
+		return err
+	}
+	c.warnOfPlainBackup(ctx, v)
+	return nil
 }
 
 // finish completes the metadata and deletes duplicates of a volume that is available.
@@ -165,7 +184,7 @@ func (c *creation) create(ctx context.Context) error {
 		return c.p.CreateVolume(ctx, request)
 	})
 	if c.isReducedSizeRefused(request, err) {
-		c.restartAtRequestedSize(ctx)
+		c.restartAtRequestedSize()
 		return nil
 	}
 	if errors.Is(err, cloud.ErrInvalid) && c.retryInAnyZone() {
@@ -184,7 +203,12 @@ func (c *creation) create(ctx context.Context) error {
 
 // wait waits until Cinder has finished creating the volume.
 func (c *creation) wait(ctx context.Context, id string) error {
-	_, err := c.p.awaitVolume(ctx, id, creationSettled)
+	v, err := c.p.awaitVolume(ctx, id, creationSettled)
+	if err != nil && v.Status == block.StatusCreating && !c.awaitsRestore(v) {
+		// A copy may take longer than an empty volume, and Cinder does not always show the source yet.
+		v.SourceVolumeID, v.SourceSnapshotID = c.request.sourceVolumeID, c.request.sourceSnapshotID
+		return withRemedy(err, verdict.OfVolume(v))
+	}
 	return err
 }
 
@@ -210,7 +234,7 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 		return nil
 	}
 	if !restoreFailed && c.awaitsExtension(v) { // Cinder's scheduler can have a minimum size
-		c.restartAtRequestedSize(ctx)
+		c.restartAtRequestedSize()
 		return nil
 	}
 	code := codes.FailedPrecondition

@@ -18,6 +18,22 @@ import (
 
 const scheduling = "schedule allocate volume: Could not find any available weighted backend."
 
+func TestCreateVolume_ReadOnlyManyWithoutMultiattach(t *testing.T) {
+	for volumeType, warned := range map[string]bool{"plain": true, "shared": false} {
+		inBubble(t, func(t *testing.T) {
+			w := newCloud(t, 1)
+			w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: volumeType, Multiattach: !warned})
+			p, request := w.start(), createRequest("data", 1)
+			p.create("for one node", 1)
+			request.Parameters["type"] = volumeType
+			request.VolumeCapabilities = []*csi.VolumeCapability{mount(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)}
+			if must(w, p.CreateVolume, request); p.hasEvent("VolumeNotMultiattach") != warned {
+				t.Errorf("type %s: got the events %q", volumeType, p.events)
+			}
+		})
+	}
+}
+
 func TestCreate_WaitsForAvailable(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newCloud(t, 1)

@@ -57,13 +57,14 @@ func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) er
 // warnOfPlainBackup records an event if a backup without encryption is restored into a volume of an encrypting type.
 // Cinder then drops the key of the volume. A refusal could block a restore in an emergency.
 func (c *creation) warnOfPlainBackup(ctx context.Context, target block.Volume) {
-	if !c.backup.backup || !target.Encrypted {
+	if c.facts == nil || !c.facts.backup.backup || !target.Encrypted {
 		return
 	}
-	if encrypted, _ := c.p.isEncrypted(ctx, c.backup); !encrypted {
-		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventNotEncrypted, c.backup.id, fmt.Sprintf(
+	backup := c.facts.backup
+	if encrypted, _ := c.p.isEncrypted(ctx, backup); !encrypted {
+		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventNotEncrypted, backup.id, fmt.Sprintf(
 			"Volume type %q encrypts, but backup %s shows no encryption, and Cinder restores a plain backup without encrypting it. "+
-				"To encrypt the data, copy the files to a new PVC of this StorageClass", target.Type, c.backup.id))
+				"To encrypt the data, copy the files to a new PVC of this StorageClass", target.Type, backup.id))
 	}
 }
 

@@ -82,8 +82,19 @@ var (
 	}
 	eventRestoreUncertain = telemetry.Event{
 		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
-		Meaning: "A backup is restored under conditions in which Cinder can return wrong data without an error. The message names the condition.",
-		Advice:  "Check the restored data before you rely on it. If the message names an access rule, add it to the driver's credentials.",
+		Meaning: "A backup was restored under conditions in which Cinder can return wrong data, or a volume that is too short, without an error. The message names the condition.",
+		Advice:  "Check the restored data before you rely on it, and follow the steps in the message.",
+	}
+	eventRestoreRestarted = telemetry.Event{
+		Reason: "RestoreRestarted", Type: "Normal", Object: "PersistentVolumeClaim",
+		Meaning: "Cinder did not finish the restore of a backup, or it was begun in a way that can return wrong data. " +
+			"The volume, which no PersistentVolume uses, is deleted, and the backup is restored again.",
+		Advice: "None.",
+	}
+	eventNotMultiattach = telemetry.Event{
+		Reason: "VolumeNotMultiattach", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
+		Meaning: "The PVC is `ReadOnlyMany`, but its volume type does not support multiattach. A Pod on a second node does not start.",
+		Advice:  "None, if all its Pods run on one node. Otherwise create the PVC with a StorageClass whose `type` supports multiattach.",
 	}
 	eventNotEncrypted = telemetry.Event{
 		Reason: "RestoredDataNotEncrypted", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
@@ -113,7 +124,7 @@ func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
 		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter, eventZoneHasNoNode,
-		eventInOtherZone, eventRestoreUncertain, eventNotEncrypted,
+		eventInOtherZone, eventRestoreUncertain, eventRestoreRestarted, eventNotMultiattach, eventNotEncrypted,
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"underlay/pkg/volumes/verdict"
@@ -23,15 +22,6 @@ func retained(err error, r verdict.Remedy) error {
 	return &obstacle{status: status.Convert(err), remedy: r, retained: true}
 }
 
-// whileCopying marks the timeout of a restore or a clone. Cinder does not always show the source of a volume that it is
-// creating, so the remedy may be that for an empty volume.
-func whileCopying(err error) error {
-	if o, ok := errors.AsType[*obstacle](err); ok && o.status.Code() == codes.DeadlineExceeded {
-		return &obstacle{status: o.status, remedy: o.remedy, copying: true}
-	}
-	return err
-}
-
 // setFailed exports whether the last attempt of an operation failed.
 func (s *Service) setFailed(op operation, failed bool) {
 	s.failures.Set(op.key, op.rpc, op.subject.String(), failed)
@@ -43,5 +33,5 @@ func isFailure(err error, lasted time.Duration) bool {
 	if !ok || o.retained {
 		return false
 	}
-	return o.remedy.Patience <= alertDelay && !o.copying || lasted >= o.remedy.Patience+copyMargin
+	return o.remedy.Patience <= alertDelay || lasted >= o.remedy.Patience+copyMargin
 }

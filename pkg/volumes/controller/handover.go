@@ -21,6 +21,12 @@ type PersistentVolumes interface {
 	CheckPersistentVolume(ctx context.Context, name string) error
 }
 
+// volumeFinder is an optional part of PersistentVolumes. Without it, only the name in a request is checked.
+type volumeFinder interface {
+	// CheckVolumeHandle returns cloud.ErrNotFound if no PersistentVolume names the volume.
+	CheckVolumeHandle(ctx context.Context, volumeID string) error
+}
+
 // accessModes are those of Kubernetes, as external-provisioner translates them (pkg/accessmodes/access_modes.go).
 var accessModes = map[csi.VolumeCapability_AccessMode_Mode]string{
 	csi.VolumeCapability_AccessMode_SINGLE_NODE_WRITER:        "ReadWriteOnce",

@@ -20,8 +20,6 @@ type obstacle struct {
 	remedy verdict.Remedy
 	// retained is true if a deletion only waits for that of dependent objects.
 	retained bool
-	// copying is true if the RPC may be waiting for data to be copied, whatever the remedy says.
-	copying bool
 }
 
 func (o *obstacle) Error() string { return o.status.Err().Error() }

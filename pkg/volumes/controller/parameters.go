@@ -53,7 +53,8 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: "mkfs-options", Default: "none", Ours: true, Meaning: "Arguments for mkfs, separated by spaces or commas: `-E nodiscard,-O ^metadata_csum`.",
+			Name: "mkfs-options", Default: "none", Ours: true, Meaning: "Arguments for mkfs, separated by spaces or commas: `-E stride=4,-O ^metadata_csum`. " +
+				"For ext2, ext3 and ext4, all `-E` options are merged with `nodiscard`, unless one is `discard`.",
 			synonyms: []string{"mkfs", "mkfsParams", "mkfsArgs", "formatOptions", "fsFormatOptions", "fsOptions"},
 		},
 		storeText(func(o *createRequest) *string { return &o.mkfsOptions }),

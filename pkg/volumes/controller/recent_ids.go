@@ -22,6 +22,16 @@ func (r *recentIDs) add(id string) {
 	r.added[id] = time.Now()
 }
 
+// firstAdded adds an ID unless it is there, and returns when it was added.
+func (r *recentIDs) firstAdded(id string) time.Time {
+	if !r.has(id) {
+		r.add(id)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.added[id]
+}
+
 func (r *recentIDs) has(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

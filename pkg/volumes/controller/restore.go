@@ -1,11 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,7 +16,8 @@ import (
 )
 
 // A restore has either one step, in which Cinder creates the volume from the backup, or two: the driver creates an empty
-// volume, and Cinder overwrites it. restore_plan.go chooses, and this file has the second step.
+// volume, and Cinder overwrites it. restore_plan.go chooses, this file has the second step, and restore_check.go decides
+// whether the volume may be returned.
 
 // restoreRule is the access rule for the second step.
 const restoreRule = "POST /**/backups/*/restore"
@@ -29,13 +28,14 @@ func (s *Service) targetDescription(backup string) string {
 	return owner.TruncateName("Restore of backup " + backup + " by " + block.DriverName + " for cluster " + s.cluster)
 }
 
+// isMarkedReturned reports whether a response may have named a restored volume. completeMetadata adds the mark before that.
+func isMarkedReturned(v block.Volume) bool { return v.Metadata[block.MetadataRestoredAs] == v.ID }
+
 // awaitsRestore reports whether a volume was created empty for the requested backup, and does not have its data yet.
-// Cinder records the backup when the restore has succeeded, and completeMetadata adds a mark before a response names the
-// volume. Either one protects the volume from being overwritten again.
+// Cinder records the backup when the restore has succeeded. A volume that was returned is never overwritten.
 func (c *creation) awaitsRestore(v block.Volume) bool {
 	backup := c.request.sourceSnapshotID
-	finished := v.SourceBackupID == backup || v.Metadata[block.MetadataRestoredAs] == v.ID
-	return v.Description == c.s.targetDescription(backup) && !finished
+	return v.Description == c.s.targetDescription(backup) && v.SourceBackupID != backup && !isMarkedReturned(v)
 }
 
 // restore has Cinder overwrite an empty volume with the backup, and waits for that. The volume is deleted before an
@@ -51,8 +51,7 @@ func (c *creation) restore(ctx context.Context, v block.Volume) error {
 	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
 		return abortedBy(kept, "%s; the empty volume %s is not deleted yet", status.Convert(err).Message(), v.ID)
 	}
-	denied := c.p.restoreDenial.recent() != nil && status.Code(err) == codes.PermissionDenied
-	if !denied && !errors.Is(err, errRestoreNotRecorded) {
+	if status.Code(err) != codes.PermissionDenied {
 		return err
 	}
 	c.requested = false // planRestore now tries the single step
@@ -69,43 +68,28 @@ func (c *creation) requestRestore(ctx context.Context, v block.Volume) error {
 		return err
 	}
 	defer unlock()
-	backup, err := c.p.volumeCopy(ctx, c.request.sourceSnapshotID)
-	if err != nil {
+	if err := c.awaitBackup(ctx); err != nil {
 		return err
 	}
-	if backup, err = c.p.awaitRestorable(ctx, backup); err != nil {
-		return err
-	}
-	if !c.requested { // otherwise planRestore has just checked it
-		if err := c.checkSecondStep(ctx, backup); err != nil {
-			return err
-		}
-	}
+	backupID := c.request.sourceSnapshotID
 	c.restoreRequested = true
 	_, err = sendPendingWrite(ctx, c.p.writes, "create volume "+c.request.name, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, c.p.restoreBackup(ctx, backup.id, v.ID)
+		return struct{}{}, c.p.restoreBackup(ctx, backupID, v.ID)
 	})
 	if err != nil {
-		return backupWriteError(ctx, "restore backup "+backup.id, err)
+		return backupWriteError(ctx, "restore backup "+backupID, err)
 	}
-	klog.FromContext(ctx).Info("Backup is being restored", "backup", backup.id, "volume", v.ID)
+	klog.FromContext(ctx).Info("Backup is being restored", "backup", backupID, "volume", v.ID)
 	return nil
 }
 
-// errRestoreNotRecorded is for an empty volume that release 0.6.0 has created on Train or earlier.
-var errRestoreNotRecorded = status.Error(codes.FailedPrecondition, "this release of Cinder does not show whether a backup was restored into an existing volume")
-
-// checkSecondStep returns an error if the backup must not be restored into the volume of an earlier call.
-func (c *creation) checkSecondStep(ctx context.Context, backup volumeCopy) error {
-	version, err := c.p.cinderVersion(ctx)
-	if err != nil {
-		return err
+// awaitBackup waits until the requested backup can be restored. Its error is final if that will not happen.
+func (c *creation) awaitBackup(ctx context.Context) error {
+	backup, err := c.p.volumeCopy(ctx, c.request.sourceSnapshotID)
+	if err == nil {
+		_, err = c.p.awaitRestorable(ctx, backup)
 	}
-	if !version.recordsRestore() {
-		return errRestoreNotRecorded
-	}
-	_, err = c.checkRestorable(ctx, backup)
-	return err
+	return cmp.Or(err, c.facts.overwritten)
 }
 
 // lockRestore keeps this process from starting another restore of a backup. Cinder accepts a second one until the status
@@ -123,9 +107,9 @@ func (p *project) restoreBackup(ctx context.Context, backupID, volumeID string) 
 	if restorer, can := p.Cloud.(backupRestorer); can {
 		err = restorer.RestoreBackup(ctx, backupID, volumeID)
 	}
-	if cloud.Forbidden(err) && p.restoreDenial.set(err) {
+	if cloud.Forbidden(err) && !p.restoreDenied.Swap(true) {
 		klog.FromContext(ctx).Info("The credentials do not allow restoring a backup into an existing volume, which incremental backups and some backups on Ceph need. "+
-			"Add the access rule to them. Until then, if your volumes are files, as on NFS, expand each restored PVC before you use it",
+			"Add the access rule to them",
 			"rule", restoreRule, "err", err)
 	}
 	return err
@@ -151,30 +135,25 @@ func (c *creation) restoreFailure(ctx context.Context) string {
 	return why
 }
 
-// denialLifetime is how long restores do not try the call that was denied. Credentials can be replaced at any time.
-const denialLifetime = 2 * time.Minute
-
-// restoreDenial remembers that the credentials do not allow RestoreBackup. The zero value is ready to use.
-type restoreDenial struct {
-	mu  sync.Mutex
-	err error
-	at  time.Time
+// mayBeDeniedRestore reports whether the access rules lack the second step, or Cinder refused the last one. It makes no call.
+func (p *project) mayBeDeniedRestore(ctx context.Context) bool {
+	rules, has := p.Cloud.(restoreRules)
+	return p.restoreDenied.Load() || has && !rules.RulesAllowRestore(ctx)
 }
 
-// set records a denial, and reports whether it is the first.
-func (d *restoreDenial) set(err error) (first bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	first, d.err, d.at = d.err == nil, err, time.Now()
-	return first
-}
+// noVolume is an ID that no volume has.
+const noVolume = "00000000-0000-0000-0000-000000000000"
 
-// recent returns the denial, or nil if the call should be tried.
-func (d *restoreDenial) recent() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if time.Since(d.at) > denialLifetime {
-		return nil
+// isDeniedRestore finds out whether the credentials, which can be replaced at any time, allow the second step. It requests
+// a restore into a volume that does not exist: Cinder checks its policy first (cinder/backup/api.py, restore).
+func (p *project) isDeniedRestore(ctx context.Context, backupID string) (bool, error) {
+	switch err := p.restoreBackup(ctx, backupID, noVolume); {
+	case cloud.Forbidden(err):
+		return true, nil
+	case err == nil || isAnyOf(err, cloud.ErrNotFound, cloud.ErrInvalid, cloud.ErrBusy):
+		p.restoreDenied.Store(false)
+		return false, nil
+	default:
+		return false, readError(ctx, "find out whether the credentials allow restoring backup "+backupID, err)
 	}
-	return d.err
 }

@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -22,32 +21,28 @@ const extensionGiB = 1
 
 // planExtension reduces the size of the volume for a chunked backup, if the backup still fits.
 func (c *creation) planExtension(request *block.VolumeRequest) {
-	if request.SizeGiB > c.backup.sizeGiB && !c.p.notExtendable.has(c.request.name) {
+	if request.SizeGiB > c.facts.backup.sizeGiB && !c.p.notExtendable.has(c.request.name) {
 		request.SizeGiB -= extensionGiB
 	}
 }
 
 // awaitsExtension reports whether a volume has the reduced size, and no response has named it yet.
 func (c *creation) awaitsExtension(v block.Volume) bool {
-	returned := v.Metadata[block.MetadataRestoredAs] == v.ID
-	return c.s.isRestored(c.request, v) && !returned && v.SizeGiB+extensionGiB == c.request.sizes.minGiB
+	return c.s.isRestored(c.request, v) && !isMarkedReturned(v) && v.SizeGiB+extensionGiB == c.request.sizes.minGiB
 }
 
 // extend gives a restored volume the requested size, or deletes it so that the restore can start again.
 func (c *creation) extend(ctx context.Context, v block.Volume) error {
+	c.p.extended.add(v.ID)
 	_, err := (&expansion{p: c.p, desired: c.request.sizes}).run(ctx, v)
 	if err == nil || isRetriable(status.Code(err)) {
 		return err
 	}
 	// The volume may be the only copy of the data.
-	backup, unusable := c.p.volumeCopy(ctx, c.request.sourceSnapshotID)
-	if unusable == nil {
-		_, unusable = c.p.awaitRestorable(ctx, backup)
-	}
-	if unusable != nil {
+	if unusable := c.awaitBackup(ctx); unusable != nil {
 		return abortedBy(err, "the restored volume %s is kept, because its backup cannot be restored again (%s)", v.ID, status.Convert(unusable).Message())
 	}
-	c.restartAtRequestedSize(ctx)
+	c.restartAtRequestedSize()
 	klog.FromContext(ctx).Info("Deleting a restored volume that Cinder could not extend", "volume", v.ID, "err", err)
 	if kept := c.p.deleteAndWait(ctx, v); kept != nil {
 		return abortedBy(kept, "Cinder could not extend the restored volume %s, and it is not deleted yet", v.ID)
@@ -62,9 +57,24 @@ func (c *creation) isReducedSizeRefused(request block.VolumeRequest, err error) 
 }
 
 // restartAtRequestedSize prepares a restore without the extension.
-func (c *creation) restartAtRequestedSize(ctx context.Context) {
+func (c *creation) restartAtRequestedSize() {
 	c.p.notExtendable.add(c.request.name)
 	c.requested, c.restoreRequested = false, false
-	c.warnUncertain(ctx, "size", fmt.Sprintf("Cinder could not restore backup %s into a smaller volume and extend that, so it is restored at %d GiB. "+
-		"If your volumes are files, as on NFS, the disk is only as large as the backup until you expand the PVC", c.request.sourceSnapshotID, c.request.sizes.minGiB))
 }
+
+// mayBeShort reports whether a restored volume is shorter than its size if it is a file, and no extension will correct that.
+func (c *creation) mayBeShort(v block.Volume, skippedZeros bool) bool {
+	f := c.facts
+	if !f.backup.backup || f.driver == driverCeph || c.awaitsExtension(v) || c.p.extended.has(v.ID) {
+		return false
+	}
+	if v.SizeGiB > f.backup.sizeGiB {
+		return !isMarkedReturned(v) // the call that returned it has extended it, or has warned
+	}
+	return skippedZeros || v.SizeGiB > dataSize(f.backup.stored)
+}
+
+// shortFileWarning follows the ID of the volume. Cinder's NFS driver fails to extend an attached volume, and only an
+// administrator can then reset its status (cinder/volume/drivers/nfs.py, extend_volume).
+const shortFileWarning = " is too short if your volumes are files, as on NFS. Its Pod then does not start, and reports that the device has not grown yet. " +
+	"In that case, stop the Pod, wait until the volume is detached, expand the PVC by 1 GiB, and start the Pod again. Do not expand it while it is attached"

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
 	simulator "underlay/sandbox/openstack"
@@ -30,8 +31,31 @@ func TestRestoreLarger_FileVolumes(t *testing.T) {
 				backup := p.backUp("monday", volume, fullBackup)
 				p.wantRestoredAt(backup, sizeGiB)
 				refused(w, p.CreateVolume, fromSnapshot("restored", sizeGiB+1, backup), codes.AlreadyExists)
+				again := w.start()
+				if again.wantRestoredAt(backup, sizeGiB); len(p.events)+len(again.events) > 0 {
+					w.t.Errorf("got the events %q and %q", p.events, again.events)
+				}
 			})
 		}
+	}
+}
+
+// The expansion is the advice of the Warning.
+func TestRestore_ShortFile(t *testing.T) {
+	for _, sparse := range []string{"true", "false"} {
+		onPosix(t, func(w *testCloud, p *process, volume string) {
+			w.cloud.SetFileVolumes(true)
+			request := fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup))
+			if request.Parameters["sparseRestore"] = sparse; sparse == "false" {
+				w.denyRestore()
+			}
+			id := must(w, p.CreateVolume, request).GetVolume().GetVolumeId()
+			p.wantEvent("RestoredDataUncertain", id, "does not start", "stop the Pod", "expand the PVC")
+			must(w, p.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: id, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}})
+			if got := w.cloud.ReadVolume(id); got != "monday" {
+				w.t.Errorf("the expanded volume has %q", got)
+			}
+		})
 	}
 }
 
@@ -87,13 +111,14 @@ func TestRestoreLarger_FallsBackToRequestedSize(t *testing.T) {
 }
 
 func TestRestoreLarger_InvalidRequestFails(t *testing.T) {
-	for message, warned := range map[string]bool{"The size is above the maximum.": true, "The zone is invalid.": false} {
+	for message, requests := range map[string]int{"The size is above the maximum.": 2, "The zone is invalid.": 1} {
 		onPosix(t, func(w *testCloud, p *process, volume string) {
 			backup := p.backUp("monday", volume, fullBackup)
+			w.cloud.ResetCalls()
 			w.cloud.AddFault(simulator.Fault{Match: "POST /volumes", Status: http.StatusBadRequest, Message: message})
 			refused(w, p.CreateVolume, fromSnapshot("restored", 5, backup), codes.InvalidArgument, message)
-			if p.hasEvent("RestoredDataUncertain") != warned {
-				w.t.Errorf("%s Got the events %q", message, p.events)
+			if got := w.cloud.Count("POST /volumes"); got != requests {
+				w.t.Errorf("%s Got %d requests, want %d", message, got, requests)
 			}
 		})
 	}

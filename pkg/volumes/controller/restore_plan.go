@@ -48,120 +48,101 @@ func (p *project) cinderVersion(ctx context.Context) (cinderVersion, error) {
 	return cinderVersion(minor), nil
 }
 
+// restoreFacts has what a restore depends on: the backup, and the cloud that stores it.
+type restoreFacts struct {
+	backup  volumeCopy
+	driver  backupDriver
+	version cinderVersion
+	// encrypted is read only for Ceph.
+	encrypted bool
+	// overwritten is an error if the backup may not be restored, because another one has or may have replaced its data.
+	overwritten error
+}
+
+// readRestoreFacts also records the warnings that apply to every way of restoring the backup.
+func (c *creation) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *restoreFacts, err error) {
+	p, b := c.p, backup.stored
+	f := &restoreFacts{backup: backup, driver: driverOf(b)}
+	if f.version, err = p.cinderVersion(ctx); err != nil {
+		return nil, err
+	}
+	if f.driver != driverChunked && (b.SnapshotID != "" || b.Incremental) {
+		all, err := p.backupsOf(ctx, b.VolumeID)
+		if err != nil {
+			return nil, err
+		}
+		var warning string
+		if warning, f.overwritten = all.checkOwnData(b); warning != "" {
+			c.warnUncertain(ctx, warning)
+		}
+		f.driver = all.driverOfMember(b)
+	}
+	if f.driver == driverCeph {
+		f.encrypted, err = p.isEncrypted(ctx, backup)
+	}
+	if f.encrypted && b.SnapshotID != "" {
+		c.warnUncertain(ctx, "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of backup "+b.ID+". Check the restored data")
+	}
+	return f, err
+}
+
+// oneStepRisk says how a restore in one step may corrupt the data, or is "". certain is false if that depends on
+// something that a project cannot see.
+//
+// The Ceph driver is correct for a backup of an unencrypted RBD volume that goes into another RBD volume, which it copies
+// as a diff (cinder/backup/drivers/ceph.py, _restore_volume).
+func (f *restoreFacts) oneStepRisk() (risk string, certain bool) {
+	switch b := f.backup.stored; {
+	case !f.version.maySkipZeros() || !f.backup.backup || f.driver == driverChunked && !b.Incremental:
+		return "", false
+	case f.driver != driverCeph:
+		return "from OpenStack 2023.1, blocks of an incremental backup that were overwritten with zeros get their earlier data back", f.version.skipsZeros()
+	case b.SnapshotID != "" || f.encrypted:
+		return "from OpenStack 2023.1, Cinder's Ceph backup driver writes the data of this backup to wrong offsets", true
+	default:
+		return "Cinder's Ceph backup driver is correct only if the original and the new volume are in Ceph too", false
+	}
+}
+
 const allowRestore = "add the access rule `" + restoreRule + "` to the driver's application credential, or ask your OpenStack administrator to allow backup:restore"
 
 // planRestore completes the request for a volume that gets the data of a backup, and returns the size that they need.
+// It chooses two steps unless they are impossible, or the StorageClass has sparseRestore and that is safe.
 func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *block.VolumeRequest) (sizeGiB int64, err error) {
-	driver, err := c.checkRestorable(ctx, backup)
+	f, err := c.readRestoreFacts(ctx, backup)
 	if err != nil {
 		return 0, err
 	}
-	version, err := c.p.cinderVersion(ctx)
-	if err != nil {
-		return 0, err
+	if c.facts = f; f.overwritten != nil {
+		return 0, f.overwritten
 	}
-	c.backup = backup
-	denial := c.p.restoreDenial.recent()
-	exactInOneStep := driver == driverChunked && !backup.stored.Incremental
-	keepsSize := c.request.sparseRestore || !version.maySkipZeros()
+	risk, certain := f.oneStepRisk()
 	// After a failure, only two steps show whether the volume or the backup service is the cause.
-	preferOneStep := exactInOneStep && keepsSize && !c.p.failedRestores.has(backup.id)
-	request.Description = c.s.targetDescription(backup.id)
-	if preferOneStep || denial != nil || !version.recordsRestore() {
+	sparse := c.request.sparseRestore && f.version.maySkipZeros() && risk == "" && !c.p.failedRestores.has(backup.id)
+	oneStep := sparse || !f.version.recordsRestore()
+	if !oneStep && c.p.mayBeDeniedRestore(ctx) {
+		if oneStep, err = c.p.isDeniedRestore(ctx, backup.id); err != nil {
+			return 0, err
+		}
+	}
+	switch {
+	case oneStep && certain:
+		return 0, withRemedy(status.Errorf(codes.FailedPrecondition,
+			"the driver is not allowed to restore backup %s into an existing volume (%s). Without that, %s", backup.id, restoreRule, risk), verdict.Remedy{Text: allowRestore})
+	case oneStep:
 		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
+	default:
+		request.Description = c.s.targetDescription(backup.id)
 	}
-	if exactInOneStep || !version.maySkipZeros() {
-		denial = nil // the single step writes no wrong data
+	if f.driver != driverCeph {
+		c.planExtension(request)
 	}
-	switch {
-	case driver == driverCeph:
-		return c.planCephRestore(ctx, backup, denial)
-	case denial != nil && version.skipsZeros():
-		return 0, needsSecondStep("Cinder restores the incremental backup "+backup.id, denial)
-	case denial != nil:
-		c.warnOfSkippedZeros(ctx)
-	}
-	c.planExtension(request)
-	return backup.sizeGiB, nil
-}
-
-// needsSecondStep returns the error for a backup that the single step would corrupt.
-func needsSecondStep(what string, denial error) error {
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "%s correctly only into an existing volume, and the driver is not allowed to request that: %v", what, denial),
-		verdict.Remedy{Text: allowRestore})
-}
-
-// planCephRestore returns the size of the volume that the Ceph driver needs, or an error if it would corrupt the data.
-// denial is why the restore has one step and may skip zeros, or nil. That is correct only for a backup of an unencrypted RBD
-// volume that goes into another RBD volume, which the driver copies as a diff (cinder/backup/drivers/ceph.py,
-// _restore_volume). A project cannot see the backend of a volume, so that case gets a warning.
-//
-// The image of an encrypted volume is larger than the volume by its LUKS header, and the driver copies only as many bytes
-// as the target's size. It has done the same when it created a backup from a snapshot.
-func (c *creation) planCephRestore(ctx context.Context, backup volumeCopy, denial error) (sizeGiB int64, err error) {
-	encrypted, err := c.p.isEncrypted(ctx, backup)
-	if err != nil {
-		return 0, err
-	}
-	fromSnapshot := backup.stored.SnapshotID != ""
-	switch {
-	case denial != nil && (fromSnapshot || encrypted):
-		return 0, needsSecondStep("Cinder's Ceph backup driver restores backup "+backup.id, denial)
-	case denial != nil:
-		c.warnUncertain(ctx, restoreRule, "The driver is not allowed to restore backup "+backup.id+" into an existing volume. Without that, Cinder's Ceph backup driver "+
-			"restores it correctly only if the original and the new volume are in Ceph too. Fix: "+allowRestore)
-	case encrypted && fromSnapshot:
-		c.warnUncertain(ctx, "encrypted "+backup.id, "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of backup "+backup.id+". Check the restored data")
-	case encrypted:
+	// The image of an encrypted volume is larger than the volume by its LUKS header, and the Ceph driver copies only as many
+	// bytes as the target's size. It has done the same when it created a backup from a snapshot.
+	if f.encrypted && backup.stored.SnapshotID == "" {
 		return backup.sizeGiB + 1, nil
 	}
 	return backup.sizeGiB, nil
-}
-
-// warnOfSkippedZeros records the event for an incremental backup that is restored in one step.
-func (c *creation) warnOfSkippedZeros(ctx context.Context) {
-	c.warnUncertain(ctx, restoreRule, "The incremental backup "+c.backup.id+" is not restored into an existing volume. From OpenStack 2023.1, blocks that were "+
-		"overwritten with zeros then get their earlier data back. Check the restored data. For an exact restore, "+allowRestore+", and restore the backup again")
-}
-
-// warnOfEarlierRestore records the events for a restore that an earlier call has begun, possibly in an earlier release.
-func (c *creation) warnOfEarlierRestore(ctx context.Context, v block.Volume) (err error) {
-	if c.backup.id != "" || !c.s.isRestored(c.request, v) {
-		return nil
-	}
-	if c.backup, err = c.p.volumeCopy(ctx, c.request.sourceSnapshotID); err != nil {
-		return err
-	}
-	c.warnOfPlainBackup(ctx, v)
-	if !c.backup.stored.Incremental || v.Description == c.s.targetDescription(c.backup.id) {
-		return nil
-	}
-	version, err := c.p.cinderVersion(ctx)
-	if version.maySkipZeros() {
-		c.warnOfSkippedZeros(ctx)
-	}
-	return err
-}
-
-func (c *creation) warnUncertain(ctx context.Context, topic, message string) {
-	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, topic, message)
-}
-
-// checkRestorable returns an error if another backup has overwritten this one, and otherwise its driver.
-func (c *creation) checkRestorable(ctx context.Context, backup volumeCopy) (backupDriver, error) {
-	b := backup.stored
-	if driver := driverOf(b); driver == driverChunked || b.SnapshotID == "" && !b.Incremental {
-		return driver, nil
-	}
-	all, err := c.p.backupsOf(ctx, b.VolumeID)
-	if err != nil {
-		return driverUnknown, err
-	}
-	warning, err := all.checkOwnData(b)
-	if warning != "" {
-		c.warnUncertain(ctx, b.ID, warning)
-	}
-	return all.driverOfMember(b), err
 }
 
 // isEncrypted reports whether a backup or, if it still exists, its volume shows encryption.

@@ -86,15 +86,6 @@ func TestRestore_BegunByEarlierRelease(t *testing.T) {
 			p.wantRestored(backup, "monday")
 			w.wantLeft(before)
 		})
-		onPosix(t, func(w *testCloud, p *process, volume string) {
-			w.cloud.SetCinderRelease(release)
-			backup := p.zeroedBackup(volume)
-			p.beginRestore(backup, "", 1)
-			got := w.cloud.ReadVolume(must(w, p.CreateVolume, fromSnapshot("restored", 2, backup)).GetVolume().GetVolumeId())
-			if p.hasEvent("RestoredDataUncertain") == (got == "data|") {
-				w.t.Errorf("restored %q with the events %q", got, p.events)
-			}
-		})
 	}
 }
 

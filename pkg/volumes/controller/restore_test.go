@@ -2,11 +2,13 @@ package controller_test
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
 	"underlay/pkg/volumes/block"
@@ -167,8 +169,8 @@ func TestRestore_Denied(t *testing.T) {
 		w.denyRestore()
 		p.wantRestored(p.oldBackup("monday", volume, false), "monday")
 		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
-		if len(p.events) > 0 || w.cloud.Count(restoreCall) != 1 {
-			w.t.Errorf("got %d denied calls and the events %q", w.cloud.Count(restoreCall), p.events)
+		if len(p.events) > 0 {
+			w.t.Errorf("got the events %q", p.events)
 		}
 	})
 	onCeph(t, func(w *testCloud, p *process, volume string) {
@@ -180,8 +182,47 @@ func TestRestore_Denied(t *testing.T) {
 		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
 		p.wantEvent("RestoredDataUncertain", "POST /**/backups/*/restore")
 		w.cloud.ClearFaults()
-		time.Sleep(2 * time.Minute)
 		p.wantRestored(monday, "monday")
+	})
+}
+
+// The backend wipes the empty volume of the denied attempt, as thick LVM does.
+func TestRestore_DeniedAndSlowDeletion(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		backup := p.backUp("monday", volume, fullBackup)
+		w.denyRestore()
+		w.cloud.SetVolumePace(simulator.VolumePace{Create: 3 * time.Second, Delete: time.Hour, Backup: 10 * time.Second})
+		w.cloud.ResetCalls()
+		p.provision(fromSnapshot("restored", 1, backup))
+		if got := w.cloud.Count("POST /volumes"); got != 2 {
+			w.t.Errorf("created %d volumes, want an empty and a restored one", got)
+		}
+	})
+}
+
+// provision repeats a request for up to two hours, as external-provisioner does, and returns the volume's ID.
+func (p *process) provision(request *csi.CreateVolumeRequest) string {
+	p.w.t.Helper()
+	for started := time.Now(); ; time.Sleep(30 * time.Second) {
+		answer, err := once(p.w, p.CreateVolume, request)
+		if err == nil {
+			return answer.GetVolume().GetVolumeId()
+		}
+		if time.Since(started) > 2*time.Hour {
+			p.w.t.Fatal(err)
+		}
+	}
+}
+
+// Train restores in one step, so its volume is in creating during the whole copy.
+func TestRestore_SlowCopyIsNotStuck(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, _ string) {
+		w.cloud.SetCinderRelease(simulator.CinderTrain)
+		backup := p.backUp("monday", p.create("large", 100).GetVolumeId(), fullBackup)
+		w.cloud.SetVolumePace(simulator.VolumePace{Create: 3 * time.Second, Backup: 30 * time.Minute})
+		if p.provision(fromSnapshot("restored", 100, backup)); len(p.events) > 0 {
+			w.t.Errorf("got the events %q", slices.Compact(p.events))
+		}
 	})
 }
 

@@ -41,7 +41,8 @@ func wayOut(err error) string {
 	case errors.Is(err, device.ErrConflict):
 		return "; run `udevadm trigger --subsystem-match=block` on this node, and if that does not help, drain and reboot it"
 	case errors.Is(err, device.ErrNotGrown):
-		return "; if this persists, the server does not see the new size: stop the volume's Pods until it is detached, then start them again"
+		return "; if this persists, the server does not see the new size: stop the volume's Pods until it is detached, then start them again; " +
+			"if it was restored from a backup and has never started, expand its PVC by 1 GiB while it is detached"
 	case errors.Is(err, device.ErrNotResizable):
 		return "; copy the data to a larger volume"
 	}

@@ -261,6 +261,10 @@ func (s *store) copies() {
 	if found, err := s.BackupsNamed(ctx, backup.Name); err != nil || len(found) != 1 {
 		s.t.Errorf("by name: got %+v, %v", found, err)
 	}
+	s.expect("restore into no volume", s.RestoreBackup(ctx, backup.ID, "00000000-0000-0000-0000-000000000000"), cloud.ErrNotFound)
+	if !s.RulesAllowRestore(ctx) {
+		s.t.Error("the driver's access rules are taken to lack restores")
+	}
 	restored := s.create(block.VolumeRequest{Name: "restored", SizeGiB: 1, SourceBackupID: backup.ID})
 	if restored.SourceBackupID != backup.ID {
 		s.t.Errorf("got %+v, want its backup told", restored)
