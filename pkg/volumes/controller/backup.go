@@ -127,7 +127,7 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 			c.p.deleteEmptyBackups(ctx, "") // may free quota for the next attempt
 			return err
 		}
-		if started, err := c.backUpSnapshot(ctx, source, snapshot, false); started || err != nil {
+		if started, err := c.backUpSnapshot(ctx, source, snapshot, nil); started || err != nil {
 			return err
 		}
 	}
@@ -138,7 +138,7 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 	case isRetriable(status.Code(err)):
 		return err
 	}
-	if started, err := c.backUpSnapshot(ctx, source, snapshot, true); started || err != nil {
+	if started, err := c.backUpSnapshot(ctx, source, snapshot, err); started || err != nil {
 		return err
 	}
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume of %d GiB, because Cinder's Ceph backup driver loses data without one: %s",
@@ -175,24 +175,33 @@ func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) err
 }
 
 // backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if the backup needs a
-// temporary volume. lastResort is true after Cinder has not created that volume.
-func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy, lastResort bool) (started bool, err error) {
+// temporary volume. noVolume is nil, or why Cinder has not created that volume.
+func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume, snapshot volumeCopy, noVolume error) (started bool, err error) {
 	unlock, err := c.p.lockBackupsOf(ctx, source.ID)
 	if err != nil {
 		return false, err
 	}
 	defer unlock()
-	inZone := c.p.filterZone(ctx, source, cmp.Or(c.zone, source.AvailabilityZone))
-	known, err := c.p.relevantBackups(ctx, source, inZone)
+	zone := cmp.Or(c.zone, source.AvailabilityZone)
+	unlockZone, err := c.p.lockBackupZone(ctx, zone)
+	if err != nil {
+		return false, err
+	}
+	defer unlockZone()
+	inZone := c.p.filterZone(ctx, source, zone)
+	known, err := c.p.backupsAfterScheduling(ctx, source, inZone)
 	if err != nil {
 		return false, err
 	}
 	driver, others := known.driverFor(source.ID, inZone), known.ofVolume(source.ID)
-	if driver == driverCeph || !lastResort && !c.prefersSnapshot(driver, known, inZone) {
+	if driver == driverCeph || noVolume == nil && !c.prefersSnapshot(driver, known, inZone) {
 		return false, nil
 	}
+	if unresolved := c.p.findUnresolved(ctx, known.unscheduled(inZone)); unresolved != nil {
+		return false, c.refuseDuringOutage(*unresolved, noVolume)
+	}
 	if driver == driverUnknown { // one backup from a snapshot is safe on Ceph too
-		if source.Encrypted { // Ceph would cut off the end, see planCephRestore
+		if source.Encrypted { // Ceph would cut off the end, see planRestore
 			return false, nil
 		}
 		if other := others.changing(); other != nil {
@@ -201,7 +210,7 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	}
 	return true, c.sendBackup(ctx, source, block.BackupRequest{
 		VolumeID: source.ID, SnapshotID: snapshot.id, Force: true,
-		Incremental: c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals),
+		Incremental: c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals, inZone),
 		Metadata:    map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
 	})
 }
@@ -209,7 +218,7 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 // prefersSnapshot reports whether a backup that is not known to go to Ceph should do without a temporary volume.
 func (c *copyOperation) prefersSnapshot(driver backupDriver, known backupList, inZone zoneFilter) bool {
 	switch {
-	case c.temporaryVolume, known.lacksBackupService(inZone):
+	case c.temporaryVolume, len(known.unscheduled(inZone)) > 0:
 		return false
 	case c.incremental: // all backups of a chain need the same volume ID
 		return true

@@ -93,8 +93,9 @@ const metadataSnapshotSize = "underlay/snapshot-size"
 // continuesChain reports whether the backup of a snapshot may be an incremental one, given the backups of its volume.
 // Cinder bases it on the newest backup with earlier data. Depending on its release, it either refuses if that one is
 // not available, or skips it (cinder/backup/api.py, create). The backup then fails if its base is smaller
-// (cinder/backup/chunkeddriver.py, backup).
-func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, maxIncrementals int) bool {
+// (cinder/backup/chunkeddriver.py, backup). Cinder ignores zones, so every backup that the chain may have must be in that
+// of the new one.
+func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, maxIncrementals int, inZone zoneFilter) bool {
 	if source.Status == block.StatusExtending { // it still shows the old size
 		return false
 	}
@@ -112,6 +113,14 @@ func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, max
 			return false
 		}
 		if base.Status == block.SnapshotAvailable {
+			break
+		}
+	}
+	for _, base := range earlier {
+		if base.Status != block.SnapshotError && !inZone(base) {
+			return false
+		}
+		if base.Status == block.SnapshotAvailable && !base.Incremental {
 			break
 		}
 	}
@@ -177,18 +186,6 @@ func (l backupList) driverFor(volumeID string, inZone zoneFilter) backupDriver {
 		return driverCeph
 	}
 	return driverUnknown
-}
-
-// lacksBackupService reports whether the last backup in the zone was never scheduled. If that happens to the backup of a
-// snapshot, Cinder clears the status of the snapshot's volume, which cannot be attached until an administrator resets it
-// (cinder/scheduler/manager.py, create_backup).
-func (l backupList) lacksBackupService(inZone zoneFilter) bool {
-	for _, b := range slices.Backward(l) {
-		if inZone(b) {
-			return b.NeverScheduled()
-		}
-	}
-	return false
 }
 
 // snapshotTimedOut reports whether the backup of a snapshot has failed with a timeout inside Cinder. Up to Xena, that

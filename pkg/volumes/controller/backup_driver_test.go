@@ -84,3 +84,23 @@ func TestBackupSource_ReadsFewVolumes(t *testing.T) {
 		}
 	})
 }
+
+// Release 0.7.0 based the backup for zone b on one in zone a.
+func TestIncrementalBackup_EndsChainOfTwoZones(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a", "b")
+		p := w.start()
+		volume := p.createIn("data", "a")
+		p.oldBackup("local", volume, false)
+		if _, err := p.client.CreateBackup(t.Context(), block.BackupRequest{Name: "mixed", VolumeID: volume, Incremental: true, AvailabilityZone: "b"}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		offSite := map[string]string{"type": "backup", "incremental": "true", "availability": "b"}
+		for _, want := range []bool{false, true} {
+			if got := p.storedBackup(p.backUp("incremental: "+strconv.FormatBool(want), volume, offSite)).Incremental; got != want {
+				t.Errorf("incremental: got %t, want %t", got, want)
+			}
+		}
+	})
+}

@@ -44,10 +44,9 @@ func TestUnscheduledBackup_ProtectsVolumesOfItsZone(t *testing.T) {
 		w.want(second, "available")
 		w.cloud.SetBackupService(true)
 		p.wantSource("in another zone", distant, incrementalBackup, "snapshot")
-		w.cloud.SetVolumeQuota("", "volumes", 3)
-		p.backUp("at a full quota", second, fullBackup)
-		w.cloud.SetVolumeQuota("", "volumes", -1)
-		if !p.storedBackup(p.backUp("afterwards", second, incrementalBackup)).Incremental {
+		p.wantSource("after the outage", second, incrementalBackup, "volume")
+		p.wantSource("afterwards", second, incrementalBackup, "snapshot")
+		if !p.storedBackup(p.backUp("incremental", second, incrementalBackup)).Incremental {
 			t.Error("backups stay full ones after the outage")
 		}
 	})

@@ -2,13 +2,16 @@ package controller_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
 	"underlay/internal/lists"
 	"underlay/pkg/volumes/controller"
+	simulator "underlay/sandbox/openstack"
 )
 
 // modelClaim is a PVC in a history.
@@ -44,7 +47,10 @@ func (r *historyRun) boundClaims() []*modelClaim {
 func (r *historyRun) provision(source string, request *csi.CreateVolumeRequest, mayFail bool, allowed func() []string) *modelClaim {
 	c := &modelClaim{name: fmt.Sprintf("pvc-%03d", len(r.claims)), provisioning: true}
 	r.claims = append(r.claims, c)
-	request.Name, request.Parameters["type"] = c.name, "fast"
+	request.Name = c.name
+	maps.Copy(request.Parameters, map[string]string{
+		"type": "fast", "sparseRestore": strconv.FormatBool(r.sparseRestore), "csi.storage.k8s.io/pvc/name": c.name, "csi.storage.k8s.io/pv/name": c.name,
+	})
 	r.request(fmt.Sprintf("create %s of %d GiB from %s", c.name, request.GetCapacityRange().GetRequiredBytes()/gib, source), func() {
 		answer, err := sidecarCall(r, "create "+c.name, r.finalRetries, (*controller.Service).CreateVolume, request)
 		c.provisioning = false
@@ -59,7 +65,11 @@ func (r *historyRun) provision(source string, request *csi.CreateVolumeRequest, 
 		c.contents = []string{r.w.cloud.ReadVolume(c.id)}
 		r.logf("  %s is bound to %s, and holds %q", c.name, c.id, c.contents[0])
 		if !slices.Contains(want, c.contents[0]) {
-			r.violate("%s from %s holds %q, want one of %q", c.name, source, c.contents[0], want)
+			if !r.isInexactWithWarning(c) {
+				r.violate("%s from %s holds %q, want one of %q", c.name, source, c.contents[0], want)
+			}
+			r.delete(c)
+			return
 		}
 		if v := r.w.cloud.Volume(c.id); v.Status != "available" || int64(v.SizeGiB)*gib < request.GetCapacityRange().GetRequiredBytes() {
 			r.violate("%s is bound to a volume that is %s with %d GiB", c.name, v.Status, v.SizeGiB)
@@ -67,6 +77,14 @@ func (r *historyRun) provision(source string, request *csi.CreateVolumeRequest, 
 		r.writeTo(c)
 	})
 	return c
+}
+
+// isInexactWithWarning reports whether a claim has a Warning about its data, and the set-up has no exact way to restore it.
+func (r *historyRun) isInexactWithWarning(c *modelClaim) bool {
+	shortFile := r.fileVolumes && strings.HasPrefix(c.contents[0], "truncated ")
+	skippedZeros := r.oldRules && c.contents[0] != ""
+	return (shortFile || skippedZeros || r.release == simulator.CinderTrain) &&
+		slices.ContainsFunc(r.processes, func(p *process) bool { return p.hasEvent("RestoredDataUncertain shop/" + c.name) })
 }
 
 func (r *historyRun) createEmpty(historyStep) {
@@ -185,8 +203,13 @@ func (r *historyRun) unpublish(c *modelClaim) {
 func (r *historyRun) deleteClaim(step historyStep) {
 	claims := lists.Filter(r.claims, func(c *modelClaim) bool { return !c.deleting && (c.id != "" || c.provisioning) })
 	slices.Reverse(claims)
-	c := pickTarget(step, claims)
-	if c == nil {
+	if c := pickTarget(step, claims); c != nil {
+		r.delete(c)
+	}
+}
+
+func (r *historyRun) delete(c *modelClaim) {
+	if c.deleting {
 		return
 	}
 	c.deleting = true

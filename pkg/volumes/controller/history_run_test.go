@@ -32,22 +32,29 @@ type historyRun struct {
 	w     *testCloud
 	began time.Time
 
-	mu        sync.Mutex
-	driver    *mortalDriver
+	mu     sync.Mutex
+	driver *mortalDriver
+	// processes are all that the driver has had, with their events.
+	processes []*process
 	claims    []*modelClaim
 	snapshots []*modelSnapshot
 	// requests describes the goroutines that have not ended.
 	requests []string
 	// cinderFailures counts the failures of Cinder's work that were arranged.
 	cinderFailures int
+	// outage is true while there is no backup service.
+	outage bool
 	// ended makes all goroutines return.
 	ended bool
 }
 
 func (h history) run(t *testing.T) (result historyResult) {
 	inBubble(t, func(t *testing.T) {
-		r := &historyRun{historySetup: h.setup, w: newCloud(t, 2), began: time.Now()}
-		r.w.cloud.SetCinderRelease(r.release)
+		r := &historyRun{historySetup: h.setup, w: newCloud(t, 2, h.setup.cloudOptions), began: time.Now()}
+		if !r.yoga {
+			r.w.cloud.SetCinderRelease(r.release)
+		}
+		r.w.cloud.SetFileVolumes(r.fileVolumes)
 		r.w.cloud.SetCeph(r.ceph)
 		r.w.cloud.SetLinkedClones(r.linkedClones)
 		r.w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "fast", Encrypted: r.encrypted})
@@ -69,6 +76,15 @@ func (h history) run(t *testing.T) (result historyResult) {
 		r.driver.kill()
 	})
 	return result
+}
+
+func (s historySetup) cloudOptions(o *simulator.Options) {
+	if s.yoga {
+		o.MaxVolumeMicroversion = "3.68"
+	}
+	if s.twoZones {
+		o.VolumeZones = []string{"nova", offSiteZone}
+	}
 }
 
 func (r *historyRun) play(steps []historyStep) {
@@ -104,7 +120,7 @@ func (r *historyRun) checkData() {
 				break
 			}
 		}
-		if !s.damaged && r.claims[len(r.claims)-1].id == "" {
+		if c := r.claims[len(r.claims)-1]; !s.damaged && c.id == "" {
 			r.violate("%s is ready, and cannot be restored", s.name)
 		}
 	}
@@ -288,7 +304,7 @@ func (r *historyRun) startDriver() {
 	if d.Service, err = controller.New(map[string]controller.Cloud{"own": d.client}, "own", cluster, d.process, controller.Options{Topology: true}); err != nil {
 		r.w.t.Fatal(err)
 	}
-	r.driver = d
+	r.driver, r.processes = d, append(r.processes, d.process)
 }
 
 // rulesWithoutRestore returns the access rules of release 0.5.0, except those for groups.

@@ -3,6 +3,7 @@ package controller_test
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,6 +24,10 @@ type modelSnapshot struct {
 	// readers counts the claims that are being created from it.
 	readers                 int
 	taking, ready, deleting bool
+	// zone is the parameter availability of its class, or "".
+	zone string
+	// needsAdministrator is true if an incident may have left its snapshot in backing-up.
+	needsAdministrator bool
 	// damaged is true if an earlier release has erased or overwritten its data.
 	damaged bool
 }
@@ -42,22 +47,34 @@ func (r *historyRun) takeSnapshot(step historyStep) {
 }
 
 func (r *historyRun) takeFullBackup(step historyStep) {
-	r.take(step, map[string]string{"type": "backup"})
+	r.take(step, r.backupClass(step, false))
 }
 
 func (r *historyRun) takeIncrementalBackup(step historyStep) {
-	r.take(step, map[string]string{"type": "backup", "incremental": "true"})
+	r.take(step, r.backupClass(step, true))
+}
+
+const offSiteZone = "off-site"
+
+func (r *historyRun) backupClass(step historyStep, incremental bool) map[string]string {
+	parameters := map[string]string{"type": "backup", "incremental": strconv.FormatBool(incremental)}
+	if r.twoZones && step.variant%5 < 2 {
+		parameters["availability"] = offSiteZone
+	}
+	return parameters
 }
 
 // take calls CreateSnapshot until the snapshot is ready, has failed, or is deleted. The application usually writes as
 // soon as a call has succeeded.
 func (r *historyRun) take(step historyStep, parameters map[string]string) {
-	c := pickTarget(step, r.boundClaims())
-	if c == nil {
-		return
+	if c := pickTarget(step, r.boundClaims()); c != nil {
+		r.takeOf(c, step, parameters)
 	}
+}
+
+func (r *historyRun) takeOf(c *modelClaim, step historyStep, parameters map[string]string) {
 	s, current := r.addSnapshot(), len(c.contents)-1
-	s.taking = true
+	s.taking, s.zone = true, parameters["availability"]
 	c.readers++
 	r.request(fmt.Sprintf("take %s of %s with %v", s.name, c.name, parameters), func() {
 		defer func() { s.taking, c.readers = false, c.readers-1 }()
@@ -91,6 +108,18 @@ func (r *historyRun) recordAnswer(s *modelSnapshot, c *modelClaim, answer *csi.S
 	if s.ready = answer.GetReadyToUse(); s.ready {
 		r.logf("  %s is ready", s.name)
 		r.checkNothingTemporary(s)
+		r.checkParentZone(s)
+	}
+}
+
+func (r *historyRun) checkParentZone(s *modelSnapshot) {
+	for _, b := range r.w.cloud.Backups() {
+		if b.ID != s.id || b.ParentID == "" {
+			continue
+		}
+		if parent := lists.Find(r.snapshots, func(other *modelSnapshot) bool { return other.id == b.ParentID }); parent != nil && parent.zone != s.zone {
+			r.violate("%s in zone %q is based on %s in zone %q", s.name, s.zone, parent.name, parent.zone)
+		}
 	}
 }
 
@@ -105,7 +134,7 @@ func (r *historyRun) checkNothingTemporary(s *modelSnapshot) {
 		}
 	}
 	for _, other := range r.w.cloud.Snapshots() {
-		if other.Name == s.name && other.ID != s.id {
+		if other.Name == s.name && other.ID != s.id && !s.needsAdministrator {
 			r.violate("%s has finished, and snapshot %s is %s", s.name, other.ID, other.Status)
 		}
 	}
@@ -142,8 +171,9 @@ func (r *historyRun) deleteSnapshot(step historyStep) {
 	s.deleting = true
 	r.request("delete "+s.name, func() {
 		r.await(func() bool { return !s.taking && s.readers == 0 })
-		if s.id != "" {
+		for again := s.id != ""; again && !r.ended; again = r.hasEmptyRecord(s) {
 			_, _ = sidecarCall(r, "delete "+s.name, -1, (*controller.Service).DeleteSnapshot, &csi.DeleteSnapshotRequest{SnapshotId: s.id})
+			r.sleep(10 * time.Second)
 		}
 	})
 }

@@ -21,7 +21,10 @@ var (
 // TestHistories runs random histories of a cluster against the driver, and checks that
 //
 //   - a snapshot, backup or clone has the data of its source at the time when it was requested, whatever is deleted;
+//   - a restored volume has other data only with a Warning, and only if the set-up gives a reason;
 //   - a backup of an earlier release restores its own data or is refused;
+//   - an incremental backup is based on one in its own zone;
+//   - an outage of the backup service leaves at most one volume that cannot be detached;
 //   - no volume is attached to two servers;
 //   - every request ends, and fails only if Cinder, a quota or an access rule gives a reason;
 //   - nothing temporary outlives a finished backup, and the project is empty after everything was deleted.
@@ -57,8 +60,14 @@ type history struct {
 
 // historySetup has what stays the same during a history.
 type historySetup struct {
-	release                       simulator.CinderRelease
-	ceph, encrypted, linkedClones bool
+	release simulator.CinderRelease
+	// yoga limits the API of CinderZed to that of the release before it.
+	yoga                                       bool
+	ceph, encrypted, linkedClones, fileVolumes bool
+	// sparseRestore is the parameter of the StorageClass.
+	sparseRestore bool
+	// twoZones is true if some VolumeSnapshotClasses store their backups in a second zone.
+	twoZones bool
 	// volumeQuota is the number of volumes that the project may have, or -1.
 	volumeQuota int
 	// oldRules is true if the credential has the access rules of release 0.5.0.
@@ -105,6 +114,7 @@ var (
 	}
 	interruptions  = []weightedAction{{(*historyRun).crash, 6}, {(*historyRun).failCall, 6}}
 	cinderFailures = []weightedAction{{(*historyRun).failWork, 4}}
+	incidents      = []weightedAction{{(*historyRun).restartBackupService, 4}, {(*historyRun).resetStatus, 3}, {(*historyRun).backUpDuringOutage, 2}}
 	oldActions     = []weightedAction{{(*historyRun).takeOldBackup, 3}, {(*historyRun).deleteOldBackup, 1}}
 )
 
@@ -119,10 +129,12 @@ func newHistory(seed uint64) history {
 		backupSeconds:  oneOf(random, 4, 10, 40),
 	}}
 	h.before = randomSteps(random, oldActions, oneOf(random, 0, 0, 0, 1, 3, 6))
-	faults := oneOf(random, nil, interruptions, slices.Concat(interruptions, cinderFailures))
+	faults := oneOf(random, nil, interruptions, slices.Concat(interruptions, cinderFailures), incidents, slices.Concat(interruptions, incidents))
 	h.steps = randomSteps(random, slices.Concat(userActions, faults), 15+random.IntN(20))
 	h.setup.encrypted, h.setup.linkedClones = random.IntN(4) == 0, random.IntN(6) == 0
-	h.setup.release = oneOf(random, simulator.CinderEpoxy, simulator.CinderEpoxy, simulator.CinderZed, simulator.CinderTrain)
+	h.setup.release = oneOf(random, simulator.CinderEpoxy, simulator.CinderEpoxy, simulator.CinderBobcat, simulator.CinderZed, simulator.CinderZed, simulator.CinderTrain)
+	h.setup.yoga = h.setup.release == simulator.CinderZed && random.IntN(2) == 0
+	h.setup.fileVolumes, h.setup.sparseRestore, h.setup.twoZones = random.IntN(4) == 0, random.IntN(4) == 0, random.IntN(3) == 0
 	return h
 }
 
