@@ -19,7 +19,7 @@ func (o *job) certificates(ctx context.Context, client *openstack.Client, projec
 	if o.ClusterID == "" {
 		return nil
 	}
-	all, err := storedCertificates(ctx, client, o.containerStore)
+	all, err := storedCertificates(ctx, client, o.containerStore, work)
 	kept := found.KeptListeners(project)
 	var phase []chain
 	for _, c := range all {
@@ -46,10 +46,15 @@ func servedAfterHandover(project leftovers.Project, cluster owner.Cluster, ref s
 }
 
 // storedCertificates lists those of all clusters. A credential that may not list them has not stored any. With
-// container-store=external, Barbican may be unreachable, and has only certificates from before that setting.
-func storedCertificates(ctx context.Context, client *openstack.Client, containerStore string) ([]tree.Certificate, error) {
+// container-store=external, Barbican may be unreachable, and has only certificates from before that setting, so a failure is
+// added to the report.
+func storedCertificates(ctx context.Context, client *openstack.Client, containerStore string, work *removal) ([]tree.Certificate, error) {
 	all, err := client.StoredCertificates(ctx, "")
-	if err != nil && containerStore != "external" && !errors.Is(err, cloud.ErrUnsupported) && !errors.Is(err, cloud.ErrDenied) {
+	switch {
+	case err == nil || errors.Is(err, cloud.ErrUnsupported) || errors.Is(err, cloud.ErrDenied):
+	case containerStore == "external":
+		work.retained = append(work.retained, retained{What: "any certificates in Barbican", Why: "they could not be listed: " + err.Error()})
+	default:
 		return nil, fmt.Errorf("list certificates: %w", err)
 	}
 	return all, nil

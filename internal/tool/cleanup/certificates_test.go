@@ -51,7 +51,7 @@ func TestCleanup_UnreachableBarbican(t *testing.T) {
 					t.Errorf("orphans: got exit code %d and\n%s", code, out)
 				}
 				w.Die(w.Stack)
-				w.project().expect(Options{ClusterID: blue.UID}, want.code)
+				w.project().expect(Options{ClusterID: blue.UID}, want.code, "GET /v1/secrets")
 				if got := w.BalancerNames(); len(got) != want.balancers {
 					t.Errorf("got load balancers %v, want %d", got, want.balancers)
 				}

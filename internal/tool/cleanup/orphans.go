@@ -90,7 +90,8 @@ func (o *job) findOrphans(ctx context.Context) (*removal, error) {
 	if search.project, err = ReadProject(ctx, state.Snapshot); err != nil {
 		return nil, err
 	}
-	if search.certificates, err = storedCertificates(ctx, state.Cloud, state.Config.LoadBalancer.ContainerStore); err != nil {
+	work := &removal{stepTimeout: o.Timeout / stepsPerTimeout, orphans: true}
+	if search.certificates, err = storedCertificates(ctx, state.Cloud, state.Config.LoadBalancer.ContainerStore, work); err != nil {
 		return nil, err
 	}
 	if search.project, err = survey(ctx, state.Cloud, search.project); err != nil {
@@ -103,7 +104,7 @@ func (o *job) findOrphans(ctx context.Context) (*removal, error) {
 	if err != nil {
 		return nil, err
 	}
-	work, remover := &removal{stepTimeout: o.Timeout / stepsPerTimeout, orphans: true}, leftovers.NewRemover(state.Cloud)
+	remover := leftovers.NewRemover(state.Cloud)
 	remover.Allow = search.allowStep
 	o.addFound(remover, found, portOwners(search.project), work)
 	var certificates []chain
