@@ -189,15 +189,15 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	}
 	defer unlockZone()
 	inZone := c.p.filterZone(ctx, source, zone)
-	known, err := c.p.backupsAfterScheduling(ctx, source, inZone)
+	known, unscheduled, err := c.p.awaitScheduling(ctx, source, inZone)
 	if err != nil {
 		return false, err
 	}
 	driver, others := known.driverFor(source.ID, inZone), known.ofVolume(source.ID)
-	if driver == driverCeph || noVolume == nil && !c.prefersSnapshot(driver, known, inZone) {
+	if driver == driverCeph || noVolume == nil && (len(unscheduled) > 0 || !c.prefersSnapshot(driver, known)) {
 		return false, nil
 	}
-	if unresolved := c.p.findUnresolved(ctx, known.unscheduled(inZone)); unresolved != nil {
+	if unresolved := c.p.findUnresolved(ctx, unscheduled); unresolved != nil {
 		return false, c.refuseDuringOutage(*unresolved, noVolume)
 	}
 	if driver == driverUnknown { // one backup from a snapshot is safe on Ceph too
@@ -216,9 +216,9 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 }
 
 // prefersSnapshot reports whether a backup that is not known to go to Ceph should do without a temporary volume.
-func (c *copyOperation) prefersSnapshot(driver backupDriver, known backupList, inZone zoneFilter) bool {
+func (c *copyOperation) prefersSnapshot(driver backupDriver, known backupList) bool {
 	switch {
-	case c.temporaryVolume, len(known.unscheduled(inZone)) > 0:
+	case c.temporaryVolume:
 		return false
 	case c.incremental: // all backups of a chain need the same volume ID
 		return true

@@ -117,7 +117,7 @@ func (l backupList) continuesChain(source block.Volume, snapshot volumeCopy, max
 		}
 	}
 	for _, base := range earlier {
-		if base.Status != block.SnapshotError && !inZone(base) {
+		if !inZone(base) {
 			return false
 		}
 		if base.Status == block.SnapshotAvailable && !base.Incremental {

@@ -104,3 +104,19 @@ func TestIncrementalBackup_EndsChainOfTwoZones(t *testing.T) {
 		}
 	})
 }
+
+// Cinder skips a backup that is being restored, and bases the new one on the backup before it.
+func TestIncrementalBackup_SkippedParent(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := withVolumeZones(t, "a", "b")
+		p := w.start()
+		volume, offSite := p.createIn("data", "a"), map[string]string{"type": "backup", "incremental": "true", "availability": "b"}
+		p.oldBackup("local", volume, false)
+		if err := p.client.RestoreBackup(t.Context(), p.backUp("monday", volume, offSite), p.createIn("target", "a")); err != nil {
+			t.Fatal(err)
+		}
+		if p.storedBackup(p.backUp("tuesday", volume, offSite)).Incremental {
+			t.Error("the backup for zone b is based on the one in zone a")
+		}
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -22,6 +23,9 @@ import (
 const (
 	// schedulingTimeout limits the wait for the scheduler, which usually decides within a second.
 	schedulingTimeout = time.Minute
+	// incrementalTimeout replaces it for an incremental backup, which then counts as accepted. With the posix driver it has
+	// its parent's host, so its record changes only when a busy backup service gets to it (Cinder bug 1952805).
+	incrementalTimeout = 10 * time.Second
 	// outageRetryDelay is how long a zone gets no backup of a snapshot after one was not scheduled, even if there is no
 	// room for temporary volumes. Such a project has no other way to see that the outage is over. The delay is shorter than
 	// the interval of daily backups.
@@ -64,41 +68,59 @@ func (p *project) lockBackupZone(ctx context.Context, zone string) (unlock func(
 	return unlock, nil
 }
 
-// backupsAfterScheduling is relevantBackups after the scheduler has decided on the zone's last backup of a snapshot, or
-// schedulingTimeout has passed.
-func (p *project) backupsAfterScheduling(ctx context.Context, source block.Volume, inZone zoneFilter) (backupList, error) {
-	known, err := p.relevantBackups(ctx, source, inZone)
-	pending := known.unscheduled(inZone)
-	if err != nil || len(pending) == 0 || pending[0].NeverScheduled() {
-		return known, err
+// awaitScheduling returns relevantBackups, and those of them that show an outage, after the scheduler has decided on the
+// zone's backups of snapshots or their timeouts have passed.
+func (p *project) awaitScheduling(ctx context.Context, source block.Volume, inZone zoneFilter) (known, unscheduled backupList, err error) {
+	for {
+		if known, err = p.relevantBackups(ctx, source, inZone); err != nil {
+			return nil, nil, err
+		}
+		unscheduled = known.unscheduled(inZone)
+		pending := lists.First(unscheduled, func(b block.Backup) bool { return !b.NeverScheduled() && time.Now().Before(p.schedulingDeadline(b)) })
+		if pending == nil {
+			return known, lists.Filter(unscheduled, func(b block.Backup) bool { return b.NeverScheduled() || !b.Incremental }), nil
+		}
+		limited, cancel := context.WithDeadline(ctx, p.schedulingDeadline(*pending))
+		_, err = p.backups.await(limited, pending.ID, func(b block.Backup) bool { return isScheduled(b) || b.NeverScheduled() })
+		timedOut := limited.Err() != nil && ctx.Err() == nil
+		if cancel(); err != nil && !timedOut && !errors.Is(err, cloud.ErrNotFound) {
+			return nil, nil, readError(ctx, "wait until Cinder has scheduled backup "+pending.ID, err)
+		}
 	}
-	id := pending[0].ID
-	limited, cancel := context.WithDeadline(ctx, p.awaitedBackups.firstAdded(id).Add(schedulingTimeout))
-	defer cancel()
-	_, err = p.backups.await(limited, id, func(b block.Backup) bool { return isScheduled(b) || b.NeverScheduled() })
-	if timedOut := limited.Err() != nil && ctx.Err() == nil; err != nil && !timedOut && !errors.Is(err, cloud.ErrNotFound) {
-		return nil, readError(ctx, "wait until Cinder has scheduled backup "+id, err)
-	}
-	return p.relevantBackups(ctx, source, inZone)
 }
 
-// findUnresolved returns one of the unscheduled backups that is recent, and whose snapshot no administrator has reset.
-func (p *project) findUnresolved(ctx context.Context, unscheduled backupList) *block.Backup {
-	for _, b := range unscheduled.fromSnapshots() {
-		if time.Since(b.CreatedAt) > outageRetryDelay {
-			break
-		}
-		if s, err := p.Snapshot(ctx, b.SnapshotID); s.Status == block.SnapshotBackingUp || err != nil && !errors.Is(err, cloud.ErrNotFound) {
-			return &b
-		}
+// schedulingDeadline counts from when this process first saw the backup, because Cinder's clock may differ.
+func (p *project) schedulingDeadline(b block.Backup) time.Time {
+	if b.Incremental {
+		return p.awaitedBackups.firstAdded(b.ID).Add(incrementalTimeout)
 	}
-	return nil
+	return p.awaitedBackups.firstAdded(b.ID).Add(schedulingTimeout)
+}
+
+// findUnresolved returns one of the unscheduled backups that is recent, and has changed or may still change the status of
+// its volume.
+func (p *project) findUnresolved(ctx context.Context, unscheduled backupList) *block.Backup {
+	return lists.First(unscheduled.fromSnapshots(), func(b block.Backup) bool {
+		if time.Since(b.CreatedAt) > outageRetryDelay {
+			return false
+		}
+		v, err := p.volume(ctx, b.VolumeID)
+		return !b.NeverScheduled() || err != nil || v.Status != block.StatusGone && v.Status != workingStatus(v)
+	})
+}
+
+// workingStatus returns the status in which Nova attaches or detaches a volume.
+func workingStatus(v block.Volume) block.Status {
+	if len(v.Attachments) > 0 {
+		return block.StatusInUse
+	}
+	return block.StatusAvailable
 }
 
 // refuseDuringOutage returns the error for a backup that has no temporary volume, and might block a second volume.
 func (c *copyOperation) refuseDuringOutage(unscheduled block.Backup, noVolume error) error {
-	refusal := status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume until %s, because Cinder has found no backup service for backup %s: %s",
+	refusal := status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume until %s, because Cinder has not assigned backup %s to a backup service: %s",
 		c.name, unscheduled.CreatedAt.Add(outageRetryDelay).UTC().Format("Jan 2 15:04 MST"), backupLabel(unscheduled), status.Convert(noVolume).Message())
-	return withRemedy(refusal, verdict.Remedy{Text: "when a backup service runs in the zone, your OpenStack administrator can run `openstack volume snapshot set --state available " +
-		unscheduled.SnapshotID + "`, and reset volume " + unscheduled.VolumeID + " to in-use or available"})
+	return withRemedy(refusal, verdict.Remedy{Text: "if that backup has failed, your OpenStack administrator can start the backup service, and then run " +
+		"`openstack volume set --state in-use " + unscheduled.VolumeID + "`, with available instead if the volume is not attached"})
 }

@@ -90,19 +90,43 @@ func TestBackupBatch_FirstIsNeverDecided(t *testing.T) {
 
 func TestBackupOutage_EndsWithoutRoomForTemporaryVolumes(t *testing.T) {
 	for name, resolve := range map[string]func(*testCloud){
-		"reset":    func(w *testCloud) { w.cloud.SetSnapshotStatus(w.cloud.Snapshots()[0].ID, "available") },
+		"reset":    func(w *testCloud) { w.cloud.SetVolumeStatus(w.named("data-0")[0].ID, "in-use") },
 		"next day": func(*testCloud) { time.Sleep(23 * time.Hour) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withEightVolumes(t, func(w *testCloud, p *process, volumes []string) {
 				w.cloud.SetVolumeQuota("", "volumes", 9)
 				p.unscheduledBackup("monday", volumes[0], fullBackup)
-				stuck := p.storedBackup(w.cloud.Backups()[1].ID).SnapshotID
 				w.cloud.SetBackupService(true)
-				refused(w, p.CreateSnapshot, aCopy("backup", volumes[1]), codes.FailedPrecondition, "quota", "--state available "+stuck)
+				refused(w, p.CreateSnapshot, aCopy("backup", volumes[1]), codes.FailedPrecondition, "quota", "--state in-use "+volumes[0])
 				resolve(w)
 				must(w, p.CreateSnapshot, aCopy("backup", volumes[1]))
 			})
 		})
 	}
+}
+
+// With the posix driver, the record of an incremental backup does not change while it waits for a busy backup service.
+func TestBackupBatch_IncrementalIsQueued(t *testing.T) {
+	withEightVolumes(t, func(w *testCloud, p *process, volumes []string) {
+		p.backUp("base", volumes[0], incrementalBackup)
+		w.cloud.SetVolumePace(simulator.VolumePace{Create: time.Hour, Backup: time.Hour})
+		p.snapshot("queued", volumes[0], incrementalBackup)
+		w.cloud.SetVolumePace(simulator.VolumePace{Create: 3 * time.Second, Backup: 10 * time.Second})
+		p.wantSource("next", volumes[1], incrementalBackup, "snapshot")
+	})
+}
+
+func TestBackupOutage_EndsWhenTemporaryVolumeIsScheduled(t *testing.T) {
+	withEightVolumes(t, func(w *testCloud, p *process, volumes []string) {
+		p.unscheduledBackup("failed", volumes[0], fullBackup)
+		w.cloud.SetBackupService(true)
+		w.cloud.SetVolumePace(simulator.VolumePace{Create: 10 * time.Second, Backup: time.Hour})
+		isDirect := func(name, volume string) bool {
+			return p.storedBackup(p.snapshot(name, volume, fullBackup).GetSnapshotId()).SnapshotID != ""
+		}
+		if isDirect("first", volumes[1]) || isDirect("before the first is scheduled", volumes[2]) || !isDirect("third", volumes[3]) {
+			w.t.Errorf("want only the third backup without a temporary volume, got %+v", w.cloud.Backups())
+		}
+	})
 }

@@ -101,6 +101,8 @@ type project struct {
 	awaitedBackups recentIDs
 	// failedRestores has the backups whose restore has failed lately.
 	failedRestores recentIDs
+	// restartedRestores has the names of volumes that were deleted to restore their backups again.
+	restartedRestores recentIDs
 	// notExtendable has the names of volumes that are restored at their requested size; see restore_larger.go.
 	notExtendable recentIDs
 	// extended has the IDs of restored volumes whose extension this process has requested.

@@ -204,7 +204,7 @@ func (c *creation) create(ctx context.Context) error {
 // wait waits until Cinder has finished creating the volume.
 func (c *creation) wait(ctx context.Context, id string) error {
 	v, err := c.p.awaitVolume(ctx, id, creationSettled)
-	if err != nil && v.Status == block.StatusCreating && !c.awaitsRestore(v) {
+	if err != nil && v.Status == block.StatusCreating {
 		// A copy may take longer than an empty volume, and Cinder does not always show the source yet.
 		v.SourceVolumeID, v.SourceSnapshotID = c.request.sourceVolumeID, c.request.sourceSnapshotID
 		return withRemedy(err, verdict.OfVolume(v))

@@ -28,14 +28,18 @@ func (s *Service) targetDescription(backup string) string {
 	return owner.TruncateName("Restore of backup " + backup + " by " + block.DriverName + " for cluster " + s.cluster)
 }
 
+// hasTwoSteps reports whether a volume was created empty for the requested backup.
+func (c *creation) hasTwoSteps(v block.Volume) bool {
+	return v.Description == c.s.targetDescription(c.request.sourceSnapshotID)
+}
+
 // isMarkedReturned reports whether a response may have named a restored volume. completeMetadata adds the mark before that.
 func isMarkedReturned(v block.Volume) bool { return v.Metadata[block.MetadataRestoredAs] == v.ID }
 
 // awaitsRestore reports whether a volume was created empty for the requested backup, and does not have its data yet.
 // Cinder records the backup when the restore has succeeded. A volume that was returned is never overwritten.
 func (c *creation) awaitsRestore(v block.Volume) bool {
-	backup := c.request.sourceSnapshotID
-	return v.Description == c.s.targetDescription(backup) && v.SourceBackupID != backup && !isMarkedReturned(v)
+	return c.hasTwoSteps(v) && v.SourceBackupID != c.request.sourceSnapshotID && !isMarkedReturned(v)
 }
 
 // restore has Cinder overwrite an empty volume with the backup, and waits for that. The volume is deleted before an

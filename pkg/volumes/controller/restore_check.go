@@ -19,34 +19,32 @@ func (c *creation) checkRestored(ctx context.Context, v block.Volume) (ready boo
 	if !c.s.isRestored(c.request, v) {
 		return true, nil
 	}
-	f := c.facts
-	if c.awaitsRestore(v) && f.version.recordsRestore() {
+	if c.awaitsRestore(v) && c.facts.version.recordsRestore() {
 		return false, c.restore(ctx, v)
 	}
-	oneStep := v.Description != c.s.targetDescription(f.backup.id)
-	skippedZeros := oneStep && f.version.maySkipZeros()
-	short := c.mayBeShort(v, skippedZeros)
-	var risk string
-	if oneStep {
-		risk, _ = f.oneStepRisk()
-	}
 	progress := c.restoreProgress(v)
-
-	kept := true
-	switch {
-	case progress == restoreUnfinished && !isMarkedReturned(v):
+	if progress == restoreUnfinished && !isMarkedReturned(v) {
 		return false, c.replaceUnfinished(ctx, v)
-	case risk != "", short && skippedZeros && !c.request.sparseRestore:
-		kept, err = c.replaceInexact(ctx, v)
 	}
-	if err != nil || !kept {
-		return false, err
+	if c.riskOf(v) != "" {
+		if kept, err := c.replaceInexact(ctx, v); err != nil || !kept {
+			return false, err
+		}
 	}
 	if c.awaitsExtension(v) {
 		return false, c.extend(ctx, v)
 	}
-	c.warnOfRestore(ctx, v, progress, risk, short)
+	c.warnOfRestore(ctx, v, progress)
 	return true, nil
+}
+
+// riskOf says how the restore of a volume may have corrupted its data, or is "".
+func (c *creation) riskOf(v block.Volume) string {
+	if c.hasTwoSteps(v) {
+		return ""
+	}
+	risk, _ := c.facts.oneStepRisk()
+	return risk
 }
 
 // restoreProgress is what Cinder shows of a restore whose volume has a usable status.
@@ -58,17 +56,21 @@ const (
 	restoreUnknown
 )
 
-// restoreProgress uses src_backup_id. Up to Train, the only sign is that a restore replaces the volume's metadata. It does
-// so if the original volume had any, which is certain if the backup names a PVC.
+// restoreProgress uses src_backup_id. Up to Train, the only sign is that a restore replaces the volume's metadata with those
+// of the original volume, which had some if the backup names a PVC. A vendor's backup driver may not do that, so the restore
+// starts again only once.
 func (c *creation) restoreProgress(v block.Volume) restoreProgress {
-	switch f := c.facts; {
+	f := c.facts
+	namesClaim := f.backup.metadata[claimName] != ""
+	unchanged := c.hasRequestedMetadata(v) || v.Metadata[claimName] == "" && (namesClaim || v.Description == pluginDescription)
+	switch {
 	case v.SourceBackupID == f.backup.id:
 		return restoreFinished
 	case f.version.recordsRestore() || c.awaitsRestore(v):
 		return restoreUnfinished
-	case isMarkedReturned(v) || !c.hasRequestedMetadata(v):
+	case isMarkedReturned(v) || !unchanged:
 		return restoreFinished
-	case f.backup.metadata[claimName] != "":
+	case namesClaim && !c.p.restartedRestores.has(c.request.name):
 		return restoreUnfinished
 	default:
 		return restoreUnknown
@@ -84,8 +86,9 @@ func (c *creation) hasRequestedMetadata(v block.Volume) bool {
 // replaceUnfinished deletes a volume that lacks the data of its backup.
 func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error {
 	// The restore may still be running, and then ends before the backup is available.
-	if err := c.awaitBackup(ctx); isRetriable(status.Code(err)) {
-		return err
+	unusable := c.awaitBackup(ctx)
+	if isRetriable(status.Code(unusable)) {
+		return unusable
 	}
 	v, err := c.p.volume(ctx, v.ID)
 	switch {
@@ -98,9 +101,9 @@ func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error 
 	switch used, err := c.mayBeInUse(ctx, v); {
 	case err != nil:
 		return err
-	case used:
-		return withRemedy(aborted("%s, and the volume is kept because it may be in use", why),
-			verdict.Remedy{Text: "restore the backup into a new PVC; if nothing uses the volume, run `openstack volume delete " + v.ID + "`"})
+	case used || unusable != nil:
+		return withRemedy(aborted("%s; the volume is kept, because it may be in use or the only copy of the data", why),
+			verdict.Remedy{Text: "check the data in the volume; if you do not need them and nothing uses it, run `openstack volume delete " + v.ID + "`"})
 	}
 	return c.restartRestore(ctx, v, why)
 }
@@ -126,7 +129,7 @@ func (c *creation) replaceInexact(ctx context.Context, v block.Volume) (kept boo
 func (c *creation) mayBeInUse(ctx context.Context, v block.Volume) (bool, error) {
 	// Releases before 0.4.0 wrote the requested metadata without the mark.
 	returned := isMarkedReturned(v) || v.SourceBackupID != "" && c.hasRequestedMetadata(v)
-	if returned || v.Status != block.StatusAvailable || len(v.Attachments) > 0 {
+	if returned || v.Status != block.StatusAvailable {
 		return true, nil
 	}
 	switch err := c.checkPersistentVolume(ctx, v); {
@@ -160,6 +163,7 @@ func (c *creation) restartRestore(ctx context.Context, v block.Volume, why strin
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
 		return abortedBy(err, "%s; the volume is not deleted yet", why)
 	}
+	c.p.restartedRestores.add(c.request.name)
 	if c.requested {
 		return aborted("%s; the volume is deleted, and the next attempt starts again", why)
 	}
@@ -167,16 +171,16 @@ func (c *creation) restartRestore(ctx context.Context, v block.Volume, why strin
 }
 
 // warnOfRestore records an event for each doubt about a volume that is about to be returned.
-func (c *creation) warnOfRestore(ctx context.Context, v block.Volume, progress restoreProgress, risk string, short bool) {
+func (c *creation) warnOfRestore(ctx context.Context, v block.Volume, progress restoreProgress) {
 	f := c.facts
 	if progress != restoreFinished {
 		c.warnUncertain(ctx, "Cinder does not show that it has finished restoring backup "+f.backup.id+" into volume "+v.ID+". Check the restored data")
 	}
-	if risk != "" {
+	if risk := c.riskOf(v); risk != "" {
 		c.warnUncertain(ctx, "Backup "+f.backup.id+" was not restored into an existing volume. Without that, "+risk+". Check the restored data. "+
 			"For an exact restore, create a new PVC from the backup, with credentials that allow `"+restoreRule+"` and backup:restore")
 	}
-	if short {
+	if c.mayBeShort(v) {
 		c.warnUncertain(ctx, "The restored volume "+v.ID+shortFileWarning)
 	}
 	if status.Code(f.overwritten) == codes.FailedPrecondition {

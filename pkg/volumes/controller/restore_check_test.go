@@ -53,7 +53,7 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 	}{
 		"on Ceph":             {backup: "ceph", want: replaced},
 		"incremental":         {backup: "incremental", volumes: none, want: replaced},
-		"short file":          {backup: "full", want: replaced},
+		"short file":          {backup: "full", want: warned},
 		"by upstream":         {backup: "ceph", description: upstream, volumes: none, want: replaced},
 		"by upstream, no API": {backup: "ceph", description: upstream, want: warned},
 		"PVs not readable":    {backup: "ceph", volumes: answering{cloud.ErrDenied}, want: replaced},
@@ -74,13 +74,17 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			r.oldBackup("later", source, false)
+			must(r.w, r.CreateVolume, fromSnapshot("restored", 1, r.backup))
+			r.wantEvent("RestoredDataUncertain", "overwrote")
 		}},
-		"reset":                      {backup: "full", reset: true, want: replaced},
-		"reset, by upstream":         {backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
-		"reset, has its PV":          {backup: "full", reset: true, volumes: answering{}, want: refused},
-		"reset, returned":            {release: simulator.CinderZed, backup: "full", reset: true, then: earlierRestore.markReturned, want: warned},
-		"reset on Train":             {release: simulator.CinderTrain, backup: "full", reset: true, want: replaced},
-		"reset on Train, old backup": {release: simulator.CinderTrain, backup: "full of 0.5.0", reset: true, want: warned},
+		"reset":                       {backup: "full", reset: true, want: replaced},
+		"reset, by upstream":          {backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
+		"reset, backup deleted":       {backup: "full", reset: true, want: refused, then: func(r earlierRestore) { must(r.w, r.DeleteSnapshot, deleteCopy(r.backup)) }},
+		"reset on Train, by upstream": {release: simulator.CinderTrain, backup: "full of 0.5.0", description: upstream, reset: true, want: warned},
+		"reset, has its PV":           {backup: "full", reset: true, volumes: answering{}, want: refused},
+		"reset, returned":             {release: simulator.CinderZed, backup: "full", reset: true, then: earlierRestore.markReturned, want: warned},
+		"reset on Train":              {release: simulator.CinderTrain, backup: "full", reset: true, want: replaced},
+		"reset on Train, old backup":  {release: simulator.CinderTrain, backup: "full of 0.5.0", reset: true, want: warned},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBackupDriver(t, test.backup == "ceph", func(w *testCloud, p *process, source string) {
@@ -95,10 +99,14 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 				default:
 					r.backup = p.oldBackup("data|", source, false)
 				}
+				metadata := map[string]string{block.MetadataCluster: cluster}
+				if test.description != upstream { // without --extra-create-metadata
+					metadata["csi.storage.k8s.io/pv/name"] = "restored"
+				}
 				v, err := p.client.CreateVolume(w.t.Context(), block.VolumeRequest{
 					Name: "restored", SizeGiB: 1, SourceBackupID: r.backup,
 					Description: cmp.Or(test.description, "Restored from backup "+r.backup+" by cinder.csi.openstack.org for cluster "+cluster),
-					Metadata:    map[string]string{block.MetadataCluster: cluster, "csi.storage.k8s.io/pv/name": "restored"},
+					Metadata:    metadata,
 				})
 				if err != nil {
 					w.t.Fatal(err)
@@ -141,5 +149,49 @@ func TestRestore_KeepsOtherVolumesOfUpstream(t *testing.T) {
 		must(w, p.CreateVolume, fromSnapshot("foreign", 1, p.backUp("monday", source, fullBackup)))
 		w.want(empty, "available")
 		w.want(foreign, "available")
+	})
+}
+
+func TestRestore_ResetDuringCall(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, source string) {
+		w.cloud.SetCinderRelease(simulator.CinderTrain)
+		request := fromSnapshot("restored", 1, p.backUp("monday", source, fullBackup))
+		reset := func() { w.cloud.SetVolumeStatus(w.named("restored")[0].ID, "available") }
+		time.AfterFunc(5*time.Second, reset)
+		refused(w, p.CreateVolume, request, codes.Aborted, "the next attempt starts again")
+		// That looks like a backup driver that restores no metadata, with which no attempt would count as finished.
+		time.AfterFunc(5*time.Second, reset)
+		must(w, p.CreateVolume, request)
+		p.wantEvent("RestoredDataUncertain", "does not show that it has finished")
+	})
+}
+
+// Cinder continues a restore after a reset.
+func TestRestore_ResetWhileRunning(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, source string) {
+		backup := p.backUp("monday", source, fullBackup)
+		id := w.cloud.AddVolume(simulator.VolumeSpec{
+			Name: "restored", SizeGiB: 1, Description: "Restored from backup " + backup + " by cinder.csi.openstack.org for cluster " + cluster,
+		})
+		if err := p.client.RestoreBackup(w.t.Context(), backup, p.create("keeps the backup in restoring", 1).GetVolumeId()); err != nil {
+			w.t.Fatal(err)
+		}
+		time.AfterFunc(5*time.Second, func() { earlierRestore{p, backup, id}.setMetadata("src_backup_id", backup) })
+		if got := must(w, p.CreateVolume, fromSnapshot("restored", 1, backup)).GetVolume().GetVolumeId(); got != id {
+			w.t.Errorf("got volume %s, want %s, whose restore has finished", got, id)
+		}
+	})
+}
+
+func TestRestore_RepeatedAfterBackupWasDeleted(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, source string) {
+		w.denyRestore()
+		backup := p.backUp("monday", source, fullBackup)
+		must(w, p.CreateVolume, fromSnapshot("restored", 1, backup))
+		must(w, p.DeleteSnapshot, deleteCopy(backup))
+		again := w.start()
+		if must(w, again.CreateVolume, fromSnapshot("restored", 1, backup)); len(again.events) > 0 {
+			w.t.Errorf("got the events %q", again.events)
+		}
 	})
 }

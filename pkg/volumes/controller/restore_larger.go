@@ -63,7 +63,7 @@ func (c *creation) restartAtRequestedSize() {
 }
 
 // mayBeShort reports whether a restored volume is shorter than its size if it is a file, and no extension will correct that.
-func (c *creation) mayBeShort(v block.Volume, skippedZeros bool) bool {
+func (c *creation) mayBeShort(v block.Volume) bool {
 	f := c.facts
 	if !f.backup.backup || f.driver == driverCeph || c.awaitsExtension(v) || c.p.extended.has(v.ID) {
 		return false
@@ -71,7 +71,7 @@ func (c *creation) mayBeShort(v block.Volume, skippedZeros bool) bool {
 	if v.SizeGiB > f.backup.sizeGiB {
 		return !isMarkedReturned(v) // the call that returned it has extended it, or has warned
 	}
-	return skippedZeros || v.SizeGiB > dataSize(f.backup.stored)
+	return f.version.maySkipZeros() && !c.hasTwoSteps(v) || v.SizeGiB > dataSize(f.backup.stored)
 }
 
 // shortFileWarning follows the ID of the volume. Cinder's NFS driver fails to extend an attached volume, and only an

@@ -118,7 +118,7 @@ func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *
 	}
 	risk, certain := f.oneStepRisk()
 	// After a failure, only two steps show whether the volume or the backup service is the cause.
-	sparse := c.request.sparseRestore && f.version.maySkipZeros() && risk == "" && !c.p.failedRestores.has(backup.id)
+	sparse := c.request.sparseRestore && risk == "" && !c.p.failedRestores.has(backup.id)
 	oneStep := sparse || !f.version.recordsRestore()
 	if !oneStep && c.p.mayBeDeniedRestore(ctx) {
 		if oneStep, err = c.p.isDeniedRestore(ctx, backup.id); err != nil {

@@ -183,6 +183,10 @@ func TestRestore_Denied(t *testing.T) {
 		p.wantEvent("RestoredDataUncertain", "POST /**/backups/*/restore")
 		w.cloud.ClearFaults()
 		p.wantRestored(monday, "monday")
+		w.cloud.ResetCalls()
+		if p.wantRestored(monday, "monday"); w.cloud.Count(restoreCall) != 1 {
+			w.t.Error("the driver still checks whether restores are allowed")
+		}
 	})
 }
 
