@@ -121,15 +121,15 @@ func (c *Cloud) SetVolumeStatus(id, status string) {
 
 // SetSnapshotStatus sets the status of a snapshot, as an administrator can. It panics when there is no such snapshot.
 func (c *Cloud) SetSnapshotStatus(id, status string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.cinder.settle()
-	n := c.cinder.snapshots.byID[id]
-	if n == nil {
-		panic("set status of snapshot " + id + ": there is no such snapshot")
-	}
-	c.cinder.forgetWork(n)
-	c.cinder.transitionTo(n, status)
+	seed(c, "set status of snapshot "+id, func(*neutron) (struct{}, error) {
+		n := c.cinder.snapshots.byID[id]
+		if n == nil {
+			return struct{}{}, errors.New("no such snapshot")
+		}
+		c.cinder.forgetWork(n)
+		c.cinder.transitionTo(n, status)
+		return struct{}{}, nil
+	})
 }
 
 // SetVolumeMigration sets the migration status of a volume, e.g. "migrating"; "" ends the

@@ -194,7 +194,8 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 		return false, err
 	}
 	driver, others := known.driverFor(source.ID, inZone), known.ofVolume(source.ID)
-	if driver == driverCeph || noVolume == nil && (len(unscheduled) > 0 || !c.prefersSnapshot(driver, known)) {
+	preferred := len(unscheduled) == 0 && c.prefersSnapshot(driver, known)
+	if driver == driverCeph || noVolume == nil && !preferred {
 		return false, nil
 	}
 	if unresolved := c.p.findUnresolved(ctx, unscheduled); unresolved != nil {

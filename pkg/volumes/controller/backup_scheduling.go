@@ -105,7 +105,8 @@ func (p *project) findUnresolved(ctx context.Context, unscheduled backupList) *b
 			return false
 		}
 		v, err := p.volume(ctx, b.VolumeID)
-		return !b.NeverScheduled() || err != nil || v.Status != block.StatusGone && v.Status != workingStatus(v)
+		unaffected := err == nil && (v.Status == block.StatusGone || v.Status == workingStatus(v))
+		return !b.NeverScheduled() || !unaffected
 	})
 }
 

@@ -55,10 +55,13 @@ func TestBackupBatch_Healthy(t *testing.T) {
 }
 
 func TestBackupBatch_OutageAffectsOneVolume(t *testing.T) {
+	slow := simulator.VolumePace{Create: 5 * time.Minute, Snapshot: 2 * time.Second, Backup: time.Hour}
 	for name, prepare := range map[string]func(*testCloud){
-		"full quota": func(w *testCloud) { w.cloud.SetVolumeQuota("", "volumes", 10) },
-		"slow scheduler": func(w *testCloud) {
-			w.cloud.SetVolumePace(simulator.VolumePace{Create: 5 * time.Minute, Snapshot: 2 * time.Second, Backup: time.Hour})
+		"full quota":     func(w *testCloud) { w.cloud.SetVolumeQuota("", "volumes", 10) },
+		"slow scheduler": func(w *testCloud) { w.cloud.SetVolumePace(slow) },
+		"both": func(w *testCloud) {
+			w.cloud.SetVolumeQuota("", "volumes", 9)
+			w.cloud.SetVolumePace(slow)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

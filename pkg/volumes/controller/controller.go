@@ -101,6 +101,8 @@ type project struct {
 	awaitedBackups recentIDs
 	// failedRestores has the backups whose restore has failed lately.
 	failedRestores recentIDs
+	// unreportedRestores has the reasons of failed restores by volume name, if the deletion of the volume outlasted the call.
+	unreportedRestores sync.Map
 	// restartedRestores has the names of volumes that were deleted to restore their backups again.
 	restartedRestores recentIDs
 	// notExtendable has the names of volumes that are restored at their requested size; see restore_larger.go.

@@ -168,6 +168,10 @@ func (c *creation) create(ctx context.Context) error {
 	if c.requested {
 		return aborted("volume %s was deleted by another client while it was being created", c.request.name)
 	}
+	// Without a final error, external-provisioner would repeat a failing restore even after the PVC is deleted.
+	if why, found := c.p.unreportedRestores.LoadAndDelete(c.request.name); found {
+		return c.failed(codes.FailedPrecondition, why.(string))
+	}
 	request, err := c.volumeRequest(ctx)
 	if err != nil {
 		return err
@@ -227,6 +231,9 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	}
 	why = cmp.Or(why, "Cinder reports no reason")
 	if err := c.p.deleteAndWait(ctx, v); err != nil {
+		if restoreFailed {
+			c.p.unreportedRestores.Store(v.Name, why)
+		}
 		return abortedBy(err, "volume %s (%s) failed: %s; it is not deleted yet", v.Name, v.ID, why)
 	}
 	klog.FromContext(ctx).Info("Deleted a volume that Cinder could not create", "volume", v.ID, "name", v.Name, "reason", why)
@@ -241,7 +248,11 @@ func (c *creation) deleteFailed(ctx context.Context, v block.Volume) error {
 	if !restoreFailed && c.canReschedule(ctx, v) {
 		code = codes.ResourceExhausted
 	}
-	return withRemedy(status.Errorf(code, "Cinder could not create volume %s: %s", v.Name, why), verdict.CinderFails())
+	return c.failed(code, why)
+}
+
+func (c *creation) failed(code codes.Code, why string) error {
+	return withRemedy(status.Errorf(code, "Cinder could not create volume %s: %s", c.request.name, why), verdict.CinderFails())
 }
 
 // retryInAnyZone reports whether the volume should be requested again without a zone, and prepares

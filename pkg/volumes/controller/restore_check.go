@@ -61,8 +61,8 @@ const (
 // starts again only once.
 func (c *creation) restoreProgress(v block.Volume) restoreProgress {
 	f := c.facts
-	namesClaim := f.backup.metadata[claimName] != ""
-	unchanged := c.hasRequestedMetadata(v) || v.Metadata[claimName] == "" && (namesClaim || v.Description == pluginDescription)
+	upstreamWithoutNames := v.Description == pluginDescription && v.Metadata[claimName] == ""
+	unchanged := c.hasRequestedMetadata(v) || upstreamWithoutNames
 	switch {
 	case v.SourceBackupID == f.backup.id:
 		return restoreFinished
@@ -70,7 +70,7 @@ func (c *creation) restoreProgress(v block.Volume) restoreProgress {
 		return restoreUnfinished
 	case isMarkedReturned(v) || !unchanged:
 		return restoreFinished
-	case namesClaim && !c.p.restartedRestores.has(c.request.name):
+	case f.backup.metadata[claimName] != "" && !c.p.restartedRestores.has(c.request.name):
 		return restoreUnfinished
 	default:
 		return restoreUnknown
@@ -116,10 +116,10 @@ func (c *creation) replaceInexact(ctx context.Context, v block.Volume) (kept boo
 	if used, err := c.mayBeInUse(ctx, v); used || err != nil {
 		return true, err
 	}
-	switch err := c.awaitBackup(ctx); {
-	case isRetriable(status.Code(err)):
-		return true, err
-	case err != nil: // the volume is the only copy of the data
+	switch unusable := c.awaitBackup(ctx); {
+	case isRetriable(status.Code(unusable)):
+		return true, unusable
+	case status.Code(unusable) != codes.OK: // the volume is the only copy of the data
 		return true, nil
 	}
 	return false, c.restartRestore(ctx, v, "Cinder has created volume "+v.ID+" directly from backup "+c.facts.backup.id+", which may not be exact")

@@ -80,6 +80,7 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 		"reset":                       {backup: "full", reset: true, want: replaced},
 		"reset, by upstream":          {backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
 		"reset, backup deleted":       {backup: "full", reset: true, want: refused, then: func(r earlierRestore) { must(r.w, r.DeleteSnapshot, deleteCopy(r.backup)) }},
+		"reset on Train, no PV name":  {release: simulator.CinderTrain, backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
 		"reset on Train, by upstream": {release: simulator.CinderTrain, backup: "full of 0.5.0", description: upstream, reset: true, want: warned},
 		"reset, has its PV":           {backup: "full", reset: true, volumes: answering{}, want: refused},
 		"reset, returned":             {release: simulator.CinderZed, backup: "full", reset: true, then: earlierRestore.markReturned, want: warned},

@@ -65,7 +65,7 @@ func (c *creation) restartAtRequestedSize() {
 // mayBeShort reports whether a restored volume is shorter than its size if it is a file, and no extension will correct that.
 func (c *creation) mayBeShort(v block.Volume) bool {
 	f := c.facts
-	if !f.backup.backup || f.driver == driverCeph || c.awaitsExtension(v) || c.p.extended.has(v.ID) {
+	if f.driver == driverCeph || c.awaitsExtension(v) || c.p.extended.has(v.ID) {
 		return false
 	}
 	if v.SizeGiB > f.backup.sizeGiB {

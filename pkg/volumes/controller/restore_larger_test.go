@@ -7,6 +7,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
+	"underlay/pkg/volumes/block"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -57,6 +58,20 @@ func TestRestore_ShortFile(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Cinder gives the backup the size of the expanded volume, so no extension follows its restore.
+func TestRestore_SnapshotSmallerThanBackup(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		snapshot := p.snapshot("source", volume, nil).GetSnapshotId()
+		must(w, p.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: volume, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}})
+		backup, err := p.client.CreateBackup(w.t.Context(), block.BackupRequest{VolumeID: volume, SnapshotID: snapshot, Metadata: map[string]string{"underlay/snapshot-size": "1"}})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		must(w, p.CreateVolume, fromSnapshot("restored", 2, backup.ID))
+		p.wantEvent("RestoredDataUncertain", "too short")
+	})
 }
 
 func TestRestoreLarger_CephNeedsNoExtension(t *testing.T) {

@@ -95,6 +95,17 @@ func TestRestore_FinalErrorLeavesNoVolume(t *testing.T) {
 	})
 }
 
+func TestRestore_FinalErrorAfterSlowDeletion(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		request := fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup))
+		w.cloud.SetVolumePace(simulator.VolumePace{Delete: 90 * time.Second, Backup: 10 * time.Second})
+		w.cloud.FailNextVolumeWork(simulator.RestoreBackup, "the backend is away")
+		refused(w, p.CreateVolume, request, codes.Aborted, "not deleted yet")
+		refused(w, p.CreateVolume, request, codes.FailedPrecondition, "the backend is away")
+		must(w, p.CreateVolume, request)
+	})
+}
+
 // Another zone would not help, and the provisioner would try it without a pause.
 func TestRestore_FailureTriesNoOtherZone(t *testing.T) {
 	for _, ignoreZone := range []bool{false, true} {
