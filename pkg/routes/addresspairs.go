@@ -13,6 +13,16 @@ func CoveredBy(pairs []AddressPair, prefix netip.Prefix) bool {
 	return neutron.PairsCover(pairs, prefix)
 }
 
+// narrowestPair returns the longest prefix among the pairs that cover the prefix.
+func narrowestPair(pairs []AddressPair, prefix netip.Prefix) (narrowest netip.Prefix, found bool) {
+	for i := range pairs {
+		if allowed, _ := pairs[i].Prefix(); CoveredBy(pairs[i:i+1], prefix) && allowed.Bits() > narrowest.Bits() {
+			narrowest = allowed
+		}
+	}
+	return narrowest, narrowest.IsValid()
+}
+
 // hasPair reports whether the pairs have exactly the prefix, with the port's own MAC address.
 func hasPair(pairs []AddressPair, prefix netip.Prefix) bool {
 	return slices.ContainsFunc(pairs, func(p AddressPair) bool { return isPair(p, prefix) })

@@ -77,7 +77,7 @@ func newCluster(t *testing.T, options ...clusterOption) *cluster {
 		subnets = append(subnets, "fd00:10::/64")
 	}
 	w.cloud = cloudtest.New(o, subnets...)
-	w.cloud.SetLatency(simulator.LatencyProfile{Read: 40 * time.Millisecond, Write: 150 * time.Millisecond})
+	w.cloud.SetLatency(simulator.LatencyProfile{Read: 40 * time.Millisecond, Write: 50 * time.Millisecond, AfterWrite: 100 * time.Millisecond})
 	if w.routerID == "" {
 		w.routerID = w.cloud.RouterID
 	} else {

@@ -58,7 +58,7 @@ var (
 // Events are all events of this package.
 var Events = []telemetry.Event{
 	eventRouterFound, eventRouterChanged, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventRouteInDoubt, eventForeignNextHop,
-	eventPairRestored, eventRouteRestored, eventTurnedOff,
+	eventPairRestored, eventPairRemoved, eventRouteRestored, eventTurnedOff,
 }
 
 // recordEvent records an event on a node that is known; see telemetry.DedupRecorder.

@@ -3,11 +3,14 @@ package routes
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/advice"
+	"underlay/internal/lists"
 	"underlay/internal/telemetry"
 )
 
@@ -16,6 +19,11 @@ var (
 		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
 		Meaning: "Underlay restored a deleted allowed address pair. Pod traffic was dropped in the meantime.",
 		Advice:  "Check your [Terraform or Cluster API settings](../how-to/live-with-a-provisioner.md).",
+	}
+	eventPairRemoved = telemetry.Event{
+		Reason: "AddressPairRemoved", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Meaning: "Another client removed an allowed address pair that was wider than the node's pod CIDR, and Underlay added only the pod CIDR. Pods with other addresses are unreachable without a tunnel.",
+		Advice:  "If your network plugin assigns its own addresses, run the command in the message and set [`allow-cluster-cidr`](../how-to/keep-your-cni-plugin.md#keep-the-plugins-own-ipam).",
 	}
 	eventRouteRestored = telemetry.Event{
 		Reason: "RouteRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
@@ -31,23 +39,45 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 		return
 	}
 	var restored []string
+	var wider []netip.Prefix
 	for _, prefix := range written.ensure {
 		if CoveredBy(before.AddressPairs, prefix) {
 			continue
 		}
-		if c.sightings.add(place{id: before.ID}, sighting{node.UID, prefix}) {
+		switch removed, wasRemoved := c.sightings.add(place{id: before.ID}, node.UID, prefix); {
+		case wasRemoved && removed == prefix:
 			restored = append(restored, prefix.String())
+		case wasRemoved:
+			wider = append(wider, removed)
 		}
+	}
+	if len(restored)+len(wider) > 0 {
+		pairsRepaired.Inc()
+	}
+	if len(wider) > 0 {
+		c.recordWiderPairsRemoved(ctx, node, before.ID, wider, written.ensure)
 	}
 	if len(restored) == 0 {
 		return
 	}
-	pairsRepaired.Inc()
 	klog.FromContext(ctx).Info("Restored address pairs that the node's port had lost", "node", node.Name, "port", before.ID)
 	c.recordEachTime(node, eventPairRestored, fmt.Sprintf(
 		"Another client removed %s from the allowed address pairs of port %s, which made the node's pods unreachable until Underlay restored it. "+
 			"Likely cause: Terraform declares the port without ignore_changes = [allowed_address_pairs], "+
 			"or Cluster API without the cluster CIDR in allowedAddressPairs", strings.Join(restored, " and "), before.ID))
+}
+
+// recordWiderPairsRemoved warns that a port has lost pairs that Underlay did not write, and has got narrower ones.
+func (c *Controller) recordWiderPairsRemoved(ctx context.Context, node *v1.Node, portID string, removed, added []netip.Prefix) {
+	message := fmt.Sprintf("Another client removed %s from the allowed address pairs of port %s, and Underlay added only %s. "+
+		"If the network plugin gives pods other addresses, they are still unreachable. In that case, run: %s",
+		joinPrefixes(removed), portID, joinPrefixes(added), advice.AllowAddresses(portID, removed...))
+	klog.FromContext(ctx).Info(message, "node", node.Name)
+	c.recordEachTime(node, eventPairRemoved, message)
+}
+
+func joinPrefixes(prefixes []netip.Prefix) string {
+	return strings.Join(lists.Map(prefixes, netip.Prefix.String), " and ")
 }
 
 // noteRoutesWritten warns of the added routes that somebody had removed.
@@ -56,7 +86,10 @@ func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, add
 	restored := map[*v1.Node][]string{}
 	for _, p := range added {
 		node := v.nodes[v.wanted[p]]
-		if node != nil && c.sightings.add(place{routerID, p.hop}, sighting{node.UID, p.prefix}) {
+		if node == nil {
+			continue
+		}
+		if _, wasRemoved := c.sightings.add(place{routerID, p.hop}, node.UID, p.prefix); wasRemoved {
 			restored[node] = append(restored[node], p.String())
 			routesRepaired.Inc()
 		}

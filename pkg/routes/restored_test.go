@@ -1,6 +1,7 @@
 package routes_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 
 	"underlay/internal/lists"
+	"underlay/internal/testing/kubetest"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -165,6 +167,68 @@ func TestRestored_SilentForDisplacedRoutes(t *testing.T) {
 		w.wantRoutes()
 		if got := p.restoredEvents(); len(got) > 0 {
 			t.Errorf("got %q, want no event", got)
+		}
+	})
+}
+
+// Reads show the new routes and address pairs before the responses to the writes arrive.
+func TestRestored_SilentForOwnWrites(t *testing.T) {
+	onBoth(t, func(t *testing.T, neutron clusterOption) {
+		w := newCluster(t, neutron)
+		w.cloud.SetLatency(simulator.LatencyProfile{Read: 40 * time.Millisecond, AfterWrite: 2 * time.Second})
+		w.join(0, 2)
+		p := w.start()
+		defer p.end()
+		w.settle(time.Minute)
+		for i := 2; i < 32; i++ {
+			w.join(i, i+1)
+			pass(time.Duration(i*5%13) * 450 * time.Millisecond)
+		}
+		w.settle(time.Minute)
+		if got := p.restoredEvents(); len(got) > 0 {
+			t.Errorf("got %q, want no event", got)
+		}
+	})
+}
+
+// A read shows the restored pair before the response to the write arrives.
+func TestRestored_WarnsDespiteLateResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t)
+		w.join(0, 2)
+		p := w.start()
+		defer p.end()
+		w.settle(time.Minute)
+		w.cloud.SetLatency(simulator.LatencyProfile{AfterWrite: 70 * time.Second})
+		w.cloud.SetAddressPairs(w.servers[nodeName(1)].PortIDs[0])
+		for i := 2; i < 10; i++ { // each causes a new list of ports
+			pass(20 * time.Second)
+			w.register(kubetest.Node(simulator.Server{Name: nodeName(i), ID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i)}, w.podCIDRs(i)...))
+		}
+		if got := p.restoredEvents(); len(got) != 1 {
+			t.Errorf("got %q, want one event", got)
+		}
+	})
+}
+
+// The pod CIDR does not replace a pair for the whole cluster CIDR if the network plugin assigns its own addresses.
+func TestRestored_NotForWiderPair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t)
+		w.pairsOnly = true
+		w.join(0, 1)
+		port := w.servers[nodeName(0)].PortIDs[0]
+		w.cloud.SetAddressPairs(port, simulator.AddressPairState{IPAddress: clusterCIDR4})
+		p := w.start()
+		defer p.end()
+		w.settle(time.Minute)
+		w.cloud.SetAddressPairs(port)
+		pass(time.Minute)
+		w.wantPairs()
+		events := p.recordedEvents()
+		command := "openstack port set --allowed-address ip-address=" + clusterCIDR4 + " " + port
+		if len(events) != 1 || !strings.HasPrefix(events[0], "Warning AddressPairRemoved ") || !strings.HasSuffix(events[0], command) {
+			t.Errorf("got %q, want only AddressPairRemoved with %q", events, command)
 		}
 	})
 }

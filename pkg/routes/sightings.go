@@ -20,10 +20,15 @@ type place struct {
 type sighting struct {
 	node   types.UID
 	prefix netip.Prefix
+	// seenAs is the destination of the route, or the address pair that covered the prefix, which may be wider.
+	seenAs netip.Prefix
+	// missing is true once a later view did not have it.
+	missing bool
 }
 
 // sightings are the wanted routes and address pairs that this process has seen in the cloud and has not removed. If one
-// has to be written again, somebody else has removed it. The ledger cannot show that: it is written ahead of the cloud.
+// goes missing and is written again, somebody else has removed it. The ledger cannot show that, because it is written
+// ahead of the cloud. Having been seen is not enough either: a read can show a write before its response arrives.
 type sightings struct {
 	mu   sync.Mutex
 	seen map[place][]sighting
@@ -35,6 +40,10 @@ func newSightings() *sightings {
 	return &sightings{seen: map[place][]sighting{}, removals: map[place]time.Time{}}
 }
 
+func indexOfSighting(all []sighting, node types.UID, prefix netip.Prefix) int {
+	return slices.IndexFunc(all, func(s sighting) bool { return s.node == node && s.prefix == prefix })
+}
+
 // observe adds what a view shows, and drops what no node wants any more.
 func (s *sightings) observe(v *view) {
 	s.mu.Lock()
@@ -42,21 +51,29 @@ func (s *sightings) observe(v *view) {
 	maps.DeleteFunc(s.removals, func(_ place, began time.Time) bool { return time.Since(began) > batchTime })
 	before := s.seen
 	s.seen = make(map[place][]sighting, len(before))
-	keep := func(at place, what sighting, present bool) {
+	keep := func(at place, node string, prefix, seenAs netip.Prefix, present bool) {
+		uid := v.nodes[node].UID
 		_, removing := s.removals[at]
-		stays := present && !removing
-		if stays || slices.Contains(before[at], what) {
-			s.seen[at] = append(s.seen[at], what)
+		switch i := indexOfSighting(before[at], uid, prefix); {
+		case i >= 0 && !present:
+			s.seen[at] = append(s.seen[at], sighting{uid, prefix, before[at][i].seenAs, true})
+		case i >= 0 && before[at][i].missing: // the write that restores it may not have been answered yet
+			s.seen[at] = append(s.seen[at], before[at][i])
+		case i >= 0 || present && !removing:
+			s.seen[at] = append(s.seen[at], sighting{uid, prefix, seenAs, false})
+		}
+	}
+	keepPair := func(portID, node string, prefix netip.Prefix) {
+		if port := v.actual.ports.byID[portID]; v.actual.filters(port) {
+			covering, allowed := narrowestPair(port.AddressPairs, prefix)
+			keep(place{id: portID}, node, prefix, covering, allowed)
 		}
 	}
 	for i, w := range v.desired.Wants {
-		what := sighting{v.nodes[w.Node].UID, w.Prefix}
 		if !v.actual.PairsOnly {
-			keep(place{v.actual.Router.ID, w.NextHop}, what, v.assessment.states[i].routed)
+			keep(place{v.actual.Router.ID, w.NextHop}, w.Node, w.Prefix, w.Prefix, v.assessment.states[i].routed)
 		}
-		if v.actual.filters(v.actual.ports.byID[w.PortID]) {
-			keep(place{id: w.PortID}, what, v.assessment.states[i].allowed)
-		}
+		keepPair(w.PortID, w.Node, w.Prefix)
 	}
 }
 
@@ -68,13 +85,17 @@ func (s *sightings) forget(at place) {
 	s.removals[at] = time.Now()
 }
 
-// add notes what this process has written, and reports whether it had been there before.
-func (s *sightings) add(at place, what sighting) (restored bool) {
+// add notes what this process has written. If somebody had removed it, add returns what they removed.
+func (s *sightings) add(at place, node types.UID, prefix netip.Prefix) (removed netip.Prefix, restored bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if slices.Contains(s.seen[at], what) {
-		return true
+	written := sighting{node, prefix, prefix, false}
+	i := indexOfSighting(s.seen[at], node, prefix)
+	if i < 0 {
+		s.seen[at] = append(s.seen[at], written)
+		return netip.Prefix{}, false
 	}
-	s.seen[at] = append(s.seen[at], what)
-	return false
+	before := s.seen[at][i]
+	s.seen[at][i] = written
+	return before.seenAs, before.missing
 }

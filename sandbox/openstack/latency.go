@@ -20,6 +20,10 @@ type LatencyProfile struct {
 	// Workers is how many calls each service works on at once; those that come
 	// while all workers are busy wait in line. 0 means no limit.
 	Workers int
+	// AfterWrite delays the response to any call but a GET or HEAD once it has taken effect, so that reads show a change
+	// before its writer knows of it. Neutron runs its mechanism drivers in that time (neutron/plugins/ml2/plugin.py,
+	// update_port).
+	AfterWrite time.Duration
 }
 
 // latency is a profile and how long each service's workers are taken.
@@ -42,6 +46,14 @@ func (c *Cloud) SetRateLimit(perSecond int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.limit = rateLimit{perSecond: perSecond}
+}
+
+// afterEffect is how long the response to a call takes once the call has had its effect.
+func (l *latency) afterEffect(method string) time.Duration {
+	if method == http.MethodGet || method == http.MethodHead {
+		return 0
+	}
+	return l.profile.AfterWrite
 }
 
 // delay is how long a call that arrives now takes, waiting in line included.

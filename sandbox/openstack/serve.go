@@ -43,6 +43,7 @@ func (c *Cloud) serve(ctx context.Context, x *exchange) (outcome, error) {
 	r.CommitsBefore = len(c.octavia.lock.commits)
 	fault := c.faultFor(r.Pattern, r.Method, r.Path)
 	delay := c.latency.delay(time.Now(), s.kind, r.Pattern, r.Method, r.Path)
+	lateResponse := c.latency.afterEffect(r.Method)
 	lockWait := c.nova.volumeLockWait(r)
 	retryAfter, admitted := c.limit.admit(time.Now())
 	c.mu.Unlock()
@@ -75,7 +76,11 @@ func (c *Cloud) serve(ctx context.Context, x *exchange) (outcome, error) {
 			return outcome{}, err
 		}
 	}
-	return c.act(ctx, at, r, s, match, fault)
+	result, err := c.act(ctx, at, r, s, match, fault)
+	if err != nil || lateResponse == 0 {
+		return result, err
+	}
+	return result, pause(ctx, lateResponse)
 }
 
 // hang waits until the caller gives up.
