@@ -1,9 +1,12 @@
 package cloudprovider
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -126,4 +129,32 @@ func TestCrowdedProject_UsersPort(t *testing.T) {
 			m.t.Errorf("got no load balancer on port %s", port)
 		}
 	})
+}
+
+// Requests by filter would wait for the writes of address pairs, and no node is initialized before the last of them.
+func TestLargeCluster_ListsAllPorts(t *testing.T) {
+	for _, others := range []int{0, 650} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newProcess(t, "", RouteFlags{})
+			w.cloud.SetQuota(w.cloud.ProjectID(), "port", -1)
+			cloudtest.Crowd{Ports: others}.Add(w.cloud.Cloud)
+			network := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "large", Subnets: []string{"10.8.0.0/16"}})
+			for i := range 700 {
+				server := w.cloud.AddServer(simulator.ServerSpec{Name: fmt.Sprint("server-", i), Networks: []simulator.NIC{{NetworkID: network.ID}}})
+				node := kubetest.NewNode(server.Name)
+				node.Status.NodeInfo.SystemUUID = server.ID
+				kubetest.Create(t, w.cluster.CoreV1().Nodes(), node)
+			}
+			w.lead(t)
+			defer func() { _ = w.provider.Stop(context.Background()) }()
+			for range 2 {
+				if _, err := w.provider.client.ClusterPorts(t.Context(), 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if slices.ContainsFunc(w.cloud.Calls(), func(c simulator.Call) bool { return c.Path == "/v2.0/ports" && c.Query.Has("device_id") }) {
+				t.Errorf("with %d ports of others, the cluster's ports were read by filter", others)
+			}
+		})
+	}
 }

@@ -182,7 +182,7 @@ func TestClusterPorts_VIPPorts(t *testing.T) {
 
 func TestClusterPorts_LongScopeHasShortURLs(t *testing.T) {
 	runScoped(t, func(w *scopedCloud) {
-		for i := range 300 {
+		for i := range 150 {
 			w.scope.Servers = append(w.scope.Servers, fmt.Sprintf("00000000-0000-4000-8000-%012d", i))
 			w.scope.Addresses = append(w.scope.Addresses, fmt.Sprintf("2001:1db8:1111:2222:3333:4444:5555:%x", 0x1000+i))
 		}

@@ -27,7 +27,7 @@ type portScope struct {
 	mu sync.Mutex
 	// cluster is nil where the whole project is of interest.
 	cluster func() neutron.Scope
-	// all and own are the lengths of the last list of the project's ports, and of the cluster's.
+	// all and own are the lengths of the last list of the project's ports, and of the cluster's or its estimate.
 	all, own   int
 	wholeUntil time.Time
 	vips       map[string]vipPorts // by load balancer
@@ -51,11 +51,23 @@ func (c *Client) SetPortScope(scope func() neutron.Scope) {
 	c.scope.cluster = scope
 }
 
-// crowded reports whether only the cluster's ports are to be read.
+// crowded reports whether only the cluster's ports are to be read. That takes a request for each twenty nodes, so it pays
+// only if most ports are those of others.
 func (s *portScope) crowded() bool {
+	mostAreOthers := func() bool { return s.all-s.own > max(crowd, s.own) }
+	s.mu.Lock()
+	cluster := s.cluster
+	crowded := cluster != nil && mostAreOthers() && !time.Now().Before(s.wholeUntil)
+	s.mu.Unlock()
+	if !crowded {
+		return false
+	}
+	// own may date from before the nodes joined. A node has up to two server IDs, one for each byte order of its UUID.
+	nodes := len(cluster().With(neutron.Scope{}).Servers) / 2
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cluster != nil && s.all-s.own > crowd && !time.Now().Before(s.wholeUntil)
+	s.own = max(s.own, nodes)
+	return mostAreOthers()
 }
 
 func (s *portScope) countAll(n int) {
