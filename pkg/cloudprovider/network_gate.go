@@ -32,3 +32,24 @@ func (g gatedInstances) InstanceMetadata(ctx context.Context, node *v1.Node) (*c
 	}
 	return metadata, nil
 }
+
+// preparedInstances is gatedInstances for allow-cluster-cidr. NetworkUnavailable belongs to the network plugin then, so
+// only the "uninitialized" taint keeps pods off a node whose port does not allow their addresses.
+type preparedInstances struct {
+	cloudprovider.InstancesV2
+	routes *routes.Controller
+}
+
+// InstanceMetadata fails for an uninitialized node until its ports allow the cluster CIDRs.
+func (p preparedInstances) InstanceMetadata(ctx context.Context, node *v1.Node) (*cloudprovider.InstanceMetadata, error) {
+	metadata, err := p.InstancesV2.InstanceMetadata(ctx, node)
+	if err != nil || metadata == nil || !nodestate.Uninitialized(node) {
+		return metadata, err
+	}
+	described := *node
+	described.Spec.ProviderID, described.Status.Addresses = metadata.ProviderID, metadata.NodeAddresses
+	if err := p.routes.PrepareNode(ctx, &described); err != nil {
+		return nil, fmt.Errorf("allow the cluster CIDR on the port of node %s: %w", node.Name, err)
+	}
+	return metadata, nil
+}

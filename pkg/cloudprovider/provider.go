@@ -86,7 +86,7 @@ type Provider struct {
 	services   atomic.Pointer[corelisters.ServiceLister]
 	instances  *instances.Instances
 	routes     *routes.Controller       // nil: routes are off
-	gate       *routes.Gate             // nil: routes are off
+	gate       *routes.Gate             // nil: routes are off, or allow-cluster-cidr is on
 	balancers  *loadbalancer.Controller // nil: load balancers are off
 	endpoints  *endpoints.Watch         // nil: no load balancer has pods as members
 	secrets    *secrets.Watch           // the Secrets that Services name
@@ -124,14 +124,17 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 		FailoverGracePeriod: options.FailoverGracePeriod,
 	})
 	if len(decision.CIDRs) > 0 {
-		p.gate = routes.NewGate(options.As(nodeController))
+		if !cfg.Route.AllowClusterCIDR {
+			p.gate = routes.NewGate(options.As(nodeController))
+		}
 		p.routes = routes.New(nodesClient{client}, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routes.Options{
-			RouterID:         cfg.Route.RouterID,
-			AddressPairsOnly: cfg.Route.AddressPairsOnly,
-			ClusterCIDRs:     decision.CIDRs,
-			Region:           cfg.Global.Region,
-			Gate:             p.gate,
-			ClusterID:        identityOf(kube),
+			RouterID:          cfg.Route.RouterID,
+			AddressPairsOnly:  cfg.Route.AddressPairsOnly,
+			AllowClusterCIDRs: cfg.Route.AllowClusterCIDR,
+			ClusterCIDRs:      decision.CIDRs,
+			Region:            cfg.Global.Region,
+			Gate:              p.gate,
+			ClusterID:         identityOf(kube),
 		})
 	}
 	if p.endpoints, err = p.watchPods(); err != nil {
@@ -229,6 +232,8 @@ func (p *Provider) logBalancerSetup(log klog.Logger) {
 
 func (p *Provider) logRouteSetup(log klog.Logger) {
 	switch {
+	case p.routes != nil && p.config.Route.AllowClusterCIDR:
+		log.Info("Allowing the cluster CIDRs on the ports of all nodes; the network plugin routes between the nodes", "clusterCIDRs", p.decision.CIDRs)
 	case p.routes != nil && p.config.Route.AddressPairsOnly:
 		log.Info("Managing only the allowed address pairs of node ports; the network plugin routes between the nodes", "clusterCIDRs", p.decision.CIDRs)
 	case p.routes != nil:
@@ -328,8 +333,11 @@ func (p *Provider) listNodes() []*v1.Node {
 
 // InstancesV2 serves Nodes.
 func (p *Provider) InstancesV2() (cloudprovider.InstancesV2, bool) {
-	if p.gate == nil {
+	switch {
+	case p.routes == nil:
 		return p.instances, true
+	case p.gate == nil:
+		return preparedInstances{InstancesV2: p.instances, routes: p.routes}, true
 	}
 	return gatedInstances{InstancesV2: p.instances, gate: p.gate}, true
 }

@@ -43,6 +43,7 @@ type routeDecision struct {
 
 // decideRoutes is the truth table of pod routes:
 //
+//	allow-cluster-cidr, no --cluster-cidr    error
 //	--configure-cloud-routes=false           off
 //	--controllers without the route one      off, with a warning if flag and [Route] are both given
 //	no [Route] section, flag not given       off: other clusters' files work unchanged
@@ -56,10 +57,12 @@ type routeDecision struct {
 // In all other cases, a [Route] section with an empty router-id means that the router is discovered.
 func decideRoutes(flags RouteFlags, route config.Route) (routeDecision, error) {
 	switch {
+	case route.AllowClusterCIDR && strings.TrimSpace(flags.ClusterCIDR) == "":
+		return routeDecision{}, errors.New("allow-cluster-cidr in [Route] requires --cluster-cidr: set it to the network plugin's pod range; with Helm, set cluster.cidr")
 	case !flags.ConfigureCloudRoutes:
-		return routeDecision{Reason: "--configure-cloud-routes=false"}, nil
+		return routeDecision{Reason: "--configure-cloud-routes=false", Surprising: route.AllowClusterCIDR}, nil
 	case flags.ControllerOff:
-		return routeDecision{Reason: "--controllers leaves " + names.NodeRouteController + " out", Surprising: flags.Explicit && route.Present}, nil
+		return routeDecision{Reason: "--controllers leaves " + names.NodeRouteController + " out", Surprising: flags.Explicit && route.Present || route.AllowClusterCIDR}, nil
 	case !route.Present && !flags.Explicit:
 		return routeDecision{Reason: "cloud.conf has no [Route] section; add one, with or without router-id, to turn pod routes on", SettingMissing: true}, nil
 	case strings.TrimSpace(flags.ClusterCIDR) == "":

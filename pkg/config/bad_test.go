@@ -117,6 +117,8 @@ var badFiles = []struct {
 	{"negative duration", sound + "[Metadata]\nrequest-timeout=-1s\n", []string{`error cloud.conf:9: [Metadata] request-timeout: "-1s" is not a positive duration`}},
 	{"duration beyond all bounds", sound + "[Metadata]\nrequest-timeout=9999999999999\n", []string{`error cloud.conf:9: [Metadata] request-timeout: "9999999999999" is not a duration`}},
 	{"fraction of a second", sound + "[LoadBalancer]\nmonitor-delay=5500ms\n", []string{`error cloud.conf:9: [LoadBalancer] monitor-delay: "5500ms" is not a whole number of seconds`}},
+	{"cluster CIDR with routes", sound + "[Route]\nallow-cluster-cidr=true\n", []string{"error cloud.conf:9: [Route] allow-cluster-cidr: the key requires address-pairs-only"}},
+	{"cluster CIDR on the link", sound + "[Route]\nallow-cluster-cidr=true\naddress-pairs-only=true\non-link=true\n", []string{"error cloud.conf:9: [Route] allow-cluster-cidr: on-link routes lead only"}},
 	{"name instead of an ID", sound + "[Route]\nrouter-id=my-router\n", []string{`error cloud.conf:9: [Route] router-id: "my-router" is not an OpenStack ID; write the UUID, not the name`}},
 	{"bad CIDR", sound + "[Networking]\naddress-sort-order=10.0.0.0/8,10.0.0.300/24\n", []string{`error cloud.conf:9: [Networking] address-sort-order: "10.0.0.300/24" is not an IP prefix; write address/length`}},
 	{"CIDR with host bits", sound + "[Networking]\naddress-sort-order=10.0.0.1/8\n", []string{`warning cloud.conf:9: [Networking] address-sort-order: "10.0.0.1/8" has bits set beyond the prefix; write 10.0.0.0/8`}},

@@ -41,6 +41,10 @@ func (r *reader) checkNetworking(b *block, n *Networking) {
 
 func (r *reader) checkRoute(b *block, route *Route) {
 	switch {
+	case route.AllowClusterCIDR && route.OnLink:
+		r.addProblem(b, "allow-cluster-cidr", Error, "on-link routes lead only to the nodes' pod CIDRs, so the two keys exclude each other", "remove this key or on-link")
+	case route.AllowClusterCIDR && !route.AddressPairsOnly && !b.bad["address-pairs-only"]:
+		r.addProblem(b, "allow-cluster-cidr", Error, "the key requires address-pairs-only", "add address-pairs-only=true, which removes this cluster's routes from the router")
 	case route.UsesOnLink():
 		r.addProblem(b, "on-link", Note, "all nodes need one network and the files of `underlay node-config --on-link`; kube-proxy's strictARP must be off; pods cannot be members of load balancers", "")
 	case route.OnLink:

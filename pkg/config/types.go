@@ -57,6 +57,8 @@ type Route struct {
 	RouterID string
 	// AddressPairsOnly leaves the router alone: the network plugin routes between the nodes.
 	AddressPairsOnly bool
+	// AllowClusterCIDR allows the whole cluster CIDR on each node's port, for a network plugin with its own IPAM.
+	AllowClusterCIDR bool
 	// OnLink means that the nodes have the routes of `underlay node-config --on-link`.
 	OnLink bool
 }

@@ -287,7 +287,8 @@ func (s *tracer) routePlanHop(ctx context.Context) Hop {
 	}
 	steps := snapshot.Begin(ctx, func(ctx context.Context) ([]step.Step, error) {
 		steps, _, err := routes.New(s.Cloud, func() []*v1.Node { return Pointers(nodes.Value) }, routes.NewConfigMapLedger(s.Kubernetes), nil, routes.Options{
-			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, ClusterCIDRs: s.ClusterCIDRs, Region: s.Config.Global.Region,
+			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, AllowClusterCIDRs: s.Config.Route.AllowClusterCIDR,
+			ClusterCIDRs: s.ClusterCIDRs, Region: s.Config.Global.Region,
 		}).Plan(ctx)
 		return steps, err
 	}).Await(ctx)

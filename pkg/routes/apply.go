@@ -97,7 +97,7 @@ const (
 // with a warning; and since all callers are released at the same moment, their routes go into one write.
 func (c *Controller) awaitInitialized(ctx context.Context) {
 	for range int(initializeWait / initializePoll) {
-		if !c.initializing.any(c.nodes()) || poll.Sleep(ctx, initializePoll) != nil {
+		if !c.initializing.any(c.nodes) || poll.Sleep(ctx, initializePoll) != nil {
 			return
 		}
 	}

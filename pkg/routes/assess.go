@@ -48,9 +48,14 @@ type contestedRoute struct {
 	portID string // the port that has the next hop and belongs to no node
 }
 
+// allowance is an allowed address pair of one port.
 type allowance struct {
 	portID string
 	prefix netip.Prefix
+}
+
+func (a allowance) compare(b allowance) int {
+	return cmp.Or(a.prefix.Compare(b.prefix), cmp.Compare(a.portID, b.portID))
 }
 
 // wantedSet are the Wants by what they ask of the router and of ports.

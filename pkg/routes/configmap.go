@@ -22,7 +22,8 @@ import (
 const (
 	LedgerNamespace = "kube-system"
 	LedgerName      = "underlay-routes"
-	// ledgerKey holds one route per line: "10.244.1.0/24 192.0.2.7".
+	// ledgerKey holds one route per line: "10.244.1.0/24 192.0.2.7". A line for allow-cluster-cidr names a port in
+	// place of the next hop: "10.244.0.0/16 port:ID".
 	ledgerKey = "routes"
 	// routerKey holds the id of the router that carries them.
 	routerKey = "router"

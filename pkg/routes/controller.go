@@ -25,6 +25,9 @@ type Options struct {
 	RouterID string
 	// AddressPairsOnly is [Route] address-pairs-only: the network plugin routes between the nodes.
 	AddressPairsOnly bool
+	// AllowClusterCIDRs is [Route] allow-cluster-cidr: each node's port allows all of ClusterCIDRs in place of the
+	// node's pod CIDRs. It requires AddressPairsOnly, and takes the place of Gate.
+	AllowClusterCIDRs bool
 	// ClusterCIDRs are --cluster-cidr. Outside them, only pod CIDRs like those that work already are routed.
 	ClusterCIDRs []netip.Prefix
 	// Region is region in [Global]. Nodes whose provider ID names another are left alone.
@@ -47,6 +50,9 @@ type Controller struct {
 	region     string
 	ranges     []netip.Prefix
 	nodes      func() []*v1.Node
+
+	allowClusterCIDRs bool
+	subnets           subnetCache
 
 	ledger      *ledgerCache
 	table       *table
@@ -89,22 +95,23 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		ranges[i] = neutron.CanonicalPrefix(prefix)
 	}
 	c := &Controller{
-		routers:     api,
-		portAPI:     api,
-		configured:  o.RouterID,
-		pairsOnly:   o.AddressPairsOnly,
-		region:      o.Region,
-		ranges:      ranges,
-		nodes:       nodes,
-		ledger:      newLedgerCache(ledger),
-		sightings:   newSightings(),
-		attachments: newAttachmentCache(api),
-		events:      telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
-		gate:        o.Gate,
-		triggers:    make(chan struct{}, 1),
-		observed:    make(chan struct{}, 1),
-		tagDue:      make(chan struct{}, 1),
-		listed:      make(chan struct{}),
+		routers:           api,
+		portAPI:           api,
+		configured:        o.RouterID,
+		pairsOnly:         o.AddressPairsOnly,
+		region:            o.Region,
+		ranges:            ranges,
+		nodes:             nodes,
+		allowClusterCIDRs: o.AllowClusterCIDRs,
+		ledger:            newLedgerCache(ledger),
+		sightings:         newSightings(),
+		attachments:       newAttachmentCache(api),
+		events:            telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
+		gate:              o.Gate,
+		triggers:          make(chan struct{}, 1),
+		observed:          make(chan struct{}, 1),
+		tagDue:            make(chan struct{}, 1),
+		listed:            make(chan struct{}),
 	}
 	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.sightings.forget, written: c.notePairsWritten})
 	c.table = newTable(api, c.ledger, tableHooks{
@@ -153,6 +160,10 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	c.recordForeignRoutes(v)
 	c.recordWarnings(v)
 	c.noteRouter(ctx, v)
+	c.recordClusterPairsOff(v)
+	if len(v.clusterPairs.unused)+len(v.clusterPairs.obsolete) > 0 {
+		c.trigger()
+	}
 	if slices.ContainsFunc(v.assessment.leftovers, func(l leftover) bool { return !inside(l.prefix, c.ranges) }) {
 		c.trigger() // the framework deletes no route outside --cluster-cidr
 	}

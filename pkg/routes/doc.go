@@ -19,6 +19,7 @@
 //	partial_writes.go  isolates the routes that Neutron rejects, in few calls
 //	pairs.go           writes to ports: group commit port by port
 //	pair_repair.go     checks the address pairs of all ports once a minute
+//	cluster_pairs*.go  allow-cluster-cidr: pairs for the whole cluster CIDR in place of routes
 //	node_events.go     routes a new node at once, ahead of the framework
 //	router_tag.go      tags the router with the cluster ID, for underlay cleanup
 //	gate.go            keeps pods off a node whose routes do not exist yet

@@ -58,7 +58,7 @@ var (
 // Events are all events of this package.
 var Events = []telemetry.Event{
 	eventRouterFound, eventRouterChanged, eventRoutesBlocked, eventRouteLimit, eventPairLimit, eventRouteInDoubt, eventForeignNextHop,
-	eventPairRestored, eventPairRemoved, eventRouteRestored, eventTurnedOff,
+	eventPairRestored, eventPairRemoved, eventRouteRestored, eventTurnedOff, eventClusterCIDRNotAllowed, eventClusterPairsOff,
 }
 
 // recordEvent records an event on a node that is known; see telemetry.DedupRecorder.
@@ -155,7 +155,7 @@ func (c *Controller) recordWarnings(v *view) {
 
 // recordForeignRoutes waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
 func (c *Controller) recordForeignRoutes(v *view) {
-	if len(v.desired.early) > 0 && c.initializing.any(c.nodes()) {
+	if len(v.desired.early) > 0 && c.initializing.any(c.nodes) {
 		return
 	}
 	withheld := map[pair]bool{}

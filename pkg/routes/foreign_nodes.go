@@ -22,7 +22,7 @@ func namesServer(node *v1.Node, region string) bool {
 
 // Informer returns the nodes for the framework's route controller. That sets NetworkUnavailable on every node with a
 // pod CIDR, so a node that is not known to be ours is listed without any. For the conditions of network plugins, see
-// maskPlugin.
+// maskPlugin. With allow-cluster-cidr, no node is listed.
 func (c *Controller) Informer(nodes coreinformers.NodeInformer) coreinformers.NodeInformer {
 	return ownNodesInformer{nodes, c}
 }
@@ -44,6 +44,9 @@ type ownNodesLister struct {
 
 // List implements corelisters.NodeLister.
 func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
+	if l.controller.allowClusterCIDRs {
+		return nil, nil
+	}
 	nodes, err := l.NodeLister.List(selector)
 	v := l.controller.latest.Load()
 	for i, node := range nodes {

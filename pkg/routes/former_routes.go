@@ -39,7 +39,7 @@ func (c *Controller) removeFormerRoutes(ctx context.Context) {
 
 func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	written, err := c.ledger.read(ctx)
-	if err != nil || len(written) == 0 {
+	if err != nil || len(written.routes) == 0 {
 		return err
 	}
 	ids, err := c.formerRouters(ctx)
@@ -49,7 +49,7 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("reason", "address-pairs-only"))
 	var errs []error
 	for _, id := range ids {
-		err := (&table{api: c.routers, id: id}).remove(ctx, written)
+		err := (&table{api: c.routers, id: id}).remove(ctx, written.routes)
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			errs = append(errs, fmt.Errorf("remove routes from router %s: %w", id, err))
 		}

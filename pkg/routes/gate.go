@@ -65,7 +65,7 @@ func (g *Gate) Close(ctx context.Context, node *v1.Node) error {
 }
 
 // Open marks the node's network available, with the framework's own texts (controllers/route/route_controller.go,
-// updateNetworkingCondition), so that it changes nothing afterwards. kube-controller-manager then removes the taint.
+// updateNetworkingCondition), so that it changes nothing afterwards, and removes the taint.
 func (g *Gate) Open(ctx context.Context, node *v1.Node) error {
 	// Several controllers write a node that has just joined.
 	if err := retry.OnError(gateBackoff, isConflict, func() error { return g.markAvailable(ctx, node) }); err != nil {
@@ -82,9 +82,21 @@ func (g *Gate) markAvailable(ctx context.Context, node *v1.Node) error {
 	if current.UID != node.UID || !slices.Equal(current.Spec.PodCIDRs, node.Spec.PodCIDRs) {
 		return errors.New("the node was recreated or its pod CIDRs changed")
 	}
-	_, err = g.patch(ctx, current, conditionPatch(current, v1.ConditionFalse, routeCreated, "RouteController created a route"), "status")
+	opened, err := g.patch(ctx, current, conditionPatch(current, v1.ConditionFalse, routeCreated, "RouteController created a route"), "status")
+	if err != nil || !slices.ContainsFunc(opened.Spec.Taints, isUnavailableTaint) {
+		return err
+	}
+	// kube-controller-manager removes the taint too, but at its default rate limit only from ten nodes a second.
+	_, err = g.patch(ctx, opened, taintsPatch(opened, slices.DeleteFunc(slices.Clone(opened.Spec.Taints), isUnavailableTaint)))
+	if isConflict(err) {
+		return nil
+	}
 	return err
 }
+
+var unavailableTaint = v1.Taint{Key: v1.TaintNodeNetworkUnavailable, Effect: v1.TaintEffectNoSchedule}
+
+func isUnavailableTaint(t v1.Taint) bool { return t.MatchTaint(&unavailableTaint) }
 
 // HadRoute reports whether a route controller has marked the node's network available, which means that its routes
 // existed.
@@ -109,11 +121,10 @@ func (g *Gate) markUnavailable(ctx context.Context, node *v1.Node) error {
 		klog.FromContext(ctx).Info("Node is waiting for its routes", "node", node.Name)
 		node = marked
 	}
-	taint := v1.Taint{Key: v1.TaintNodeNetworkUnavailable, Effect: v1.TaintEffectNoSchedule}
-	if slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.MatchTaint(&taint) }) {
+	if slices.ContainsFunc(node.Spec.Taints, isUnavailableTaint) {
 		return nil
 	}
-	_, err := g.patch(ctx, node, taintPatch(node, taint))
+	_, err := g.patch(ctx, node, taintsPatch(node, append(slices.Clone(node.Spec.Taints), unavailableTaint)))
 	return err
 }
 
@@ -151,9 +162,9 @@ func conditionPatch(node *v1.Node, status v1.ConditionStatus, reason, message st
 	}}})
 }
 
-// taintPatch carries all taints: the list has no merge key, a patch replaces it.
-func taintPatch(node *v1.Node, taint v1.Taint) object {
-	return conditionalPatch(node, "spec", object{"taints": append(slices.Clone(node.Spec.Taints), taint)})
+// taintsPatch carries all taints: the list has no merge key, a patch replaces it.
+func taintsPatch(node *v1.Node, taints []v1.Taint) object {
+	return conditionalPatch(node, "spec", object{"taints": taints})
 }
 
 func isConflict(err error) bool { return apierrors.IsConflict(err) }

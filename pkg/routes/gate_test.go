@@ -84,6 +84,17 @@ func TestGate_HoldsNewNode(t *testing.T) {
 	}
 }
 
+func TestGate_OpenRemovesItsTaint(t *testing.T) {
+	kube := kubetest.NewAPI(newNode())
+	gate := routes.NewGate(kube)
+	if err := errors.Join(gate.Close(t.Context(), get(t, kube)), gate.Open(t.Context(), get(t, kube))); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(held[:1], keys(get(t, kube).Spec.Taints)); diff != "" {
+		t.Errorf("taints (-want +got):\n%s", diff)
+	}
+}
+
 func TestGate_RoutedNodeUntouched(t *testing.T) {
 	kube := kubetest.NewAPI(newNode(v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionFalse, Reason: "RouteCreated"}))
 	if err := routes.NewGate(kube).Close(t.Context(), get(t, kube)); err != nil {

@@ -18,17 +18,23 @@ const initializeTime = 30 * time.Second
 type initializingNodes struct {
 	mu    sync.Mutex
 	since map[types.UID]time.Time
+	// found is the result of the last search, at the time checked.
+	found   bool
+	checked time.Time
 }
 
 // any reports whether a node that has pod CIDRs is being initialized: it is uninitialized, and has not been for too
-// long.
-func (n *initializingNodes) any(nodes []*v1.Node) bool {
+// long. Callers that poll at the same time share one search of the nodes.
+func (n *initializingNodes) any(nodes func() []*v1.Node) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
+	if n.found && now.Sub(n.checked) < initializePoll/2 {
+		return true
+	}
 	seen := map[types.UID]time.Time{}
 	found := false
-	for _, node := range nodes {
+	for _, node := range nodes() {
 		if len(node.Spec.PodCIDRs) == 0 || !Uninitialized(node) {
 			continue
 		}
@@ -39,7 +45,7 @@ func (n *initializingNodes) any(nodes []*v1.Node) bool {
 		seen[node.UID] = since
 		found = found || now.Sub(since) < initializeTime
 	}
-	n.since = seen
+	n.since, n.found, n.checked = seen, found, now
 	return found
 }
 

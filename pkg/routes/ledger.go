@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"underlay/internal/keylock"
+	"underlay/internal/neutron"
+	"underlay/internal/owner"
 )
 
 // Ledger remembers which routes this cluster wrote, across restarts. It is written ahead: a route is recorded before it
@@ -47,12 +50,55 @@ func (l *MemoryLedger) Save(_ context.Context, routes []Route) error {
 	return nil
 }
 
+// ledgerEntries are the contents of the ledger.
+type ledgerEntries struct {
+	routes map[pair]bool
+	// clusterPairs are the address pairs for a whole cluster CIDR that this cluster added. Pairs of users are not listed.
+	clusterPairs map[allowance]bool
+}
+
+func parseEntries(routes []Route) ledgerEntries {
+	entries := ledgerEntries{routes: make(map[pair]bool, len(routes)), clusterPairs: map[allowance]bool{}}
+	for _, r := range routes {
+		portID, namesPort := strings.CutPrefix(r.NextHop, owner.LedgerPortPrefix)
+		if p, ok := r.canonical(); ok {
+			entries.routes[p] = true
+		} else if prefix, err := neutron.ParsePrefix(r.Destination); err == nil && namesPort {
+			entries.clusterPairs[allowance{portID, prefix}] = true
+		}
+	}
+	return entries
+}
+
+func (e ledgerEntries) list() []Route {
+	routes := make([]Route, 0, len(e.routes)+len(e.clusterPairs))
+	for _, p := range slices.SortedFunc(maps.Keys(e.routes), pair.compare) {
+		routes = append(routes, p.route())
+	}
+	for _, a := range slices.SortedFunc(maps.Keys(e.clusterPairs), allowance.compare) {
+		routes = append(routes, Route{Destination: a.prefix.String(), NextHop: owner.LedgerPortPrefix + a.portID})
+	}
+	return routes
+}
+
+// changed returns a copy of a set with some keys removed, and then others added.
+func changed[K comparable](set map[K]bool, add, remove []K) map[K]bool {
+	next := maps.Clone(set)
+	for _, key := range remove {
+		delete(next, key)
+	}
+	for _, key := range add {
+		next[key] = true
+	}
+	return next
+}
+
 // ledgerCache is this process's copy of the ledger.
 type ledgerCache struct {
 	ledger Ledger
-	mu     keylock.Mutex // guards pairs
-	// pairs is replaced, never changed, so that readers need no copy; nil until loaded.
-	pairs map[pair]bool
+	mu     keylock.Mutex // guards entries
+	// The maps of entries are replaced, never changed, so that readers need no copy. They are nil until loaded.
+	entries ledgerEntries
 }
 
 func newLedgerCache(ledger Ledger) *ledgerCache {
@@ -60,72 +106,83 @@ func newLedgerCache(ledger Ledger) *ledgerCache {
 }
 
 // read returns all entries, from the ledger the first time. The caller must not change them.
-func (c *ledgerCache) read(ctx context.Context) (map[pair]bool, error) {
+func (c *ledgerCache) read(ctx context.Context) (ledgerEntries, error) {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
-		return nil, err
+		return ledgerEntries{}, err
 	}
 	defer unlock()
-	if err := c.open(ctx); err != nil {
-		return nil, err
-	}
-	return c.pairs, nil
+	err = c.open(ctx)
+	return c.entries, err
 }
 
-func (c *ledgerCache) open(ctx context.Context) error {
-	if c.pairs != nil {
-		return nil
-	}
-	pairs, err := c.load(ctx)
-	if err == nil {
-		c.pairs = pairs
+func (c *ledgerCache) open(ctx context.Context) (err error) {
+	if c.entries.routes == nil {
+		c.entries, err = c.load(ctx)
 	}
 	return err
 }
 
-// update adds and removes pairs with one save, or with none if nothing changes.
+// update adds and removes routes with one save, or with none if nothing changes.
 func (c *ledgerCache) update(ctx context.Context, add, remove []pair) error {
-	unlock, err := c.mu.Lock(ctx)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	return c.save(ctx, add, remove)
+	return c.save(ctx, func(e *ledgerEntries) bool {
+		before := e.routes
+		e.routes = changed(before, add, remove)
+		return !maps.Equal(before, e.routes)
+	})
 }
 
-// ensure adds all pairs with one save, unless the ledger has the needed one of them.
+// ensure adds all routes with one save, unless the ledger has the needed one of them.
 func (c *ledgerCache) ensure(ctx context.Context, needed pair, all map[pair]bool) error {
+	return c.save(ctx, func(e *ledgerEntries) bool {
+		if e.routes[needed] {
+			return false
+		}
+		e.routes = changed(e.routes, slices.Collect(maps.Keys(all)), nil)
+		return true
+	})
+}
+
+// ensureClusterPairs adds the needed pairs if one of them is missing. The same save adds those that are expected next.
+func (c *ledgerCache) ensureClusterPairs(ctx context.Context, needed []allowance, expected func() []allowance) error {
+	return c.save(ctx, func(e *ledgerEntries) bool {
+		if !slices.ContainsFunc(needed, func(a allowance) bool { return !e.clusterPairs[a] }) {
+			return false
+		}
+		e.clusterPairs = changed(e.clusterPairs, slices.Concat(needed, expected()), nil)
+		return true
+	})
+}
+
+// dropClusterPairs removes pairs with one save.
+func (c *ledgerCache) dropClusterPairs(ctx context.Context, remove []allowance) error {
+	return c.save(ctx, func(e *ledgerEntries) bool {
+		before := len(e.clusterPairs)
+		e.clusterPairs = changed(e.clusterPairs, nil, remove)
+		return len(e.clusterPairs) != before
+	})
+}
+
+// save stores the result of change, which reports whether it has changed anything. After a conflict, change is called
+// again.
+func (c *ledgerCache) save(ctx context.Context, change func(*ledgerEntries) bool) error {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if c.pairs[needed] {
-		return nil
-	}
-	return c.save(ctx, slices.Collect(maps.Keys(all)), nil)
-}
-
-// save is update for a caller that holds the lock.
-func (c *ledgerCache) save(ctx context.Context, add, remove []pair) error {
 	if err := c.open(ctx); err != nil {
 		return err
 	}
 	const attempts = 4
 	for attempt := 1; ; attempt++ {
-		next := maps.Clone(c.pairs)
-		for _, p := range remove {
-			delete(next, p)
-		}
-		for _, p := range add {
-			next[p] = true
-		}
-		if maps.Equal(next, c.pairs) {
+		next := c.entries
+		if !change(&next) {
 			return nil
 		}
-		err := c.ledger.Save(ctx, listed(next))
+		err := c.ledger.Save(ctx, next.list())
 		if err == nil {
-			c.pairs = next
+			c.entries = next
 			return nil
 		}
 		if !errors.Is(err, ErrLedgerChanged) || attempt == attempts {
@@ -140,13 +197,13 @@ func (c *ledgerCache) save(ctx context.Context, add, remove []pair) error {
 // merge adds the entries of another writer, whose routes may be on the router: an extra entry costs one comparison, a
 // missing one leaks a route.
 func (c *ledgerCache) merge(ctx context.Context) error {
-	theirs, err := c.load(ctx)
+	merged, err := c.load(ctx)
 	if err != nil {
 		return err
 	}
-	merged := maps.Clone(c.pairs)
-	maps.Copy(merged, theirs)
-	c.pairs = merged
+	maps.Copy(merged.routes, c.entries.routes)
+	maps.Copy(merged.clusterPairs, c.entries.clusterPairs)
+	c.entries = merged
 	return nil
 }
 
@@ -188,30 +245,16 @@ func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, 
 	if err := c.merge(ctx); err != nil {
 		return "", err
 	}
-	if err := c.ledger.Save(ctx, listed(c.pairs)); err != nil {
+	if err := c.ledger.Save(ctx, c.entries.list()); err != nil {
 		return "", fmt.Errorf("save the route ledger: %w", err)
 	}
 	return book.SetRouter(ctx, id)
 }
 
-func (c *ledgerCache) load(ctx context.Context) (map[pair]bool, error) {
+func (c *ledgerCache) load(ctx context.Context) (ledgerEntries, error) {
 	routes, err := c.ledger.Load(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("load the route ledger: %w", err)
+		return ledgerEntries{}, fmt.Errorf("load the route ledger: %w", err)
 	}
-	pairs := make(map[pair]bool, len(routes))
-	for _, r := range routes {
-		if p, ok := r.canonical(); ok {
-			pairs[p] = true
-		}
-	}
-	return pairs, nil
-}
-
-func listed(pairs map[pair]bool) []Route {
-	routes := make([]Route, 0, len(pairs))
-	for _, p := range slices.SortedFunc(maps.Keys(pairs), pair.compare) {
-		routes = append(routes, p.route())
-	}
-	return routes
+	return parseEntries(routes), nil
 }

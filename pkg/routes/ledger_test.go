@@ -215,7 +215,7 @@ func TestLedger_InvalidLines(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(map[string]bool{routeA.String(): true}, names(pairs)); diff != "" {
+	if diff := cmp.Diff(map[string]bool{routeA.String(): true}, names(pairs.routes)); diff != "" {
 		t.Errorf("entries (-want +got):\n%s", diff)
 	}
 }

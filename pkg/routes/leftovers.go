@@ -11,6 +11,7 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/neutron"
+	"underlay/internal/podcidr"
 	"underlay/internal/step"
 )
 
@@ -37,16 +38,18 @@ type LeftoverPairs struct {
 }
 
 // FindLeftovers finds routes of the router, and address pairs of ports on its subnets, that lie in the ranges; all
-// ports count where there is no router (attached is empty). It never returns anything outside the ranges. It is pure
-// and sorted.
+// ports count where there is no router (attached is empty). It never returns anything outside the ranges, nor a pair
+// for a whole cluster CIDR, which a user may have added. It is pure and sorted.
 func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []netip.Prefix) Leftovers {
 	found := Leftovers{Router: router}
 	index, at := indexPorts(ports), attach(attached)
+	routed := map[netip.Prefix]bool{}
 	for _, route := range router.Routes {
 		p, ok := route.canonical()
 		if !ok || !inside(p.prefix, ranges) {
 			continue
 		}
+		routed[p.prefix] = true
 		leftover := LeftoverRoute{Route: route}
 		for _, port := range index.byAddress[p.hop] {
 			if len(attached) == 0 || at.holds(port, p.hop) {
@@ -57,7 +60,7 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 	}
 	slices.SortFunc(found.Routes, func(a, b LeftoverRoute) int { return compareRoutes(a.Route, b.Route) })
 	for i := range ports {
-		if pairs := leftoverPairs(&ports[i], ranges); len(pairs) > 0 && onRouterSubnet(&ports[i], attached) {
+		if pairs := leftoverPairs(&ports[i], ranges, routed); len(pairs) > 0 && onRouterSubnet(&ports[i], attached) {
 			found.Pairs = append(found.Pairs, LeftoverPairs{PortID: ports[i].ID, DeviceID: ports[i].DeviceID, CIDRs: pairs})
 		}
 	}
@@ -67,11 +70,13 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 	return found
 }
 
-// leftoverPairs returns the pairs with the port's own MAC address inside the ranges.
-func leftoverPairs(port *Port, ranges []netip.Prefix) []string {
+// leftoverPairs returns the pairs with the port's own MAC address inside the ranges. routed are the destinations of the
+// router's routes.
+func leftoverPairs(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]bool) []string {
 	var pairs []string
 	for _, p := range port.AddressPairs {
-		if prefix, ok := p.Prefix(); ok && p.MACAddress == "" && inside(prefix, ranges) {
+		prefix, ok := p.Prefix()
+		if ok && p.MACAddress == "" && inside(prefix, ranges) && (routed[prefix] || !podcidr.IsWholeRange(prefix, ranges)) {
 			pairs = append(pairs, prefix.String())
 		}
 	}

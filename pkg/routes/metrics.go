@@ -34,8 +34,10 @@ var observed = []struct {
 }{
 	{telemetry.Metric{
 		Name: "underlay_routes_desired", Type: "gauge",
-		Meaning: "Number of required pod routes.",
-	}, func(v *view) float64 { return float64(len(v.desired.Wants) + len(v.desired.Problems)) }},
+		Meaning: "Number of required pod routes or, with allow-cluster-cidr, of required address pairs.",
+	}, func(v *view) float64 {
+		return float64(len(v.desired.Wants) + len(v.desired.Problems) + len(v.clusterPairs.needed))
+	}},
 	{telemetry.Metric{
 		Name: "underlay_routes_healthy", Type: "gauge",
 		Meaning: "Needed routes that are on the router and whose port allows the pod CIDR.",
@@ -50,7 +52,7 @@ var observed = []struct {
 		Name: "underlay_routes_leftover", Type: "gauge",
 		Meaning: "Routes of this cluster that no node needs, or whose address pair is left on a port.",
 		Advice:  "Above 0 for minutes: they cannot be removed; the log says why.",
-	}, func(v *view) float64 { return float64(len(v.assessment.leftovers)) }},
+	}, func(v *view) float64 { return float64(len(v.assessment.leftovers) + len(v.clusterPairs.unused)) }},
 	{telemetry.Metric{
 		Name: "underlay_routes_contested", Type: "gauge",
 		Meaning: "Routes for a pod CIDR of this cluster that do not belong to the cluster.",
@@ -103,7 +105,7 @@ func record(v *view) {
 }
 
 func (v *view) healthy() int {
-	n := 0
+	n := len(v.clusterPairs.needed) - len(v.clusterPairs.missing)
 	for _, s := range v.assessment.states {
 		if s.healthy() {
 			n++

@@ -18,18 +18,20 @@ import (
 const (
 	// nodeDebounce is how long the first change waits for those that were made with it.
 	nodeDebounce = 20 * time.Millisecond
+	// debouncePerNode makes that wait longer in a large cluster, where each observation takes more CPU time.
+	debouncePerNode = 200 * time.Microsecond
 	// nodeQuietTime is how long no node has to change until a group of joining nodes counts as complete.
 	nodeQuietTime = 300 * time.Millisecond
 	// nodeGatherLimit bounds how long the nodes of a group wait for further ones.
 	nodeGatherLimit = 4500 * time.Millisecond
 )
 
-// NodeHandler triggers a reconcile when a node with pod CIDRs is added or changed, and when a node is deleted. The
+// NodeHandler triggers a reconcile when a node that it serves is added or changed, and when a node is deleted. The
 // framework reconciles only every ten seconds.
 func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc: func(added any) {
-			if node, ok := added.(*v1.Node); ok && len(node.Spec.PodCIDRs) > 0 {
+			if node, ok := added.(*v1.Node); ok && c.serves(node) {
 				c.trigger()
 			}
 		},
@@ -40,7 +42,7 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 				return
 			}
 			c.corrections.observe(was, is)
-			if len(is.Spec.PodCIDRs) > 0 && nodeFingerprint(was) != nodeFingerprint(is) {
+			if c.serves(is) && nodeFingerprint(was) != nodeFingerprint(is) {
 				c.trigger()
 			}
 		},
@@ -51,6 +53,15 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 			c.trigger()
 		},
 	}
+}
+
+// serves reports whether a reconcile may have something to write for the node. With allow-cluster-cidr, PrepareNode
+// serves a node until it is initialized.
+func (c *Controller) serves(node *v1.Node) bool {
+	if c.allowClusterCIDRs {
+		return !Uninitialized(node)
+	}
+	return len(node.Spec.PodCIDRs) > 0
 }
 
 func (c *Controller) trigger() { signal(c.triggers) }
@@ -76,7 +87,7 @@ func (c *Controller) watchNodes(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if poll.Sleep(ctx, nodeDebounce) != nil {
+		if poll.Sleep(ctx, max(nodeDebounce, time.Duration(len(c.nodes()))*debouncePerNode)) != nil {
 			return
 		}
 		c.takeTrigger()
@@ -129,6 +140,7 @@ func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 		wrote = true
 		wg.Go(func() { c.report(ctx, c.removeLeftovers(ctx, v.assessment.leftovers)) })
 	}
+	wg.Go(func() { c.report(ctx, c.syncClusterPairs(ctx, v)) })
 	for name, wants := range v.waiting() {
 		wrote = wrote || len(wants) > 0
 		wg.Go(func() {

@@ -57,6 +57,8 @@ type view struct {
 	wanted   map[pair]string           // → node
 	ensure   map[string][]netip.Prefix // by port: all prefixes that it must allow
 	wasOpen  map[types.UID]bool        // this process has seen the node open
+	// clusterPairs is the state of the address pairs for whole cluster CIDRs.
+	clusterPairs clusterPairs
 	// serverDeleted is the result of findDeletedServers.
 	serverDeleted map[string]bool
 	// routerFresh is true if this observation has read the router.
@@ -147,6 +149,9 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 	if err := c.checkConfigured(ctx, s); err != nil {
 		return nil, err
 	}
+	if v.clusterPairs, err = c.observeClusterPairs(ctx, s, v); err != nil {
+		return nil, err
+	}
 	v.noteOpenNodes(c.latest.Load())
 	v.serverDeleted = c.findDeletedServers(ctx, v)
 	c.conflicts = c.conflicts.next(v.desired.conflicts)
@@ -178,12 +183,14 @@ type snapshot struct {
 	nodes     []*v1.Node
 	region    string
 	features  Features
-	written   map[pair]bool
+	written   ledgerEntries
 	ports     *portIndex
 	pairsOnly bool // attached and router are empty
-	attached  attachment
-	external  externalNetwork
-	router    Router
+	// allowClusterCIDRs: the nodes need no routes and no pairs for their pod CIDRs.
+	allowClusterCIDRs bool
+	attached          attachment
+	external          externalNetwork
+	router            Router
 	// routerFresh and portsFresh are true if the router and the ports were read for this snapshot.
 	routerFresh, portsFresh bool
 	hops                    nextHops
@@ -197,9 +204,13 @@ func (s *snapshot) routerReachesNodes() bool {
 func (s *snapshot) view(ranges []netip.Prefix) *view {
 	attached := s.attached
 	attached.external = s.external
-	desired := spec(s.nodes, ranges, s.region, s.ports, attached)
+	specify := spec
+	if s.allowClusterCIDRs {
+		specify = specWithoutPodCIDRs
+	}
+	desired := specify(s.nodes, ranges, s.region, s.ports, attached)
 	actual := Actual{
-		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.written,
+		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.written.routes,
 		attached: attached, ports: s.ports, hops: s.hops, earlier: s.conflicts.current(s.router),
 	}
 	desired.keepWorking(&actual)
@@ -210,7 +221,10 @@ func (s *snapshot) view(ranges []netip.Prefix) *view {
 }
 
 func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, error) {
-	s := &snapshot{nodes: c.nodes(), region: c.region, pairsOnly: c.pairsOnly, routerFresh: l.router, hops: c.hops, conflicts: c.conflicts}
+	s := &snapshot{
+		region: c.region, pairsOnly: c.pairsOnly, allowClusterCIDRs: c.allowClusterCIDRs,
+		routerFresh: l.router, hops: c.hops, conflicts: c.conflicts,
+	}
 	var err error
 	if s.features, err = c.routers.Features(ctx); err != nil {
 		return nil, fmt.Errorf("list Neutron extensions: %w", err)
@@ -221,6 +235,7 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 	if s.written, err = c.ledger.read(ctx); err != nil {
 		return nil, err
 	}
+	s.nodes = c.nodes() // after the ledger, so that the entry of a new node does not look unused
 	if s.ports, err = c.listPorts(ctx, l.ports); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,11 @@ func (c *Controller) repairPairs(ctx context.Context) {
 		return
 	}
 	var wg sync.WaitGroup
+	wg.Go(func() {
+		if err := c.syncClusterPairs(ctx, v); err != nil {
+			log.Error(err, "Cannot update the address pairs for the cluster CIDR; the next check is in a minute")
+		}
+	})
 	asked := map[string]bool{}
 	for i, w := range v.desired.Wants {
 		if v.assessment.states[i].allowed || asked[w.PortID] {

@@ -31,8 +31,11 @@ func (c *Controller) widenPorts(ctx context.Context, s *snapshot) (err error) {
 func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope
 	podCIDRs := map[netip.Prefix]bool{}
-	for p := range s.written {
+	for p := range s.written.routes {
 		scope.Addresses = append(scope.Addresses, p.hop.String())
+	}
+	for a := range s.written.clusterPairs { // its Node may be deleted
+		scope.Ports = append(scope.Ports, a.portID)
 	}
 	for _, node := range s.nodes {
 		for _, cidr := range node.Spec.PodCIDRs {

@@ -3,6 +3,7 @@ package routes
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"underlay/internal/step"
 )
@@ -31,7 +32,11 @@ func (c *Controller) Preview(ctx context.Context) (Preview, error) {
 	if err != nil || v == nil {
 		return Preview{}, err
 	}
-	return Preview{Steps: plan(&v.desired, &v.actual), Problems: v.desired.Problems, Warnings: v.desired.warnings}, nil
+	return Preview{
+		Steps:    append(plan(&v.desired, &v.actual), v.clusterPairs.steps()...),
+		Problems: slices.Concat(v.desired.Problems, v.clusterPairs.problems()),
+		Warnings: v.desired.warnings,
+	}, nil
 }
 
 // Plan returns the steps and the problems of Preview.

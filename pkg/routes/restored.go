@@ -45,7 +45,7 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 			continue
 		}
 		switch removed, wasRemoved := c.sightings.add(place{id: before.ID}, node.UID, prefix); {
-		case wasRemoved && removed == prefix:
+		case wasRemoved && (removed == prefix || c.allowClusterCIDRs):
 			restored = append(restored, prefix.String())
 		case wasRemoved:
 			wider = append(wider, removed)

@@ -27,7 +27,7 @@ func settledSight(n int) *snapshot {
 		}
 	}
 	return &snapshot{
-		nodes: m.nodes, features: m.features, written: m.written,
+		nodes: m.nodes, features: m.features, written: ledgerEntries{routes: m.written},
 		ports: indexPorts(m.ports), attached: attach(m.interfaces), router: m.router,
 	}
 }

@@ -75,6 +75,9 @@ func (s *sightings) observe(v *view) {
 		}
 		keepPair(w.PortID, w.Node, w.Prefix)
 	}
+	for _, p := range v.clusterPairs.needed {
+		keepPair(p.portID, p.node, p.prefix)
+	}
 }
 
 // forget must be called before this process removes something from a place.

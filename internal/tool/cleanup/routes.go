@@ -14,7 +14,9 @@ import (
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
+	"underlay/internal/podcidr"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/internal/tool/connect"
@@ -36,6 +38,7 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 	if err != nil {
 		return err
 	}
+	work.retained = append(work.retained, o.retainWholeRanges(project, found)...)
 	provenByTag, err := o.isProvenByTag(ctx, client, found, project)
 	if err != nil {
 		return err
@@ -64,6 +67,27 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 		work.addPhases(slices.Concat(onRouter, onPorts), untag)
 	}
 	return nil
+}
+
+// retainWholeRanges reports the address pairs for a whole --cluster-cidr, which are not among the leftovers.
+func (o *job) retainWholeRanges(project leftovers.Project, found routes.Leftovers) []retained {
+	var kept []retained
+	for _, cidr := range lists.Filter(o.CIDRs, func(cidr netip.Prefix) bool { return podcidr.IsWholeRange(cidr, o.CIDRs) }) {
+		ports := lists.Filter(project.Ports, func(port neutron.Port) bool {
+			return slices.ContainsFunc(port.AddressPairs, func(pair neutron.AddressPair) bool {
+				prefix, _ := pair.Prefix()
+				return prefix == cidr
+			})
+		})
+		hasRoute := slices.ContainsFunc(found.Routes, func(r routes.LeftoverRoute) bool { return destinationOf(r) == cidr })
+		if len(ports) > 0 && !hasRoute {
+			kept = append(kept, retained{
+				What: fmt.Sprintf("the address pair %s on %s", cidr, step.Count(len(ports), "port")),
+				Why:  "a user or another cluster may have added it. It is deleted with its port",
+			})
+		}
+	}
+	return kept
 }
 
 // spareOtherClusters takes out the routes and address pairs of the servers that are known to be another cluster's.

@@ -38,7 +38,8 @@ func Predict(ctx context.Context, s *connect.Cluster) (*Changes, error) {
 	nodes := func() []*v1.Node { return s.Nodes }
 	if f.RoutesOff == "" {
 		controller := routes.New(s.Cloud, nodes, routes.NewConfigMapLedger(s.Kubernetes), nil, routes.Options{
-			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, ClusterCIDRs: s.Setup.ClusterCIDRs, Region: s.Config.Global.Region,
+			RouterID: s.Config.Route.RouterID, AddressPairsOnly: s.Config.Route.AddressPairsOnly, AllowClusterCIDRs: s.Config.Route.AllowClusterCIDR,
+			ClusterCIDRs: s.Setup.ClusterCIDRs, Region: s.Config.Global.Region,
 		})
 		preview, err := controller.Preview(ctx)
 		if err != nil {

@@ -1,0 +1,68 @@
+package routes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"underlay/internal/advice"
+	"underlay/internal/keylock"
+	"underlay/internal/neutron"
+)
+
+// subnetCache has the CIDRs of the nodes' subnets by ID. Neutron never changes them. The zero value is ready to use.
+type subnetCache struct {
+	mu    keylock.Mutex
+	cidrs map[string]netip.Prefix
+}
+
+// cidrOf returns the CIDR of the subnet of one address of a port, with one call for each new subnet. If these
+// credentials cannot read the subnet, it returns only the address.
+func (s *subnetCache) cidrOf(ctx context.Context, api ExternalAPI, port *Port, ip FixedIP) (netip.Prefix, error) {
+	unlock, err := s.mu.Lock(ctx)
+	if err != nil {
+		return netip.Prefix{}, err
+	}
+	defer unlock()
+	addr, _ := neutron.ParseAddr(ip.Address) // an invalid one overlaps nothing
+	cidr, known := s.cidrs[ip.SubnetID]
+	if !known && api != nil {
+		all, err := api.NetworkCIDRs(ctx, port.NetworkID)
+		if err != nil && !isPermanent(err) {
+			return netip.Prefix{}, fmt.Errorf("read the subnets of network %s: %w", port.NetworkID, err)
+		}
+		for _, text := range all {
+			if prefix, err := neutron.ParsePrefix(text); err == nil && prefix.Contains(addr) {
+				cidr = prefix
+			}
+		}
+		if s.cidrs == nil {
+			s.cidrs = map[string]netip.Prefix{}
+		}
+		s.cidrs[ip.SubnetID] = cidr
+	}
+	if !cidr.IsValid() {
+		return netip.PrefixFrom(addr, addr.BitLen()), nil
+	}
+	return cidr, nil
+}
+
+// findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports. With such a
+// pair, every node could send packets in the name of the other servers on that subnet.
+func (c *Controller) findOverlaps(ctx context.Context, node string, own []*Port, overlaps map[netip.Prefix]error) error {
+	api, _ := c.routers.(ExternalAPI)
+	for _, port := range own {
+		for _, ip := range port.FixedIPs {
+			subnet, err := c.subnets.cidrOf(ctx, api, port, ip)
+			if err != nil {
+				return err
+			}
+			if at := slices.IndexFunc(c.ranges, subnet.Overlaps); at >= 0 && overlaps[c.ranges[at]] == nil {
+				overlaps[c.ranges[at]] = errors.New(advice.DescribeOverlap(c.ranges[at], subnet) + " of node " + node + "; " + advice.NarrowClusterCIDR)
+			}
+		}
+	}
+	return nil
+}
