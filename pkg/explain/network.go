@@ -60,6 +60,7 @@ type network struct {
 	neighborsAt  snapshot.Memo[side, []*peer]
 	strangersAt  snapshot.Memo[gate, []*peer]
 	podRanges    snapshot.Memo[bool, netip.Prefix]
+	overlaps     snapshot.Memo[netip.Prefix, netip.Prefix]
 	nodesOnly    snapshot.Memo[string, bool]
 	spreads      snapshot.Memo[groupOnNetwork, spread]
 }

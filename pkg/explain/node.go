@@ -33,7 +33,7 @@ const (
 const restartKubelet = "# on the node: systemctl restart kubelet"
 
 // chain checks every hop. It is a pure function.
-func (f *nodeFacts) chain(controller Hop, edits []Hop, strayPods []string) *Chain {
+func (f *nodeFacts) chain(controller Hop, edits []Hop, strayPods []podAddress) *Chain {
 	if f.foreign() {
 		return newChain(KindNode, f.node.Name, f.kubeletHop(), f.serverHop())
 	}
@@ -287,7 +287,7 @@ func (f *nodeFacts) networkHop() Hop {
 	if c.Reason != "NoRouteCreated" || f.configAssumed {
 		return affected(hopNetwork, "the condition is True: "+evidence, "The node's network is not set up: "+cmp.Or(c.Message, evidence), text.Commandf("kubectl describe node %s", f.node.Name))
 	}
-	if !f.config.Route.Present || f.routesDropped != "" {
+	if !f.config.Route.Present || f.routesDropped != "" || f.usesClusterCIDR(f.node) {
 		return affected(hopNetwork, "the condition is True: "+evidence, "Pod routes were turned off, so no controller resets the condition, and no pods are scheduled on this node.",
 			text.Commandf("kubectl patch node %s --subresource=status --patch %s", f.node.Name,
 				`{"status":{"conditions":[{"type":"NetworkUnavailable","status":"False"}]}}`))

@@ -41,7 +41,7 @@ func (f *nodeFacts) groupsHop() Hop {
 // entrances are the addresses at which other nodes reach this one: the next hops of its pod CIDRs, else its first.
 func (f *nodeFacts) entrances() (all []*peer) {
 	own := f.peersOf[f.node.Name]
-	for _, cidr := range podCIDRs(f.node) {
+	for _, cidr := range f.podPrefixes(f.node) {
 		address, _ := f.nextHop(cidr)
 		if p := first(own, func(p *peer) bool { return p.address == prefixOf(address) }); p != nil && f.config.Route.Present {
 			all = append(all, p)
@@ -99,10 +99,15 @@ func (f *nodeFacts) strangers(self *peer) []*peer {
 // refusals returns a hop for each kind of packet between two nodes that is not known to pass the port of the first.
 func (f *nodeFacts) refusals(self, other *peer) []Hop {
 	hops := []Hop{f.nodeToNode(self, other, neutron.Ingress), f.nodeToNode(self, other, neutron.Egress)}
-	for _, cidr := range podCIDRs(other.node) {
-		if f.config.Route.Present && sameFamily(cidr, self.address) {
-			hops = append(hops, f.podsToNode(self, other, cidr, neutron.Ingress), f.podsToNode(self, other, cidr, neutron.Egress))
+	for _, cidr := range f.podPrefixes(other.node) {
+		if !f.config.Route.Present || !sameFamily(cidr, self.address) {
+			continue
 		}
+		pods := []Hop{f.podsToNode(self, other, cidr, neutron.Ingress), f.podsToNode(self, other, cidr, neutron.Egress)}
+		if f.usesClusterCIDR(other.node) {
+			pods = lists.Map(pods, pluginRuleHop)
+		}
+		hops = append(hops, pods...)
 	}
 	return slices.DeleteFunc(hops, func(h Hop) bool { return h.Hop == "" })
 }
@@ -114,7 +119,7 @@ func (f *nodeFacts) exchangeHop(self *peer) Hop {
 		return broken(hopGroups, "the port has no security group", causeNoGroup, f.allow(self.port, in, self.subnet)...)
 	}
 	evidence := "traffic is allowed from the other nodes"
-	if f.config.Route.Present {
+	if f.config.Route.Present && len(f.podPrefixes(f.node)) > 0 {
 		evidence += " and their pods"
 	}
 	hops := []Hop{ok(hopGroups, evidence)}
@@ -140,6 +145,8 @@ func (f *nodeFacts) nodeToNode(self, other *peer, direction string) Hop {
 		return Hop{}
 	case v == neutron.Unseen:
 		return unchecked(hopGroups, unseenGroups)
+	case !f.routed() && own.MayTunnel(between) && (f.usesClusterCIDR(other.node) || f.config.Route.AddressPairsOnly && f.hasClusterPair(other.port)):
+		return pluginRuleHop(f.refusal(hopGroups, self, failed, other.subnet, causeNodesIn))
 	case !f.routed() && own.MayTunnel(between):
 		return unchecked(hopGroups, "only some ports are open between the nodes, and the ports that the network plugin needs are unknown")
 	}

@@ -86,37 +86,69 @@ func (f *nodeFacts) registerAgain() []text.Command {
 	}
 }
 
-// strayPods describes the node's running pods whose addresses are outside its pod CIDRs. It finds none without pod
+// podAddress is an address of a running pod.
+type podAddress struct {
+	pod     string
+	address netip.Prefix
+}
+
+// podAddresses returns those of the node's running pods that are not in its own network. It finds none without pod
 // routes, or if pods cannot be listed.
-func (s *tracer) strayPods(ctx context.Context, node *v1.Node) []string {
-	cidrs := podCIDRs(node)
-	if !s.Config.Route.Present || len(cidrs) == 0 {
+func (s *tracer) podAddresses(ctx context.Context, node *v1.Node) []podAddress {
+	if !s.Config.Route.Present || len(podCIDRs(node)) == 0 && !s.Config.Route.AddressPairsOnly {
 		return nil
 	}
-	pods := s.read.PodsOn(ctx, node.Name)
-	var strays []string
-	for i := range pods.Value {
-		pod := &pods.Value[i]
+	var all []podAddress
+	for _, pod := range Pointers(s.read.PodsOn(ctx, node.Name).Value) {
 		if pod.Spec.HostNetwork || pod.Status.Phase != v1.PodRunning {
 			continue
 		}
 		for _, ip := range pod.Status.PodIPs {
-			if !slices.ContainsFunc(cidrs, prefixOf(ip.IP).Overlaps) {
-				strays = append(strays, fmt.Sprintf("%s of pod %s/%s", ip.IP, pod.Namespace, pod.Name))
-			}
+			all = append(all, podAddress{pod.Namespace + "/" + pod.Name, prefixOf(ip.IP)})
 		}
 	}
-	return strays
+	return all
+}
+
+// strayPods returns the addresses that are outside the node's pod CIDRs or, if it needs none, the cluster CIDRs.
+func (f *nodeFacts) strayPods(all []podAddress) []podAddress {
+	prefixes := f.podPrefixes(f.node)
+	return lists.Filter(all, func(p podAddress) bool {
+		return len(prefixes) > 0 && !slices.ContainsFunc(prefixes, p.address.Overlaps) && !f.passesWithoutRoute(p.address)
+	})
+}
+
+// passesWithoutRoute reports whether the network plugin routes, and the node's port lets a pod's address out. The
+// security groups of an address outside the cluster CIDRs are checked here, because no other hop does.
+func (f *nodeFacts) passesWithoutRoute(address netip.Prefix) bool {
+	_, port := f.nextHop(address)
+	if !f.config.Route.AddressPairsOnly || f.config.Route.OnLink || port == nil || !port.Carries(address) {
+		return false
+	}
+	filter := f.filters[port.ID]
+	if !f.outsideClusterCIDRs(address) || filter == nil {
+		return true
+	}
+	verdict, _, _ := filter.CheckAll(neutron.Flow{Direction: neutron.Ingress, Remote: address, RemoteGroups: f.backend(port).GroupsOfPods(port)})
+	return verdict == neutron.Admitted
 }
 
 // podAddressesHop only warns, since a network plugin with a tunnel works with any addresses.
-func (f *nodeFacts) podAddressesHop(strays []string) Hop {
-	cidrs := strings.Join(lists.Map(podCIDRs(f.node), netip.Prefix.String), ", ")
-	return broken(hopPodAddresses, "these addresses are outside the pod CIDR "+cidrs+": "+joinTruncated(strays),
+func (f *nodeFacts) podAddressesHop(strays []podAddress) Hop {
+	outside := strings.Join(lists.Map(f.podPrefixes(f.node), netip.Prefix.String), ", ") + ": " +
+		joinTruncated(lists.Map(strays, func(p podAddress) string { return fmt.Sprintf("%s of pod %s", p.address.Addr(), p.pod) }))
+	if f.usesClusterCIDR(f.node) {
+		return broken(hopPodAddresses, "these addresses are outside the cluster CIDR "+outside,
+			"The allowed address pairs and the security group rules are for the cluster CIDR, so other nodes reach these pods only through a tunnel.",
+			"# set --cluster-cidr to a range that has all of the network plugin's pools, and allow that range in the security groups",
+			"# or keep the tunnel for this pool").asWarning()
+	}
+	return broken(hopPodAddresses, "these addresses are outside the pod CIDR "+outside,
 		"Routes and allowed address pairs cover only the node's pod CIDR, so other nodes reach these pods only through a tunnel. "+
 			"Either the network plugin assigns its own addresses, or the pods or the CNI configuration date from before the node registered again, "+
 			"or the node has the CNI configuration of another package, such as podman.",
-		"# Cilium needs ipam.mode=kubernetes, and Calico needs HostLocal IPAM: docs/how-to/keep-your-cni-plugin.md",
+		"# if the plugin assigns its own addresses: set address-pairs-only and allow-cluster-cidr in [Route] of cloud.conf",
+		"# for routes on the router, Cilium needs ipam.mode=kubernetes, and Calico needs HostLocal IPAM: docs/how-to/keep-your-cni-plugin.md",
 		"# if the node registered again and "+renderedCNIFile+" has the old pod CIDR: remove that file, and restart the kubelet",
 		"# if that file has the new pod CIDR: delete these pods, so that their replacements get new addresses",
 		"# if a file from another package sorts before it: drain the node, remove every file in /etc/cni/net.d, and reboot",

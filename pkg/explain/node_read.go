@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -15,6 +16,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/nodeidentity"
+	"underlay/internal/owner"
 	"underlay/internal/snapshot"
 	"underlay/pkg/config"
 	"underlay/pkg/instances"
@@ -64,18 +66,18 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 	var f *nodeFacts
 	var controller Hop
 	var edit []Hop
-	var strays []string
+	var pods []podAddress
 	snapshot.Together(
 		func() { f = s.node(ctx, node, false) },
 		func() { controller = s.controllerHop(ctx) },
 		func() { edit = s.configHops(ctx) },
-		func() { strays = s.strayPods(ctx, node) },
+		func() { pods = s.podAddresses(ctx, node) },
 	)
 	warnings := recentWarnings(withoutEnded(f.warnings.Value, f.reached), s.now)
 	if s.ofAll && s.RoutesDropped != "" { // an overview has a hop that says the same
 		warnings = lists.Filter(warnings, func(w Warning) bool { return w.Reason != "PodRoutesOff" })
 	}
-	return f.chain(controller, edit, strays).warn(warnings, f.warnings.Err)
+	return f.chain(controller, edit, f.strayPods(pods)).warn(warnings, f.warnings.Err)
 }
 
 // node reads the facts of a node. many: so it does for other nodes.
@@ -228,6 +230,14 @@ func (r *Reader) PodRoutesRemoved(ctx context.Context) bool {
 	written, err := routes.NewConfigMapLedger(r.Kubernetes).Load(ctx)
 	nodes, ports := s.read.Nodes(ctx), s.read.PortIndex(ctx)
 	if cmp.Or(err, nodes.Err, ports.Err) != nil {
+		return false
+	}
+	hasClusterPair := func(route routes.Route) bool {
+		id, namesPort := strings.CutPrefix(route.NextHop, owner.LedgerPortPrefix)
+		port := ports.Value.Port(id)
+		return namesPort && port != nil && neutron.PairsCover(port.AddressPairs, prefixOf(route.Destination))
+	}
+	if slices.ContainsFunc(written, hasClusterPair) {
 		return false
 	}
 	if s.Config.Route.AddressPairsOnly {

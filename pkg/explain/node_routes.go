@@ -154,7 +154,7 @@ func (f *nodeFacts) routeHop(targets []netip.Prefix) Hop {
 		return f.routesOff(hopRoute)
 	case f.config.Route.UsesOnLink() && len(targets) > 0:
 		return f.onLinkHop(targets)
-	case f.config.Route.AddressPairsOnly && len(targets) > 0:
+	case f.config.Route.AddressPairsOnly && len(targets) > 0, f.usesClusterCIDR(f.node):
 		return none(hopRoute, "the network plugin routes between the nodes")
 	case f.routers.Err != nil:
 		return unknown(hopRoute, f.routers.Err)
@@ -295,12 +295,14 @@ func (f *nodeFacts) pairsHop(targets []netip.Prefix) Hop {
 		return f.routesOff(hopPairs)
 	case f.ports.Err != nil:
 		return unknown(hopPairs, f.ports.Err)
-	case len(targets) == 0:
+	case len(targets) == 0 && !f.usesClusterCIDR(f.node):
 		return none(hopPairs, "the node has no pod CIDR")
 	case len(f.own) == 0:
 		return none(hopPairs, "no port found")
 	case !slices.ContainsFunc(f.own, func(p routes.Port) bool { return p.PortSecurity }):
 		return ok(hopPairs, "not needed, because port security is off")
+	case f.usesClusterCIDR(f.node):
+		return f.clusterPairsHop()
 	}
 	var hops []Hop
 	for _, target := range targets {
@@ -348,7 +350,7 @@ func (f *nodeFacts) quotaHop() Hop {
 			cmp.Or(latestMessage(f.warnings.Value, "RouteLimitReached"), fmt.Sprintf("Neutron allows %d routes per router, unless your OpenStack administrator raises the limit.", defaultRouteLimit)),
 			text.Commandf("openstack router show -c routes %s", r.ID), "# remove unused routes, or ask your OpenStack administrator to raise max_routes in neutron.conf, or the router_route quota in OpenStack 2026.2 and later",
 			"# or avoid routes on the router with underlay node-config --on-link: docs/how-to/route-on-the-link.md")
-	case port != nil && pairs != "":
+	case port != nil && pairs != "" && !f.config.Route.AllowClusterCIDR:
 		return broken(hopQuota, fmt.Sprintf("port %s has reached its limit of %s", port.ID, step.Count(len(port.AddressPairs), "address pair")), pairs,
 			text.Commandf("openstack port show -c allowed_address_pairs %s", port.ID), "# remove unused pairs, or ask your OpenStack administrator to raise max_allowed_address_pair")
 	case f.config.Route.UsesOnLink():

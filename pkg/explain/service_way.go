@@ -138,7 +138,7 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 	if !w.inHopOfNodes(host) {
 		add(host.machine())
 	}
-	routed := w.config.Route.Present && host.cidrOf(pod).IsValid()
+	routed := w.config.Route.Present && host.cidrOf(pod).IsValid() && !w.config.Route.AllowClusterCIDR
 	switch {
 	case host.foreign():
 		return unchecked(hopWay, host.node.Name+" is in another cloud or region")
@@ -152,6 +152,9 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		routed = true
 	case w.config.Route.Present && w.direct:
 		add(w.toUnroutedPod(host, pod))
+	case host.usesClusterCIDR(host.node) && !host.outsideClusterCIDRs(pod):
+		add(host.pairsHop(nil))
+	case host.passesWithoutRoute(pod):
 	case w.config.Route.Present:
 		add(unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node: see underlay explain node "+host.node.Name))
 	case host.configAssumed:

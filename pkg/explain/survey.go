@@ -15,7 +15,8 @@ import (
 type Survey struct {
 	// Services are those of the type LoadBalancer, unless cloud.conf turns load balancers off.
 	Services []ServiceSurvey
-	// Routes has an entry for each pod CIDR, and one for a node without any.
+	// Routes has an entry for each pod CIDR, and one for a node without any. With allow-cluster-cidr, the cluster CIDRs
+	// take the place of each node's pod CIDRs.
 	Routes []RouteSurvey
 	// Outages are the faults at which packets are lost, and Warnings all others. Together they are the faults of an
 	// Overview.
@@ -117,6 +118,9 @@ func (s *tracer) surveyService(ctx context.Context, f *serviceFacts, outages []H
 
 func (f *nodeFacts) survey(outages []Hop) []RouteSurvey {
 	cidrs := podCIDRs(f.node)
+	if f.config.Route.AllowClusterCIDR {
+		cidrs = f.clusterCIDRs
+	}
 	if len(cidrs) == 0 {
 		return []RouteSurvey{{Node: f.node, Outages: outages}}
 	}

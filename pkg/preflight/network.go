@@ -182,7 +182,7 @@ func (p *project) podRoutes() Result {
 	case p.Config.Route.UsesOnLink():
 		return p.onLinkRoutes()
 	case !p.needsRouter():
-		return result(Skipped, "the network plugin routes: address-pairs-only")
+		return p.pluginRoutes()
 	}
 	for _, i := range r.interfaces {
 		if cidr := p.overlap(i.CIDR); cidr.IsValid() {

@@ -4,6 +4,7 @@
 //	read.go          what is read of the cloud, in which order
 //	identity.go      login, roles and access rules
 //	network.go       extensions, router, pod routes and external network
+//	cluster_pairs.go the cluster CIDR with address-pairs-only
 //	services.go      Nova, Octavia, Barbican and Cinder, and their quotas
 //	zones.go         the availability zones of Nova and Cinder
 //	groups.go        security group rules for pods and NodePorts
@@ -98,7 +99,7 @@ func checkProject(ctx context.Context, client *openstack.Client, volumes *storag
 		{"servers", true, p.servers},
 		{"extensions", true, p.extensions},
 		{"router", p.hasNeutron(), p.routerCheck},
-		{"pod routes", p.router() != nil || p.Config.Route.UsesOnLink(), p.podRoutes},
+		{"pod routes", p.router() != nil || p.Config.Route.UsesOnLink() || p.Config.Route.AddressPairsOnly && p.hasNeutron(), p.podRoutes},
 		{"pod rules", p.hasNeutron(), p.podRules},
 		{"load balancers", true, p.loadBalancers},
 		{"providers", p.hasOctavia(), p.providersCheck},

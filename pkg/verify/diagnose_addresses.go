@@ -2,10 +2,13 @@ package verify
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
+	"underlay/internal/advice"
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/text"
 )
 
@@ -31,7 +34,7 @@ func (d *diagnosis) blameStrayPods(c culprit) bool {
 		d.blamed[n] = true
 		cidrs := strings.Join(appendNew([]string{n.Spec.PodCIDR}, n.Spec.PodCIDRs...), ", ")
 		d.add(CheckPods, n, fmt.Sprintf("%s: %s is outside %s", n.Name, inFamily(n.server, ipv6), cidrs), Finding{Reason: DroppedOnTheWay,
-			Cause: "The node's pods have addresses outside its pod CIDR, which routes and address pairs do not carry. Without a tunnel, Cilium needs " +
+			Cause: "The node's pods have addresses outside its pod CIDR, which routes and address pairs do not carry. Without a tunnel or allow-cluster-cidr, Cilium needs " +
 				"ipam.mode=kubernetes and Calico the IPAM HostLocal. With the CNI template, /etc/cni/net.d has the file of an earlier pod CIDR, or of another package.",
 			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}})
 	}
@@ -57,4 +60,43 @@ func (d *diagnosis) hasProvenCause(c culprit) bool {
 	}
 	_, blocked := d.blockedByGroups(c.paths[0], "udp")
 	return blocked && len(requests) == len(c.paths) && d.paired(requests[0])
+}
+
+// blameMissingPairs records the ends of dead paths whose ports drop addresses from a network plugin's own IPAM, and returns
+// the paths that this explains. It does so only where address pairs are meant to carry such addresses.
+func (d *diagnosis) blameMissingPairs() (explained map[*path]bool) {
+	explained = map[*path]bool{}
+	if d.onLink || !d.routesOff && !slices.ContainsFunc(d.nodes, d.hasPairForOwnIPAM) {
+		return explained
+	}
+	for _, p := range lists.Filter(d.pods, func(p *path) bool { return p.dead() && !p.local() }) {
+		for _, n := range []*node{p.from, p.to} {
+			address := inFamily(n.server, p.ipv6())
+			port, _ := d.port(n, p.ipv6())
+			if port == nil || !address.IsValid() || port.Carries(only(address)) || n.podCIDR(address).IsValid() {
+				continue
+			}
+			explained[p], d.blamed[n] = true, true
+			d.add(CheckPods, n, fmt.Sprintf("%s: port %s does not allow %s", n.Name, port.ID, address), d.missingPair(n, port, address))
+		}
+	}
+	return explained
+}
+
+// hasPairForOwnIPAM reports whether the node's port allows an address of its pods outside its pod CIDRs.
+func (d *diagnosis) hasPairForOwnIPAM(n *node) bool {
+	return slices.ContainsFunc(n.server, func(address netip.Addr) bool {
+		port, _ := d.port(n, address.Is6())
+		return port != nil && !n.podCIDR(address).IsValid() && neutron.PairsCover(port.AddressPairs, only(address))
+	})
+}
+
+func (d *diagnosis) missingPair(n *node, port *neutron.Port, address netip.Addr) Finding {
+	f := Finding{Reason: VisibleInAPI,
+		Cause: "The node's port has no allowed address pair for the addresses of its pods, so Neutron drops their packets unless they use a tunnel.",
+		Fix:   []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
+	if cidr := rangeWith(d.clusterCIDRs, address); cidr.IsValid() && !slices.ContainsFunc(d.subnets, cidr.Overlaps) {
+		f.Fix = []text.Command{advice.AllowAddresses(port.ID, cidr)}
+	}
+	return f
 }

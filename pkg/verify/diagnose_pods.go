@@ -19,13 +19,15 @@ func (d *diagnosis) podToPod() {
 			d.add(CheckPods, p.from, p.from.Name+": two of its own pods do not reach each other", droppedOnNode(p.from))
 		}
 	}
+	lacksPair := d.blameMissingPairs()
+	hasOtherCause := func(p *path) bool { return !lacksPair[p] }
 	culprits, unexplained := d.culprits()
 	for _, c := range culprits {
-		if !d.blameStrayPods(c) {
+		if c.paths = lists.Filter(c.paths, hasOtherCause); len(c.paths) > 0 && !d.blameStrayPods(c) {
 			d.blameCulprit(c)
 		}
 	}
-	for _, p := range unexplained {
+	for _, p := range lists.Filter(unexplained, hasOtherCause) {
 		if d.blameVisible(CheckPods, p, "udp") {
 			continue
 		}

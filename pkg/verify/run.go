@@ -76,6 +76,8 @@ type Verifier struct {
 	RoutesOff bool
 	// OnLink is true if the routes of `underlay node-config --on-link` carry them.
 	OnLink bool
+	// AllowClusterCIDR is [Route] allow-cluster-cidr.
+	AllowClusterCIDR bool
 	// Progress gets all checks after each change, one call at a time.
 	Progress func([]Check)
 	// GiveUp ends the wait for what is being deleted. Kubernetes goes on with it.
@@ -233,6 +235,9 @@ func (r *run) check(ctx context.Context) {
 		r.awaitDNS(ctx)
 	}
 	r.checkNetwork(ctx)
+	if r.AllowClusterCIDR {
+		r.note("Pod traffic passes inside a tunnel too, so this does not show that you can turn the tunnel off. For that, run `underlay status`.")
+	}
 	all.Wait()
 	if r.SnapshotClass != "" {
 		r.checkSnapshots(ctx)

@@ -97,7 +97,7 @@ func (c *Command) find(ctx context.Context, o *verify.Options) (*verify.Verifier
 		o.Keystone = c.keystone(setup)
 		return withDynamic(cluster.REST, &verify.Verifier{
 			Kubernetes: cluster.Kubernetes, Cloud: cluster.Cloud, Explainer: explainer(ctx, cluster),
-			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(),
+			RoutesOff: route.AddressPairsOnly, OnLink: route.UsesOnLink(), AllowClusterCIDR: route.AllowClusterCIDR,
 		})
 	}
 
