@@ -62,6 +62,8 @@ type Options struct {
 	Heartbeat time.Duration
 	// Audit is a file of the API server's; see kube.Options.
 	Audit string
+	// ControllerQPS is a limit of kube-controller-manager; see kube.Options.
+	ControllerQPS int
 }
 
 // Cluster is a running cluster with its cloud.
@@ -179,7 +181,7 @@ func (cl *Cluster) StartCluster(ctx context.Context) error {
 	if cl.opts.Kubeconfig == "" {
 		cluster, err := kube.Start(ctx, kube.Options{
 			Dir: cl.opts.Dir, Binaries: cl.opts.Binaries,
-			ClusterCIDRs: cl.opts.ClusterCIDRs, NodeGrace: cl.opts.NodeGrace, Audit: cl.opts.Audit,
+			ClusterCIDRs: cl.opts.ClusterCIDRs, NodeGrace: cl.opts.NodeGrace, Audit: cl.opts.Audit, ControllerQPS: cl.opts.ControllerQPS,
 		})
 		if err != nil {
 			return err

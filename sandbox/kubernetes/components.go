@@ -162,13 +162,16 @@ func (c *ControlPlane) controllerManagerArgs() []string {
 		"--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", c.ports.controllerManager),
 		"--tls-cert-file=" + c.path("pki/serving.crt"), "--tls-private-key-file=" + c.path("pki/serving.key"),
 		"--cloud-provider=external", "--configure-cloud-routes=false",
-		"--allocate-node-cidrs", "--cluster-cidr=" + join(c.opts.ClusterCIDRs), "--service-cluster-ip-range=" + c.serviceRange(),
+		fmt.Sprintf("--allocate-node-cidrs=%t", !c.opts.NoPodCIDRs), "--cluster-cidr=" + join(c.opts.ClusterCIDRs), "--service-cluster-ip-range=" + c.serviceRange(),
 		"--use-service-account-credentials", "--service-account-private-key-file=" + c.path("pki/sa.key"),
 		"--root-ca-file=" + c.path("pki/ca.crt"),
 		"--leader-elect=false",
 	}
 	if c.opts.NodeGrace > 0 {
 		args = append(args, "--node-monitor-period=1s", "--node-monitor-grace-period="+c.opts.NodeGrace.String())
+	}
+	if qps := c.opts.ControllerQPS; qps > 0 {
+		args = append(args, fmt.Sprintf("--kube-api-qps=%d", qps), fmt.Sprintf("--kube-api-burst=%d", 2*qps))
 	}
 	return args
 }

@@ -32,12 +32,16 @@ type Options struct {
 	// ClusterCIDRs is where nodes get their pod CIDRs from: one prefix, or one
 	// of each family. Nodes get a /24 and a /64. Default 10.244.0.0/16.
 	ClusterCIDRs []netip.Prefix
+	// NoPodCIDRs gives nodes no pod CIDRs, as for a network plugin with its own IPAM.
+	NoPodCIDRs bool
 	// NodeGrace is how long a node may miss its heartbeats before it counts as
 	// not ready. Default: 50 s, as upstream.
 	NodeGrace time.Duration
 	// Audit names a file to which the API server writes who asked for what, without
 	// contents; "" writes none.
 	Audit string
+	// ControllerQPS is --kube-api-qps of kube-controller-manager; 0 is its default.
+	ControllerQPS int
 }
 
 // ControlPlane is a running etcd, kube-apiserver, kube-controller-manager and,

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,9 +28,15 @@ import (
 const patience = 15 * time.Minute
 
 // maxNodes is the number of pod CIDRs in clusterCIDR.
-const maxNodes = 2048
+const maxNodes = 8192
 
-var clusterCIDR = netip.MustParsePrefix("10.240.0.0/13")
+// heartbeatsPerSecond bounds the heartbeats of all nodes together.
+const heartbeatsPerSecond = 10
+
+// registerAtOnce bounds the nodes that wait for their pod CIDRs, because each of them polls the API server.
+const registerAtOnce = 100
+
+var clusterCIDR = netip.MustParsePrefix("10.224.0.0/11")
 
 // cluster is one on a cloud without limits.
 type cluster struct {
@@ -41,6 +48,7 @@ type cluster struct {
 	port     int          // of the controller's pages
 	left     int          // nodes that are gone
 	joined   int
+	nodes    *nodeWatch
 }
 
 func (c *cluster) say(what string) {
@@ -59,8 +67,10 @@ func open(ctx context.Context, s settings, dir string) (*cluster, error) {
 			return nil, err
 		}
 	}
+	// The control plane shares the CPU with the controller manager, which does not see heartbeats.
+	heartbeat := max(20*time.Second, time.Duration(s.nodes)*time.Second/heartbeatsPerSecond)
 	p, err := sandbox.OpenCloud(ctx, sandbox.Options{
-		Dir: dir, Binaries: binaries, Controller: controller, Heartbeat: 20 * time.Second, NodeGrace: 2 * time.Minute,
+		Dir: dir, Binaries: binaries, Controller: controller, Heartbeat: heartbeat, NodeGrace: 6 * heartbeat, ControllerQPS: 200,
 		Cloud: simulator.Options{MaxRoutes: maxNodes}, Subnets: []string{"10.42.0.0/16"}, ExternalSubnet: "198.18.0.0/16",
 		ClusterCIDRs: []netip.Prefix{clusterCIDR},
 	})
@@ -92,8 +102,20 @@ func (c *cluster) start(ctx context.Context) error {
 	if err := c.administrate(); err != nil {
 		return err
 	}
+	var err error
+	if c.nodes, err = c.watchNodes(ctx); err != nil {
+		return err
+	}
 	c.say(fmt.Sprintf("%d nodes register", c.settings.nodes))
-	return c.add(ctx, c.settings.nodes)
+	for c.joined < c.settings.nodes {
+		if err := c.add(ctx, min(registerAtOnce, c.settings.nodes-c.joined)); err != nil {
+			return err
+		}
+		if err := c.nodes.await(ctx, c.joined, "registered", registered); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // initialize starts the first controller manager, and waits until all nodes have their routes.
@@ -109,6 +131,9 @@ func (c *cluster) configure() error {
 	text, err := os.ReadFile(c.CloudConfPath())
 	if err != nil {
 		return err
+	}
+	if c.settings.allowClusterCIDR { // [Route] is the last section
+		text = append(text, "address-pairs-only=true\nallow-cluster-cidr=true\n"...)
 	}
 	text = fmt.Appendf(text, "\n[LoadBalancer]\nmanage-security-groups=%t\ncreate-monitor=%t\n", c.settings.groups, c.settings.monitors)
 	return os.WriteFile(c.CloudConfPath(), text, 0o600)
@@ -152,11 +177,32 @@ func (c *cluster) add(ctx context.Context, nodes int) error {
 	return nil
 }
 
+// settle waits until all nodes are usable, and the cloud has what they need.
 func (c *cluster) settle(ctx context.Context) error {
+	if err := c.nodes.await(ctx, c.joined-c.left, "usable", usable); err != nil {
+		return err
+	}
+	if c.settings.allowClusterCIDR {
+		return c.checkPairs(ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	// Each observation lists all nodes and ports, and competes with the controller manager for the CPU.
 	return c.Settle(ctx, func(sandbox.Observation) { time.Sleep(time.Second) })
+}
+
+// checkPairs returns an error unless the port of each node allows the cluster CIDR.
+func (c *cluster) checkPairs(ctx context.Context) error {
+	seen, err := c.Observe(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range seen.Nodes {
+		if node := &seen.Nodes[i]; !slices.Equal(node.Pairs, []string{clusterCIDR.String()}) {
+			return fmt.Errorf("the port of %s has the allowed address pairs %q", node.Name, node.Pairs)
+		}
+	}
+	return nil
 }
 
 // until polls a condition twice a second.

@@ -20,12 +20,12 @@ import (
 
 // settings are the flags.
 type settings struct {
-	services, nodes, ports, joining int
-	others                          cloudtest.Crowd
-	groups, monitors                bool
-	rest, create, update, quiet     time.Duration
-	controller, profiles            string
-	json                            bool
+	services, nodes, ports, joining    int
+	others                             cloudtest.Crowd
+	groups, monitors, allowClusterCIDR bool
+	rest, create, update, quiet        time.Duration
+	controller, profiles               string
+	json                               bool
 }
 
 func main() {
@@ -46,6 +46,7 @@ func run(ctx context.Context) error {
 	flag.IntVar(&s.ports, "ports", 2, "How many ports a Service has.")
 	flag.BoolVar(&s.groups, "security-groups", false, "Turn manage-security-groups on.")
 	flag.BoolVar(&s.monitors, "monitors", false, "Turn create-monitor on.")
+	flag.BoolVar(&s.allowClusterCIDR, "allow-cluster-cidr", false, "Turn address-pairs-only and allow-cluster-cidr on.")
 	flag.IntVar(&s.others.Ports, "other-ports", 0, "How many ports of others the project has.")
 	flag.IntVar(&s.others.Servers, "other-servers", 0, "How many servers of others it has.")
 	flag.IntVar(&s.others.Balancers, "other-balancers", 0, "How many load balancers of others it has.")

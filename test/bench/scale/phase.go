@@ -18,6 +18,9 @@ type phase struct {
 	Name string `json:"name"`
 	// Seconds is the time until the last work (see isWork).
 	Seconds float64 `json:"seconds"`
+	// FirstUsable and LastUsable are the seconds until the first and the last new node accepted pods.
+	FirstUsable float64 `json:"first_usable_seconds,omitempty"`
+	LastUsable  float64 `json:"last_usable_seconds,omitempty"`
 	// CPU is the processor time of the process, in seconds; Memory and Peak are
 	// its resident memory in MiB, at the end and at most since its start. Own is
 	// the anonymous part of Memory, which is no page of the binary.
@@ -74,8 +77,15 @@ func (c *cluster) measure(ctx context.Context, name string, run func(context.Con
 		Name: name, Seconds: ended(calls, began).Seconds(),
 		CPU: after.CPU - before.CPU, Memory: after.Memory, Own: after.Own, Peak: after.Peak, counts: count(calls),
 	}
+	if done.FirstUsable, done.LastUsable = c.nodes.usableAfter(began); done.LastUsable > 0 {
+		c.say(done.describeUsable())
+	}
 	c.say(fmt.Sprintf("%.0f s, CPU %.1f s, %.0f MiB own, %.0f resident, %+v", done.Seconds, done.CPU, done.Own, done.Memory, done.counts))
 	return done, c.profile(ctx, name, "heap", ".heap")
+}
+
+func (p *phase) describeUsable() string {
+	return fmt.Sprintf("%s: the first is usable after %.0f s, and the last after %.0f s", p.Name, p.FirstUsable, p.LastUsable)
 }
 
 // usage returns what the controller manager has used, or zero before its first start.
@@ -151,6 +161,11 @@ func table(phases []phase) string {
 	for _, p := range phases {
 		fmt.Fprintf(&b, "%-26s %8.0f %7.2f %8.1f %8.1f %8.1f %7d %7d %6d %6d %6d %8.2f\n",
 			p.Name, p.Seconds, p.CPU, p.Own, p.Memory, p.Peak, p.Reads, p.Writes, p.Polls, p.Other, p.Refused, float64(p.Bytes)/1e6)
+	}
+	for i := range phases {
+		if phases[i].LastUsable > 0 {
+			fmt.Fprintln(&b, phases[i].describeUsable())
+		}
 	}
 	return b.String()
 }

@@ -86,6 +86,8 @@ type Options struct {
 	CoreDNS bool
 	// SecondSubnet attaches another network to the router. The cloud must move packets.
 	SecondSubnet bool
+	// NoPodCIDRs gives nodes no pod CIDRs.
+	NoPodCIDRs bool
 	// NodeGrace replaces the constant of that name, unless it is 0.
 	NodeGrace time.Duration
 }
@@ -205,7 +207,7 @@ func (l *Lab) startRouter(ctx context.Context) error {
 func (l *Lab) startCluster(ctx context.Context) error {
 	cluster, err := kube.Start(ctx, kube.Options{
 		Dir: l.path("cluster"), Binaries: l.opts.Binaries, Address: l.address, Scheduler: true,
-		NodeGrace: cmp.Or(l.opts.NodeGrace, NodeGrace),
+		NodeGrace: cmp.Or(l.opts.NodeGrace, NodeGrace), NoPodCIDRs: l.opts.NoPodCIDRs,
 	})
 	if err != nil {
 		return err
