@@ -201,7 +201,11 @@ func (c *cinder) resetStatus(r *request, v *cinderVolume, raw json.RawMessage) (
 		c.forgetWork(v)
 		c.transitionTo(v, wanted.Status)
 	}
-	if wanted.Migration != "" {
+	switch wanted.Migration {
+	case "":
+	case "none": // cinder/api/contrib/admin_actions.py, validate_update
+		v.migration = ""
+	default:
 		v.migration = wanted.Migration
 	}
 	return accepted(nil)

@@ -75,7 +75,7 @@ func (n *nova) act(r *request, s *server) response {
 	return novaError(http.StatusBadRequest, "There is no such action")
 }
 
-// rebooted applies the side effects of a reboot. A hard one plugs the server's ports again
+// rebooted applies the side effects of a reboot. A hard one restarts a stalled guest, and plugs the server's ports again
 // (_hard_reboot in nova/virt/libvirt/driver.py); the host's network agent is assumed to work.
 func (n *nova) rebooted(s *server, raw json.RawMessage) {
 	n.dropDanglingVolumes(s)
@@ -83,6 +83,7 @@ func (n *nova) rebooted(s *server, raw json.RawMessage) {
 	if json.Unmarshal(raw, &reboot) != nil || !strings.EqualFold(reboot.Type, "HARD") {
 		return
 	}
+	s.stalled = false
 	for _, p := range n.cloud.neutron.serverPorts(s.ID) {
 		if p.AdminUp && p.Status == "DOWN" {
 			p.Status = "ACTIVE"

@@ -38,6 +38,7 @@ func (c *Cloud) SetComputeServiceDown(serverID string, down bool) {
 			c.nova.setStatus(s, "SHUTOFF")
 		}
 		s.outage, s.hostStatus = nil, ""
+		s.volumesBusyUntil = time.Time{} // the lock was in the memory of the stopped process
 	}
 }
 
