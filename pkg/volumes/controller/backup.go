@@ -199,7 +199,7 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 		return false, nil
 	}
 	if unresolved := c.p.findUnresolved(ctx, unscheduled); unresolved != nil {
-		return false, c.refuseDuringOutage(*unresolved, noVolume)
+		return false, c.refuseDuringOutage(ctx, *unresolved, noVolume)
 	}
 	if driver == driverUnknown { // one backup from a snapshot is safe on Ceph too
 		if source.Encrypted { // Ceph would cut off the end, see planRestore

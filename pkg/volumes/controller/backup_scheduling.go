@@ -119,9 +119,12 @@ func workingStatus(v block.Volume) block.Status {
 }
 
 // refuseDuringOutage returns the error for a backup that has no temporary volume, and might block a second volume.
-func (c *copyOperation) refuseDuringOutage(unscheduled block.Backup, noVolume error) error {
+func (c *copyOperation) refuseDuringOutage(ctx context.Context, unscheduled block.Backup, noVolume error) error {
 	refusal := status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume until %s, because Cinder has not assigned backup %s to a backup service: %s",
 		c.name, unscheduled.CreatedAt.Add(outageRetryDelay).UTC().Format("Jan 2 15:04 MST"), backupLabel(unscheduled), status.Convert(noVolume).Message())
-	return withRemedy(refusal, verdict.Remedy{Text: "if that backup has failed, your OpenStack administrator can start the backup service, and then run " +
-		"`openstack volume set --state in-use " + unscheduled.VolumeID + "`, with available instead if the volume is not attached"})
+	if v, err := c.p.volume(ctx, unscheduled.VolumeID); err == nil && v.Status != block.StatusGone && unscheduled.NeverScheduled() {
+		return withRemedy(refusal, verdict.Remedy{Text: "your OpenStack administrator can start the backup service, and then run " +
+			"`openstack volume set --state " + string(workingStatus(v)) + " " + v.ID + "`"})
+	}
+	return withRemedy(refusal, verdict.Remedy{Text: "your OpenStack administrator can check with `openstack volume service list` that the scheduler and the backup service run"})
 }

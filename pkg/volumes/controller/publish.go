@@ -386,6 +386,13 @@ func (a *attachOperation) refuse(rule verdict.Verdict, v block.Volume) error {
 		return volumeRefusal(rule, v, "")
 	case a.cleared:
 		return heldError(rule, v, block.Server{})
+	case a.multiNode && !v.Multiattach && v.Status == block.StatusInUse && verdict.Classify(a.holder) == verdict.ServerReady:
+		// Kubernetes has requested both attachments, so a detachment would take the volume from a running Pod.
+		err := heldError(rule, v, a.holder)
+		r := remedyOf(err)
+		r.Text = "the volume type is not multiattach, so run all Pods of the PVC on one node, or copy the data to a PVC with a multiattach type; " +
+			"`openstack volume show -c attachments " + v.ID + "` shows where it is attached"
+		return withRemedy(err, r)
 	default:
 		return heldError(rule, v, a.holder)
 	}

@@ -101,9 +101,12 @@ func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error 
 	switch used, err := c.mayBeInUse(ctx, v); {
 	case err != nil:
 		return err
-	case used || unusable != nil:
-		return withRemedy(aborted("%s; the volume is kept, because it may be in use or the only copy of the data", why),
-			verdict.Remedy{Text: "check the data in the volume; if you do not need them and nothing uses it, run `openstack volume delete " + v.ID + "`"})
+	case unusable != nil: // deleting the volume would not let the restore start again
+		return withRemedy(aborted("%s; the volume is kept, because the backup can no longer be restored, so it may be the only copy of the data", why),
+			verdict.Remedy{Text: "create the PVC again from another backup; `openstack volume backup list` shows them"})
+	case used:
+		return withRemedy(aborted("%s; the volume is kept, because it may be in use", why),
+			verdict.Remedy{Text: "check the data in the volume; if you do not need them, and no server or PersistentVolume uses it, run `openstack volume delete " + v.ID + "`"})
 	}
 	return c.restartRestore(ctx, v, why)
 }
