@@ -109,13 +109,12 @@ func abandoned(node *v1.Node) bool {
 	return nodestate.Uninitialized(node) && nodestate.Unreachable(node)
 }
 
-// recount counts again after the brake held: its servers may be back, and their Nodes
-// ready, or removed by hand.
+// recount counts again while servers are missing: they may be back, or their Nodes may have been removed.
 func (i *Instances) recount(ctx context.Context) {
 	i.mu.Lock()
 	last := i.lastCount
 	i.mu.Unlock()
-	if !last.held() || time.Since(last.at) < listCacheTTL {
+	if last.missing == 0 || time.Since(last.at) < listCacheTTL {
 		return
 	}
 	listed, err := i.servers.Get(ctx, listCacheTTL)

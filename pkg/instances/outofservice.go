@@ -90,8 +90,8 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 	return false, nil
 }
 
-// Run puts Nodes that are Ready again back into service, until ctx ends. It also recounts the servers that were missing
-// when the brake held, since the framework does not ask about Ready Nodes, and runs checkEarly.
+// Run puts Nodes that are Ready again back into service, until ctx ends. It also recounts the servers that were missing,
+// since the framework does not ask about Nodes that are Ready or removed, and runs checkEarly.
 func (i *Instances) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
