@@ -130,15 +130,25 @@ func (i *Instances) recordHeld(ctx context.Context, node *v1.Node, s serverCount
 	if s.wrongProject() {
 		i.event(ctx, node, eventHeld,
 			"None of the servers of %d nodes is in the project, but %d of these nodes are Ready, so no node is "+
-				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, "+
-				"run kubectl delete node %s.",
-			s.known, s.reporting, node.Name)
+				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, %s.",
+			s.known, s.reporting, removalAdvice(node))
 		return
 	}
 	i.event(ctx, node, eventHeld,
 		"The servers of %d of %d nodes are missing at once, which exceeds the limit of %d, so no node is "+
-			"removed. If they were deleted, run kubectl delete node %s, or raise --node-deletion-brake (currently %d%%).",
-		s.missing, s.known, s.limit(), node.Name, s.percent)
+			"removed. If they were deleted, raise --node-deletion-brake (currently %d%%), or %s.",
+		s.missing, s.known, s.limit(), s.percent, removalAdvice(node))
+}
+
+// removalAdvice returns the steps that remove the Node of a deleted server. The taint comes first, because it releases
+// volumes only while the Node exists.
+func removalAdvice(node *v1.Node) string {
+	remove := "run kubectl delete node " + node.Name
+	if len(node.Status.VolumesAttached) == 0 {
+		return remove
+	}
+	return "run kubectl taint nodes " + node.Name + " node.kubernetes.io/out-of-service=nodeshutdown:NoExecute, " +
+		"wait until kubectl get volumeattachments no longer lists the node, and then " + remove
 }
 
 // forgetDeletedNodes removes the state of deleted Nodes and old lookups, every sweepPeriod.

@@ -1,0 +1,32 @@
+package instances_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// The out-of-service taint releases volumes only while the Node exists, so the event must name it before the deletion.
+func TestBrake_AdviceReleasesVolumes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisks(t)
+		for n := range 5 {
+			d.joined(fmt.Sprint("live", n), ready(v1.ConditionTrue))
+		}
+		for n := range 4 {
+			s, _ := d.joined(fmt.Sprint("lost", n), ready(v1.ConditionUnknown), holds(2))
+			d.cloud.DeleteServer(s.ID)
+		}
+		if got := d.passes(4); got != nil || d.count("NodeDeletionHeld") != 4 {
+			t.Fatalf("removed %v with the events %v, want four held nodes", got, d.events)
+		}
+		for _, event := range d.events {
+			if before, _, deletes := strings.Cut(event, "kubectl delete node"); deletes && !strings.Contains(before, "out-of-service") {
+				t.Fatalf("the event advises deleting a Node with volumes, without the taint: %s", event)
+			}
+		}
+	})
+}
