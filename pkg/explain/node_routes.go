@@ -234,7 +234,7 @@ func (f *nodeFacts) shadowingSubnets(r *neutron.RouterState, cidr, target netip.
 			}
 			if to := prefixOf(subnet.CIDR); within(to, cidr) && to.Overlaps(target) {
 				hops = append(hops, broken(hopRoute, "the router is attached to the subnet "+subnet.CIDR, "A subnet on the router overlaps the node's pod CIDR and receives the traffic for its pods.",
-					"# this detaches that subnet from the router:", text.Commandf("openstack router remove subnet %s %s", r.ID, subnet.ID)).degradedIf(!within(target, to)))
+					"# only if no server on that subnet needs the router, because this disconnects all of them:", text.Commandf("openstack router remove subnet %s %s", r.ID, subnet.ID)).degradedIf(!within(target, to)))
 			}
 			if !f.peerSubnets.Has(subnet.ID) {
 				continue
