@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"underlay/internal/lists"
+	"underlay/internal/snapshot"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/volumes/block"
@@ -128,7 +130,7 @@ func (f *claimFacts) topologyHop() Hop {
 			"If Nova has that zone too and volumes attach across zones, new PVCs need ignore-volume-az=true in [BlockStorage].",
 			listZones, "# add a node in that zone, set ignore-volume-az, or restore a backup in the zone of the nodes")
 	}
-	if why := f.unschedulable(); why != "" {
+	if why := f.unschedulable(where != "" && found < len(f.nodes.Value)); why != "" {
 		return broken(hopTopology, "the pod cannot be scheduled", why,
 			listZones, "kubectl get csinodes -o yaml | grep -E 'name:|count:|topologyKeys'", f.describe())
 	}
@@ -138,19 +140,31 @@ func (f *claimFacts) topologyHop() Hop {
 	return ok(hopTopology, fmt.Sprintf("%s in %s", step.Count(found, "node"), where))
 }
 
-// unschedulable returns the scheduler's message for a pod that cannot be scheduled. It ignores pods that only wait for
-// the volume to be created.
-func (f *claimFacts) unschedulable() string {
-	for i := range f.pods.Value {
-		for _, c := range f.pods.Value[i].Status.Conditions {
-			// With WaitForFirstConsumer the scheduler has chosen a node, and then says that binding has failed.
-			waits := strings.Contains(c.Message, "unbound immediate PersistentVolumeClaims") || !f.bound() && strings.Contains(c.Message, "binding volumes:")
-			if c.Type == v1.PodScheduled && c.Status == v1.ConditionFalse && c.Message != "" && !waits {
-				return c.Message
-			}
+// These parts of the scheduler's messages are about volumes (pkg/scheduler/framework/plugins in Kubernetes). They do not
+// say about which one.
+var (
+	zoneConflict = regexp.MustCompile(`volume node affinity conflict|PersistentVolume's node affinity|no available volume zone`)
+	noStorage    = regexp.MustCompile(`available persistent volumes to bind|enough free storage`)
+)
+
+// unschedulable returns the scheduler's message for a pod that this volume keeps from being scheduled, or "".
+// excludesNodes is true if some nodes cannot use the volume.
+func (f *claimFacts) unschedulable(excludesNodes bool) string {
+	for _, p := range Pointers(f.pods.Value) {
+		c := podCondition(p, v1.PodScheduled)
+		inOtherZone := zoneConflict.MatchString(c.Message) && (excludesNodes || len(snapshot.ClaimsOf(p)) == 1)
+		notProvided := noStorage.MatchString(c.Message) && !f.bound()
+		if c.Status == v1.ConditionFalse && (inOtherZone || notProvided || strings.Contains(c.Message, "max volume count")) {
+			return c.Message
 		}
 	}
 	return ""
+}
+
+// hasSelectedNode reports whether the scheduler has chosen a node for a pod of the claim. With WaitForFirstConsumer, it
+// records that on the claim, and assigns the pod only after the volume is created.
+func (f *claimFacts) hasSelectedNode() bool {
+	return f.claim.Annotations["volume.kubernetes.io/selected-node"] != "" || slices.ContainsFunc(f.pods.Value, func(p v1.Pod) bool { return p.Spec.NodeName != "" })
 }
 
 // topology is the same text for all claims that the same nodes fit.
@@ -259,10 +273,10 @@ func (f *claimFacts) noVolume() Hop {
 		return affected(hopVolume, "the volume has not been created", "")
 	case why != "":
 		return broken(hopVolume, "the volume has not been created", why, append(quotaFix(why), f.describe(), f.driver.log(f.name))...)
-	case waitsForPod && len(f.pods.Value) == 0:
+	case waitsForPod && !f.hasSelectedNode():
 		return waiting(hopVolume, "the volume will be created when a pod that uses the PVC is scheduled")
 	case f.now.Sub(f.claim.CreationTimestamp.Time) < time.Minute:
 		return waiting(hopVolume, "the PVC is new, and its volume does not exist yet")
 	}
-	return broken(hopVolume, "the volume has not been created", "The PVC is not being provisioned: the CSI controller is not running, or is waiting for a pod that is not scheduled.", f.driver.pods(), f.describe())
+	return broken(hopVolume, "the volume has not been created", "The PVC is not being provisioned: the CSI controller is not running, or its log shows the reason.", f.driver.pods(), f.describe())
 }

@@ -3,9 +3,11 @@ package explain
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	storage "k8s.io/api/storage/v1"
 
 	"underlay/internal/hypervisor"
 	"underlay/internal/nodestate"
@@ -21,14 +23,7 @@ func (f *claimFacts) attachmentHop() Hop {
 		return none(hopAttachment, "no volume found")
 	}
 	if len(v.Attachments) == 0 {
-		switch a := f.attachment.Value; {
-		case f.node() == "":
-			return none(hopAttachment, "no pod needs the volume")
-		case a != nil && a.Status.Attached && a.DeletionTimestamp == nil:
-			return broken(hopAttachment, "the volume is detached, but Kubernetes shows it as attached to "+a.Spec.NodeName, "The volume was detached manually. csi-attacher attaches it again, but the pod must be recreated to mount it.",
-				f.deletePods()...)
-		}
-		return affected(hopAttachment, "the volume is not attached yet", "")
+		return f.detachedHop()
 	}
 	node := f.target
 	var others []string
@@ -50,27 +45,69 @@ func (f *claimFacts) attachmentHop() Hop {
 			"# log in with a password first, because Cinder rejects this request from an application credential:",
 			text.Commandf("openstack --os-volume-api-version 3.44 volume attachment delete %s", v.Attachments[0].ID))
 	}
-	return broken(hopAttachment, "attached to "+holder+" instead of "+node.Name, "The volume can be attached to only one server at a time, and is attached to another one.",
-		text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.Value.Name),
-		"# if no pod on that server still uses the volume:", text.Commandf("openstack server remove volume %s %s", others[0], v.ID))
+	return f.attachedElsewhereHop(others[0], "attached to "+holder+" instead of "+node.Name)
+}
+
+// detachedHop checks a volume that has no attachment in Cinder.
+func (f *claimFacts) detachedHop() Hop {
+	a := f.attachment.Value
+	switch {
+	case f.node() == "":
+		return none(hopAttachment, "no pod needs the volume")
+	case a == nil || !a.Status.Attached || a.DeletionTimestamp != nil:
+		return affected(hopAttachment, "the volume is not attached yet", "")
+	}
+	evidence := "the volume is detached, but Kubernetes shows it as attached to " + a.Spec.NodeName
+	if f.checkServer().State != OK {
+		return affected(hopAttachment, evidence, "Nova detaches a volume on request, and when it deletes or shelves the server.", text.Commandf("underlay explain node %s", a.Spec.NodeName))
+	}
+	var fix []text.Command
+	for _, p := range Pointers(f.pods.Value) {
+		if p.Spec.NodeName == a.Spec.NodeName {
+			fix = append(fix, text.Commandf("kubectl -n %s delete pod %s", f.namespace, p.Name))
+		}
+	}
+	return broken(hopAttachment, evidence, "The volume was detached manually. csi-attacher attaches it again, but the pod must be recreated to mount it.", fix...)
+}
+
+// attachedElsewhereHop checks a volume that another server has than the one that needs it. It detaches the volume only if
+// nothing in Kubernetes shows that the server uses it.
+func (f *claimFacts) attachedElsewhereHop(serverID, evidence string) Hop {
+	const cause = "The volume can be attached to only one server at a time, and is attached to another one."
+	id, list := f.volume.Value.ID, text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.Value.Name)
+	if serverID == "" || cmp.Or(f.nodes.Err, f.pods.Err, f.attachment.Err) != nil { // who uses it is not known
+		return broken(hopAttachment, evidence, cause, text.Commandf("openstack volume show -c attachments %s", id))
+	}
+	if holder := f.nodeOf(serverID); holder != nil {
+		user, away := f.podOn(holder.Name), f.podOn(f.node())
+		mounted := slices.ContainsFunc(holder.Status.VolumesInUse, func(name v1.UniqueVolumeName) bool { return strings.HasSuffix(string(name), id) })
+		switch {
+		case user != nil && away != nil:
+			return f.twoNodesHop(hopAttachment, user, away)
+		case user != nil || mounted || f.requestFor(holder.Name) != nil:
+			return broken(hopAttachment, evidence, cause+" Kubernetes detaches it when no pod on that node uses it.",
+				list, text.Commandf("kubectl get pods --all-namespaces --field-selector spec.nodeName=%s", holder.Name))
+		}
+	}
+	return broken(hopAttachment, evidence, cause, list, "# if nothing on that server uses the volume:", text.Commandf("openstack server remove volume %s %s", serverID, id))
+}
+
+// requestFor returns the VolumeAttachment of the volume for a node, or nil.
+func (f *claimFacts) requestFor(node string) *storage.VolumeAttachment {
+	return first(f.attachments, func(a *storage.VolumeAttachment) bool { return a.Spec.NodeName == node })
+}
+
+// nodeOf returns the node of a server, or nil.
+func (f *claimFacts) nodeOf(serverID string) *v1.Node {
+	return first(f.nodes.Value, func(n *v1.Node) bool { return slices.Contains(serverIDs(n), serverID) })
 }
 
 // holder returns the name of a server's node, or describes the server if it is not a node.
 func (f *claimFacts) holder(serverID string) string {
-	for i := range f.nodes.Value {
-		if slices.Contains(serverIDs(&f.nodes.Value[i]), serverID) {
-			return f.nodes.Value[i].Name
-		}
+	if node := f.nodeOf(serverID); node != nil {
+		return node.Name
 	}
-	return "server " + serverID
-}
-
-func (f *claimFacts) deletePods() []text.Command {
-	var all []text.Command
-	for i := range f.pods.Value {
-		all = append(all, text.Commandf("kubectl -n %s delete pod %s", f.namespace, f.pods.Value[i].Name))
-	}
-	return all
+	return "server " + cmp.Or(serverID, "outside of Nova")
 }
 
 func (f *claimFacts) serverHop() Hop {
@@ -89,7 +126,7 @@ func (f *claimFacts) checkServer() Hop {
 	case f.nodes.Err != nil || f.server.Err != nil:
 		return unknown(hopServer, cmp.Or(f.nodes.Err, f.server.Err))
 	case node == nil:
-		return broken(hopServer, "node "+name+" does not exist", "The node was removed while the volume was attached. Kubernetes detaches the volume within six minutes.", "kubectl get volumeattachments")
+		return broken(hopServer, "node "+name+" does not exist", "The node was removed while the volume was attached. Kubernetes detaches the volume within six minutes.", f.releaseFromRemovedNode(name)...)
 	case s == nil:
 		return broken(hopServer, "the server of node "+name+" does not exist", "The server was deleted. Underlay adds the out-of-service taint to the node, and Kubernetes then detaches the volume.",
 			text.Commandf("underlay explain node %s", name), "kubectl get volumeattachments")
@@ -111,13 +148,28 @@ func (f *claimFacts) checkServer() Hop {
 	return ok(hopServer, name+": "+s.ID+", "+s.Status)
 }
 
+// releaseFromRemovedNode deletes the VolumeAttachment of a node that does not exist. That detaches the volume even from a
+// running server, so it is advised only if Cinder shows no attachment. While a pod is left on the node, Kubernetes would
+// create the VolumeAttachment again.
+func (f *claimFacts) releaseFromRemovedNode(name string) []text.Command {
+	fix := []text.Command{"kubectl get volumeattachments"}
+	switch a, v := f.requestFor(name), f.volume.Value; {
+	case a == nil || a.DeletionTimestamp != nil || v == nil || len(v.Attachments) > 0 || f.pods.Err != nil:
+		return fix
+	case f.podOn(name) != nil:
+		return append(fix, "# Kubernetes removes the pods of the node within a minute. Then run explain again")
+	default:
+		return append(fix, "# no server has the volume, so this safely shortens the wait to a minute:", text.Commandf("kubectl delete volumeattachment %s", a.Name))
+	}
+}
+
 // outOfService frees the volumes of a node. It is only advice for a server that runs or can resume: that would lose its
 // disks while it writes.
 func outOfService(name, status string) []text.Command {
 	if !nodestate.ServerStopped(status) {
 		return []text.Command{"# to move its volumes to another node, stop the server and run explain again"}
 	}
-	return []text.Command{"# only if the server should stay off:", text.Commandf("kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute --overwrite", name)}
+	return []text.Command{"# only if the server should stay off:", taintOutOfService(name)}
 }
 
 // requestHop checks the VolumeAttachment, by which Kubernetes asks for the volume on a node.
@@ -142,7 +194,7 @@ func (f *claimFacts) requestHop() Hop {
 		return waiting(hopRequest, "the volume is being detached from "+a.Spec.NodeName)
 	case a.Status.Attached:
 		return ok(hopRequest, "attached to "+a.Spec.NodeName)
-	case f.attachmentHop().State == Broken:
+	case f.attachmentHop().Faulty():
 		return affected(hopRequest, "the volume cannot be attached to "+a.Spec.NodeName, "")
 	case a.Status.AttachError != nil:
 		return broken(hopRequest, "the volume cannot be attached to "+a.Spec.NodeName, a.Status.AttachError.Message, show, log)
@@ -150,45 +202,4 @@ func (f *claimFacts) requestHop() Hop {
 		return waiting(hopRequest, "the volume is being attached to "+a.Spec.NodeName)
 	}
 	return affected(hopRequest, "the volume is not attached to "+a.Spec.NodeName, "The VolumeAttachment is not being processed: csi-attacher is not running.", f.driver.pods(), show)
-}
-
-// mountHop checks what the kubelet did, by the events of the pods.
-func (f *claimFacts) mountHop() Hop {
-	if f.pods.Err != nil {
-		return unknown(hopMount, f.pods.Err)
-	}
-	if len(f.pods.Value) == 0 {
-		return none(hopMount, "no pod uses the PVC")
-	}
-	var started, waitingPods []string
-	for i := range f.pods.Value {
-		if p := &f.pods.Value[i]; p.Status.Phase == v1.PodRunning {
-			started = append(started, p.Name)
-		} else {
-			waitingPods = append(waitingPods, p.Name)
-		}
-	}
-	if len(waitingPods) == 0 {
-		return ok(hopMount, "mounted by "+joinTruncated(started))
-	}
-	log := f.nodePlugin.log(VolumeID(f.persistent.Value))
-	describe := text.Commandf("kubectl -n %s describe pod %s", f.namespace, waitingPods[0])
-	attached := f.attachment.Value != nil && f.attachment.Value.Status.Attached
-	failed := latestMessage(f.podEvents.Value, "FailedMount", "FailedMapVolume")
-	holder := first(f.pods.Value, func(p *v1.Pod) bool { return p.Spec.NodeName == f.node() })
-	away := first(f.pods.Value, func(p *v1.Pod) bool {
-		return p.Spec.NodeName != "" && p.Spec.NodeName != f.node() && p.Status.Phase != v1.PodRunning
-	})
-	switch v := f.volume.Value; {
-	case holder != nil && away != nil && attached && v != nil && !v.Multiattach: // Kubernetes says so in one event, which expires
-		return broken(hopMount, away.Name+" is on "+away.Spec.NodeName+", but "+holder.Name+" uses the volume on "+f.node(), "The volume can be attached to only one node at a time, but pods on two nodes use it.",
-			text.Commandf("kubectl -n %s get pod %s %s -o wide", f.namespace, holder.Name, away.Name), "# stop one of the pods. A Deployment with such a volume needs the Recreate strategy").degradedIf(len(started) > 0)
-	case failed != "" && attached:
-		return broken(hopMount, joinTruncated(waitingPods)+" cannot mount the volume", failed, describe, log)
-	case f.podEvents.Err != nil:
-		return unknown(hopMount, f.podEvents.Err)
-	case latestMessage(f.podEvents.Value, "FailedAttachVolume") != "" || !attached:
-		return affected(hopMount, "waiting for the volume: "+joinTruncated(waitingPods), latestMessage(f.podEvents.Value, "FailedAttachVolume"), describe)
-	}
-	return waiting(hopMount, "still starting: "+joinTruncated(waitingPods))
 }

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/lists"
 	"underlay/internal/text"
 )
 
@@ -23,10 +24,10 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 	if why := cmp.Or(f.refusal(v1.PersistentVolumeClaimControllerResizeError), latestMessage(f.claimEvents.Value, "VolumeResizeFailed")); why != "" && f.awaitsNode() == nil {
 		return stuck(why, controllerLog)
 	}
-	if why := cmp.Or(f.refusal(v1.PersistentVolumeClaimNodeResizeError), latestMessage(f.podEvents.Value, "FileSystemResizeFailed")); why != "" {
+	if why := cmp.Or(f.refusal(v1.PersistentVolumeClaimNodeResizeError), f.filesystemFailure()); why != "" {
 		return stuck(why, nodeLog)
 	}
-	mounted := first(f.pods.Value, func(p *v1.Pod) bool { return p.Status.Phase == v1.PodRunning }) != nil
+	mounted := first(f.pods.Value, hasMounted) != nil
 	switch onNode, inCinder := f.awaitsNode(), f.condition(v1.PersistentVolumeClaimResizing); {
 	case onNode != nil && !mounted:
 		return ok(hopVolume, evidence+": the filesystem will be resized when a pod mounts it")
@@ -38,6 +39,11 @@ func (f *claimFacts) sizeHop(evidence string) Hop {
 		return stuck("The resize has not started: csi-resizer, a container of the CSI controller, is not running.", f.driver.pods())
 	}
 	return waiting(hopVolume, evidence+": the resize is in progress")
+}
+
+// filesystemFailure returns why a kubelet could not resize the filesystem of this volume, or "".
+func (f *claimFacts) filesystemFailure() string {
+	return cmp.Or(lists.Map(f.pods.Value, func(p v1.Pod) string { return f.volumeFailure(&p, "FileSystemResizeFailed") })...)
 }
 
 // grows reports whether the claim has its volume, and asks for more.

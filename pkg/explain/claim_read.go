@@ -40,6 +40,8 @@ type claimFacts struct {
 	podEvents   result[[]v1.Event]
 	// attachment is the VolumeAttachment that should hold, nil without one.
 	attachment result[*storage.VolumeAttachment]
+	// attachments are all of the volume's.
+	attachments []storage.VolumeAttachment
 
 	volume result[*block.Volume]
 	// target is the node that needs the volume, or nil.
@@ -107,7 +109,7 @@ func (s *tracer) readClaim(ctx context.Context, f *claimFacts) {
 			if c := f.claim; c != nil && c.Spec.VolumeName != "" {
 				f.persistent = s.read.PersistentVolume(ctx, c.Spec.VolumeName)
 			}
-			snapshot.Together(func() { f.attachment = s.attachment(ctx, f.persistent.Value) }, func() { f.volume = s.read.Volume(ctx, VolumeID(f.persistent.Value)) })
+			snapshot.Together(func() { s.readAttachments(ctx, f) }, func() { f.volume = s.read.Volume(ctx, VolumeID(f.persistent.Value)) })
 		},
 	)
 	if !f.foreign() {
@@ -150,19 +152,18 @@ func (s *tracer) readUsers(ctx context.Context, f *claimFacts) {
 	snapshot.LatestFirst(f.podEvents.Value)
 }
 
-// attachment reads the newest VolumeAttachment of a PersistentVolume: an older one is on its way out.
-func (s *tracer) attachment(ctx context.Context, pv *v1.PersistentVolume) (newest result[*storage.VolumeAttachment]) {
-	if pv == nil {
-		return newest
+// readAttachments reads the VolumeAttachments of the PersistentVolume. The newest should hold: an older one is on its way out.
+func (s *tracer) readAttachments(ctx context.Context, f *claimFacts) {
+	if !f.bound() {
+		return
 	}
-	all := s.read.Attachments(ctx, pv.Name)
-	for i := range all.Value {
-		if a := &all.Value[i]; newest.Value == nil || a.CreationTimestamp.After(newest.Value.CreationTimestamp.Time) {
-			newest.Value = a
+	all := s.read.Attachments(ctx, f.persistent.Value.Name)
+	f.attachments, f.attachment.Err = all.Value, all.Err
+	for _, a := range Pointers(all.Value) {
+		if newest := f.attachment.Value; newest == nil || a.CreationTimestamp.After(newest.CreationTimestamp.Time) {
+			f.attachment.Value = a
 		}
 	}
-	newest.Err = all.Err
-	return newest
 }
 
 // serverIDs are the servers that the node may be, that of the provider ID first.

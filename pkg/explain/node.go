@@ -99,7 +99,11 @@ func (f *nodeFacts) uninitialized() bool { return nodestate.Uninitialized(f.node
 func (f *nodeFacts) kubeletHop() Hop {
 	name := f.node.Name
 	if f.uninitialized() {
-		why := latestMessage(f.warnings.Value, "NodeServerNotFound", "NodeServerAmbiguous", "NodeWithoutAddress", "NodeIPNotOnServer")
+		reasons := []string{"NodeWithoutAddress", "NodeIPNotOnServer"}
+		if f.server() == nil {
+			reasons = append(reasons, "NodeServerNotFound", "NodeServerAmbiguous")
+		}
+		why := latestMessage(f.warnings.Value, reasons...)
 		return affected(hopKubelet, "the node has the uninitialized taint",
 			cmp.Or(why, "The controller manager has not initialized the node: it is not running, or OpenStack rejects its requests."),
 			f.log())
@@ -115,7 +119,7 @@ func (f *nodeFacts) kubeletHop() Hop {
 	}
 	if f.node.Spec.ProviderID == "" {
 		return broken(hopKubelet, "the node is Ready, but has no provider ID",
-			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type or zone labels, and is not removed when its server is deleted.",
+			"The kubelet runs without --cloud-provider=external, so the node is not initialized: it has no instance type or zone labels.",
 			text.Commandf("kubectl taint nodes %s node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule", name)).degradedIf(true).losslessIf(true)
 	}
 	return ok(hopKubelet, "Ready and initialized")
@@ -150,8 +154,7 @@ func (f *nodeFacts) serverHop() Hop {
 	case f.foreign():
 		return unchecked(hopServer, "the node is in another cloud or region")
 	case len(found) == 0 && named != "":
-		return broken(hopServer, named+" does not exist", "The server was deleted, or is not in the project that cloud.conf specifies. Underlay removes a node whose server is gone, unless many servers disappear at once.",
-			text.Commandf("openstack server list --name %s", f.node.Name), "# if the server was deleted:", text.Commandf("kubectl delete node %s", f.node.Name))
+		return f.deletedServerHop(named)
 	case len(found) == 0:
 		return broken(hopServer, "no server has the node's name", "No server in the project has the node's system UUID or its name.",
 			text.Commandf("openstack server list --name %s", f.node.Name), "# give the server and the node the same name, or correct the project and region in cloud.conf")

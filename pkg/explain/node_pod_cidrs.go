@@ -77,8 +77,12 @@ const renderedCNIFile = "/etc/cni/net.d/10-containerd-net.conflist"
 // DaemonSets, which would keep their addresses. Only nodes without pods-cidr.service need the file removed, but the API
 // does not show which those are.
 func (f *nodeFacts) registerAgain() []text.Command {
+	drain := text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name)
+	if len(f.node.Status.VolumesAttached) > 0 { // see deletedServerHop
+		return []text.Command{drain, "# stop any remaining pod that uses a volume. When the volumes are detached, run explain again for the next steps"}
+	}
 	return []text.Command{
-		text.Commandf("kubectl drain --ignore-daemonsets --delete-emptydir-data %s", f.node.Name),
+		drain,
 		text.Commandf("kubectl delete node %s", f.node.Name),
 		text.Commandf("kubectl delete pods --all-namespaces --field-selector spec.nodeName=%s", f.node.Name),
 		"# on the node: rm -f " + renderedCNIFile,

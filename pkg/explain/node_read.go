@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,13 +27,15 @@ import (
 // nodeFacts holds the data used to check the path of a node.
 type nodeFacts struct {
 	*network
+	now            time.Time
 	config         *config.Config
 	configAssumed  bool
 	routesDropped  string
 	routesDisabled bool
 	controller     program
 	node           *v1.Node
-	warnings       result[[]v1.Event]
+	// events are the node's warning events, and warnings those of them that may be the cause of a hop.
+	events, warnings result[[]v1.Event]
 	// servers are the node's: one, none, or several of its name.
 	servers result[[]instances.Server]
 	// own are its ports.
@@ -73,7 +76,7 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 		func() { edit = s.configHops(ctx) },
 		func() { pods = s.podAddresses(ctx, node) },
 	)
-	warnings := recentWarnings(withoutEnded(f.warnings.Value, f.reached), s.now)
+	warnings := recentWarnings(withoutEnded(f.events.Value, f.reached), s.now)
 	if s.ofAll && s.RoutesDropped != "" { // an overview has a hop that says the same
 		warnings = lists.Filter(warnings, func(w Warning) bool { return w.Reason != "PodRoutesOff" })
 	}
@@ -83,15 +86,16 @@ func (s *tracer) nodeChain(ctx context.Context, node *v1.Node) *Chain {
 // node reads the facts of a node. many: so it does for other nodes.
 func (s *tracer) node(ctx context.Context, node *v1.Node, many bool) *nodeFacts {
 	return s.nodes.Get(node.Name, func() *nodeFacts {
-		f := &nodeFacts{config: s.Config, configAssumed: s.ConfigAssumed, routesDropped: s.RoutesDropped, routesDisabled: s.RoutesDisabled, controller: s.controller(), node: node}
+		f := &nodeFacts{now: s.now, config: s.Config, configAssumed: s.ConfigAssumed, routesDropped: s.RoutesDropped, routesDisabled: s.RoutesDisabled, controller: s.controller(), node: node}
 		f.machine, f.forwarding, f.exchange = sync.OnceValue(f.machineHop), sync.OnceValue(f.routerHop), sync.OnceValue(f.groupsHop)
 		snapshot.Together(
 			func() { f.network = s.network(ctx) },
 			func() { f.servers = s.serversOf(ctx, node, many) },
 			func() { f.strictARP = s.strictARP(ctx) },
 			func() { s.readRouters(ctx, f) },
-			func() { f.warnings = s.read.Warnings(ctx, KindNode, node) },
+			func() { f.events = s.read.Warnings(ctx, KindNode, node) },
 		)
+		f.warnings = where(f.events, f.mayStillHold)
 		return f
 	})
 }

@@ -133,7 +133,7 @@ func (f *serviceFacts) waitsForController(hop, evidence, cause string, reasons .
 // controllerProblem returns why the controller manager does not repair the Service, or "" if that is not known. It also
 // returns the fix in either case. reasons are those of further events that can have the cause.
 func (f *serviceFacts) controllerProblem(reasons ...string) (cause string, fix []text.Command) {
-	warning := latestMessage(f.warnings.Value, append(reasons, "SyncLoadBalancerFailed")...)
+	warning := f.latestFailure(append(reasons, "SyncLoadBalancerFailed")...)
 	full := f.fullQuota(quotaFloatingIPs, quotaGroups, quotaRules)
 	switch {
 	case f.running.Faulty():

@@ -145,6 +145,7 @@ func (s *tracer) readService(ctx context.Context, service *v1.Service) *serviceF
 	if len(f.demand()) > 0 {
 		f.quotas = s.read.NetworkQuotas(ctx)
 	}
+	f.warnings = where(f.warnings, f.mayStillHold)
 	// Timestamps have whole seconds, so a failure in the second of a recovery may still be the cause of a hop.
 	f.warnings.Value = withoutEnded(f.warnings.Value, func(state telemetry.State, at time.Time) bool { return f.reached(state, at.Add(time.Second)) })
 	return f

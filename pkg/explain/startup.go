@@ -41,7 +41,9 @@ func (s *tracer) startupHop(ctx context.Context, hop string, p program, effect s
 		trouble.evidence = pod.Name + " " + trouble.evidence
 		if !trouble.own && pod.Status.Phase == v1.PodPending {
 			trouble.own = s.now.Sub(pod.CreationTimestamp.Time) >= startTime
-			trouble.addEvent(latestMessage(s.read.Warnings(ctx, KindPod, pod).Value, "FailedMount", "FailedCreatePodSandBox"))
+			if !hasMounted(pod) {
+				trouble.addEvent(latestMessage(s.read.Warnings(ctx, KindPod, pod).Value, "FailedMount", "FailedCreatePodSandBox"))
+			}
 		}
 	} else {
 		trouble = podTrouble{evidence: p.workload.String() + " has no ready pod", fix: []text.Command{p.describe()}}

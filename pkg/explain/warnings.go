@@ -41,11 +41,16 @@ func declares(events []telemetry.Event, reason string) bool {
 	return slices.ContainsFunc(events, func(e telemetry.Event) bool { return e.Reason == reason })
 }
 
+// isExpired reports whether an event would have been recorded again if its cause had lasted.
+func isExpired(e *v1.Event, now time.Time) bool {
+	return now.Sub(snapshot.SeenAt(e)) >= warningLifetime
+}
+
 // recentWarnings returns ours among events, which have the latest first.
 func recentWarnings(events []v1.Event, now time.Time) (all []Warning) {
 	for _, e := range Pointers(events) {
 		about, seen := e.InvolvedObject, snapshot.SeenAt(e)
-		if declares(ourEvents, e.Reason) && now.Sub(seen) < warningLifetime {
+		if declares(ourEvents, e.Reason) && !isExpired(e, now) {
 			object := Object{about.Kind, strings.TrimPrefix(about.Namespace+"/"+about.Name, "/")}
 			all = append(all, Warning{object, e.Reason, text.Message(oneLine(e.Message)), seen})
 		}
@@ -100,10 +105,9 @@ func (s *tracer) otherWarnings(ctx context.Context) ([]Warning, error) {
 
 // currentWarnings returns the Service's warnings. For those about its settings, the dry run says what holds now.
 func (f *serviceFacts) currentWarnings() (all []Warning) {
-	dryRunTells := f.preview.Err == nil && f.preview.Value.Err == nil
 	for _, w := range recentWarnings(withoutEnded(f.warnings.Value, f.reached), f.now) {
 		switch {
-		case dryRunTells && declares(spec.Events, w.Reason):
+		case f.hasDryRun() && declares(spec.Events, w.Reason):
 			for _, notice := range lists.Filter(f.preview.Value.Warnings, func(n spec.Notice) bool { return n.Reason == w.Reason }) {
 				w.Message = text.Message(oneLine(notice.Message))
 				all = append(all, w)
@@ -114,6 +118,8 @@ func (f *serviceFacts) currentWarnings() (all []Warning) {
 	}
 	return all
 }
+
+func (f *serviceFacts) hasDryRun() bool { return f.preview.Err == nil && f.preview.Value.Err == nil }
 
 // syncFails reports whether the controller manager has failed for the Service, and has not recovered.
 func (f *serviceFacts) syncFails() bool {

@@ -18,6 +18,8 @@ import (
 	"underlay/internal/snapshot"
 	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -71,6 +73,40 @@ func (f *nodeFacts) reached(state telemetry.State, after time.Time) bool {
 	default:
 		return false
 	}
+}
+
+// routeFailures are the reasons of the events that say why a node gets no route or address pair.
+var routeFailures = []string{"FailedToCreateRoute", "RoutesBlocked", "ForeignNextHop", "RouteLimitReached", "AddressPairLimitReached"}
+
+// mayStillHold is false for a node's event that cannot be the cause of a current fault: it has not been repeated, or the
+// route that it is about was created afterwards.
+func (f *nodeFacts) mayStillHold(e *v1.Event) bool {
+	c := first(f.node.Status.Conditions, func(c *v1.NodeCondition) bool { return c.Type == v1.NodeNetworkUnavailable })
+	routedSince := c != nil && c.Reason == "RouteCreated" && c.LastTransitionTime.After(snapshot.SeenAt(e))
+	return !isExpired(e, f.now) && (!routedSince || !slices.Contains(routeFailures, e.Reason))
+}
+
+// mayStillHold is false for a Service's event that cannot be the cause of a current fault: it has not been repeated, it is
+// from before the Service's deletion, or it reports a lack of members that the dry run no longer finds.
+func (f *serviceFacts) mayStillHold(e *v1.Event) bool {
+	deleted := f.service.DeletionTimestamp
+	beforeDeletion := deleted != nil && e.Reason == signals.NotSynced.Reason && deleted.After(snapshot.SeenAt(e))
+	corrected := f.hasDryRun() && e.Reason == spec.NoMembers && first(f.preview.Value.Warnings, isAboutMembers) == nil
+	return !isExpired(e, f.now) && !beforeDeletion && !corrected
+}
+
+// latestFailure is latestMessage for a Service. An event from well before the Service stopped being ready belongs to an
+// earlier failure, and the condition has the current one.
+func (f *serviceFacts) latestFailure(reasons ...string) string {
+	e := first(f.warnings.Value, func(e *v1.Event) bool { return slices.Contains(reasons, e.Reason) })
+	ready := meta.FindStatusCondition(f.service.Status.Conditions, loadbalancer.ConditionReady)
+	switch {
+	case e == nil:
+		return ""
+	case ready != nil && ready.Status == metav1.ConditionFalse && ready.LastTransitionTime.Sub(snapshot.SeenAt(e)) > time.Minute:
+		return "The controller manager reports: " + oneLine(ready.Message)
+	}
+	return describeEvent(e)
 }
 
 // matchesServer reports whether the node's provider ID and addresses, and the kubelet's --node-ip, are its server's.
