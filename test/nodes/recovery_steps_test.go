@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"underlay/internal/tool/status"
 	simulator "underlay/sandbox/openstack"
 	"underlay/test/internal/lab"
 )
@@ -93,6 +95,46 @@ func (l *testLab) untilServing(db *database, node string) time.Time {
 	db.pod = now.UID
 	l.writes(in, letter, string(db.pod))
 	return running.StartedAt.Time
+}
+
+// followStatus repeats underlay status until the database has a new running pod. It runs each kubectl command that is
+// printed for the node or the PVC, once. The other lines are comments, and commands that only read.
+func (l *testLab) followStatus(db *database, node string) {
+	l.t.Helper()
+	isAffected := func(object string) bool {
+		return object == "node/"+node || strings.HasSuffix(object, "/default/"+db.name)
+	}
+	isForOtherNode := func(line string) bool { return strings.Contains(line, " node-") && !strings.Contains(line, " "+node) }
+	seen := map[string]bool{}
+	for end := time.Now().Add(volumeTime); time.Now().Before(end); time.Sleep(2 * time.Second) {
+		now, err := l.Client.CoreV1().Pods("default").Get(l.t.Context(), db.name+"-0", metav1.GetOptions{})
+		if err == nil && now.UID != db.pod && now.Status.Phase == corev1.PodRunning {
+			break
+		}
+		run := l.startTool("status", "-o", "json")
+		var report status.Report
+		if err := run.Wait(); json.Unmarshal(run.stdout.Bytes(), &report) != nil {
+			l.t.Fatalf("underlay status: %v: %s", err, &run.stderr)
+		}
+		for _, outage := range report.Outages {
+			if !slices.ContainsFunc(outage.Affects, isAffected) {
+				continue
+			}
+			if !seen[outage.Cause] {
+				seen[outage.Cause] = true
+				l.log(fmt.Sprintf("underlay status: %s: %s %q", outage.Affects, outage.Cause, outage.FixLines))
+			}
+			for _, command := range outage.FixLines {
+				if line := string(command); strings.HasPrefix(line, "kubectl ") && !seen[line] && !isForOtherNode(line) {
+					seen[line] = true
+					l.administer(line + " || true") // the object may be gone by now
+				}
+			}
+		}
+	}
+	if len(seen) == 0 {
+		l.t.Errorf("underlay status has not reported %s", node)
+	}
 }
 
 // untilNode waits until the Node meets a condition.

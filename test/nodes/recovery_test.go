@@ -14,12 +14,17 @@ import (
 
 // These tests log the figures of docs/explanation/recovery-times.md. Their limits leave room for a busy machine.
 
-// TestRecovery_Deleted deletes five servers 24 s apart, which spreads them over the pod garbage collector's period of 20 s.
+// TestRecovery_Deleted deletes servers in pairs. One of each pair is left alone, and for the other an operator runs what
+// underlay status prints. The pairs are 50 s apart, which is half a period out of step with the pod garbage collector.
+// The last server is deleted with its Node, so that Underlay cannot add the taint.
 func TestRecovery_Deleted(t *testing.T) {
-	const lost = 5
-	w := newRecoveryLab(t, 2+lost)
+	losses := []struct {
+		after            time.Duration
+		advice, withNode bool
+	}{{}, {advice: true}, {after: 50 * time.Second}, {after: 50 * time.Second, advice: true}, {after: 100 * time.Second, advice: true, withNode: true}}
+	w := newRecoveryLab(t, 2+len(losses))
 	var creations, deletions []func(*testLab)
-	for n := range lost {
+	for n, loss := range losses {
 		var db *database
 		node := fmt.Sprint("node-", 3+n)
 		creations = append(creations, func(w *testLab) {
@@ -30,12 +35,25 @@ func TestRecovery_Deleted(t *testing.T) {
 		})
 		deletions = append(deletions, func(w *testLab) {
 			w.step("delete "+node, func(w *testLab) {
-				time.Sleep(time.Duration(n) * 24 * time.Second)
-				if err := w.Remove(w.t.Context(), w.machine(node)); err != nil {
-					w.t.Fatal(err)
+				time.Sleep(loss.after)
+				w.must(w.Remove(w.t.Context(), w.machine(node)))
+				deleted, what := time.Now(), "server deleted"
+				if loss.withNode {
+					w.kubectl("delete", "node", node)
+					w.followStatus(db, node)
+					w.recovered("server and Node deleted, advice followed, from the deletion", w.untilServing(db, "node-2").Sub(deleted), 4*time.Minute)
+					return
 				}
-				notReady := w.untilNotReady(node)
-				w.recovered("server deleted, from NotReady", w.untilServing(db, "node-2").Sub(notReady), 50*time.Second)
+				var notReady time.Time
+				w.sideBySide(func(w *testLab) { notReady = w.untilNotReady(node) }, func(w *testLab) {
+					if loss.advice {
+						what += ", advice followed"
+						w.followStatus(db, node)
+					}
+				})
+				served := w.untilServing(db, "node-2")
+				w.recovered(what+", from the deletion", served.Sub(deleted), deletedTime)
+				w.recovered(what+", from NotReady", served.Sub(notReady), 50*time.Second)
 			})
 		})
 	}
