@@ -46,8 +46,8 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 		return broken(hopListeners, key.String()+" belongs to "+cmp.Or(strings.Join(servicesOf(l), ", "), "an unknown owner"), "Another Service that shares the load balancer already uses this port.",
 			"# choose another port:", f.kubectl("edit"))
 	case l.Provisioning == tree.Failed || l.Provisioning == tree.PendingCreate && b.Provisioning == tree.Active:
-		return broken(hopListeners, fmt.Sprintf("the listener for %s is in %s", key, l.Provisioning), "Octavia accepted the listener but did not create it. Underlay recreates it within minutes. If that does not happen, delete it.",
-			f.whenActive(text.Commandf("openstack loadbalancer listener delete --wait %s", l.ID))...)
+		return broken(hopListeners, fmt.Sprintf("the listener for %s is in %s", key, l.Provisioning), "Octavia accepted the listener but did not create it, or failed to update it. Underlay repairs it within minutes.",
+			f.whenActive(onlyIfPortIsDown, text.Commandf("openstack loadbalancer listener delete --wait %s", l.ID))...)
 	case l.Settings.AdminUp != nil && !*l.Settings.AdminUp:
 		return broken(hopListeners, "the listener for "+key.String()+" is disabled", "The listener was disabled.", f.whenActive(text.Commandf("openstack loadbalancer listener set --enable --wait %s", l.ID))...)
 	}
@@ -56,6 +56,9 @@ func (f *serviceFacts) listenerHop(key tree.Key) Hop {
 	}
 	return unchecked(hopListeners, key.String()+" has L7 policies, which may reject or redirect requests")
 }
+
+// onlyIfPortIsDown precedes the deletion of a listener or pool in ERROR, which keeps serving after a failed update.
+const onlyIfPortIsDown = "# only if it is not repaired and the port does not respond, because this closes its connections:"
 
 // allowedHop checks whether the listener allows the clients that the Service does.
 func (f *serviceFacts) allowedHop(l *tree.Listener) Hop {
@@ -168,8 +171,8 @@ func (f *serviceFacts) poolHop(l *tree.Listener, m *backends) Hop {
 	case p == nil:
 		return f.waitsForController(hopPools, "the listener for "+key.String()+" has no pool", "The listener has no pool, so it refuses every connection. If the controller manager is running, it creates one within minutes.")
 	case p.Provisioning == tree.Failed || p.Provisioning == tree.PendingCreate && f.balancer.Value.Provisioning == tree.Active:
-		return broken(hopPools, fmt.Sprintf("the pool for %s is in %s", key, p.Provisioning), "Octavia accepted the pool but did not create it. Underlay recreates it within minutes. If that does not happen, delete it.",
-			f.whenActive(text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))...)
+		return broken(hopPools, fmt.Sprintf("the pool for %s is in %s", key, p.Provisioning), "Octavia accepted the pool but did not create it, or failed to update it. Underlay repairs it within minutes.",
+			f.whenActive(onlyIfPortIsDown, text.Commandf("openstack loadbalancer pool delete --wait %s", p.ID))...)
 	case p.Settings.AdminUp != nil && !*p.Settings.AdminUp:
 		return broken(hopPools, "the pool for "+key.String()+" is disabled", "The pool was disabled.", f.whenActive(text.Commandf("openstack loadbalancer pool set --enable --wait %s", p.ID))...)
 	}

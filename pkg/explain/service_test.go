@@ -178,14 +178,14 @@ func TestService_EveryHop(t *testing.T) {
 
 		"a listener is deleted":  {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Listeners[0].ID) }, want{"listeners", "no listener", "logs"}},
 		"a listener is disabled": {func(w *cluster) { edit(w, w.balancer().Listeners[0].ID, off) }, want{"listeners", "listener was disabled", "listener set --enable "}},
-		"a listener is in ERROR": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Listeners[0].ID, "ERROR") }, want{"listeners", "did not create it", "listener delete "}},
+		"a listener is in ERROR": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Listeners[0].ID, "ERROR") }, want{"listeners", "did not create it", "closes its connections:\nopenstack loadbalancer listener delete "}},
 		"a listener is another Service's": {func(w *cluster) {
 			edit(w, w.balancer().Listeners[0].ID, simulator.Attributes{"name": "listener_0_kube_service_blue_shop_mail", "tags": []string{"kube_service_blue_shop_mail"}})
 		}, want{"listeners", "Another Service", "kubectl -n shop edit service web"}},
 
 		"a pool is deleted":         {func(w *cluster) { w.cloud.DeleteLoadBalancerPart(w.balancer().Pools[0].ID) }, want{"pools", "has no pool", "logs"}},
 		"a pool is disabled":        {func(w *cluster) { edit(w, w.balancer().Pools[0].ID, off) }, want{"pools", "pool was disabled", "pool set --enable "}},
-		"a pool is in ERROR":        {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].ID, "ERROR") }, want{"pools", "did not create it", "pool delete "}},
+		"a pool is in ERROR":        {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].ID, "ERROR") }, want{"pools", "did not create it", "closes its connections:\nopenstack loadbalancer pool delete "}},
 		"a health monitor in ERROR": {func(w *cluster) { w.cloud.SetLoadBalancerStatus(w.balancer().Pools[0].Monitor.ID, "ERROR") }, want{"pools", "could not apply", "healthmonitor delete "}},
 		"all members are taken away": {func(w *cluster) {
 			w.cloud.SetMembers(w.balancer().Pools[0].ID)
