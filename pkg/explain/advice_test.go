@@ -134,6 +134,10 @@ var adviceCases = map[string]struct {
 		w.add(d)
 		w.holdVolume(d)
 	}},
+	"a pod on another node has it without a VolumeAttachment": {cause: "Kubernetes detaches it", damage: func(w *cluster, d *disk) {
+		d.attachment.Spec.NodeName, d.attachment.Status.Attached = "worker-1", false
+		w.add(d)
+	}},
 	"attached manually to another node": {cause: "attached to another one", want: []string{"server remove volume"}, status: "available", damage: func(w *cluster, d *disk) {
 		w.requestOnSecondNode(d)
 		d.pod, d.attachment = nil, nil
@@ -203,10 +207,10 @@ func TestAdvice_NothingDestructiveWithoutFacts(t *testing.T) {
 			w.deleteNode()
 			w.failList("pods")
 		},
-		"nodes, for a volume on another node": func(w *cluster, d *disk) {
-			w.requestOnSecondNode(d)
+		"VolumeAttachments, for a volume on another node": func(w *cluster, d *disk) {
+			d.pod.Spec.NodeName = "worker-1"
 			w.add(d)
-			w.failList("nodes")
+			w.failList("volumeattachments")
 		},
 	} {
 		inCluster(t, name, func(t *testing.T, w *cluster) {

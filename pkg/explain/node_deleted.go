@@ -7,13 +7,13 @@ import (
 	"underlay/internal/text"
 )
 
-// taintTime is more than the controller manager needs to put an unreachable node without a server out of service.
+// taintTime is more than the controller manager needs to put a node out of service that is not ready and has no server.
 const taintTime = 30 * time.Second
 
 // deletedServerHop is the hop of a node whose server does not exist. It never deletes a Node that has volumes: the
 // out-of-service taint works only while the Node exists, and without it Kubernetes waits six minutes to detach them.
 //
-// The taint is advised only after the controller manager should have added it. A kubelet that still reports may run on a
+// The taint is advised only after the controller manager should have added it. A node that is still Ready may run on a
 // server in another project. And kubectl adds the taint without a time, so the controller manager would remove the Node
 // without waiting for its volumes.
 func (f *nodeFacts) deletedServerHop(serverID string) Hop {
@@ -21,7 +21,7 @@ func (f *nodeFacts) deletedServerHop(serverID string) Hop {
 	const keep = "# do not delete the node while it has volumes, because Kubernetes would then wait six minutes to detach them"
 	name, evidence := f.node.Name, serverID+" does not exist"
 	list := text.Commandf("openstack server list --name %s", name)
-	silence := f.now.Sub(nodestate.ReadyCondition(f.node).LastTransitionTime.Time)
+	sinceChange := f.now.Sub(nodestate.ReadyCondition(f.node).LastTransitionTime.Time)
 	switch {
 	case len(f.node.Status.VolumesAttached) == 0:
 		return broken(hopServer, evidence, deleted+"Underlay removes a node whose server is gone, unless many servers disappear at once.",
@@ -29,11 +29,11 @@ func (f *nodeFacts) deletedServerHop(serverID string) Hop {
 	case nodestate.OutOfService(f.node):
 		return broken(hopServer, evidence, deleted+"The node has the out-of-service taint, so Kubernetes is moving its pods and volumes to other nodes.",
 			keep, "kubectl get volumeattachments")
-	case nodestate.Unreachable(f.node) && silence > taintTime:
+	case nodestate.NotReady(f.node) && sinceChange > taintTime:
 		return broken(hopServer, evidence, deleted+"Underlay has not released the node's volumes: many servers are missing at once, or the controller manager is not working.",
 			list, keep, "# if the server was deleted, this releases the volumes:", taintOutOfService(name))
 	}
-	return broken(hopServer, evidence, deleted+"When the node stops reporting, Underlay releases its volumes and then removes it, unless many servers disappear at once.",
+	return broken(hopServer, evidence, deleted+"When the node is no longer Ready, Underlay releases its volumes and then removes it, unless many servers disappear at once.",
 		list, keep, "# if the node is still there in two minutes, run explain again")
 }
 

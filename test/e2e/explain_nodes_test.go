@@ -24,6 +24,7 @@ func nodeOutages(o *operator) {
 	o.outage("rebuilt machine", rebuiltMachine)
 	o.outage("deleted server", deletedServer)
 	o.outage("subnet shadows pods", shadowingSubnet)
+	o.outage("host route bypasses the router", bypassingHostRoute)
 	o.outage("router without interface", detachedRouter)
 	o.outage("no security group", noSecurityGroup)
 	o.outage("detached server", detachedServer)
@@ -93,8 +94,12 @@ func rebuiltMachine(o *operator) {
 	o.wantNoNode("rebuilt")
 }
 
+// deletedServer loses the node to which shutOffServer has moved a volume.
 func deletedServer(o *operator) {
 	o.Remove("node-2")
+	if len(o.node("node-2").Status.VolumesAttached) > 0 {
+		o.shell.Fix("node/node-2", "out-of-service")
+	}
 	o.shell.Fix("node/node-2", "delete node")
 	o.wantNoNode("node-2")
 }
@@ -103,6 +108,12 @@ func shadowingSubnet(o *operator) {
 	other := o.Cloud.AddNetwork(simulator.NetworkSpec{Name: "other", Subnets: []string{o.node("node-1").Spec.PodCIDR}})
 	o.Cloud.AttachSubnet(o.RouterID, other.SubnetIDs[0])
 	o.shell.Fix(firstNode, "router remove subnet")
+	o.shell.Works(firstNode)
+}
+
+func bypassingHostRoute(o *operator) {
+	o.shell.Run("openstack subnet set --host-route destination=10.0.0.0/8,gateway=192.168.11.200 " + o.SubnetIDs[0])
+	o.shell.Fix(firstNode, "subnet unset --host-route")
 	o.shell.Works(firstNode)
 }
 
