@@ -344,6 +344,20 @@ func TestVolume_Refusals(t *testing.T) {
 	}
 }
 
+func TestVolume_AdviceDetachesFromStoppedServer(t *testing.T) {
+	withData(t, func(w *fixture, volume string) {
+		server, c := w.old.servers[0].ID, command{from: w.old}
+		detach := "openstack server remove volume " + server + " " + volume
+		w.cloud.AttachVolumeOutOfBand(server, volume)
+		w.refuse(c, "stop the server and run: "+detach)
+		w.cloud.SetServerStatus(server, "SHUTOFF")
+		w.check(w.cloud.Run(w, detach))
+		time.Sleep(time.Minute)
+		w.move(c)
+		w.wantData(volume)
+	})
+}
+
 func FuzzParseObject(f *testing.F) {
 	for _, seed := range []string{"svc/web", "PVC/shop/data", "volume/0B6E8B0E-5F0A-4F0B-9F52-3F4A6F6F2F11", "web", "pvc/a/b/c", "service//"} {
 		f.Add(seed)
