@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/pkg/instances"
 	simulator "underlay/sandbox/openstack"
@@ -71,6 +72,144 @@ func TestLabels_HostChanges(t *testing.T) {
 		fresh := d.node("fresh", providerID("openstack:///"+s.ID), tainted)
 		if got := d.describe(fresh).AdditionalLabels[instances.HostLabel]; got != second || d.writes != 3 {
 			t.Errorf("a new node: label %q, %d writes; want %q from the framework", got, d.writes, second)
+		}
+	})
+}
+
+// zonedNode is a Node with both zone labels, whose server can move between zones and hosts.
+type zonedNode struct {
+	*disks
+	server simulator.Server
+	node   *v1.Node
+}
+
+// addZonedNode adds a Node in zone nova, with the labels that earlier releases and upstream leave on it.
+func (d *disks) addZonedNode(name string) *zonedNode {
+	z := &zonedNode{disks: d}
+	z.server, z.node = d.joined(name)
+	z.setZone("nova")
+	z.node.Labels[instances.HostLabel] = hostID(d, z.node)
+	return z
+}
+
+func hostID(d *disks, node *v1.Node) string {
+	time.Sleep(10 * time.Minute)
+	uninitialized := node.DeepCopy()
+	tainted(uninitialized)
+	return d.describe(uninitialized).AdditionalLabels[instances.HostLabel]
+}
+
+func (z *zonedNode) setZone(zone string) {
+	metav1.SetMetaDataLabel(&z.node.ObjectMeta, v1.LabelTopologyZone, zone)
+	metav1.SetMetaDataLabel(&z.node.ObjectMeta, v1.LabelFailureDomainBetaZone, zone)
+}
+
+// move puts the server on a host in a zone. Nova shows no host ID for the host "".
+func (z *zonedNode) move(zone, host string) {
+	s := z.server
+	z.cloud.DeleteServer(s.ID)
+	z.cloud.AddServer(simulator.ServerSpec{ID: s.ID, Name: s.Name, Zone: zone, Networks: []simulator.NIC{{NetworkID: z.cloud.Nodes.ID, FixedIPs: s.Addresses}}})
+	z.cloud.MoveServer(s.ID, host)
+}
+
+// wantZone restarts the controller, refreshes the Node twice, and checks its zone labels.
+func (z *zonedNode) wantZone(t *testing.T, when, want string) {
+	t.Helper()
+	z.again()
+	for range 2 {
+		time.Sleep(10 * time.Minute)
+		z.describe(z.node)
+	}
+	if labels := z.node.Labels; labels[v1.LabelTopologyZone] != want || labels[v1.LabelFailureDomainBetaZone] != want {
+		t.Errorf("%s: got %v, want zone %s", when, labels, want)
+	}
+}
+
+func TestLabels_OperatorsZoneStaysUntilServerChangesZone(t *testing.T) {
+	for name, c := range map[string]struct {
+		hasHostLabel bool
+		hosts        [3]string
+	}{
+		"with a host label":    {true, [3]string{"", "second", "third"}},
+		"without a host label": {false, [3]string{"first", "second", "third"}},
+		"without host IDs":     {false, [3]string{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				z := newDisks(t).addZonedNode("n1")
+				if !c.hasHostLabel {
+					delete(z.node.Labels, instances.HostLabel)
+					z.move("nova", c.hosts[0])
+				}
+				z.setZone("rack-a")
+				z.wantZone(t, "after the edit", "rack-a")
+				z.move("nova", c.hosts[1])
+				z.wantZone(t, "after a migration within the zone", "rack-a")
+				z.move("east", c.hosts[2])
+				z.wantZone(t, "after a move to another zone", "east")
+				z.setZone("rack-b")
+				z.wantZone(t, "after another edit", "rack-b")
+			})
+		})
+	}
+}
+
+func TestLabels_ZoneFollowsServer(t *testing.T) {
+	for name, move := range map[string]func(*testing.T, *zonedNode){
+		"before the first refresh": func(_ *testing.T, z *zonedNode) { z.move("east", "second") },
+		"together with another node": func(_ *testing.T, z *zonedNode) {
+			z.addZonedNode("n2").move("east", "second")
+			z.move("east", "second")
+		},
+		"while other nodes stay": func(_ *testing.T, z *zonedNode) {
+			z.addZonedNode("n2")
+			z.addZonedNode("n3").setZone("rack-a")
+			z.move("east", "second")
+		},
+		"without host IDs": func(t *testing.T, z *zonedNode) {
+			delete(z.node.Labels, instances.HostLabel)
+			z.move("nova", "")
+			z.wantZone(t, "before the move", "nova")
+			z.move("east", "")
+		},
+		"while it is shelved": func(t *testing.T, z *zonedNode) {
+			z.move("east", "")
+			z.wantZone(t, "without a host", "nova")
+			z.move("east", "second")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				z := newDisks(t).addZonedNode("n1")
+				move(t, z)
+				z.wantZone(t, "after the move", "east")
+			})
+		})
+	}
+}
+
+// Upstream never updates the host label, so an outdated one can be left from a migration within the zone.
+func TestLabels_OperatorsZoneStaysAfterEarlierMigration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisks(t)
+		migrated, other := d.addZonedNode("n1"), d.addZonedNode("n2")
+		migrated.setZone("rack-a")
+		other.setZone("rack-a")
+		migrated.move("nova", "second")
+		migrated.wantZone(t, "at the first refresh", "rack-a")
+	})
+}
+
+// The Cluster Autoscaler balances only node groups with the same labels, apart from those that it is told to ignore.
+func TestLabels_UnchangedNodeGetsNoNewLabel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		z := newDisks(t).addZonedNode("n1")
+		if z.wantZone(t, "at rest", "nova"); z.writes > 0 {
+			t.Errorf("got labels %v after %d writes, want no write", z.node.Labels, z.writes)
+		}
+		z.move("east", "second")
+		if z.wantZone(t, "after a move", "east"); len(z.node.Labels) != 3 {
+			t.Errorf("got labels %v, want only those for the zone and the host", z.node.Labels)
 		}
 	})
 }
