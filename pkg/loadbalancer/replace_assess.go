@@ -101,6 +101,8 @@ func autoRepairPrecedesRequest(autoRepair, userRequest *repairAssessment, histor
 		return false
 	case !userRequest.canProceed():
 		return true
+	case userRequest.replacement.neverServed: // both would create the same load balancer
+		return false
 	case userRequest.candidateCreated(), autoRepair.candidateCreated():
 		return !userRequest.candidateCreated()
 	default:

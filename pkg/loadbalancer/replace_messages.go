@@ -89,6 +89,7 @@ func (observed *observation) addRepairMessage(history *replacementHistory) {
 	notReplaced := func(advice bool, format string, args ...any) {
 		observed.notices = slices.Insert(observed.notices, 0, spec.Notice{Reason: signals.NotReplaced.Reason, Advice: advice, Message: fmt.Sprintf(format, args...)})
 	}
+	observed.reviseNoticesIfNeverServed()
 	if request := a.postponedUserRequest; request != nil {
 		notReplaced(false, "the requested replacement of load balancer %s is postponed until it has been repaired with its current settings: %s", b.ID, request.postponementReason())
 	}

@@ -34,6 +34,10 @@ type replacementSpec struct {
 	requestDigest string
 	// requested is true if the replace annotation caused this replacement, and false for an automatic repair.
 	requested bool
+	// neverServed is true if no client has used the old load balancer (see balancerNeverServed). The new one then gets the
+	// Service's current settings, unless settingsErr explains why it cannot.
+	neverServed bool
+	settingsErr error
 	// unsafeErr explains why replacing the old load balancer is unsafe. It is nil if the replacement is safe.
 	unsafeErr error
 	// slaacAddress is an IPv6 VIP of the old load balancer that cannot move because SLAAC assigned it, or "".
@@ -44,7 +48,7 @@ type replacementSpec struct {
 var errNotManagedByCluster = errors.New("it was not created for a Service of this cluster")
 
 // newReplacementSpec describes the replacement of the Services' load balancer. It uses the Services' current settings if
-// the user requested the replacement, and otherwise copies the old load balancer's settings.
+// the user requested the replacement or the old load balancer has never served, and otherwise copies its settings.
 func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices, inEffect *tree.Balancer, requested bool) (*replacementSpec, error) {
 	leader := all[0]
 	old := leader.actual.Balancer
@@ -69,10 +73,15 @@ func (c *Controller) newReplacementSpec(ctx context.Context, all sharingServices
 		}
 	}
 	rs.planListenersOfInvalidServices()
-	if rs.unsafeErr = rs.checkSafety(); requested {
+	if requested {
 		rs.requestDigest = leader.kube.Request()
 	}
-	if requested && rs.unsafeErr == nil {
+	if rs.neverServed = all.balancerNeverServed(); rs.neverServed {
+		if rs.settingsErr = c.switchToNewServiceSettings(ctx, rs); rs.settingsErr == nil {
+			return rs, nil
+		}
+	}
+	if rs.unsafeErr = rs.checkSafety(); requested && rs.unsafeErr == nil {
 		rs.unsafeErr = c.switchToServiceSettings(ctx, rs)
 	}
 	return rs, nil
@@ -152,6 +161,12 @@ func (rs *replacementSpec) checkSafety() error {
 			return err
 		}
 	}
+	return rs.checkNoManualListenerLost()
+}
+
+// checkNoManualListenerLost returns an error if the old load balancer has a listener or an L7 policy that was created
+// directly in Octavia.
+func (rs *replacementSpec) checkNoManualListenerLost() error {
 	for _, l := range lists.Pointers(rs.old.Listeners) {
 		switch {
 		case l.L7Policies > 0:

@@ -99,6 +99,9 @@ func (r *resolver) canApplyByReplacingBalancer(name string) bool {
 
 func (r *resolver) adviceForImmutableSetting(name string) string {
 	const fixed = "which cannot be changed after creation; to apply the change, "
+	if r.facts.Balancer.Provisioning == tree.PendingCreate && len(r.publishedAddresses) == 0 {
+		return "which cannot be changed while Octavia is creating it; if the creation fails, the next attempt uses the current settings"
+	}
 	if r.canApplyByReplacingBalancer(name) {
 		return fixed + "request a replacement with a new value of the annotation " + Replace
 	}

@@ -180,7 +180,7 @@ func (r *resolver) blockCreationIfPlacementInvalid() {
 	switch {
 	case b == nil || b.Provisioning == tree.PendingDelete:
 		r.problems = slices.Concat(r.problems, addressProblems, invalid.problemsFor(placementSettings))
-	case b.Provisioning == tree.Failed: // the new load balancer copies the other settings from the failed one
+	case b.Provisioning == tree.Failed: // the new load balancer can copy the other settings from the failed one
 		r.problems = append(r.problems, invalid.problemsFor([]string{portID})...)
 	}
 	if ip := r.desired.FloatingIP; ip != nil && len(addressProblems) > 0 {
