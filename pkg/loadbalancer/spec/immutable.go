@@ -83,9 +83,27 @@ func (r *resolver) warnIfImmutableSettingChanged(p immutableSetting) {
 	case p.requested.value != "":
 		r.addWarning(p.requested.key != "", SettingIsFixed, "%s requests %s, but the load balancer has %s, %s",
 			p.requested.describeSource(p.name), text.Short(p.requested.value), cmp.Or(p.actual, "none"), r.adviceForImmutableSetting(p.name))
-	case r.wasActualValueRequested(p):
+	case r.wasActualValueRequested(p) && !r.matchesAutomaticChoice(p):
 		r.addAdvice(SettingIsFixed, "%s was removed, but the load balancer still has %s, %s", p.name, p.actual, r.adviceForImmutableSetting(p.name))
 	}
+}
+
+// matchesAutomaticChoice reports whether a new Service with the same settings would get the subnet or network that the
+// load balancer has. It is false for all other settings, whose defaults only Octavia knows.
+func (r *resolver) matchesAutomaticChoice(p immutableSetting) bool {
+	fresh := r.newResolver(r.facts)
+	fresh.facts.Balancer, fresh.publishedAddresses = nil, nil
+	fresh.resolveNewVIPs()
+	b := &fresh.desired.Balancer
+	switch p.name {
+	case subnetID:
+		return p.actual == cmp.Or(b.VIP.SubnetID, r.preferredSubnet(b.VIP.NetworkID, r.families[0]))
+	case networkID:
+		return p.actual == r.facts.networkOf(b.VIP)
+	case additionalSubnetID:
+		return slices.ContainsFunc(b.AdditionalVIPs, func(vip tree.VIP) bool { return vip.SubnetID == p.actual })
+	}
+	return false
 }
 
 // canApplyByReplacingBalancer reports whether replacing the load balancer would apply the setting and keep the
