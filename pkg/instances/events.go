@@ -26,8 +26,8 @@ var (
 	})
 	eventUnmatched = declare(telemetry.Event{
 		Reason: "NodeServerNotFound", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
-		Meaning: "The Node has no provider ID, and no server in the project matches its system UUID or name. The Node is not deleted.",
-		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted, delete the Node.",
+		Meaning: "The Node has no provider ID, and no server in the project matches its system UUID or name.",
+		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted and the Node remains, see [Node deletion](../explanation/nodes.md#node-deletion).",
 	})
 	eventAmbiguous = declare(telemetry.Event{
 		Reason: "NodeServerAmbiguous", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
@@ -56,7 +56,7 @@ var (
 	})
 	eventUntainted = declare(telemetry.Event{
 		Reason: "NodeNotInitialized", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
-		Meaning: "The kubelet was started without --cloud-provider=external. The Node gets no provider ID or cloud labels, and is not removed with its server.",
+		Meaning: "The kubelet was started without --cloud-provider=external. The Node gets no provider ID or cloud labels.",
 		Advice:  "Initialize it now: kubectl taint nodes NODE node.cloudprovider.kubernetes.io/uninitialized=true:NoSchedule. The taint is removed automatically. Start the kubelets of new machines with --cloud-provider=external.",
 	})
 	eventOutOfService = declare(telemetry.Event{

@@ -62,7 +62,7 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	i.recordReplaced(ctx, node, server)
 	if node.Spec.ProviderID == "" && !nodestate.Uninitialized(node) {
 		i.event(ctx, node, eventUntainted,
-			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, instance type or zone, and is not removed with its server %s.", server.ID)
+			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, instance type or zone from its server %s.", server.ID)
 	}
 	if server.Status == statusUnknown {
 		return i.metadataOfUnreachable(node, server)
@@ -134,7 +134,7 @@ func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, t
 	}
 	if node.Spec.ProviderID == "" {
 		i.event(ctx, node, eventUnmatched,
-			"No server in the project has the system UUID %q or the name %q. The node is not deleted.",
+			"No server in the project has the system UUID %q or the name %q.",
 			node.Status.NodeInfo.SystemUUID, node.Name)
 		return nil, 0, fmt.Errorf("by system UUID %q and by name: %w", node.Status.NodeInfo.SystemUUID, cloudprovider.InstanceNotFound)
 	}
