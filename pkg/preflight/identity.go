@@ -91,8 +91,12 @@ func (p *project) withoutAdmin() []text.Command {
 	return []text.Command{create, "# up to OpenStack 2024.2 it also needs: " + text.Command(strings.Join(missing, ", "))}
 }
 
-// refusedFor reports whether a policy has refused a member who lacks the role. Access rules refuse with 401 instead.
+// refusedFor reports whether a policy has refused a member who lacks the role. If an access rule is missing, the
+// service returns 401, or the client does not send the request.
 func (p *project) refusedFor(role string, err error) bool {
+	if denial, ok := errors.AsType[*cloud.Error](err); ok && denial.Barred {
+		return false
+	}
 	roles := p.identity.Value.Roles
 	member := slices.Contains(roles, "member") || slices.Contains(roles, "_member_")
 	return errors.Is(err, cloud.ErrDenied) && !cloud.Unauthenticated(err) && member && !slices.Contains(roles, role)

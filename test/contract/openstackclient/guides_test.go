@@ -58,14 +58,14 @@ func TestGuides_Credentials(t *testing.T) {
 		uses         string
 		serviceTypes map[string]string
 	}{
-		"deploy": {commands: guide.Block(t, credentials, "Application credentials and OpenStack roles", create), uses: "nodes balancers"},
+		"deploy": {commands: guide.Block(t, credentials, "Application credentials and OpenStack roles", create), uses: "nodes balancers volumes"},
 		"deploy without rules": {
 			guide.Block(t, credentials, "Access rules", "without-rules"), "nodes balancers certificates volumes",
 			map[string]string{"compute": "", "load-balancer": "", "key-manager": "", "block-storage": "volume"},
 		},
 		"combined": {commands: guide.Block(t, credentials, "Access rules", "jq"), uses: "nodes balancers certificates volumes"},
 		"volumes":  {guide.Block(t, "deploy-volumes.md", "Use a separate credential", create), "volumes", map[string]string{"block-storage": "volumev3"}},
-		"rotate":   {commands: rotate, uses: "nodes balancers"},
+		"rotate":   {commands: rotate, uses: "nodes balancers volumes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
