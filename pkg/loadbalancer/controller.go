@@ -78,6 +78,7 @@ type Controller struct {
 	states            stateStore
 	addressConflicts  addressConflictState
 	certificateCensus certificates.Census
+	certificateLister certificateLister
 	gates             *readiness.Gates
 	events            *telemetry.DedupRecorder
 	identity          *identity.Source

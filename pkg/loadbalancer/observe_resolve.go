@@ -19,6 +19,21 @@ import (
 // maxPortListAge is the maximum age of the cached port list that is used to find the ports of a security group.
 const maxPortListAge = 30 * time.Second
 
+// optionalReadTimeout limits a read that a repair can do without. A request that hangs otherwise takes minutes.
+const optionalReadTimeout = 15 * time.Second
+
+// readCertificates reads the Service's certificates in Barbican. If the Service names no Secret, they are needed only to
+// delete them.
+func (observed *observation) readCertificates(ctx context.Context, set *certificates.Set) (err error) {
+	if len(observed.intent.Secrets()) == 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, optionalReadTimeout)
+		defer cancel()
+	}
+	observed.actual.Certificates, err = set.Stored(ctx, observed.kube.Cluster, spec.HasCertificates(observed.kube.Input))
+	return err
+}
+
 // resolveDesiredState computes observed.desired from the Service's parsed settings and the cloud's networks. set holds
 // the Service's certificates, and listErr is the error from listing them in Barbican.
 func (c *Controller) resolveDesiredState(ctx context.Context, observed *observation, set *certificates.Set, listErr error) error {

@@ -148,9 +148,8 @@ func (c *Controller) validateNewService(kube kubeState) error {
 // observation. Invalid settings are recorded in observed.invalidErr instead of being returned.
 func (c *Controller) buildDesiredState(ctx context.Context, state *serviceState, observed *observation) error {
 	kube := &observed.kube
-	var listErr error
-	observed.actual.Certificates, listErr = state.certificates.Stored(ctx, kube.Cluster, spec.HasCertificates(kube.Input))
 	observed.intent, observed.invalidErr = spec.Read(kube.Input)
+	listErr := observed.readCertificates(ctx, &state.certificates)
 	observed.invalidErr = cloud.Join(observed.invalidErr, kube.endpointsErr)
 	if observed.actual.Balancer == nil && observed.assigned.Refused != nil {
 		return c.setEmptyDesiredState(ctx, observed) // a Service that may not use the requested load balancer keeps no resources

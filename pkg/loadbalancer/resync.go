@@ -35,6 +35,7 @@ const (
 func (c *Controller) resyncPeriodically(ctx context.Context) {
 	timer := time.NewTimer(resyncPeriod)
 	defer timer.Stop()
+	defer c.certificateLister.running.Wait()
 	reported := map[assign.Orphan]bool{}
 	var lastCheck time.Time
 	var jitter backoff.Jitter
@@ -116,7 +117,9 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 			return reported, fmt.Errorf("list security groups: %w", err)
 		}
 	}
-	stored := c.certificateCensus.Take(ctx, cluster, slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate }))
+	c.enqueueAll(request{priority: priorityBackground, since: began}) // before Barbican, which most repairs do not need
+	again := slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate })
+	stored := c.certificateLister.latest(ctx, func() []tree.Certificate { return c.certificateCensus.Take(ctx, cluster, again) })
 	services := slices.Clone(c.listServices())
 	var served []signals.Served
 	for _, s := range c.states.summaries() {
@@ -132,6 +135,5 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 		}
 	}
 	signals.UpdateGauges(balancers, served, orphans)
-	c.enqueueAll(request{priority: priorityBackground, since: began})
 	return all, nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"k8s.io/klog/v2"
+	netutils "k8s.io/utils/net"
 
 	"underlay/internal/cloud"
 	"underlay/internal/step"
@@ -159,7 +160,7 @@ func countMembersAndCIDRs(listeners []tree.Listener) (entries int) {
 // a subnet Neutron rejects every requested address, even a free one (neutron/db/ipam_pluggable_backend.py,
 // _test_fixed_ips_for_port).
 func (r *jobRun) withoutSLAACAddresses(ctx context.Context, b tree.Balancer) tree.Balancer {
-	if _, kept := b.WithoutKeptAddresses(); !kept {
+	if !slices.ContainsFunc(b.VIPs(), func(vip tree.VIP) bool { return vip.Kept && netutils.IsIPv6String(vip.Address) }) {
 		return b
 	}
 	subnets, err := r.Cloud.Subnets(ctx)

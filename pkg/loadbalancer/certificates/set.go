@@ -228,9 +228,14 @@ func (s *Set) Store(ctx context.Context, pendingRef string) error {
 // ErrNotDeletable means that Barbican does not allow deleting a certificate, so a retry would not help.
 var ErrNotDeletable = errors.New("it is left in Barbican")
 
+// deleteTimeout limits the wait for a deletion, during which the Service's load balancer is not repaired.
+const deleteTimeout = 15 * time.Second
+
 // Delete deletes a certificate from Barbican. If Barbican does not permit that, Delete still removes the certificate from
 // the Set, and returns an error that wraps ErrNotDeletable.
 func (s *Set) Delete(ctx context.Context, ref string) error {
+	ctx, cancel := context.WithTimeout(ctx, deleteTimeout)
+	defer cancel()
 	err := cloud.IgnoreNotFound(s.Barbican.DeleteCertificate(ctx, ref))
 	switch {
 	case cloud.Forbidden(err), errors.Is(err, cloud.ErrInvalid), errors.Is(err, cloud.ErrUnsupported):

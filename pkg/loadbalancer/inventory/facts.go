@@ -65,13 +65,13 @@ func (i *Inventory) Facts(ctx context.Context, intent *spec.Intent, needs spec.N
 		return facts, nil
 	}
 	if !needs.Subnets {
-		facts.Subnets = i.neutron.subnets.get(ctx, i.cloud.Subnets)
+		facts.Subnets = i.neutron.subnets.getPromptly(ctx, i.cloud.Subnets)
 	}
 	if facts.Gateways, err = i.gatewaysOf(ctx, intent, &facts); err != nil {
 		return facts, err
 	}
 	if !needs.ExternalNetworks {
-		facts.ExternalNetworks = i.neutron.externalNetworks.get(ctx, i.cloud.ExternalNetworks)
+		facts.ExternalNetworks = i.neutron.externalNetworks.getPromptly(ctx, i.cloud.ExternalNetworks)
 	}
 	i.addOptionalFacts(ctx, &facts, intent.Checks(facts), nodes)
 	return facts, nil
@@ -88,7 +88,7 @@ func (i *Inventory) addOptionalFacts(ctx context.Context, facts *spec.Facts, che
 	// UsableNetworks includes external networks. Read it only if ExternalNetworks is known, because otherwise the
 	// external networks would be mistaken for internal ones.
 	if checks.UsableNetworks && facts.UsableNetworks == nil && facts.ExternalNetworks != nil {
-		facts.UsableNetworks = i.neutron.usableNetworks.get(ctx, i.cloud.UsableNetworks)
+		facts.UsableNetworks = i.neutron.usableNetworks.getPromptly(ctx, i.cloud.UsableNetworks)
 	}
 	if checks.Ports {
 		read := func(ctx context.Context) ([]tree.Port, error) {

@@ -17,6 +17,9 @@ const (
 	deniedBackoff  = 10 * time.Minute
 )
 
+// refreshTimeout limits the wait for a newer version of a list that rarely changes.
+const refreshTimeout = 5 * time.Second
+
 // optionalList caches a list that is used only to check settings, so a reconcile can continue if it cannot be read. The
 // zero value is ready to use.
 type optionalList[T any] struct {
@@ -29,6 +32,22 @@ type optionalList[T any] struct {
 func (o *optionalList[T]) get(ctx context.Context, read func(context.Context) ([]T, error)) []T {
 	all, _ := o.read(ctx, read)
 	return all
+}
+
+// getPromptly is like get, but returns the last successful result after refreshTimeout, so that a request that hangs does
+// not delay a repair. It waits for the first result, without which a recreated load balancer could lose its address.
+func (o *optionalList[T]) getPromptly(ctx context.Context, read func(context.Context) ([]T, error)) []T {
+	o.mu.Lock()
+	known := o.last != nil
+	o.mu.Unlock()
+	if !known {
+		return o.get(ctx, read)
+	}
+	return o.get(ctx, func(ctx context.Context) ([]T, error) {
+		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+		defer cancel()
+		return read(ctx)
+	})
 }
 
 // read returns the list, or the last successful result if the list cannot be read. current is false if the read failed,
