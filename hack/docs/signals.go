@@ -46,7 +46,7 @@ See [Monitoring](../how-to/monitor.md) for the endpoints. The CSI driver exports
 func metricsPage(b *bytes.Buffer) {
 	b.WriteString(metricsHead)
 	header(b, "Metric", "Type", "Labels", "Meaning", "Action")
-	all := slices.Concat(openstack.Metrics(), routes.Metrics(), instances.Metrics(), signals.Metrics(), volumes.Metrics())
+	all := slices.Concat(openstack.Metrics(), routes.Metrics(), instances.Metrics(), signals.Metrics(), volumes.Metrics(), []telemetry.Metric{confwatch.Metric})
 	slices.SortFunc(all, func(x, y telemetry.Metric) int { return cmp.Compare(x.Name, y.Name) })
 	for _, m := range all {
 		row(b, codeCell(m.Name), m.Type, strings.Join(m.Labels, ", "), cell(m.Meaning), cell(m.Advice))

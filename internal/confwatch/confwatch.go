@@ -6,8 +6,10 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/poll"
@@ -48,6 +50,18 @@ var (
 	Events = []telemetry.Event{RestartNeeded, Faulty, Ended}
 )
 
+// Metric declares the gauge of errors in cloud.conf.
+var Metric = telemetry.Metric{
+	Name: "underlay_cloud_conf_errors", Type: "gauge",
+	Meaning: "Lines or files with an error in the edited `cloud.conf`. The program keeps running, but its next start would fail.",
+	Advice:  "Above 0: see the event CloudConfFaulty.",
+}
+
+var (
+	errorGauge = Metric.Gauge()
+	register   = sync.OnceFunc(func() { legacyregistry.MustRegister(errorGauge) })
+)
+
 // Edit is config.Edit.
 type Edit struct{ Keys, Errors, Warnings []string }
 
@@ -79,14 +93,17 @@ func (w Watch) Run(ctx context.Context) {
 	if slices.ContainsFunc(w.Files, smallfile.IsPipe) {
 		return
 	}
+	register()
 	previous, logged, recorded := undone, undone, undone
 	var recordedAt time.Time
 	for poll.Sleep(ctx, pollPeriod) == nil {
-		now := w.judge(w.Read())
+		edit := w.Read()
+		now := w.judge(edit)
 		if now != previous {
 			previous = now
 			continue
 		}
+		errorGauge.Set(float64(len(edit.Errors)))
 		if now != logged {
 			logged = now
 			klog.FromContext(ctx).Info(now.message, "reason", now.event.Reason)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/cloud-provider/service/helpers"
 	"k8s.io/klog/v2"
 
@@ -135,6 +136,10 @@ func (t *task) beginEnsure() *reconcile {
 		}
 		state = c.newServiceState(listed)
 		c.states.trackService(state)
+		// If the load balancer is stuck, the first reconcile after a restart sets no condition for pendingTimeout.
+		if condition := readyConditionOf(listed); condition != nil && condition.Status != metav1.ConditionTrue {
+			state.setNotReadyMetric(condition.Reason)
+		}
 	}
 	return newReconcile(state, t.request)
 }

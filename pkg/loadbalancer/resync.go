@@ -13,6 +13,7 @@ import (
 	"underlay/internal/backoff"
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
+	"underlay/internal/owner"
 	"underlay/internal/poll"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/signals"
@@ -36,6 +37,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 	timer := time.NewTimer(resyncPeriod)
 	defer timer.Stop()
 	defer c.certificateLister.running.Wait()
+	var unreconciled []owner.Service
 	reported := map[assign.Orphan]bool{}
 	var lastCheck time.Time
 	var jitter backoff.Jitter
@@ -50,6 +52,7 @@ func (c *Controller) resyncPeriodically(ctx context.Context) {
 			continue
 		case <-timer.C:
 		}
+		unreconciled = c.reportUnreconciledServices(unreconciled)
 		idle := c.startedAt.Load() == nil
 		var err error
 		orphansDue := time.Since(lastCheck) > idleOrphanCheckPeriod && len(c.listNodes()) > 0

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"underlay/pkg/loadbalancer/certificates"
+	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/retry"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
@@ -52,6 +53,8 @@ type reportedState struct {
 	loggedBalancerName string
 	// operatingStatus is the load balancer's operating status at the last call of warnIfUnhealthy.
 	operatingStatus tree.Operating
+	// lastOnlineID is the ID of the last load balancer whose operating status has shown that it serves.
+	lastOnlineID string
 	// expiryWarnings is the set of certificate expiry warnings that have been recorded, by event topic.
 	expiryWarnings map[string]bool
 }
@@ -198,6 +201,7 @@ func (state *serviceState) handleTLSFailures(observed *observation) {
 
 func (c *Controller) forgetService(state *serviceState) {
 	state.setNotReadyMetric("")
+	health.ForgetOutage(spec.ServiceOf(state.service))
 	c.gates.Synced(state.service.Namespace, state.service.Name, nil)
 	c.states.forget(keyOf(state.service))
 }

@@ -34,6 +34,8 @@ const (
 	reasonFailed          = "Failed"
 	reasonDeletionFailed  = "DeletionFailed"
 	reasonNotChecked      = "NotChecked"
+	// reasonNotReconciled appears only in the not-ready gauge, because such a Service has no condition.
+	reasonNotReconciled = "NotReconciled"
 )
 
 func readyConditionOf(service *v1.Service) *metav1.Condition {

@@ -42,6 +42,7 @@ func (c *Controller) reportEnsureResult(ctx context.Context, r *reconcile, outco
 	if outcome.observed != nil {
 		c.recordEventsAndSummary(ctx, r, outcome.observed, outcome.err)
 		c.resetResolvedEvents(state, outcome.observed, outcome.err)
+		c.updateOutageMetric(ctx, state, outcome.observed)
 	}
 	c.gates.Synced(state.service.Namespace, state.service.Name, outcome.err)
 	c.enqueueRelatedServices(r, outcome.observed)
@@ -107,13 +108,14 @@ func (c *Controller) recordFailure(ctx context.Context, r *reconcile, outcome it
 		return false
 	}
 	message := "Error syncing load balancer: " + cloud.Text(outcome.err)
+	_, stuck := errors.AsType[pendingTimeoutError](outcome.err)
 	var isNew bool
 	switch currentHasWaiter, nextHasWaiter := c.queue.hasWaiters(keyOf(state.service)); {
 	case message == state.reported.serviceControllerError: // the service controller retries, which increments its event's count
 		return true
 	case currentHasWaiter:
 		state.reported.serviceControllerError = message
-	case nextHasWaiter:
+	case nextHasWaiter && !stuck: // the next reconcile would wait for another pendingTimeout before it fails
 	case r.shouldReportResult(outcome):
 		isNew = c.events.Event(state.service, signals.NotSynced, message, message)
 	default:

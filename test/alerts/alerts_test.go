@@ -80,6 +80,24 @@ func TestUnusedBarbicanRaisesNoAlert(t *testing.T) {
 	}
 }
 
+func TestScaledToZeroRaisesNoAlert(t *testing.T) {
+	needPromtool(t)
+	scenarios["scaled to zero"].verify(t, manifestRules(t), "", pod{"", manager, record(t, "scaled to zero")})
+}
+
+// One Prometheus can scrape clusters with different releases. Release 0.7.0 exports only the count of load balancers,
+// and its rules depend on that count.
+func TestNoHealthyMemberInEarlierRelease(t *testing.T) {
+	needPromtool(t)
+	s, r := scenarios["no healthy member"], slices.Clone(record(t, "no healthy member"))
+	for minute := range r {
+		r[minute] = maps.Clone(r[minute])
+		maps.DeleteFunc(r[minute], func(name string, _ float64) bool { return strings.HasPrefix(name, "underlay_service_not_serving") })
+	}
+	s.want = []string{`UnderlayLoadBalancersWithoutMembers{operating_status="ERROR"}`}
+	s.verify(t, manifestRules(t), "blue", pod{"blue", manager, r}, pod{"green", manager, record(t, "scaled to zero")})
+}
+
 func TestBarbicanDownWhileServiceHasCertificate(t *testing.T) {
 	needPromtool(t)
 	s, r := scenario{job: manager, want: failing("Barbican")}, slices.Clone(record(t, "unused Barbican down"))

@@ -2,13 +2,21 @@ package alerts
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 
+	"underlay/internal/confwatch"
 	"underlay/internal/testing/cloudtest"
 	"underlay/internal/testing/kubetest"
 	"underlay/pkg/openstack"
@@ -160,11 +168,39 @@ var scenarios = map[string]scenario{
 			c.cloud.ClearFaults()
 		}
 	}},
-	"no healthy member": {job: manager, want: []string{"UnderlayLoadBalancersWithoutMembers{}"}, cause: func(c *cluster) func() {
+	"no healthy member": {job: manager, want: []string{`UnderlayLoadBalancersWithoutMembers{namespace="shop",service="web"}`}, cause: func(c *cluster) func() {
 		id := c.cloud.LoadBalancers()[0].ID
 		c.cloud.SetLoadBalancerOperatingStatus(id, "ERROR")
 		return func() { c.cloud.SetLoadBalancerOperatingStatus(id, "ONLINE") }
 	}},
+	"disabled load balancer": {job: manager, want: []string{`UnderlayServiceOffline{namespace="shop",service="web"}`}, cause: func(c *cluster) func() {
+		id := c.cloud.LoadBalancers()[0].ID
+		c.cloud.EditLoadBalancer(id, simulator.Attributes{"admin_state_up": false})
+		return func() { c.cloud.EditLoadBalancer(id, simulator.Attributes{"admin_state_up": true}) }
+	}},
+	"load balancer stuck": {job: manager, want: []string{`UnderlayServiceNotReady{namespace="shop",service="web"}`}, within: 45, cause: func(c *cluster) func() {
+		id := c.cloud.LoadBalancers()[0].ID
+		c.cloud.SetLoadBalancerStatus(id, "PENDING_UPDATE")
+		return func() { c.cloud.SetLoadBalancerStatus(id, "ACTIVE") }
+	}},
+	"finalizer rejected": {job: manager, want: []string{`UnderlayServiceNotReady{namespace="shop",service="api"}`}, cause: func(c *cluster) func() {
+		var repaired atomic.Bool
+		c.api.(*fake.Clientset).PrependReactor("patch", "services", func(clienttesting.Action) (bool, runtime.Object, error) {
+			return !repaired.Load(), nil, errors.New("failed calling webhook")
+		})
+		c.addService("api", nil)
+		return func() { repaired.Store(true) }
+	}},
+	"scaled to zero": {job: manager, cause: func(c *cluster) func() {
+		kubetest.Create(c.t, c.api.DiscoveryV1().EndpointSlices("shop"), &discovery.EndpointSlice{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-1", Labels: map[string]string{discovery.LabelServiceName: "web"}},
+		})
+		id := c.cloud.LoadBalancers()[0].ID
+		c.cloud.SetLoadBalancerOperatingStatus(id, "ERROR")
+		return func() { c.cloud.SetLoadBalancerOperatingStatus(id, "ONLINE") }
+	}},
+	"manager's cloud.conf invalid": {job: manager, cause: breakCloudConf, want: []string{"UnderlayCloudConfInvalid{}"}},
+	"driver's cloud.conf invalid":  {job: driver, cause: breakCloudConf, want: []string{"UnderlayCloudConfInvalid{}"}},
 	"orphan": {job: manager, want: []string{`UnderlayOrphans{kind="load_balancer"}`}, within: 65, lasts: 70, cause: func(c *cluster) func() {
 		web := c.cloud.LoadBalancers()[0]
 		orphan := c.cloud.AddLoadBalancer(simulator.Attributes{
@@ -260,6 +296,17 @@ func outage(status int, services ...string) cause {
 func deleteCredential(c *cluster) func() {
 	c.cloud.DeleteApplicationCredential(c.credentialID)
 	return c.rotateCredential
+}
+
+func breakCloudConf(c *cluster) func() {
+	var corrected atomic.Bool
+	go confwatch.Watch{Read: func() confwatch.Edit {
+		if corrected.Load() {
+			return confwatch.Edit{Warnings: []string{"cloud.conf:7"}} // a warning does not prevent a start
+		}
+		return confwatch.Edit{Errors: []string{"cloud.conf:7"}}
+	}}.Run(c.t.Context())
+	return func() { corrected.Store(true) }
 }
 
 // runProvisioner removes the routes, the address pairs and the rules of the managed security groups.

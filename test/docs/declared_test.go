@@ -78,7 +78,7 @@ func declaredMetrics(t *testing.T) map[string]bool {
 	for _, m := range instances.Metrics() {
 		declared[m.Name] = true
 	}
-	for _, m := range slices.Concat(openstack.Metrics(), signals.Metrics(), volumes.Metrics()) {
+	for _, m := range slices.Concat(openstack.Metrics(), signals.Metrics(), volumes.Metrics(), []telemetry.Metric{confwatch.Metric}) {
 		declared[m.Name] = true
 	}
 	routes.RegisterMetrics()

@@ -109,7 +109,7 @@ groups:
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is not ready. The LoadBalancerReady condition has the cause."
+          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is not ready. The LoadBalancerReady condition or the Service's events have the cause."
           runbook: docs/how-to/load-balancers-do-not-work.md#first-where-is-it-broken
       - alert: UnderlayLoadBalancersFailed
         expr: underlay_load_balancers_failed > 0
@@ -118,14 +118,26 @@ groups:
         annotations:
           summary: "Load balancers in ERROR that are not repaired yet: {{ $value }}."
           runbook: docs/how-to/load-balancers-do-not-work.md#the-load-balancer-is-in-error
-      # Not DEGRADED: with externalTrafficPolicy Local that is usual.
+      # The second term is for releases up to 0.7.0, which only count the load balancers.
       - alert: UnderlayLoadBalancersWithoutMembers
-        expr: underlay_load_balancers{operating_status="ERROR"} > 0
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason="NoHealthyMember"},
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+            or (underlay_load_balancers{operating_status="ERROR"} > 0 unless on (cluster, job, instance) underlay_service_not_serving)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Load balancers with a port that has no healthy member: {{ $value }}."
+          summary: "{{ if $labels.operating_status }}A load balancer{{ else }}The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }}{{ end }} has a port without a healthy member."
           runbook: docs/how-to/load-balancers-do-not-work.md#no-member-is-healthy
+      - alert: UnderlayServiceOffline
+        expr: |-
+          max by (cluster, namespace, service) (label_replace(label_replace(underlay_service_not_serving{reason=~"Disabled|Offline"},
+            "namespace", "$1", "exported_namespace", "(.+)"), "service", "$1", "exported_service", "(.+)")) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The load balancer of Service {{ $labels.namespace }}/{{ $labels.service }} is disabled or has gone offline."
+          runbook: docs/how-to/load-balancers-do-not-work.md#the-load-balancer-is-disabled-or-offline
       # An hour: a Service that is restored from a backup gets its objects back.
       - alert: UnderlayOrphans
         expr: max by (cluster, namespace, kind) (underlay_load_balancer_orphans) > 0
@@ -173,6 +185,13 @@ groups:
         annotations:
           summary: "OpenStack keeps rejecting the credentials of {{ $labels.job }}. They are wrong, expired or deleted, or lack an access rule."
           runbook: docs/how-to/rotate-credentials.md#if-the-old-credential-is-gone-already
+      - alert: UnderlayCloudConfInvalid
+        expr: max by (cluster, namespace, job) (underlay_cloud_conf_errors) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "cloud.conf has an error, so {{ $labels.job }} would not start again. The event CloudConfFaulty names the line."
+          runbook: docs/reference/events.md#cloudconffaulty
       # One kind of request fails and never succeeds. 403 and 404 are normal, except for the lists that every project
       # can read. The request's name gives the service: the last match applies.
       # Every cluster looks for its certificates in Barbican, even if it has none and cannot reach Barbican. That request

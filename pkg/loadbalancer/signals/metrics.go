@@ -12,6 +12,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/telemetry"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -63,7 +64,7 @@ var (
 	}).GaugeVec()
 	servicesNotReady = declareMetric(telemetry.Metric{
 		Name: "underlay_service_not_ready", Type: "gauge", Labels: []string{"namespace", "service", "reason"},
-		Meaning: "1 for each Service whose LoadBalancerReady condition is not True.",
+		Meaning: "1 for each Service whose LoadBalancerReady condition is not True. The reason NotReconciled marks a new Service that has no condition yet.",
 		Advice:  "For more than a few minutes: read the message of the condition.",
 	}).GaugeVec()
 	podsWaiting = declareMetric(telemetry.Metric{
@@ -81,11 +82,11 @@ func declareMetric(m telemetry.Metric) telemetry.Metric {
 }
 
 // Metrics lists all metrics of load balancers.
-func Metrics() []telemetry.Metric { return slices.Clone(declared) }
+func Metrics() []telemetry.Metric { return append(slices.Clone(declared), health.OutageMetric) }
 
 // Register makes the metrics visible to the process's /metrics.
 var Register = sync.OnceFunc(func() {
-	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, servicesNotReady, podsWaiting)
+	legacyregistry.MustRegister(reconcileDuration, reconcileTotal, reconcileErrors, balancersByHealth, balancersFailed, balancersRepaired, groupsRepaired, orphansByKind, certificateExpiry, servicesNotReady, podsWaiting, health.OutageGauge)
 })
 
 // Measure starts timing an operation. Call the returned function when the operation ends, to record its duration and
