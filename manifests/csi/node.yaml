@@ -47,6 +47,10 @@ spec:
             - --kubelet-registration-path=/var/lib/kubelet/plugins/cinder.csi.openstack.org/csi.sock
             - --http-endpoint=127.0.0.1:9809
             - --v=2
+          # mount records options such as _netdev in this file, and fails if its default location is read-only.
+          env:
+            - name: LIBMOUNT_UTAB
+              value: /tmp/utab
           ports:
             - name: health
               containerPort: 9809

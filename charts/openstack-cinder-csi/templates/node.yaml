@@ -100,10 +100,10 @@ spec:
           command: [/bin/cinder-csi-plugin]
           args:
             {{- toYaml $args | nindent 12 }}
-          {{- with .Values.csi.plugin.extraEnv }}
+          {{- /* mount records options such as _netdev in this file, and fails if its default location is read-only. */}}
+          {{- $env := list (dict "name" "LIBMOUNT_UTAB" "value" "/tmp/utab") }}
           env:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
+            {{- include "openstack-cinder-csi.join" (list $env .Values.csi.plugin.extraEnv "name") | fromJsonArray | toYaml | nindent 12 }}
           ports:
             - name: health
               containerPort: {{ $port }}

@@ -93,6 +93,20 @@ func TestDriverChart_MatchesManifests(t *testing.T) {
 	same(t, "rights in the namespace", rights(helm.Find[*rbacv1.Role](t, objects, "csi-cinder-controller").Rules), rights(manifest[rbacv1.Role](t, "role.yaml", 0).Rules))
 }
 
+// mount fails with the option _netdev if it cannot write its table, and the node plugin's root is read-only.
+func TestDriverChart_MountTableIsWritable(t *testing.T) {
+	table, other := v1.EnvVar{Name: "LIBMOUNT_UTAB", Value: "/tmp/utab"}, v1.EnvVar{Name: "NO_PROXY", Value: "169.254.169.254"}
+	same(t, "manifest", manifest[appsv1.DaemonSet](t, "node.yaml", 0).Spec.Template.Spec.Containers[0].Env, []v1.EnvVar{table})
+	for extraEnv, want := range map[string][]v1.EnvVar{
+		"[]": {table},
+		"[{name: NO_PROXY, value: 169.254.169.254}]": {table, other},
+		"[{name: LIBMOUNT_UTAB, value: /tmp/own}]":   {{Name: table.Name, Value: "/tmp/own"}},
+	} {
+		_, node := driverPods(t, helm.Render(t, driverRelease("csi: {plugin: {extraEnv: "+extraEnv+"}}")).Objects)
+		same(t, "extraEnv: "+extraEnv, node.Containers[0].Env, want)
+	}
+}
+
 func same(t *testing.T, what string, got, want any) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
