@@ -18,7 +18,7 @@ var (
 	portID = addressGroup.declare(Annotation{Name: "port-id", Kind: UUID, Upstream: true,
 		Meaning: "An existing Neutron port to use as the VIP port; subnet and network are then ignored. Applies only when the load balancer is created. The provider `ovn` ignores floating IPs on such a port, so none is attached."})
 	memberSubnetID = addressGroup.declare(Annotation{Name: "member-subnet-id", Kind: UUID, Default: "class, `member-subnet-id`, `subnet-id`, else the VIP's subnet", Upstream: true,
-		Meaning: "Subnet in which the load balancer reaches the nodes."})
+		Meaning: "Subnet in which the load balancer reaches the nodes. If it is not their primary subnet and kube-proxy runs in nftables mode, kube-proxy's `nodePortAddresses` must include it."})
 	floatNetworkID = addressGroup.declare(Annotation{Name: "floating-network-id", Kind: UUID, Default: "class, `floating-network-id`, else the external network of the router on the load balancer's subnet", Upstream: true,
 		Meaning: "External network that the floating IP comes from. A class takes precedence."})
 	floatSubnetID = addressGroup.declare(Annotation{Name: "floating-subnet-id", Kind: UUID, Default: "class, `floating-subnet-id`", Upstream: true,
