@@ -96,3 +96,16 @@ func buildClusterAPIExample(t *testing.T, uncomment bool) []runtime.Object {
 	check(err)
 	return helm.Objects(t, string(out))
 }
+
+// The guide tells users to copy the example, and to write their credential into it.
+func TestClusterAPIExample_IgnoresCredentials(t *testing.T) {
+	ignored, err := os.ReadFile("../../../examples/cluster-api/.gitignore")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{"/cloud.conf", "/cluster.yaml", "/underlay.yaml", "/kubeconfig"} {
+		if !slices.Contains(strings.Split(string(ignored), "\n"), file) {
+			t.Errorf(".gitignore lacks %s", file)
+		}
+	}
+}
