@@ -64,3 +64,11 @@ spec:
           readinessProbe: {httpGet: {path: /ping, port: 8080}, periodSeconds: 5, timeoutSeconds: 3}
           lifecycle: {preStop: {sleep: {seconds: 30}}} # answers until the load balancer has given up the node
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+---
+# Both pods can end up on one node, and draining it must not evict them together.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: traefik, namespace: traefik}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {app: traefik}}
