@@ -75,7 +75,7 @@ func (f *claimFacts) detachedHop() Hop {
 func (f *claimFacts) attachedElsewhereHop(serverID, evidence string) Hop {
 	const cause = "The volume can be attached to only one server at a time, and is attached to another one."
 	id, list := f.volume.Value.ID, text.Commandf("kubectl get volumeattachments | grep %s", f.persistent.Value.Name)
-	if cmp.Or(f.pods.Err, f.attachment.Err) != nil { // who uses it is not known
+	if serverID == "" || cmp.Or(f.pods.Err, f.attachment.Err) != nil { // who uses it is not known
 		return broken(hopAttachment, evidence, cause, text.Commandf("openstack volume show -c attachments %s", id))
 	}
 	if holder := f.nodeOf(serverID); holder != nil {

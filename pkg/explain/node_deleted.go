@@ -14,8 +14,7 @@ const taintTime = 30 * time.Second
 // out-of-service taint works only while the Node exists, and without it Kubernetes waits six minutes to detach them.
 //
 // The taint is advised only after the controller manager should have added it. A node that is still Ready may run on a
-// server in another project. And kubectl adds the taint without a time, so the controller manager would remove the Node
-// without waiting for its volumes.
+// server in another project.
 func (f *nodeFacts) deletedServerHop(serverID string) Hop {
 	const deleted = "The server was deleted, or is not in the project that cloud.conf specifies. "
 	const keep = "# do not delete the node while it has volumes, because Kubernetes would then wait six minutes to detach them"

@@ -160,8 +160,11 @@ func (i *Instances) forgetDeletedNodes() {
 		i.lastSweep = time.Now()
 	}
 	i.mu.Unlock()
+	if !due {
+		return
+	}
 	nodes := i.nodes()
-	if !due || len(nodes) == 0 {
+	if len(nodes) == 0 {
 		return
 	}
 	living := make(map[string]bool, len(nodes))

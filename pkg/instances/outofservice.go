@@ -39,8 +39,14 @@ func outOfService(node *v1.Node) *v1.Taint {
 	return nil
 }
 
-// withOutOfService returns the Node's taints and this package's out-of-service taint.
+// withOutOfService returns the Node's taints and this package's out-of-service taint. An operator's taint takes its
+// place, and gets the time that kubectl omits, so that the Node is kept for its volumes in the same way.
 func withOutOfService(node *v1.Node) []v1.Taint {
+	if existing := outOfService(node); existing != nil {
+		taints := slices.Clone(node.Spec.Taints)
+		taints[slices.IndexFunc(taints, func(t v1.Taint) bool { return t.MatchTaint(existing) })].TimeAdded = new(metav1.Now())
+		return taints
+	}
 	return append(slices.Clone(node.Spec.Taints), v1.Taint{
 		Key: v1.TaintNodeOutOfService, Value: OutOfServiceValue, Effect: v1.TaintEffectNoExecute, TimeAdded: new(metav1.Now()),
 	})
@@ -72,7 +78,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 		return true, nil
 	}
 	log := klog.FromContext(ctx)
-	if outOfService(node) != nil {
+	if taint := outOfService(node); taint != nil && taint.TimeAdded != nil {
 		log.Info("Removing a node with attached volumes; Kubernetes detaches them in six minutes", "node", node.Name, "volumes", volumes)
 		return true, nil
 	}

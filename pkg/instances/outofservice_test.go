@@ -236,16 +236,16 @@ func TestOutOfService_Exemptions(t *testing.T) {
 	})
 }
 
-// TestOutOfService_ByHand: the taint of a person counts like ours for as long, and
-// is never written.
+// An operator's taint keeps the Node for as long as ours. It keeps its value, and gets a time if it has none.
 func TestOutOfService_ByHand(t *testing.T) {
 	for name, tt := range map[string]struct {
-		added *metav1.Time
-		want  []string
+		added  *metav1.Time
+		want   []string
+		writes int
 	}{
-		"a moment ago":         {&metav1.Time{Time: time.Now()}, nil},
-		"without its time":     {nil, []string{"n1"}},
-		"by a clock far ahead": {&metav1.Time{Time: time.Now().AddDate(200, 0, 0)}, []string{"n1"}},
+		"a moment ago":         {added: &metav1.Time{Time: time.Now()}},
+		"without its time":     {writes: 1},
+		"by a clock far ahead": {added: &metav1.Time{Time: time.Now().AddDate(200, 0, 0)}, want: []string{"n1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -254,8 +254,8 @@ func TestOutOfService_ByHand(t *testing.T) {
 				}
 				d := newDisks(t)
 				_, node := d.lost(1, byHand(tt.added))
-				if got := d.passes(3); !slices.Equal(got, tt.want) || d.writes != 0 || outOfService(node) != "nodeshutdown" {
-					t.Errorf("removed %v, %d writes, taints %v; want %v and nothing written", got, d.writes, node.Spec.Taints, tt.want)
+				if got := d.passes(3); !slices.Equal(got, tt.want) || d.writes != tt.writes || outOfService(node) != "nodeshutdown" {
+					t.Errorf("removed %v, %d writes, taints %v; want %v and %d writes", got, d.writes, node.Spec.Taints, tt.want, tt.writes)
 				}
 			})
 		})
