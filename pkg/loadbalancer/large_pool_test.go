@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/lists"
-	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
 	simulator "underlay/sandbox/openstack"
 )
@@ -132,36 +131,6 @@ func TestLargePool_RemovalKeepsSettings(t *testing.T) {
 			}
 		})
 	}
-}
-
-// The members that stay do not fit into one request, so each obsolete one takes a write of its own.
-func TestLargePool_DrainsBeforeSingleRemovals(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		w := newFixture(t, 60)
-		w.cloud.SetOctaviaRequestLimit(1200)
-		defer w.start().end()
-		w.service("web", nil)
-		pass(10 * time.Minute)
-		w.cloud.SetLoadBalancerPace(simulator.LoadBalancerPace{Update: 5 * time.Second})
-		exclude := func(i int, labels map[string]string) {
-			kubetest.Update(t, w.kube.CoreV1().Nodes(), nodeName(i), func(n *v1.Node) { n.Labels = labels })
-		}
-		serving := func() int {
-			return len(lists.Filter(w.balancer("web").Pools[0].Members, func(m simulator.MemberState) bool { return m.Weight > 0 }))
-		}
-		for i := range 25 {
-			exclude(i, map[string]string{v1.LabelNodeExcludeBalancers: "true"})
-		}
-		pass(time.Minute)
-		if got := serving(); got != 35 {
-			t.Errorf("a minute after 25 nodes left, %d members get connections, want 35", got)
-		}
-		exclude(24, nil)
-		pass(5 * time.Minute)
-		if all := len(w.balancer("web").Pools[0].Members); all != 36 || serving() != 36 {
-			t.Errorf("after a node returned, got %d members, of which %d get connections, want 36", all, serving())
-		}
-	})
 }
 
 func TestLargePool_FullQuota(t *testing.T) {

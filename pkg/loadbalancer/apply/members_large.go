@@ -110,30 +110,8 @@ func (c *largePoolChange) removeObsoleteMembers(ctx context.Context) error {
 			return err
 		}
 		c.tryBulkRemoval = false
-		// While other batches wait for quota, members are deleted before this batch, which would create them again.
-		if drained := drainedMembers(s.toRemove); len(c.batches) == 0 && len(drained) >= minMembersToDrain {
-			c.batches = [][]tree.Member{drained}
-			_, err := c.next(ctx)
-			return err
-		}
 	}
 	return s.removeNextObsoleteMember(ctx)
-}
-
-// minMembersToDrain is the number of obsolete members from which they are drained together before they are removed one by
-// one. Each removal takes seconds, and until then the member would still get connections.
-const minMembersToDrain = 5
-
-// drainedMembers returns those of the members that get connections, with weight 0.
-func drainedMembers(members []tree.Member) []tree.Member {
-	var drained []tree.Member
-	for _, m := range members {
-		if weight := ptr.Deref(m.Weight, 1); weight > 0 {
-			m.Weight, m.DrainedFrom = new(0), weight
-			drained = append(drained, m)
-		}
-	}
-	return drained
 }
 
 // withoutOptionalFields drops fields from an existing member to keep a batch update small. It always drops the name and
