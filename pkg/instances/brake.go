@@ -175,6 +175,7 @@ func (i *Instances) forgetDeletedNodes() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	maps.DeleteFunc(i.matched, func(key, _ string) bool { return !living[key] })
+	maps.DeleteFunc(i.zones, func(key, _ string) bool { return !living[key] })
 	maps.DeleteFunc(i.notFound, func(key string, _ missingServer) bool { return !living[key] })
 	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !living[key] })
 	maps.DeleteFunc(i.subports, func(key string, _ []nic) bool { return !living[key] })

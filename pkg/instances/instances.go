@@ -66,6 +66,7 @@ type Instances struct {
 	// matched is, by Node key, the server that a Node without a provider ID
 	// was last matched with.
 	matched    map[string]string
+	zones      map[string]string        // the zones of the servers when their labels were last up to date, by Node key
 	notFound   map[string]missingServer // by Node key
 	unmanaged  map[string]bool          // Nodes that are not ours, by Node key
 	subports   map[string][]nic         // as last seen, by Node key
@@ -94,6 +95,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 		addrSelection: newSelection(opts.Networking),
 		events:        telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
 		matched:       map[string]string{},
+		zones:         map[string]string{},
 		notFound:      map[string]missingServer{},
 		unmanaged:     map[string]bool{},
 		subports:      map[string][]nic{},

@@ -66,7 +66,7 @@ func (i *Instances) desiredZoneLabels(ctx context.Context, node *v1.Node, server
 		}
 	}
 	_, recorded := node.Labels[serverZoneLabel]
-	keep := len(wanted) > 0 && (!mayHaveChangedZone(node, server) || !recorded && i.sharesCustomZone(ctx, node))
+	keep := len(wanted) > 0 && !i.sawOtherZone(node, server) && (!mayHaveChangedZone(node, server) || !recorded && i.sharesCustomZone(ctx, node))
 	if keep {
 		clear(wanted)
 	}
@@ -74,6 +74,15 @@ func (i *Instances) desiredZoneLabels(ctx context.Context, node *v1.Node, server
 		wanted[serverZoneLabel] = label.Value(server.Zone)
 	}
 	return wanted
+}
+
+// sawOtherZone reports whether this process last saw the server in another zone. No label shows that if the server's host
+// has joined that zone.
+func (i *Instances) sawOtherZone(node *v1.Node, server *Server) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	zone := i.zones[nodeKey(node)]
+	return zone != "" && zone != server.Zone
 }
 
 // mayHaveChangedZone reports whether the server can have moved to another zone since the Node's labels were updated.
@@ -108,15 +117,16 @@ func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Serve
 	if nodestate.Uninitialized(node) {
 		return
 	}
-	outdated := i.outdatedLabels(ctx, node, server)
-	if len(outdated) == 0 {
-		return
-	}
-	if err := i.writer.SetLabels(ctx, node, outdated); err != nil {
-		if i.events.Due(node, HostLabel, "") {
-			klog.FromContext(ctx).Error(err, "Cannot update the node's labels from its server", "node", node.Name, "labels", outdated)
+	if outdated := i.outdatedLabels(ctx, node, server); len(outdated) > 0 {
+		if err := i.writer.SetLabels(ctx, node, outdated); err != nil {
+			if i.events.Due(node, HostLabel, "") {
+				klog.FromContext(ctx).Error(err, "Cannot update the node's labels from its server", "node", node.Name, "labels", outdated)
+			}
+			return
 		}
-		return
+		klog.FromContext(ctx).V(2).Info("Updated the node's labels from its server", "node", node.Name, "labels", outdated)
 	}
-	klog.FromContext(ctx).V(2).Info("Updated the node's labels from its server", "node", node.Name, "labels", outdated)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.zones[nodeKey(node)] = server.Zone
 }

@@ -213,3 +213,17 @@ func TestLabels_UnchangedNodeGetsNoNewLabel(t *testing.T) {
 		}
 	})
 }
+
+// An administrator adds the server's host to the aggregate of another zone.
+func TestLabels_HostJoinsZone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		z := newDisks(t).addZonedNode("n1")
+		for _, zone := range []string{"nova", "east"} {
+			z.move(zone, "host")
+			time.Sleep(10 * time.Minute)
+			if z.describe(z.node); z.node.Labels[v1.LabelTopologyZone] != zone {
+				t.Errorf("got %v, want zone %s", z.node.Labels, zone)
+			}
+		}
+	})
+}
