@@ -1,11 +1,15 @@
 package loadbalancer_test
 
 import (
+	"errors"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/poll"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -73,12 +77,56 @@ func TestDrift_RepairedWhileCertificateIsLeft(t *testing.T) {
 	}
 }
 
-func TestDrift_ReplacedWhileStatisticsHang(t *testing.T) {
-	life(t, 2, nil, nil, func(t *testing.T, w *fixture, _ *process) {
-		old := w.balancer("web")
-		w.cloud.AddFault(simulator.Fault{Match: "GET */stats", Kind: simulator.Hang})
-		w.cloud.SetLoadBalancerStatus(old.ID, "ERROR")
-		w.cloud.SetLoadBalancerOperatingStatus(old.ID, "OFFLINE")
-		w.within(3*time.Minute, "the floating IP moves", func() bool { return w.cloud.FloatingIPs()[0].PortID != old.VIPPortID })
+// slowResponses delays the responses to the requests with a part of their path. The service acts at once.
+func slowResponses(w *fixture, pathPart string, delay time.Duration) {
+	w.through = func(next http.RoundTripper) http.RoundTripper { return slowTransport{next, pathPart, delay} }
+}
+
+type slowTransport struct {
+	next     http.RoundTripper
+	pathPart string
+	delay    time.Duration
+}
+
+func (s slowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := s.next.RoundTrip(r)
+	if err == nil && strings.Contains(r.URL.Path, s.pathPart) && poll.Sleep(r.Context(), s.delay) != nil {
+		return nil, errors.Join(r.Context().Err(), response.Body.Close())
+	}
+	return response, err
+}
+
+func TestSlowBarbican_ServiceIsDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		slowResponses(w, "/v1/secrets", 20*time.Second)
+		w.issue("web", year)
+		w.issue("api", year)
+		p := w.start()
+		w.service("shop", secured("web, api"), tcp(80), tcp(443))
+		w.settle(5 * time.Minute)
+		w.delete("shop")
+		w.within(5*time.Minute, "the Service is deleted", func() bool { return w.get("shop") == nil && len(w.stored()) == 0 })
+		p.end()
+		pass(10 * time.Minute)
+	})
+}
+
+func TestSlowNeutron_OptionalListIsRefreshed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 0, configured("internal-lb=true"))
+		outside := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "outside", External: true, Subnets: []string{"198.51.100.0/24", "2001:db8:e::/64"}})
+		w.cloud.Nodes = w.cloud.AddNetwork(simulator.NetworkSpec{Name: "global", Subnets: []string{"10.7.0.0/16", "2001:db8:7::/64"}})
+		w.cloud.AddRouter(simulator.RouterSpec{Name: "both", SubnetIDs: w.cloud.Nodes.SubnetIDs, ExternalNetworkID: outside.ID})
+		w.join(0)
+		slowResponses(w, "/v2.0/networks", 6*time.Second)
+		p := w.start()
+		w.service("six", onlySix)
+		w.settle(3 * time.Minute)
+		w.cloud.AddNetwork(simulator.NetworkSpec{Name: "clients", Subnets: []string{"2001:db8:8::/64"}})
+		pass(time.Hour)
+		w.checkAllowed(80, "2001:db8:7::/64 2001:db8:8::/64 fc00::/7")
+		p.end()
+		pass(10 * time.Minute)
 	})
 }

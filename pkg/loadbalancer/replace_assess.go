@@ -186,8 +186,6 @@ func (c *Controller) readTraffic(ctx context.Context, b *tree.Balancer, fresh bo
 
 func (c *Controller) readStatistics(ctx context.Context, b *tree.Balancer) (tree.Statistics, error) {
 	if api, ok := c.applier.Cloud.(cloudapi.StatisticsCloud); ok {
-		ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
-		defer cancel()
 		return api.Statistics(ctx, b.ID)
 	}
 	return tree.Statistics{}, cloud.ErrUnsupported

@@ -241,6 +241,9 @@ func (s *Set) Delete(ctx context.Context, ref string) error {
 	case cloud.Forbidden(err), errors.Is(err, cloud.ErrInvalid), errors.Is(err, cloud.ErrUnsupported):
 		err = fmt.Errorf("%w; %w", err, ErrNotDeletable)
 	case err != nil:
+		if ctx.Err() != nil {
+			s.Forget() // a slow Barbican may have deleted it
+		}
 		return err
 	}
 	s.stored = slices.DeleteFunc(s.stored, func(c tree.Certificate) bool { return c.Ref == ref })

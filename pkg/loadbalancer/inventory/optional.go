@@ -38,16 +38,21 @@ func (o *optionalList[T]) get(ctx context.Context, read func(context.Context) ([
 // not delay a repair. It waits for the first result, without which a recreated load balancer could lose its address.
 func (o *optionalList[T]) getPromptly(ctx context.Context, read func(context.Context) ([]T, error)) []T {
 	o.mu.Lock()
-	known := o.last != nil
+	last := o.last
 	o.mu.Unlock()
-	if !known {
+	if last == nil {
 		return o.get(ctx, read)
 	}
-	return o.get(ctx, func(ctx context.Context) ([]T, error) {
-		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
-		defer cancel()
-		return read(ctx)
-	})
+	// The read continues after the wait, or a slow cloud's list would never be refreshed.
+	result := make(chan []T, 1)
+	go func() { result <- o.get(context.WithoutCancel(ctx), read) }()
+	select {
+	case all := <-result:
+		return all
+	case <-time.After(refreshTimeout):
+	case <-ctx.Done():
+	}
+	return last
 }
 
 // read returns the list, or the last successful result if the list cannot be read. current is false if the read failed,
