@@ -249,6 +249,8 @@ func TestAllowClusterCIDR_NeverOverlapsSubnet(t *testing.T) {
 				other := c.add(c.cloud.Boot("other"))
 				time.Sleep(3 * time.Minute)
 				c.wantWarnings(message, "of node inside; set --cluster-cidr")
+				c.cloud.SetAddressPairs(old)
+				time.Sleep(time.Minute)
 				c.wantPairs(old, range4)
 				c.wantPairs(server.PortIDs[0])
 				c.wantPairs(other)
@@ -339,6 +341,66 @@ func TestAllowClusterCIDR_RemovesOnlyOwnPairs(t *testing.T) {
 		c.wantPairs(users, range4)
 		c.wantPairs(stays, range4, range6)
 		c.wantLedger(2)
+	})
+}
+
+// The removals of the pairs are in progress when the kubelets register again.
+func TestAllowClusterCIDR_NodesRegisterAgain(t *testing.T) {
+	withOwnIPAM(t, simulator.Options{}, func(c *ipamCluster) {
+		c.add(c.cloud.Boot("stays"))
+		var servers []simulator.Server
+		for i := range 30 {
+			servers = append(servers, c.cloud.Boot(fmt.Sprint("node-", i)))
+			c.add(servers[i])
+		}
+		c.restart(allowClusterCIDR, range4)
+		time.Sleep(time.Minute)
+		for _, s := range servers {
+			c.remove(s.Name)
+		}
+		time.Sleep(500 * time.Millisecond)
+		for _, s := range servers {
+			c.add(s)
+		}
+		for i := 0; i < 200 && !c.t.Failed(); i++ {
+			time.Sleep(500 * time.Millisecond)
+			for _, s := range servers {
+				if !nodestate.Uninitialized(c.node(s.Name)) {
+					c.wantPairs(s.PortIDs[0], range4)
+				}
+			}
+		}
+		c.wantLedger(len(servers) + 1)
+	})
+}
+
+func TestAllowClusterCIDR_OpensNodeThatWaitedForRoute(t *testing.T) {
+	withOwnIPAM(t, simulator.Options{}, func(c *ipamCluster) {
+		c.add(c.cloud.Boot("node"))
+		c.restart(pairsOnly, range4)
+		c.cloud.AddFault(simulator.Fault{Match: "PUT /v2.0/ports/*"})
+		c.restart(allowClusterCIDR, range4)
+		for _, want := range []v1.ConditionStatus{v1.ConditionTrue, v1.ConditionFalse} {
+			time.Sleep(3 * time.Minute)
+			if got := kubetest.Condition(c.node("node"), v1.NodeNetworkUnavailable); got != want {
+				c.t.Errorf("NetworkUnavailable is %q, want %q", got, want)
+			}
+			c.cloud.ClearFaults()
+		}
+	})
+}
+
+// The ledger has the pod CIDR from before, and no port is known to be a node's.
+func TestAllowClusterCIDR_OnlyNodeKnownByName(t *testing.T) {
+	withOwnIPAM(t, simulator.Options{}, func(c *ipamCluster) {
+		port := c.add(c.cloud.Boot("node"), "10.244.1.0/24")
+		c.restart(pairsOnly, range4)
+		c.stop()
+		c.stop = func() {}
+		c.remove("node")
+		kubetest.Create(c.t, c.api.CoreV1().Nodes(), kubetest.NewNode("node", "10.244.1.0/24"))
+		c.restart(allowClusterCIDR, range4)
+		c.wantPairs(port, "10.244.1.0/24", range4)
 	})
 }
 

@@ -86,7 +86,7 @@ type Provider struct {
 	services   atomic.Pointer[corelisters.ServiceLister]
 	instances  *instances.Instances
 	routes     *routes.Controller       // nil: routes are off
-	gate       *routes.Gate             // nil: routes are off, or allow-cluster-cidr is on
+	gate       *routes.Gate             // nil: routes are off
 	balancers  *loadbalancer.Controller // nil: load balancers are off
 	endpoints  *endpoints.Watch         // nil: no load balancer has pods as members
 	secrets    *secrets.Watch           // the Secrets that Services name
@@ -124,9 +124,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 		FailoverGracePeriod: options.FailoverGracePeriod,
 	})
 	if len(decision.CIDRs) > 0 {
-		if !cfg.Route.AllowClusterCIDR {
-			p.gate = routes.NewGate(options.As(nodeController))
-		}
+		p.gate = routes.NewGate(options.As(nodeController))
 		p.routes = routes.New(nodesClient{client}, p.listNodes, routes.NewConfigMapLedger(options.As(routeController)), events, routes.Options{
 			RouterID:          cfg.Route.RouterID,
 			AddressPairsOnly:  cfg.Route.AddressPairsOnly,
@@ -336,7 +334,7 @@ func (p *Provider) InstancesV2() (cloudprovider.InstancesV2, bool) {
 	switch {
 	case p.routes == nil:
 		return p.instances, true
-	case p.gate == nil:
+	case p.config.Route.AllowClusterCIDR:
 		return preparedInstances{InstancesV2: p.instances, routes: p.routes}, true
 	}
 	return gatedInstances{InstancesV2: p.instances, gate: p.gate}, true

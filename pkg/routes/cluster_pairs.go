@@ -7,8 +7,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 
+	"golang.org/x/sync/errgroup"
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/internal/cloud"
@@ -57,6 +57,9 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 		}
 	}
 	own := ownPorts(v)
+	if !v.actual.FilterPorts {
+		return nil // Neutron has no address pairs
+	}
 	if len(own) == 0 {
 		return errors.New("no Neutron port of the node is visible to these credentials")
 	}
@@ -72,7 +75,7 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 
 // observeClusterPairs compares the ports with the nodes and the ledger. It reads only subnets that it has not seen yet.
 func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, v *view) (clusterPairs, error) {
-	pairs := clusterPairs{overlaps: map[netip.Prefix]error{}}
+	pairs := clusterPairs{overlaps: map[netip.Prefix]error{}, recorded: s.written.clusterPairs}
 	if !c.allowClusterCIDRs && len(s.written.clusterPairs) == 0 {
 		return pairs, nil
 	}
@@ -99,19 +102,21 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, v *vi
 
 // addClusterPairs writes the missing pairs of one node, with one write for each port. The ledger is written first, since
 // nothing else tells these pairs from those of users. The first caller records those of all nodes in the view.
+//
+// The pairs that the view shows pass through the port's queue too, because their removal may be in progress.
 func (c *Controller) addClusterPairs(ctx context.Context, v *view, pairs clusterPairs) error {
 	var errs []error
 	for _, m := range pairs.missing {
-		if err := pairs.overlaps[m.prefix]; err != nil && !slices.Contains(errs, err) {
+		if err := pairs.refusal(m); err != nil && !slices.Contains(errs, err) {
 			errs = append(errs, err)
 		}
 	}
-	writable := pairs.writable()
-	if err := c.ledger.ensureClusterPairs(ctx, writable, v.clusterPairs.writable); err != nil {
+	expected := func() []allowance { return v.clusterPairs.writable(v.clusterPairs.missing) }
+	if err := c.ledger.ensureClusterPairs(ctx, pairs.writable(pairs.missing), expected); err != nil {
 		return err
 	}
-	for portID, prefixes := range prefixesByPort(writable) {
-		err := c.pairs.group.Do(ctx, portID, pairChange{node: pairs.missing[0].node, ensure: prefixes})
+	for portID, prefixes := range prefixesByPort(pairs.writable(pairs.needed)) {
+		err := c.pairs.group.Do(ctx, portID, pairChange{node: pairs.needed[0].node, ensure: prefixes})
 		if errors.Is(err, cloud.ErrNotFound) {
 			c.portsStale.Store(true)
 		}
@@ -131,33 +136,61 @@ func prefixesByPort(all []allowance) map[string][]netip.Prefix {
 // syncClusterPairs adds the missing pairs of initialized nodes, and removes this cluster's pairs from the ports of
 // deleted Nodes. It returns only the errors of removals, because the others are events.
 func (c *Controller) syncClusterPairs(ctx context.Context, v *view) error {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	// PrepareNode shares the queue of ports, and must not wait for thousands of other nodes.
-	slots := make(chan struct{}, portWrites)
 	byNode := map[string][]clusterPair{}
 	for _, m := range v.clusterPairs.missing {
-		if !Uninitialized(v.nodes[m.node]) {
-			byNode[m.node] = append(byNode[m.node], m)
+		byNode[m.node] = append(byNode[m.node], m)
+	}
+	// PrepareNode shares the queue of ports, and must not wait for thousands of other nodes.
+	var writes errgroup.Group
+	writes.SetLimit(portWrites)
+	for name, missing := range byNode {
+		if !Uninitialized(v.nodes[name]) {
+			writes.Go(func() error {
+				c.restoreClusterPairs(ctx, v, missing)
+				return nil
+			})
 		}
 	}
-	for name, missing := range byNode {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if err := c.addClusterPairs(ctx, v, clusterPairs{missing: missing, overlaps: v.clusterPairs.overlaps}); err != nil && ctx.Err() == nil {
-				c.recordEvent(v.nodes[name], eventClusterCIDRNotAllowed, "", "The node's pods need a tunnel, because its port does not allow the cluster CIDR: "+cloud.Text(err))
+	for portID, prefixes := range prefixesByPort(v.clusterPairs.unused) {
+		writes.Go(func() error {
+			if c.mayBeNodePort(v, portID) {
+				return nil
 			}
+			return c.pairs.group.Do(ctx, portID, pairChange{remove: prefixes})
 		})
 	}
-	var errs []error
-	for portID, prefixes := range prefixesByPort(v.clusterPairs.unused) {
-		errs = append(errs, c.pairs.group.Do(ctx, portID, pairChange{remove: prefixes}))
+	for _, p := range v.clusterPairs.needed {
+		// A node may wait for a route from before allow-cluster-cidr was set. Not every network plugin would open it.
+		if node := v.nodes[p.node]; waitsForRoutes(node) && byNode[p.node] == nil {
+			c.open(ctx, node)
+		}
 	}
+	err := writes.Wait()
 	if len(v.clusterPairs.obsolete) > 0 {
-		errs = append(errs, c.ledger.dropClusterPairs(ctx, v.clusterPairs.obsolete))
+		err = cloud.Join(err, c.ledger.dropClusterPairs(ctx, v.clusterPairs.obsolete))
 	}
-	return cloud.Join(errs...)
+	return err
+}
+
+// restoreClusterPairs adds the missing pairs of one initialized node, or records why it cannot.
+func (c *Controller) restoreClusterPairs(ctx context.Context, v *view, missing []clusterPair) {
+	pairs := clusterPairs{needed: missing, missing: missing, overlaps: v.clusterPairs.overlaps, recorded: v.clusterPairs.recorded}
+	if err := c.addClusterPairs(ctx, v, pairs); err != nil && ctx.Err() == nil {
+		c.recordEvent(v.nodes[missing[0].node], eventClusterCIDRNotAllowed, "",
+			"The node's pods need a tunnel, because its port does not allow the cluster CIDR: "+cloud.Text(err))
+	}
+}
+
+// mayBeNodePort reports whether a node that has registered since the view has the port, or has not been matched with its
+// ports yet.
+func (c *Controller) mayBeNodePort(v *view, portID string) bool {
+	return slices.ContainsFunc(c.nodes(), func(node *v1.Node) bool {
+		if seen := v.nodes[node.Name]; seen != nil && seen.UID == node.UID {
+			return false
+		}
+		own := portsOf(node, internalIPs(node), v.actual.ports, v.actual.attached)
+		return len(own) == 0 || slices.ContainsFunc(own, func(port *Port) bool { return port.ID == portID })
+	})
 }
 
 // recordClusterPairsOff warns for as long as a node has a pair from the time when allow-cluster-cidr was on.

@@ -28,6 +28,8 @@ type clusterPairs struct {
 	needed, missing []clusterPair
 	// overlaps says why a cluster CIDR must not be added to any port.
 	overlaps map[netip.Prefix]error
+	// recorded are the ledger's entries.
+	recorded map[allowance]bool
 	// The other fields divide the ledger's entries. kept are on the ports of nodes, unused are on ports that have outlived
 	// their Nodes, and obsolete are on no port.
 	kept, unused, obsolete []allowance
@@ -106,11 +108,20 @@ func (p *clusterPairs) sortEntries(entries map[allowance]bool, nodePorts map[str
 	}
 }
 
-// writable returns the missing pairs that may be added.
-func (p *clusterPairs) writable() []allowance {
+// refusal returns why a pair may not be added, or nil. A pair from before the overlap is still restored, because the
+// node's pods depend on it, and the other nodes have it too.
+func (p *clusterPairs) refusal(pair clusterPair) error {
+	if p.recorded[pair.allowance] {
+		return nil
+	}
+	return p.overlaps[pair.prefix]
+}
+
+// writable returns those of the pairs that may be added.
+func (p *clusterPairs) writable(pairs []clusterPair) []allowance {
 	var all []allowance
-	for _, m := range p.missing {
-		if p.overlaps[m.prefix] == nil {
+	for _, m := range pairs {
+		if p.refusal(m) == nil {
 			all = append(all, m.allowance)
 		}
 	}
@@ -121,7 +132,7 @@ func (p *clusterPairs) writable() []allowance {
 func (p *clusterPairs) steps() []step.Step {
 	ports := map[string]*SetPairs{}
 	for _, m := range p.missing {
-		if p.overlaps[m.prefix] == nil {
+		if p.refusal(m) == nil {
 			ports[m.portID] = cmp.Or(ports[m.portID], &SetPairs{PortID: m.portID, Node: m.node})
 			ports[m.portID].Add = append(ports[m.portID].Add, m.prefix.String())
 		}
@@ -137,7 +148,7 @@ func (p *clusterPairs) steps() []step.Step {
 func (p *clusterPairs) problems() []Problem {
 	var all []Problem
 	for _, m := range p.missing {
-		if err := p.overlaps[m.prefix]; err != nil {
+		if err := p.refusal(m); err != nil {
 			all = append(all, Problem{Node: m.node, CIDR: m.prefix.String(), Err: fmt.Errorf("allow the cluster CIDR on node %s: %w", m.node, err)})
 		}
 	}

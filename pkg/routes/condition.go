@@ -29,6 +29,12 @@ func networkCondition(node *v1.Node) v1.NodeCondition {
 // isOpen reports whether anybody has marked the node's network available.
 func isOpen(node *v1.Node) bool { return networkCondition(node).Status == v1.ConditionFalse }
 
+// waitsForRoutes reports whether a route controller has marked the node's network unavailable.
+func waitsForRoutes(node *v1.Node) bool {
+	c := networkCondition(node)
+	return c.Status == v1.ConditionTrue && c.Reason == noRouteCreated
+}
+
 // setByPlugin reports whether the node has a NetworkUnavailable that no route controller wrote.
 func setByPlugin(node *v1.Node) bool {
 	c := networkCondition(node)

@@ -53,8 +53,7 @@ func (c *Controller) watchMessages(ctx context.Context) {
 // setMessage changes the message of a node that a route controller has marked unavailable, and nothing else.
 func (g *Gate) setMessage(ctx context.Context, node *v1.Node, message string) error {
 	condition, message := networkCondition(node), text.Message(message)
-	waits := condition.Status == v1.ConditionTrue && condition.Reason == noRouteCreated
-	if !waits || condition.Message == message {
+	if !waitsForRoutes(node) || condition.Message == message {
 		return nil
 	}
 	condition.Message = message

@@ -26,7 +26,7 @@ type Options struct {
 	// AddressPairsOnly is [Route] address-pairs-only: the network plugin routes between the nodes.
 	AddressPairsOnly bool
 	// AllowClusterCIDRs is [Route] allow-cluster-cidr: each node's port allows all of ClusterCIDRs in place of the
-	// node's pod CIDRs. It requires AddressPairsOnly, and takes the place of Gate.
+	// node's pod CIDRs. It requires AddressPairsOnly.
 	AllowClusterCIDRs bool
 	// ClusterCIDRs are --cluster-cidr. Outside them, only pod CIDRs like those that work already are routed.
 	ClusterCIDRs []netip.Prefix

@@ -142,7 +142,9 @@ func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(
 		return nil, err
 	}
 	c.explained = v.unexplained()
-	if v.portListUnusable() {
+	// With allow-cluster-cidr, a node that is known only by its name gets its ports from its initialization.
+	starting := c.allowClusterCIDRs && !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return !Uninitialized(node) })
+	if v.portListUnusable() && !starting {
 		return nil, fmt.Errorf("read the ports of %s: none is visible, but there are routes to them; check that the credentials are "+
 			"for the nodes' project. Nothing is changed in the meantime: %w", step.Count(len(s.nodes), "node"), cloud.ErrUnavailable)
 	}

@@ -25,7 +25,7 @@ func (c *Controller) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	all.Go(func() { c.watchPairs(ctx) })
 	all.Go(func() { c.watchNodes(ctx) })
-	if c.gate != nil {
+	if c.gate != nil && !c.allowClusterCIDRs {
 		all.Go(func() { c.watchMessages(ctx) })
 	}
 	if c.tagger != nil {
