@@ -87,10 +87,10 @@ func (i *Instances) findServer(ctx context.Context, node *v1.Node) (*Server, tim
 // returns nil if anything is unusual, which is for the list to decide.
 func (i *Instances) getKnownServer(ctx context.Context, node *v1.Node) *Server {
 	id := nodeidentity.Of(node).FromProviderID
-	if id == "" || nodestate.Uninitialized(node) || systemUUIDDiffers(node, []string{id}) || !i.serversAreCrowded() {
+	if id == "" || nodestate.Uninitialized(node) || systemUUIDDiffers(node, []string{id}) {
 		return nil
 	}
-	if _, recent := i.servers.Peek(listCacheTTL); recent {
+	if _, recent := i.servers.Peek(listCacheTTL); recent || !i.serversAreCrowded() { // in this order, since the latter lists all Nodes
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)

@@ -14,10 +14,14 @@ import (
 	provider "underlay/pkg/cloudprovider"
 )
 
-// controllers returns the framework's controllers, with the provider's own start of the route controller. One that
+// controllers returns the framework's controllers, with the provider's own starts for three of them. One that
 // cloud.conf turns off counts as started: the provider logs why it is off, and the framework would add a warning.
 func controllers(running func() *provider.Provider) map[string]app.ControllerInitFuncConstructor {
 	all := maps.Clone(app.DefaultInitFuncConstructors)
+
+	lifecycle := all[names.CloudNodeLifecycleController]
+	lifecycle.Constructor = startNodeLifecycle
+	all[names.CloudNodeLifecycleController] = lifecycle
 
 	routes := all[names.NodeRouteController]
 	routes.Constructor = func(in app.ControllerInitContext, c *appconfig.CompletedConfig, _ cloudprovider.Interface) app.InitFunc {
@@ -32,14 +36,7 @@ func controllers(running func() *provider.Provider) map[string]app.ControllerIni
 	all[names.NodeRouteController] = routes
 
 	services := all[names.ServiceLBController]
-	services.Constructor = func(in app.ControllerInitContext, c *appconfig.CompletedConfig, cloud cloudprovider.Interface) app.InitFunc {
-		return func(ctx context.Context, manager controllermanager.ControllerContext) (controller.Interface, bool, error) {
-			if _, on := cloud.LoadBalancer(); !on {
-				return nil, true, nil
-			}
-			return app.StartServiceControllerWrapper(in, c, cloud)(ctx, manager)
-		}
-	}
+	services.Constructor = startServiceController
 	all[names.ServiceLBController] = services
 	return all
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // patience bounds every wait.
-const patience = 15 * time.Minute
+const patience = time.Hour
 
 // maxNodes is the number of pod CIDRs in clusterCIDR.
 const maxNodes = 8192

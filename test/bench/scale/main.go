@@ -59,8 +59,8 @@ func run(ctx context.Context) error {
 	flag.StringVar(&s.profiles, "profiles", "", "A folder for a profile of the memory after each phase, and of the CPU in its first 30 seconds.")
 	flag.BoolVar(&s.json, "json", false, "Write the figures as JSON instead of a table.")
 	flag.Parse()
-	if s.services < 1 || s.nodes < 2 || s.joining < 1 || s.nodes+s.joining > maxNodes || s.ports < 1 || s.services*s.ports > 2500 || flag.NArg() > 0 {
-		return fmt.Errorf("there must be a Service, a port, two nodes and a joining node or more, at most %d nodes and 2500 ports in all, and no arguments", maxNodes)
+	if s.services < 0 || s.nodes < 2 || s.joining < 1 || s.nodes+s.joining > maxNodes || s.ports < 1 || s.services*s.ports > 2500 || flag.NArg() > 0 {
+		return fmt.Errorf("there must be a port, two nodes and a joining node or more, at most %d nodes and 2500 ports in all, and no arguments", maxNodes)
 	}
 	dir, err := os.MkdirTemp("", "underlay-scale-")
 	if err != nil {
@@ -94,17 +94,21 @@ func bench(ctx context.Context, s settings, dir string) (phases []phase, err err
 		join, leave = fmt.Sprintf("%d nodes join", s.joining), fmt.Sprintf("%d nodes leave", s.joining)
 	}
 	for _, part := range []struct {
-		name string
-		run  func(context.Context) error
+		name          string
+		run           func(context.Context) error
+		needsServices bool
 	}{
-		{fmt.Sprintf("%d nodes start", s.nodes), w.initialize},
-		{fmt.Sprintf("%d Services are made", s.services), w.serveAll},
-		{join, w.join},
-		{leave, w.leave},
-		{"the process restarts", w.restart},
-		{fmt.Sprintf("%s at rest", s.rest), w.rest},
-		{"a Service is deleted", w.deleteService},
+		{fmt.Sprintf("%d nodes start", s.nodes), w.initialize, false},
+		{fmt.Sprintf("%d Services are made", s.services), w.serveAll, true},
+		{"the process restarts", w.restart, true},
+		{fmt.Sprintf("%s at rest", s.rest), w.rest, false},
+		{join, w.join, false},
+		{leave, w.leave, false},
+		{"a Service is deleted", w.deleteService, true},
 	} {
+		if part.needsServices && s.services == 0 {
+			continue
+		}
 		done, err := w.measure(ctx, part.name, part.run)
 		if err != nil {
 			return phases, fmt.Errorf("%s: %w", part.name, err)
