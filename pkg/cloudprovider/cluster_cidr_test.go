@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/internal/lists"
 	"underlay/internal/nodestate"
@@ -401,6 +402,36 @@ func TestAllowClusterCIDR_OnlyNodeKnownByName(t *testing.T) {
 		kubetest.Create(c.t, c.api.CoreV1().Nodes(), kubetest.NewNode("node", "10.244.1.0/24"))
 		c.restart(allowClusterCIDR, range4)
 		c.wantPairs(port, "10.244.1.0/24", range4)
+	})
+}
+
+func TestAllowClusterCIDR_WaitsForSubnets(t *testing.T) {
+	withOwnIPAM(t, simulator.Options{}, func(c *ipamCluster) {
+		c.cloud.AddFault(simulator.Fault{Match: "GET /v2.0/subnets", Status: http.StatusServiceUnavailable})
+		port := c.add(c.bootOn("node", c.addNetwork("10.240.0.0/12")))
+		c.restart(allowClusterCIDR, range4)
+		c.wantPairs(port)
+	})
+}
+
+// The entries of pairs that cannot be written yet stay, and so do all entries while no node has a visible port.
+func TestAllowClusterCIDR_LedgerIsStable(t *testing.T) {
+	withOwnIPAM(t, simulator.Options{}, func(c *ipamCluster) {
+		initialized, waiting := c.cloud.Boot("initialized"), c.bootOn("waiting", c.cloud.Nodes.ID, c.addNetwork("192.168.7.0/24"))
+		kubetest.Create(c.t, c.api.CoreV1().Nodes(), kubetest.Node(initialized))
+		c.add(waiting)
+		c.cloud.AddFault(simulator.Fault{Match: "PUT /v2.0/ports/*", Status: http.StatusForbidden})
+		c.restart(allowClusterCIDR, range4)
+		c.api.ClearActions()
+		time.Sleep(10 * time.Minute)
+		c.remove(waiting.Name)
+		time.Sleep(time.Minute)
+		c.cloud.DeleteServer(initialized.ID)
+		time.Sleep(10 * time.Minute)
+		saves := lists.Filter(c.api.Actions(), func(a clienttesting.Action) bool { return a.Matches("update", "configmaps") })
+		if c.wantLedger(1); len(saves) != 1 {
+			c.t.Errorf("got %d writes of the ledger, want one for the deleted Node", len(saves))
+		}
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -20,6 +21,7 @@ import (
 	"underlay/pkg/openstack"
 	"underlay/pkg/openstack/storage"
 	"underlay/pkg/preflight"
+	"underlay/pkg/routes"
 	simulator "underlay/sandbox/openstack"
 )
 
@@ -174,6 +176,10 @@ func TestOwnIPAM_Status(t *testing.T) {
 				w.cloud.SetAddressPairs(server.PortIDs[0], simulator.AddressPairState{IPAddress: fmt.Sprintf(podCIDR, i)})
 			}
 		}},
+		"a pair by hand, and no rule for nodes": {podCIDRs: true, says: "--remote-ip " + nodeCIDR, change: func(w *ownIPAM) {
+			w.revoke(func(rule simulator.SecurityRuleState) bool { return rule.RemoteGroupID != "" })
+			w.allow(tree.RuleMatch{Protocol: "udp", PortMin: 4789, PortMax: 4789, RemoteGroupID: w.group})
+		}},
 		"a pool outside the cluster CIDR": {option: true, change: otherPool, says: "outside the cluster CIDR 10.244.0.0/16: 172.30.0.5"},
 		"that pool with only its pair": {option: true, says: "outside the cluster CIDR", change: func(w *ownIPAM) {
 			otherPool(w)
@@ -204,11 +210,13 @@ func TestOwnIPAM_Status(t *testing.T) {
 func TestOwnIPAM_NodeThatWaits(t *testing.T) {
 	virtual(t, "for a pod CIDR", func(t *testing.T) {
 		w := newOwnIPAM(t, false, false)
-		w.setPairs()
 		w.changeNode(func(n *v1.Node) {
 			n.Status.Conditions[len(n.Status.Conditions)-1] = v1.NodeCondition{Type: v1.NodeNetworkUnavailable, Status: v1.ConditionTrue, Reason: "NoRouteCreated"}
 		})
 		chain, err := w.reader().Node(t.Context(), "worker-0")
+		w.check(chain, err, want{hop: "NetworkUnavailable", fix: "kubectl patch node worker-0"})
+		w.setPairs()
+		chain, err = w.reader().Node(t.Context(), "worker-0")
 		w.check(chain, err, want{hop: "route", cause: "kube-controller-manager allocates pod CIDRs"})
 	})
 	virtual(t, "for its address pair", func(t *testing.T) {
@@ -218,6 +226,20 @@ func TestOwnIPAM_NodeThatWaits(t *testing.T) {
 		w.warn("default", "Node", "worker-0", "ClusterCIDRNotAllowed", "the port is full")
 		chain, err := w.reader().Node(t.Context(), "worker-0")
 		w.check(chain, err, want{hop: "address pairs", cause: "the port is full", fix: "openstack port set --allowed-address"})
+	})
+}
+
+func TestOwnIPAM_PairsOutliveTheSection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newOwnIPAM(t, true, false)
+		w.conf.Route = config.Route{}
+		w.must(routes.NewConfigMapLedger(w.kube).Save(t.Context(), []routes.Route{{Destination: podRange, NextHop: "port:" + w.servers[0].PortIDs[0]}}))
+		for _, pairs := range [][]string{{podRange}, nil} {
+			w.setPairs(pairs...)
+			if got := w.reader().PodRoutesRemoved(t.Context()); got != (pairs == nil) {
+				t.Errorf("with the pairs %q, PodRoutesRemoved is %t", pairs, got)
+			}
+		}
 	})
 }
 

@@ -138,7 +138,7 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 	if !w.inHopOfNodes(host) {
 		add(host.machine())
 	}
-	routed := w.config.Route.Present && host.cidrOf(pod).IsValid() && !w.config.Route.AllowClusterCIDR
+	routed := host.servesPodCIDROf(pod)
 	switch {
 	case host.foreign():
 		return unchecked(hopWay, host.node.Name+" is in another cloud or region")
@@ -152,11 +152,8 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		routed = true
 	case w.config.Route.Present && w.direct:
 		add(w.toUnroutedPod(host, pod))
-	case host.usesClusterCIDR(host.node) && !host.outsideClusterCIDRs(pod):
-		add(host.pairsHop(nil))
-	case host.passesWithoutRoute(pod):
 	case w.config.Route.Present:
-		add(unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node: see underlay explain node "+host.node.Name))
+		add(host.ownIPAMHop(pod))
 	case host.configAssumed:
 		add(unchecked(hopWay, "cloud.conf could not be read"))
 	}
@@ -169,6 +166,22 @@ func (w *way) to(host *nodeFacts, pod netip.Prefix, port int) Hop {
 		hops = append(hops, w.entriesExchange(host))
 	}
 	return worst(append(hops, w.directReturn(host, pod))...)
+}
+
+// servesPodCIDROf reports whether the controller manager keeps a route or an address pair for a pod CIDR with the address.
+func (f *nodeFacts) servesPodCIDROf(pod netip.Prefix) bool {
+	return f.config.Route.Present && !f.config.Route.AllowClusterCIDR && f.cidrOf(pod).IsValid()
+}
+
+// ownIPAMHop checks the way to a pod whose address the network plugin did not take from the node's pod CIDRs.
+func (f *nodeFacts) ownIPAMHop(pod netip.Prefix) Hop {
+	switch {
+	case f.usesClusterCIDR(f.node) && !f.outsideClusterCIDRs(pod):
+		return f.pairsHop(nil)
+	case f.passesWithoutRoute(pod):
+		return ok(hopWay)
+	}
+	return unchecked(hopWay, "the address of a pod is not in the pod CIDR of its node: see underlay explain node "+f.node.Name)
 }
 
 // staysOn reports whether connections reach the pods of a node only through its own NodePort.

@@ -281,7 +281,7 @@ func TestRun(t *testing.T) {
 	onCloud(t, simulator.Options{}, func(t *testing.T, w *testCloud) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
-		w.Run(ctx)
+		w.Client.Run(ctx)
 		if got := w.Count("GET /volumes"); got != 2 {
 			t.Errorf("asked %d times, want every two minutes", got)
 		}
