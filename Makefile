@@ -348,7 +348,7 @@ test-ingress: ## Traefik behind a real amphora (needs micromamba)
 	$(WITH_AMPHORAE) $(LAB) -run '^TestIngress_' ./test/nodes
 
 test-cilium: ## The real Cilium on routes, and its migration from VXLAN
-	hack/packages clang-19:clang-19 bpftool:bpftool
+	hack/packages clang-19:clang-19 bpftool:bpftool tcpdump:tcpdump
 	$(WITH_AMPHORAE) $(LAB) -timeout 120m -run '^TestCilium_' ./test/nodes
 
 test-verify: ## underlay verify against real faults

@@ -70,19 +70,25 @@ spec:
 func startOnVXLAN(t *testing.T, proxy serviceProxy) (*testLab, []pod) {
 	t.Helper()
 	w := startForCilium(t, built, proxy)
-	w.installUnderlay("")
-	w.administer("helm install cilium cilium/cilium --namespace kube-system --values vxlan-values.yaml")
-	w.untilCiliumReady()
-	w.deployWeb()
-	w.applyText(hostPod)
-	pods := w.pods(verifiedNodes...)
-	w.kubectl("wait", "--for=condition=Ready", "--timeout=2m", "pod/host")
-	w.reach(pods)
-	w.wantTunnel(true)
-	if routes, err := w.Cloud.Routes(t.Context(), w.Network.RouterID); err != nil || len(routes) > 0 {
-		t.Fatalf("got the routes %v (%v), want none", routes, err)
+	return w, w.runOnVXLAN()
+}
+
+// runOnVXLAN installs Underlay without pod routes, Cilium and the pods.
+func (l *testLab) runOnVXLAN() []pod {
+	l.t.Helper()
+	l.installUnderlay("")
+	l.administer("helm install cilium cilium/cilium --namespace kube-system --values vxlan-values.yaml")
+	l.untilCiliumReady()
+	l.deployWeb()
+	l.applyText(hostPod)
+	pods := l.pods(verifiedNodes...)
+	l.kubectl("wait", "--for=condition=Ready", "--timeout=2m", "pod/host")
+	l.reach(pods)
+	l.wantTunnel(true)
+	if routes, err := l.Cloud.Routes(l.t.Context(), l.Network.RouterID); err != nil || len(routes) > 0 {
+		l.t.Fatalf("got the routes %v (%v), want none", routes, err)
 	}
-	return w, append(pods, pod{Name: "host", Node: "node-3", IP: w.machine("node-3").Address})
+	return append(pods, pod{Name: "host", Node: "node-3", IP: l.machine("node-3").Address})
 }
 
 // containers lists those of the workloads.

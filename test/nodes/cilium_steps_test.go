@@ -50,19 +50,17 @@ func buildCilium(ctx context.Context, dir string, say func(string)) error {
 	return cilium.Build(ctx, dir, say)
 }
 
-// startForCilium starts three nodes without a network plugin. On a real cloud, node-2 is in another subnet. Their
-// folder has the files that the guide's commands name.
+// startForCilium starts three nodes without a network plugin. On a real cloud, node-2 is in another subnet, unless
+// the nodes get no pod CIDRs. Their folder has the files that the guide's commands name.
 func startForCilium(t *testing.T, options lab.Options, proxy serviceProxy) *testLab {
 	t.Helper()
-	options.Name, options.NodeGrace, options.SecondSubnet = "cilium", 2*time.Minute, options.MovesPackets()
+	options.Name, options.NodeGrace, options.SecondSubnet = "cilium", 2*time.Minute, options.MovesPackets() && !options.NoPodCIDRs
 	w := startLab(t, options)
 	t.Cleanup(w.explainCilium)
 	for _, name := range verifiedNodes {
-		w.add(lab.MachineSpec{
-			Name: name, ControlPlane: true, Images: []string{cilium.Archive(built.Dir)},
-			OtherNetwork: true, CgroupNamespace: true, NoKubeProxy: proxy == ciliumReplacement,
-			SecondSubnet: options.SecondSubnet && name == "node-2",
-		})
+		spec := ciliumMachine(name, proxy)
+		spec.SecondSubnet = options.SecondSubnet && name == "node-2"
+		w.add(spec)
 	}
 	w.until(ciliumTime, func(ctx context.Context) string {
 		if _, err := w.Kubectl(ctx, append([]string{"get", "nodes"}, verifiedNodes...)...); err != nil {
@@ -78,6 +76,13 @@ func startForCilium(t *testing.T, options lab.Options, proxy serviceProxy) *test
 	w.kubectl("-n", "kube-system", "create", "secret", "generic", "cloud-config", "--from-file="+filepath.Join(w.Folder(), "cloud.conf"))
 	w.log("nodes have registered")
 	return w
+}
+
+func ciliumMachine(name string, proxy serviceProxy) lab.MachineSpec {
+	return lab.MachineSpec{
+		Name: name, ControlPlane: true, Images: []string{cilium.Archive(built.Dir)},
+		OtherNetwork: true, CgroupNamespace: true, NoKubeProxy: proxy == ciliumReplacement,
+	}
 }
 
 // requireIsolated ends the test if Cilium on a machine could change this computer.

@@ -116,7 +116,7 @@ func withPolicies() bool { return chosen("TestDirectRouting") }
 func withTraefik() bool  { return chosen("TestIngress_Amphora") }
 
 func onCilium() bool {
-	return slices.ContainsFunc([]string{"TestCilium_KubeProxy", "TestCilium_NoKubeProxy", "TestCilium_MigrateKubeProxy", "TestCilium_MigrateNoKubeProxy"}, chosen)
+	return slices.ContainsFunc([]string{"TestCilium_KubeProxy", "TestCilium_NoKubeProxy", "TestCilium_MigrateKubeProxy", "TestCilium_MigrateNoKubeProxy", "TestCilium_OwnIPAM"}, chosen)
 }
 
 func withReleasedDriver() bool { return chosen("TestVerify_Snapshots") && onCeph() }
