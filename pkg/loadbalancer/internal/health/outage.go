@@ -19,7 +19,7 @@ const (
 var OutageMetric = telemetry.Metric{
 	Name: "underlay_service_not_serving", Type: "gauge", Labels: []string{"namespace", "service", "reason"},
 	Meaning: "1 if the Service's load balancer forwards no traffic for a port, and otherwise 0, by reason: Disabled, Offline or NoHealthyMember. It is 0 for an application that is scaled to zero.",
-	Advice:  "For more than a few minutes: run `underlay explain service`.",
+	Advice:  "For more than a few minutes: run `underlay explain service/NAME`.",
 }
 
 // OutageGauge has a series for each Service and reason. The alerting rules tell from these series that the program is
