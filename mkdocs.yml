@@ -21,122 +21,58 @@ markdown_extensions:
 nav:
   - Home: README.md
   - Getting started:
-      - Project status: explanation/status.md
-      - tutorial/first-cluster.md
-      - Cluster with Terraform: tutorial/cluster-without-an-overlay.md
+      - Quickstart: tutorial/first-cluster.md
+      - Install: how-to/deploy.md
+      - Kustomize and static pods: how-to/deploy-without-helm.md
       - Images and charts: how-to/publish.md
       - Application credentials: how-to/create-a-credential.md
-      - Installation: how-to/deploy.md
-      - how-to/deploy-volumes.md
-      - how-to/use-the-tool.md
-      - Kustomize and static pods: how-to/deploy-without-helm.md
-      - how-to/use-cluster-api.md
-      - Terraform, k3s and others: how-to/live-with-a-provisioner.md
-      - how-to/use-a-proxy.md
-  - Migration:
+      - Terraform, Cluster API, k3s: how-to/live-with-a-provisioner.md
       - Migrate from upstream: how-to/move-to-underlay.md
-      - how-to/switch-to-underlays-manifests.md
-      - explanation/compatibility.md
   - Load balancers:
-      - how-to/expose-a-service.md
-      - Security groups (firewall): how-to/admit-load-balancers.md
-      - how-to/choose-a-provider.md
-      - Resize a load balancer (flavor): how-to/replace-a-load-balancer.md
-      - how-to/run-an-ingress-controller.md
-      - how-to/end-tls-at-the-load-balancer.md
-      - how-to/use-ipv6.md
-      - how-to/serve-pods-directly.md
-      - Reconciliation and repair: explanation/load-balancers.md
-      - Floating IPs and ownership: explanation/addresses.md
-      - Limitations: explanation/load-balancer-limits.md
+      - Expose a Service: how-to/expose-a-service.md
+      - Ingress, TLS and pod backends: how-to/run-an-ingress-controller.md
+      - Resize, update or repair: how-to/replace-a-load-balancer.md
   - Volumes:
       - PVCs and snapshots: how-to/use-volumes.md
-      - how-to/use-an-existing-volume.md
-      - how-to/back-up-volumes.md
-      - how-to/back-up-with-velero.md
-      - Node failover: how-to/fail-over-from-a-stopped-server.md
-      - explanation/volumes.md
+      - Backups and Velero: how-to/back-up-volumes.md
   - Pod networking:
-      - explanation/overlay-or-not.md
       - Cilium, Calico or flannel: how-to/keep-your-cni-plugin.md
-      - how-to/turn-on-pod-routes.md
-      - Node configuration: how-to/configure-nodes.md
-      - On-link routes: how-to/route-on-the-link.md
+      - Routes on the router: how-to/share-a-router.md
       - Native routing on one subnet: how-to/route-by-the-network-plugin.md
-      - how-to/move-from-flannel.md
-      - how-to/raise-the-route-limit.md
-      - how-to/share-a-router.md
-      - explanation/packets.md
-      - explanation/routes.md
+      - Nodes without a CNI plugin: how-to/route-on-the-link.md
   - Operations:
+      - Nodes and failover: how-to/manage-nodes.md
+      - Monitoring: how-to/monitor.md
       - how-to/change-cloud-conf.md
+      - Large clusters: how-to/raise-the-route-limit.md
+      - how-to/upgrade-and-uninstall.md
+      - Replace or recover a cluster: how-to/hand-over-to-a-new-cluster.md
+      - Delete a cluster: how-to/clean-up-after-a-cluster.md
+  - Security:
       - how-to/rotate-credentials.md
       - OIDC authentication: how-to/log-in-without-a-secret.md
-      - Prometheus monitoring: how-to/monitor.md
-      - how-to/choose-node-addresses.md
-      - how-to/autoscale.md
-      - explanation/nodes.md
-      - Hosted control planes: how-to/run-in-a-management-cluster.md
-      - how-to/share-a-cluster.md
-      - how-to/serve-several-regions.md
-      - how-to/upgrade-and-uninstall.md
-      - how-to/upgrade-notes.md
-      - how-to/restore-etcd.md
-      - how-to/hand-over-to-a-new-cluster.md
-      - how-to/clean-up-after-a-cluster.md
+      - Management clusters: how-to/run-in-a-management-cluster.md
+      - Multi-tenancy: how-to/share-a-cluster.md
   - Troubleshooting:
-      - how-to/troubleshoot-installation.md
-      - how-to/load-balancers-do-not-work.md
-      - how-to/volumes-do-not-work.md
-      - how-to/routes-do-not-work.md
       - how-to/find-what-is-broken.md
-      - how-to/verify-a-cluster.md
-      - explanation/logs-and-output.md
+      - Load balancers: how-to/load-balancers-do-not-work.md
+      - Volumes: how-to/volumes-do-not-work.md
+      - Nodes and pod routes: how-to/routes-do-not-work.md
   - Reference:
+      - Project status: reference/project-status.md
+      - reference/upgrade-notes.md
+      - Ports and privileges: reference/security.md
       - Service annotations: reference/annotations.md
       - cloud.conf: reference/cloud-conf.md
       - StorageClass parameters: reference/volume-parameters.md
       - CCM Helm chart values: reference/ccm-chart.md
       - CSI Helm chart values: reference/csi-chart.md
       - CLI reference: reference/commands.md
+      - CLI JSON output: reference/cli-output.md
       - CCM flags: reference/flags.md
       - CSI driver flags: reference/csi-flags.md
       - Events: reference/events.md
       - Metrics: reference/metrics.md
       - Stuck volume states: reference/volume-states.md
       - reference/distributions.md
-      - explanation/terms.md
-      - Performance and scalability: explanation/scale.md
-      - explanation/recovery-times.md
-  - Development:
-      - developing/architecture.md
-      - Design:
-          - Load balancers: developing/design-of-load-balancers.md
-          - Stored settings of a Service: developing/load-balancer-settings.md
-          - Volumes: developing/design-of-volumes.md
-          - States of volumes: developing/volume-decisions.md
-          - Routes and nodes: developing/design-of-routes.md
-          - Performance: developing/performance.md
-          - explanation/volumes-cost.md
-      - Decisions:
-          - Overview: adr/README.md
-          - adr/0001-observe-plan-apply.md
-          - adr/0002-ledger-in-a-configmap.md
-          - adr/0003-network-unavailable-first.md
-          - adr/0004-release-the-lease.md
-          - adr/0005-a-small-driver.md
-          - adr/0006-nodes-of-deleted-servers-go-out-of-service.md
-          - adr/0007-identity-without-the-right-to-read-it.md
-          - adr/0008-one-queue-for-load-balancers.md
-          - adr/0009-request-bodies-by-hand.md
-          - adr/0010-one-table-for-addresses.md
-          - adr/0011-build-the-replacement-first.md
-          - adr/0012-failover-from-a-shut-off-server.md
-      - developing/release.md
-      - developing/what-is-proven.md
-      - how-to/simulate-a-cloud.md
-      - developing/simulator-fidelity.md
-      - developing/test-against-real-openstack.md
-      - developing/run-real-nodes.md
-      - developing/conformance.md
-      - developing/explore.md
+      - reference/glossary.md

@@ -1,4 +1,4 @@
-# Adds Underlay to CAPO's default cluster template. See docs/how-to/use-cluster-api.md.
+# Adds Underlay to CAPO's default cluster template. See docs/how-to/live-with-a-provisioner.md#cluster-api.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

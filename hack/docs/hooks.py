@@ -18,12 +18,21 @@ CHART_PAGES = {
     "charts/openstack-cloud-controller-manager/README.md": "docs/reference/ccm-chart.md",
     "charts/openstack-cinder-csi/README.md": "docs/reference/csi-chart.md",
 }
-NOT_SEARCHED = ("adr/", "developing/", "explanation/volumes-cost.")
+# These pages are not on the site, so links to them lead to the repository.
+FOR_CONTRIBUTORS = ("docs/adr/", "docs/developing/")
 
 
 def on_config(config):
     """Gives headings the anchors that they have in the repository, to which programs and alerts link."""
     config["mdx_configs"]["toc"]["slugify"] = slugify(case="lower")
+
+
+def on_files(files, **_):
+    """Leaves the contributors' pages out of the site."""
+    for file in list(files):
+        if ("docs/" + file.src_uri).startswith(FOR_CONTRIBUTORS):
+            files.remove(file)
+    return files
 
 
 def on_page_markdown(markdown, page, config, **_):
@@ -51,10 +60,9 @@ def on_post_page(html, **_):
 
 
 def on_post_build(config):
-    """Keeps the maintainers' pages and the events from displacing the guides in search results."""
+    """Keeps the events from displacing the guides in search results."""
     file = Path(config["site_dir"], "search", "search_index.json")
     index = json.loads(file.read_text(encoding="utf-8"))
-    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(NOT_SEARCHED)]
     for entry in index["docs"]:
         if entry["location"].startswith("reference/events.html#"):  # a title of one word would outrank all others
             entry["title"] += " (event reference: meaning and recommended action)"
@@ -68,7 +76,7 @@ def site_link(link, written_at, shown_at):
     text, path = link[1], posixpath.normpath(posixpath.join(posixpath.dirname(written_at), link[2]))
     for readme, chart_page in CHART_PAGES.items():
         path = path.replace(readme, chart_page)
-    if path.startswith("docs/"):
+    if path.startswith("docs/") and not path.startswith(FOR_CONTRIBUTORS):
         return f"[{text}]({posixpath.relpath(path, posixpath.dirname(shown_at))})"
     if source := os.environ.get("SOURCE_URL"):
         return f"[{text}]({source}/{path})"

@@ -19,7 +19,7 @@ The CSI driver decides each request by the status that Cinder shows:
 - **clear**: it removes a failed or forgotten object, and looks again.
 - **refuse**: it answers with the reason, which the PVC's events show.
 
-The table is for servers that work, and a volume that is attached only while it is ` + "`in-use` or `detaching`" + `; [other cases](../explanation/volumes.md#attaching-and-detaching) depend on the server. ` + "`gone`" + ` means that Cinder answers 404. The driver never acts on a status that it does not know. See also [Stuck volume states](../reference/volume-states.md).
+The table is for servers that work, and a volume that is attached only while it is ` + "`in-use` or `detaching`" + `; [other cases](../developing/design-of-volumes.md#attaching-and-detaching) depend on the server. ` + "`gone`" + ` means that Cinder answers 404. The driver never acts on a status that it does not know. See also [Stuck volume states](../reference/volume-states.md).
 `
 
 // request is a column of a table of states.

@@ -1,5 +1,5 @@
 # kubectl apply -k manifests/another-region
-# A second controller manager, for the nodes of another region (docs/how-to/serve-several-regions.md).
+# A second controller manager, for the nodes of another region (docs/how-to/manage-nodes.md#multi-region-clusters).
 # It has everything of its own: for a third region, copy this folder and replace "-two" and the ports.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -3,7 +3,7 @@ package config
 var networkingSection = func() Section {
 	s := Section{
 		Name:    "Networking",
-		Meaning: "Selects and orders the [node IP addresses](../how-to/choose-node-addresses.md).",
+		Meaning: "Selects and orders the [node IP addresses](../how-to/manage-nodes.md#node-ip-addresses).",
 		Synonyms: map[string]string{
 			"public-network-names": "public-network-name", "internal-network-names": "internal-network-name",
 			"private-network-name": "internal-network-name", "external-network-name": "public-network-name",
@@ -44,7 +44,7 @@ var routeSection = func() Section {
 				Meaning: "Allow all of `--cluster-cidr` on each node's port, for [a network plugin with its own IPAM](../how-to/keep-your-cni-plugin.md#keep-the-plugins-own-ipam). Requires `address-pairs-only`.",
 				field:   at(func(r *Route) any { return &r.AllowClusterCIDR })},
 			{Name: "on-link", Kind: Bool, Default: "false", UsedBy: Controller,
-				Meaning: "Tell the CLI that the nodes use [on-link routes](../how-to/route-on-the-link.md). Requires `address-pairs-only`.",
+				Meaning: "Tell the CLI that the nodes use [on-link routes](../how-to/route-on-the-link.md#on-link-routes). Requires `address-pairs-only`.",
 				field:   at(func(r *Route) any { return &r.OnLink })},
 		},
 	}

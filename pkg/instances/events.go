@@ -27,7 +27,7 @@ var (
 	eventUnmatched = declare(telemetry.Event{
 		Reason: "NodeServerNotFound", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
 		Meaning: "The Node has no provider ID, and no server in the project matches its system UUID or name.",
-		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted and the Node remains, see [Node deletion](../explanation/nodes.md#node-deletion).",
+		Advice:  "Check the server name, and the project and region in cloud.conf. If the server was deleted and the Node remains, see [Node deletion](../how-to/manage-nodes.md#node-deletion).",
 	})
 	eventAmbiguous = declare(telemetry.Event{
 		Reason: "NodeServerAmbiguous", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
@@ -61,7 +61,7 @@ var (
 	})
 	eventOutOfService = declare(telemetry.Event{
 		Reason: "NodeOutOfService", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.InService,
-		Meaning: "The server was deleted, so Underlay [tainted the Node](../explanation/nodes.md#volumes-of-a-deleted-server) to release its volumes.",
+		Meaning: "The server was deleted, so Underlay [tainted the Node](../how-to/manage-nodes.md#volumes-of-a-deleted-server) to release its volumes.",
 		Advice:  "None. kubectl get volumeattachments shows what is still attached.",
 	})
 	eventFailover = declare(telemetry.Event{

@@ -58,5 +58,5 @@
 //	internal/health    detection of load balancers that are unresponsive or have no traffic
 //	internal/stored    the format of the state that is stored on a Service (pure)
 //
-// docs/explanation/load-balancers.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases.
+// docs/how-to/replace-a-load-balancer.md describes the behavior, and docs/developing/design-of-load-balancers.md the rare cases.
 package loadbalancer

@@ -192,7 +192,7 @@ func TestTakeover_NoUnaskedMonitor(t *testing.T) {
 	}
 }
 
-// docs/explanation/load-balancers.md: "what you disable stays disabled".
+// docs/how-to/replace-a-load-balancer.md#drift-and-automatic-repair: Underlay does not revert admin_state_up.
 func TestMembers_DisabledStaysDisabled(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 2)

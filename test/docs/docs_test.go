@@ -27,9 +27,9 @@ type page struct {
 	blocks []block
 }
 
-// retired reports whether the page remains only for released links, and so is in no index.
-func (p page) retired() bool {
-	return slices.Contains(p.prose, "<!-- Kept for released links. -->")
+// onSite reports whether the page is part of the manual for operators. Contributors' pages are only in the repository.
+func (p page) onSite() bool {
+	return strings.HasPrefix(p.path, "docs/") && !strings.HasPrefix(p.path, "docs/developing/") && !strings.HasPrefix(p.path, "docs/adr/")
 }
 
 type block struct {
@@ -253,23 +253,19 @@ func TestPathsExist(t *testing.T) {
 	}
 }
 
-// TestIndexes_Complete: every page of a folder is linked from its index.
+// TestIndexes_Complete: every page is linked from the index for its readers.
 func TestIndexes_Complete(t *testing.T) {
-	for _, index := range []string{"docs/README.md", "docs/adr/README.md"} {
-		content, err := os.ReadFile(filepath.Join(root, index))
-		if err != nil {
-			t.Fatal(err)
+	for _, p := range pages(t) {
+		index := filepath.Join(filepath.Dir(p.path), "README.md")
+		if p.onSite() {
+			index = "docs/README.md"
 		}
-		folder := filepath.Dir(index)
-		for _, p := range pages(t) {
-			within, err := filepath.Rel(folder, p.path)
-			inside := err == nil && !strings.HasPrefix(within, "..") && p.path != index
-			if folder == "docs" && strings.HasPrefix(within, "adr/") && filepath.Base(within) != "README.md" {
-				continue // that folder has its own index
-			}
-			if inside && !p.retired() && !strings.Contains(string(content), "("+within+")") {
-				t.Errorf("%s does not link %s", index, within)
-			}
+		if !strings.HasPrefix(p.path, "docs/") || p.path == index {
+			continue
+		}
+		within := strings.TrimPrefix(p.path, filepath.Dir(index)+"/")
+		if !strings.Contains(read(t, index), "("+within+")") {
+			t.Errorf("%s does not link %s", index, within)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestFailures_EachHasATest(t *testing.T) {
 
 // TestUsersPages_NameNoTestsOrCommits: a user has releases. A command that measures a figure may select tests.
 func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
-	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|explanation|reference|tutorial)/)`)
+	forUsers := regexp.MustCompile(`^(README|CHANGELOG|SECURITY|charts/|docs/(how-to|reference|tutorial)/)`)
 	commits := lists.Map(releases.All(), releases.Release.ShortCommit)
 	named := regexp.MustCompile("`Test[A-Z]\\w+`|" + strings.Join(commits, "|"))
 	for _, p := range pages(t) {
@@ -41,14 +41,17 @@ func TestUsersPages_NameNoTestsOrCommits(t *testing.T) {
 	}
 }
 
-// TestGuides_NoReleaseHistory: earlier releases appear only in the upgrade notes, and in warnings about data.
+// TestGuides_NoReleaseHistory: releases appear only in the upgrade notes, and in a link to their warnings about data.
 func TestGuides_NoReleaseHistory(t *testing.T) {
-	guides := regexp.MustCompile(`^docs/(how-to|explanation|reference|tutorial)/`)
-	exempt := regexp.MustCompile(`/(upgrade-notes|back-up-volumes|use-volumes|volumes)\.md$`)
 	release := regexp.MustCompile(`(Underlay|[Rr]elease)\s0\.\d+|\s0\.[1-9]\d*\.\d+`)
 	for _, p := range pages(t) {
-		if found := release.FindString(strings.Join(p.prose, "\n")); found != "" && guides.MatchString(p.path) && !exempt.MatchString(p.path) {
-			t.Errorf("%s names a release: %q", p.path, found)
+		if !p.onSite() || p.path == "docs/reference/upgrade-notes.md" {
+			continue
+		}
+		for paragraph := range strings.SplitSeq(strings.Join(p.prose, "\n"), "\n\n") {
+			if found := release.FindString(paragraph); found != "" && !strings.Contains(paragraph, "upgrade-notes.md#check-your-backups") {
+				t.Errorf("%s names a release: %q", p.path, found)
+			}
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestPrintedLinks_LeadSomewhere: programs, charts and alerts name pages and headings. Released ones cannot be corrected,
-// so testdata/released-links.txt has theirs; a release adds its new ones there.
+// TestPrintedLinks_LeadSomewhere checks the links in all files other than pages, and in testdata/released-links.txt. That
+// file lists what released programs, charts and alerts print, because those links cannot be corrected.
 func TestPrintedLinks_LeadSomewhere(t *testing.T) {
 	const link = `docs/(adr|developing|explanation|how-to|reference|tutorial)/[A-Za-z0-9-]+\.md(#[a-z0-9-]+)?`
 	today, err := exec.CommandContext(t.Context(), "git", "-C", root, "grep", "-IhoE", link, "--", ":!*.md").Output()

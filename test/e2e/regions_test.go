@@ -19,7 +19,7 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// TestTwoRegions runs a controller manager for each region, as docs/how-to/serve-several-regions.md
+// TestTwoRegions runs a controller manager for each region, as docs/how-to/manage-nodes.md#multi-region-clusters
 // has it. Both regions have a server of the same name.
 func TestTwoRegions(t *testing.T) {
 	skip.Large(t)

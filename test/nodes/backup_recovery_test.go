@@ -49,7 +49,7 @@ func recoverBackup(w *testLab) {
 		w.t.Fatalf("no backup names the PVC: %+v", backups)
 	}
 	for _, m := range manual.Manifests(w.t, built.Root) {
-		if strings.HasPrefix(m.Place, "docs/how-to/back-up-volumes.md") {
+		if strings.HasPrefix(m.Place, "docs/how-to/back-up-volumes.md") && m.File == "" && m.GetKind() != "VolumeSnapshotClass" {
 			text, err := m.MarshalJSON()
 			w.must(err)
 			w.apply(strings.NewReplacer("BACKUP", backup.ID, "shop", "default").Replace(string(text)))

@@ -112,7 +112,7 @@ func (l *testLab) writeGuideFiles(proxy serviceProxy) {
 	}
 	for name, content := range map[string]string{
 		"cloud.conf":         l.CloudConf(),
-		"values.yaml":        l.guideCode("Configure Underlay", "yaml")[0],
+		"values.yaml":        l.guideCode("Use routes on the router", "yaml")[0],
 		"cilium-values.yaml": values + replacement,
 		"vxlan-values.yaml":  "ipam: {mode: kubernetes}\n" + replacement,
 		"lab-values.yaml":    fmt.Sprintf("%scni: {binPath: %s}\n", cilium.Values, lab.PluginFolder()),

@@ -24,11 +24,11 @@ import (
 )
 
 // TestMoveFromFlannel moves three nodes from flannel to routes by the commands of
-// docs/how-to/move-from-flannel.md, while every pod asks every other one.
+// docs/how-to/route-on-the-link.md#migrate-from-flannel, while every pod asks every other one.
 func TestMoveFromFlannel(t *testing.T) {
 	needNodes(t)
 	w := newLab(t, "flannel")
-	page := readPage(t, filepath.Join(built.Root, "docs/how-to/move-from-flannel.md"))
+	page := readPage(t, filepath.Join(built.Root, "docs/how-to/route-on-the-link.md"))
 	names := []string{"node-1", "node-2", "node-3"}
 	w.startOnFlannel(flannel.VXLAN, names)
 	w.deployWeb()
@@ -49,7 +49,7 @@ func TestMoveFromFlannel(t *testing.T) {
 		if i == 0 {
 			w.reach(old)
 			w.log(name + " is moved for the first time")
-			page.follow(w, "Roll back", w.machine(name))
+			page.follow(w, "Roll back to flannel", w.machine(name))
 			w.onFlannel(name)
 			page.follow(w, "3. Migrate a node", w.machine(name))
 		}
@@ -245,7 +245,7 @@ func readPage(t *testing.T, path string) page {
 		t.Fatal(err)
 	}
 	found := page{}
-	for _, part := range strings.Split("\n"+string(content), "\n## ")[1:] {
+	for _, part := range strings.Split("\n"+string(content), "\n### ")[1:] {
 		heading, text, _ := strings.Cut(part, "\n")
 		for _, block := range strings.Split(text, "```sh\n")[1:] {
 			commands, _, _ := strings.Cut(block, "\n```")

@@ -16,7 +16,7 @@ import (
 )
 
 // TestOnLink_OVNKubelets moves a cluster from routes on the router to on-link routes, in the order of
-// docs/how-to/route-on-the-link.md.
+// docs/how-to/route-on-the-link.md#on-link-routes.
 func TestOnLink_OVNKubelets(t *testing.T) {
 	needNodes(t)
 	if !built.OnOVN() || skip.Meant("ovn") {

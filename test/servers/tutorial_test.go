@@ -24,7 +24,7 @@ import (
 
 var onLink = flag.Bool("on-link", false, "use on-link routes instead of routes on the router")
 
-const tutorialPage = top + "/docs/tutorial/cluster-without-an-overlay.md"
+const tutorialPage = top + "/docs/how-to/live-with-a-provisioner.md"
 
 // tutorial has the commands of the page.
 type tutorial struct{ userData, init, apply, values, controller, driver, verify, destroy string }
@@ -33,7 +33,7 @@ func readTutorial(t *testing.T) tutorial {
 	t.Helper()
 	const install = "3. Install Underlay" // its first block writes the values files
 	var commands []string
-	for _, heading := range []string{"1. Generate the user data", "2. Create the cluster", install, "4. Verify the cluster", "Delete the cluster"} {
+	for _, heading := range []string{"1. Generate the user data", "2. Create the cluster", install, "4. Verify the cluster", "Delete the Terraform cluster"} {
 		blocks := guide.BlocksOf(t, tutorialPage, heading)
 		commands = append(commands, blocks[len(blocks)-1]...)
 	}

@@ -24,7 +24,7 @@ var (
 	}
 	FloatingIPKept = telemetry.Event{
 		Reason: "FloatingIPKept", Type: v1.EventTypeNormal, Object: "Service",
-		Meaning: "An unused floating IP was [not released](../explanation/addresses.md#when-a-floating-ip-is-released), although `keep-floatingip` is not `true`.",
+		Meaning: "An unused floating IP was [not released](../how-to/expose-a-service.md#when-a-floating-ip-is-released), although `keep-floatingip` is not `true`.",
 		Advice:  "If this cluster allocated the address and you no longer need it, release it with the command in the message. Otherwise, ask its owner.",
 	}
 	ExternalIPsIgnored = telemetry.Event{
@@ -62,7 +62,7 @@ var (
 	}
 	ManualSettingsNoted = telemetry.Event{
 		Reason: "ManualSettingsNoted", Type: v1.EventTypeNormal, Object: "Service",
-		Meaning: "Underlay [preserved the manual settings](../explanation/compatibility.md#preserved-manual-settings) of an adopted load balancer.",
+		Meaning: "Underlay [preserved the manual settings](../how-to/move-to-underlay.md#preserved-manual-settings) of an adopted load balancer.",
 		Advice:  "Use annotations to change them.",
 	}
 	AdoptionPaused = telemetry.Event{

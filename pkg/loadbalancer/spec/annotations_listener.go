@@ -52,7 +52,7 @@ var (
 	sniContainers = tlsGroup.declare(Annotation{Name: "sni-container-refs", Kind: List, PerPort: true, Needs: "not `ovn`",
 		Meaning: "Barbican references of additional certificates, selected by SNI. The first is the default unless you set `default-tls-container-ref`."})
 	tlsSecrets = tlsGroup.declare(Annotation{Name: "tls-secrets", Kind: List, PerPort: true, Needs: "Barbican, not `ovn`",
-		Meaning: "Names of [TLS Secrets](../how-to/end-tls-at-the-load-balancer.md) in the Service's namespace. TCP ports then default to `terminated-https`. " +
+		Meaning: "Names of [TLS Secrets](../how-to/run-an-ingress-controller.md#tls-termination) in the Service's namespace. TCP ports then default to `terminated-https`. " +
 			"Cannot be combined with Barbican references on one port."})
 	tlsVersions = tlsGroup.declareListenerField(
 		portSetting{onlyTLS: true, requiredFeature: tree.TLSVersions, securityCritical: true, field: sortedListField(func(l *tree.Listener) *[]string { return &l.Settings.TLSVersions })},

@@ -38,7 +38,7 @@ var (
 	UnwatchedTraffic = declareWarning(telemetry.Event{Reason: "UnwatchedTraffic",
 		Meaning: "With `externalTrafficPolicy: Local`, nodes without a pod drop traffic because the health monitor is missing or has only just started.",
 		Advice: "If the monitor is new, wait. Otherwise, allow the load balancer to reach `healthCheckNodePort` and set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. " +
-			"With `ovn`, this [works only for TCP](../how-to/choose-a-provider.md#client-source-ip-with-ovn)."})
+			"With `ovn`, this [works only for TCP](../how-to/expose-a-service.md#client-source-ip-with-ovn)."})
 	ManualSettingKept = declareWarning(telemetry.Event{Reason: "ManualSettingKept",
 		Meaning: "An adopted load balancer keeps allowed CIDRs or a PROXY protocol setting that the Service does not specify.",
 		Advice:  "Set the value that you want in the Service."})
@@ -52,13 +52,13 @@ var (
 		Advice: "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
 	OpenAtGlobalAddress = declareWarning(telemetry.Event{Reason: "OpenAtGlobalAddress",
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",
-		Advice:  "[Set source ranges](../how-to/use-ipv6.md#internal-ipv6-services) for both IP families."})
+		Advice:  "[Set source ranges](../how-to/expose-a-service.md#internal-ipv6-services) for both IP families."})
 	IPv6ClientsRestricted = declareWarning(telemetry.Event{Reason: "IPv6ClientsRestricted",
 		Meaning: "This internal Service, or some of its ports, allows only IPv6 clients inside the project, even if the source ranges contain `::/0`. An upgrade has preserved this restriction.",
 		Advice:  "Replace `::/0` in `spec.loadBalancerSourceRanges` with the ranges of the clients. To allow all IPv6 clients, use `2000::/3` and `fc00::/7`."})
 	SourceRangesNotEnforced = declareWarning(telemetry.Event{Reason: "SourceRangesNotEnforced",
 		Meaning: "With `ovn`, a security group rule or port allows clients outside the source ranges, or cannot be checked.",
-		Advice:  "[Narrow the rule or enable port security](../how-to/choose-a-provider.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
+		Advice:  "[Narrow the rule or enable port security](../how-to/expose-a-service.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
 	AddressAdmitsNobody = declareWarning(telemetry.Event{Reason: "AddressAdmitsNobody",
 		Meaning: "The load balancer is dual-stack, but the source ranges cover only one IP family. No client can reach the other address.",
 		Advice:  "Add a range for the other family. `::/0` or `0.0.0.0/0` allows everyone."})
@@ -70,13 +70,13 @@ var (
 		Advice:  "Compare the ID with `openstack subnet list`."})
 	SingleStack = declareWarning(telemetry.Event{Reason: "SingleStack",
 		Meaning: "The load balancer has no address of one of the Service's IP families.",
-		Advice:  "Check the [dual-stack requirements](../how-to/use-ipv6.md)."})
+		Advice:  "Check the [dual-stack requirements](../how-to/expose-a-service.md#ipv6-and-dual-stack)."})
 	NodesShutOut = declareWarning(telemetry.Event{Reason: "NodesShutOut",
 		Meaning: "The Service's security group cannot be added to some nodes, so the load balancer may not reach them.",
 		Advice:  "Do not mix stateful and stateless security groups, or allow the NodePorts in the nodes' own groups."})
 	SecurityGroupStays = declareWarning(telemetry.Event{Reason: "SecurityGroupStays",
 		Meaning: "`manage-security-groups` was disabled. The Service's group is kept because traffic may depend on it, but it is no longer updated.",
-		Advice: "Enable the setting again, or [add your own rules](../how-to/admit-load-balancers.md). " +
+		Advice: "Enable the setting again, or [add your own rules](../how-to/expose-a-service.md#security-groups). " +
 			"In that case, run `openstack port unset --security-group GROUP PORT` for each node and delete the group."})
 	CertificateNotUsed = declareWarning(telemetry.Event{Reason: "CertificateNotUsed",
 		Meaning: "A certificate from `tls-secrets` is inaccessible or invalid.",

@@ -12,16 +12,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// TestDocs_HowTo resolves the Services that the how-to on TLS shows.
+// TestDocs_HowTo resolves the Services that the guide shows for TLS termination.
 func TestDocs_HowTo(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "how-to", "end-tls-at-the-load-balancer.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "how-to", "run-an-ingress-controller.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var examples []string
 	for i, part := range strings.Split(string(page), "```yaml\n") {
-		if i > 0 {
-			example, _, _ := strings.Cut(part, "```")
+		if example, _, _ := strings.Cut(part, "```"); i > 0 && strings.Contains(example, "tls-secrets") {
 			examples = append(examples, example)
 		}
 	}

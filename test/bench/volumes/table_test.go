@@ -71,7 +71,7 @@ func TestTables_WrittenToPage(t *testing.T) {
 
 // The page of the documentation has the marks.
 func TestTables_PageMarkers(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/explanation/volumes-cost.md")
+	text, err := os.ReadFile("../../../docs/developing/performance.md")
 	if err != nil || !strings.Contains(string(text), tablesBegin) || !strings.Contains(string(text), tablesEnd) {
 		t.Errorf("got %v and\n%s", err, text)
 	}

@@ -58,13 +58,13 @@ func TestGuides_Credentials(t *testing.T) {
 		uses         string
 		serviceTypes map[string]string
 	}{
-		"deploy": {commands: guide.Block(t, credentials, "Application credentials and OpenStack roles", create), uses: "nodes balancers volumes"},
+		"deploy": {commands: guide.Block(t, credentials, "Create an application credential", create), uses: "nodes balancers volumes"},
 		"deploy without rules": {
 			guide.Block(t, credentials, "Access rules", "without-rules"), "nodes balancers certificates volumes",
 			map[string]string{"compute": "", "load-balancer": "", "key-manager": "", "block-storage": "volume"},
 		},
 		"combined": {commands: guide.Block(t, credentials, "Access rules", "jq"), uses: "nodes balancers certificates volumes"},
-		"volumes":  {guide.Block(t, "deploy-volumes.md", "Use a separate credential", create), "volumes", map[string]string{"block-storage": "volumev3"}},
+		"volumes":  {guide.Block(t, credentials, "Use a separate credential for the CSI driver", create), "volumes", map[string]string{"block-storage": "volumev3"}},
 		"rotate":   {commands: rotate, uses: "nodes balancers volumes"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,11 +106,11 @@ func (l *commandLine) use(ctx context.Context, account config.Global, feature st
 // In a security group with only the rule for pods, each of the documented ways lets the first Service's load balancer in.
 func TestGuides_FirstService(t *testing.T) {
 	needClient(t)
-	forPods, _, _ := strings.Cut(guide.Block(t, "turn-on-pod-routes.md", "Network requirements", "security group"), "\n")
+	forPods, _, _ := strings.Cut(guide.Block(t, "share-a-router.md", "Network requirements", "security group"), "\n")
 	_, managed, _ := strings.Cut(guide.Block(t, "deploy.md", "Create cloud.conf", "[LoadBalancer]"), "[LoadBalancer]")
 	for provider, rules := range map[string]string{
-		"amphora": guide.Block(t, "admit-load-balancers.md", "Security groups for load balancers", "10.0.0.0/24"),
-		"ovn":     guide.Block(t, "admit-load-balancers.md", "Security groups for load balancers", "0.0.0.0/0"),
+		"amphora": guide.Block(t, "expose-a-service.md", "Security groups", "10.0.0.0/24"),
+		"ovn":     guide.Block(t, "expose-a-service.md", "Security groups", "0.0.0.0/0"),
 	} {
 		t.Run(provider, func(t *testing.T) {
 			t.Parallel()
@@ -175,7 +175,7 @@ func (l *commandLine) serve(t *testing.T, name string, nodePort int32, settings 
 func TestGuides_RulesBetweenNodes(t *testing.T) {
 	needClient(t)
 	w := newCommandLine(t)
-	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "turn-on-pod-routes.md", "Network requirements", "security group")+
+	w.shell(t, "openstack security group create GROUP\n"+guide.Block(t, "share-a-router.md", "Network requirements", "security group")+
 		guide.Block(t, "route-by-the-network-plugin.md", "Security groups", "security group"))
 	groups, err := cloudtest.Client(t, w.cloud, openstack.New, session.Options{}).SecurityGroups(t.Context(), "nodes")
 	if err != nil || len(groups) != 1 {

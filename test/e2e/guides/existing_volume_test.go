@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
 	sandbox "underlay/sandbox/cluster"
 	kube "underlay/sandbox/kubernetes"
 	"underlay/test/internal/guide"
@@ -15,13 +17,17 @@ import (
 
 // Kubernetes binds the page's claims, to a volume written by hand and to a retained one. No driver takes part in that.
 func TestUseAnExistingVolume(t *testing.T) {
-	const page = "use-an-existing-volume.md"
+	const page = "use-volumes.md"
 	binaries := kubernetes(t)
 	w := testcluster.Start(t, sandbox.Options{Binaries: binaries})
-	shown := slices.DeleteFunc(manual.Manifests(t, guide.Root), func(m manual.Manifest) bool { return !strings.Contains(m.Place, page) })
+	shown := slices.DeleteFunc(manual.Manifests(t, guide.Root), func(m manual.Manifest) bool {
+		volumeName, _, _ := unstructured.NestedString(m.Object, "spec", "volumeName")
+		return !strings.Contains(m.Place, page) || m.GetKind() != "PersistentVolume" && volumeName == ""
+	})
 	if len(shown) != 3 {
 		t.Fatalf("got %v, want a PersistentVolume and two claims", shown)
 	}
+	retainedClaim, importedVolume, importedClaim := shown[0], shown[1], shown[2]
 	apply := func(m manual.Manifest) string {
 		text, err := m.MarshalJSON()
 		if err != nil {
@@ -41,12 +47,12 @@ EOF`
 	shell(t, strings.Join([]string{
 		"export KUBECONFIG='" + w.Kubeconfig() + "' PATH='" + filepath.Dir(binaries[kube.Kubectl]) + "':$PATH",
 		"kubectl apply -f manifests/csi/storage-classes.yaml",
-		apply(shown[0]), apply(shown[1]), reaches("pvc/archive", "Bound"),
-		apply(shown[2]), provisioned, reaches("pvc/data", "Bound"),
-		guide.Block(t, page, "Change the reclaim policy to Retain", "Retain"),
+		apply(importedVolume), apply(importedClaim), reaches("pvc/archive", "Bound"),
+		apply(retainedClaim), provisioned, reaches("pvc/data", "Bound"),
+		guide.Block(t, page, "Retain a volume", "Retain"),
 		"kubectl delete pvc data", reaches("pv/$PV", "Released"),
 		`test "$(kubectl get pv $PV -o jsonpath='{.spec.persistentVolumeReclaimPolicy}')" = Retain`,
 		guide.Block(t, page, "Reuse a Released PersistentVolume", "claimRef"),
-		apply(shown[2]), reaches("pvc/data", "Bound"),
+		apply(retainedClaim), reaches("pvc/data", "Bound"),
 	}, "\n"))
 }

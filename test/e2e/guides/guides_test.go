@@ -125,6 +125,7 @@ func newCluster(t *testing.T) (w *testcluster.World, prelude string) {
 func TestExamples_AllApplied(t *testing.T) {
 	for folder, page := range map[string]string{"services": servicesPage, "volumes": volumesPage} {
 		var commands strings.Builder
+		commands.WriteString(sections(t, backupsPage)[backupExample])
 		for _, section := range sections(t, page) {
 			commands.WriteString(section)
 		}

@@ -53,7 +53,7 @@ func TestExposeAService(t *testing.T) {
 		return true
 	}
 	follow(t, servicesPage, prelude, []step{
-		{"LoadBalancer Services", served(w, "web", exposed.public)},
+		{"Expose a Service with a load balancer", served(w, "web", exposed.public)},
 		{"Internal load balancer", served(w, "internal", func(e exposed) bool { return e.floatingIP.ID == "" && e.address() == e.VIPAddress })},
 		{"Static IP address", func(ctx context.Context) bool {
 			stay = nil

@@ -27,7 +27,10 @@ import (
 
 const (
 	volumesPage = "how-to/use-volumes.md"
-	zoneKey     = "topology.cinder.csi.openstack.org/zone"
+	backupsPage = "how-to/back-up-volumes.md"
+	// backupExample is the title of backupsPage, whose first commands back up the PVC of volumesPage.
+	backupExample = "Back up and restore volumes"
+	zoneKey       = "topology.cinder.csi.openstack.org/zone"
 )
 
 // The driver's controller runs with the real sidecars and the real scheduler. Nothing is mounted: test/nodes does that.
@@ -49,6 +52,7 @@ func TestUseVolumes(t *testing.T) {
 		{"Resize or expand a PVC (volume expansion)", volume("data", func(v simulator.VolumeState) bool { return v.SizeGiB == 2 })},
 		{"Change the volume type or metadata", volume("data", func(v simulator.VolumeState) bool { return v.Metadata["tier"] == "gold" })},
 		{"Create a VolumeSnapshot", func(context.Context) bool {
+			shell(t, prelude+"\n"+sections(t, backupsPage)[backupExample])
 			return shell(t, prelude+"\nkubectl get volumesnapshots -o jsonpath='{.items[*].status.restoreSize}'") == "2Gi 2Gi"
 		}},
 		{"Restore a snapshot or backup", volume("restored", func(v simulator.VolumeState) bool { return v.SnapshotID != "" })},

@@ -31,14 +31,12 @@ plane and a simulated OpenStack. The distributions themselves have not been test
 
 // openshift is the one distribution that wants another image.
 const openshift = `
-<a id="where-things-are"></a>
-
 Run ` + "`underlay migrate`" + ` to locate the workloads and their configuration in your cluster.
 
 ## Source ranges with OVN
 
 Gardener, Magnum's Cluster API driver and Kubespray's Terraform module open the NodePorts to everyone, which
-[prevents source ranges from working](../how-to/choose-a-provider.md#source-ranges-with-ovn) with OVN.
+[prevents source ranges from working](../how-to/expose-a-service.md#source-ranges-with-ovn) with OVN.
 
 ## OpenShift
 

@@ -42,7 +42,7 @@ func TestRights_Sufficient(t *testing.T) {
 }
 
 // replace applies the DaemonSet over one of the same name, as
-// docs/how-to/switch-to-underlays-manifests.md says: nothing is refused as immutable, and nothing of the other stays.
+// docs/how-to/move-to-underlay.md#replace-the-upstream-manifests says: nothing is refused as immutable, and nothing of the other stays.
 func replace(t *testing.T, world *sandbox.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), deadline)
 	defer cancel()

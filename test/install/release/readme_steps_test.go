@@ -59,8 +59,8 @@ func (o *operator) install(commands ...string) {
 	o.setting = firstSetting
 	o.newCredential()
 	o.run(commands...)
-	o.write("csi-values.yaml", guide.Code(o.t, filepath.Join(guide.Root, "docs/how-to/deploy-volumes.md"), "Install", "yaml")[0])
-	o.run(o.command("deploy-volumes.md", "Install", "helm "))
+	o.write("csi-values.yaml", guide.Code(o.t, filepath.Join(guide.Root, "docs/how-to/deploy.md"), "Install the CSI driver", "yaml")[0])
+	o.run(o.command("deploy.md", "Install the CSI driver", "helm "))
 	o.checkSecret("the installation")
 }
 

@@ -16,7 +16,7 @@ import (
 	shared "underlay/test/internal/testcluster"
 )
 
-// These tests run the steps for a rollback to 0.3.0 in CHANGELOG.md.
+// These tests run the steps for a rollback to 0.3.0 in docs/reference/upgrade-notes.md.
 
 // tunedLimit is a connection limit that somebody has set in the cloud.
 const tunedLimit = 77

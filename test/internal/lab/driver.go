@@ -84,7 +84,7 @@ func DriverLacks() []string {
 	return lacks
 }
 
-// DeployDriver does what docs/how-to/deploy-volumes.md says: the Secret with cloud.conf, and ApplyDriver.
+// DeployDriver does what docs/how-to/deploy.md#install-the-csi-driver says: the Secret with cloud.conf, and ApplyDriver.
 func (l *Lab) DeployDriver(ctx context.Context) error {
 	conf := l.path("cloud.conf")
 	if err := os.WriteFile(conf, []byte(l.Account.CloudConf(l.Network.RouterID)), 0o600); err != nil {
