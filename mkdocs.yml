@@ -44,9 +44,9 @@ nav:
       - Nodes and failover: how-to/manage-nodes.md
       - Monitoring: how-to/monitor.md
       - how-to/change-cloud-conf.md
-      - Large clusters: how-to/raise-the-route-limit.md
+      - Route limit and large clusters: how-to/raise-the-route-limit.md
       - how-to/upgrade-and-uninstall.md
-      - Replace or recover a cluster: how-to/hand-over-to-a-new-cluster.md
+      - Replace a cluster or restore etcd: how-to/hand-over-to-a-new-cluster.md
       - Delete a cluster: how-to/clean-up-after-a-cluster.md
   - Security:
       - how-to/rotate-credentials.md

@@ -94,7 +94,7 @@ var (
 	GroupRestored = telemetry.Event{
 		Reason: "SecurityGroupRestored", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Expired,
 		Meaning: "Underlay restored a managed security group or rule that was removed. Traffic may have been blocked in the meantime.",
-		Advice:  "Check your [Terraform settings](../how-to/live-with-a-provisioner.md), and exclude `lb-sg-` groups from cleanup scripts.",
+		Advice:  "Check your [Terraform settings](../how-to/live-with-a-provisioner.md#use-your-own-terraform-configuration), and exclude `lb-sg-` groups from cleanup scripts.",
 	}
 	NotSynced = telemetry.Event{
 		Reason: "SyncLoadBalancerFailed", Type: v1.EventTypeWarning, Object: "Service", Until: telemetry.Synced,
