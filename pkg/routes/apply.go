@@ -24,14 +24,14 @@ func (c *Controller) createRoute(ctx context.Context, v *view, want DesiredRoute
 	}
 	var routeErr error
 	if !c.pairsOnly {
-		routeErr = c.table.group.Do(ctx, change{pair: want.pair()})
+		routeErr = c.table.group.Do(ctx, change{key: want.key()})
 	}
 	wg.Wait()
 	if errors.Is(portErr, cloud.ErrNotFound) {
 		c.portsStale.Store(true)
 	}
 	if err := cloud.Join(routeErr, portErr); err != nil {
-		return fmt.Errorf("create route %s of node %s: %w", want.pair(), want.Node, err)
+		return fmt.Errorf("create route %s of node %s: %w", want.key(), want.Node, err)
 	}
 	return nil
 }
@@ -39,8 +39,8 @@ func (c *Controller) createRoute(ctx context.Context, v *view, want DesiredRoute
 // allow writes the address pairs of a node's port. A pair needs a route or a ledger entry first: nothing else identifies
 // it when the node is gone. The first caller records those of all nodes, with one save.
 func (c *Controller) allow(ctx context.Context, v *view, want DesiredRoute) error {
-	if unwritten := v.assessment.unwritten; unwritten[want.pair()] {
-		if err := c.ledger.ensure(ctx, want.pair(), unwritten); err != nil {
+	if unwritten := v.assessment.unwritten; unwritten[want.key()] {
+		if err := c.ledger.ensure(ctx, want.key(), unwritten); err != nil {
 			return err
 		}
 	}
@@ -74,7 +74,7 @@ func (c *Controller) removeLeftovers(ctx context.Context, leftovers []leftover) 
 	}
 	for _, l := range leftovers {
 		if !c.pairsOnly {
-			do(func() error { return c.table.group.Do(ctx, change{pair: l.pair, remove: true}) })
+			do(func() error { return c.table.group.Do(ctx, change{key: l.routeKey, remove: true}) })
 		}
 		for _, port := range l.ports {
 			do(func() error {

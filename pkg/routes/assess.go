@@ -17,12 +17,12 @@ type assessment struct {
 	// contested are routes of others that compete with a node's, sorted.
 	contested []contestedRoute
 	// obsolete are ledger entries with no route or address pair left, sorted.
-	obsolete []pair
+	obsolete []routeKey
 	// unrecorded are routes of ours that the ledger does not have, sorted: another controller wrote them. Once in the
 	// ledger they stay known as ours when their node and its instance are deleted.
-	unrecorded []pair
+	unrecorded []routeKey
 	// unwritten are wanted routes that neither the router nor the ledger has.
-	unwritten map[pair]bool
+	unwritten map[routeKey]bool
 	// kept counts routes for pod CIDRs without a known next hop, except those that others wrote for foreign nodes.
 	kept int
 	// own counts the routes of ours on the router, wanted or left over.
@@ -36,7 +36,7 @@ func (s state) healthy() bool { return s.routed && s.allowed }
 
 // leftover is a route of ours that no node wants, or what is left of one.
 type leftover struct {
-	pair
+	routeKey
 	written []Route  // as spelled on the router; none if only address pairs are left
 	ports   []string // the ports that still allow the prefix
 }
@@ -60,50 +60,50 @@ func (a allowance) compare(b allowance) int {
 
 // wantedSet are the Wants by what they ask of the router and of ports.
 type wantedSet struct {
-	routes map[pair]bool
+	routes map[routeKey]bool
 	pairs  map[allowance]bool
 }
 
 // assess compares, in time proportional to routes, nodes and ledger entries.
 func assess(desired *Desired, actual *Actual) *assessment {
-	a := &assessment{states: make([]state, len(desired.Wants)), unwritten: map[pair]bool{}}
+	a := &assessment{states: make([]state, len(desired.Wants)), unwritten: map[routeKey]bool{}}
 	wanted := wantedSet{
-		routes: make(map[pair]bool, len(desired.Wants)),
+		routes: make(map[routeKey]bool, len(desired.Wants)),
 		pairs:  make(map[allowance]bool, len(desired.Wants)),
 	}
 	for _, w := range desired.Wants {
-		wanted.routes[w.pair()] = true
+		wanted.routes[w.key()] = true
 		wanted.pairs[allowance{w.PortID, w.Prefix}] = true
 	}
-	present := make(map[pair]bool, len(actual.Router.Routes))
-	left := map[pair]*leftover{}
+	present := make(map[routeKey]bool, len(actual.Router.Routes))
+	left := map[routeKey]*leftover{}
 	for _, r := range actual.Router.Routes {
-		p, ok := r.canonical()
+		key, ok := r.parseKey()
 		if !ok {
 			continue
 		}
-		present[p] = true
-		if desired.Unroutable[p.prefix] && (!desired.Foreign[desired.PodCIDRs[p.prefix]] || actual.Written[p]) {
+		present[key] = true
+		if desired.Unroutable[key.prefix] && (!desired.Foreign[desired.PodCIDRs[key.prefix]] || actual.Written[key]) {
 			a.kept++
 		}
-		if wanted.routes[p] {
-			a.countOwn(p, actual)
+		if wanted.routes[key] {
+			a.countOwn(key, actual)
 			continue
 		}
-		a.classify(p, r, desired, actual, left)
+		a.classify(key, r, desired, actual, left)
 	}
 	for i, w := range desired.Wants {
-		a.states[i] = state{routed: actual.PairsOnly || present[w.pair()], allowed: actual.allows(w.PortID, w.Prefix)}
-		if !present[w.pair()] && !actual.Written[w.pair()] {
-			a.unwritten[w.pair()] = true
+		a.states[i] = state{routed: actual.PairsOnly || present[w.key()], allowed: actual.allows(w.PortID, w.Prefix)}
+		if !present[w.key()] && !actual.Written[w.key()] {
+			a.unwritten[w.key()] = true
 		}
 	}
 	if actual.PairsOnly {
 		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten)) // the ledger entry identifies the pair after the node is gone
 	}
-	for p := range actual.Written {
-		if !wanted.routes[p] && left[p] == nil && actual.ownerOf(p, desired) == ours {
-			left[p] = &leftover{pair: p}
+	for key := range actual.Written {
+		if !wanted.routes[key] && left[key] == nil && actual.ownerOf(key, desired) == ours {
+			left[key] = &leftover{routeKey: key}
 		}
 	}
 	a.addLeftovers(left, wanted, actual)
@@ -112,47 +112,47 @@ func assess(desired *Desired, actual *Actual) *assessment {
 
 // classify adds a route that no node wants to the leftovers or the contested
 // routes, or ignores it.
-func (a *assessment) classify(p pair, r Route, desired *Desired, actual *Actual, left map[pair]*leftover) {
-	switch actual.ownerOf(p, desired) {
+func (a *assessment) classify(key routeKey, r Route, desired *Desired, actual *Actual, left map[routeKey]*leftover) {
+	switch actual.ownerOf(key, desired) {
 	case ours:
-		if left[p] == nil {
-			left[p] = &leftover{pair: p}
+		if left[key] == nil {
+			left[key] = &leftover{routeKey: key}
 		}
-		left[p].written = append(left[p].written, r)
-		a.countOwn(p, actual)
+		left[key].written = append(left[key].written, r)
+		a.countOwn(key, actual)
 	case contested:
-		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[p.prefix], r, actual.receivers(p)[0].ID})
+		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[key.prefix], r, actual.receivers(key)[0].ID})
 	case others:
 	}
 }
 
 // countOwn counts a route of ours.
-func (a *assessment) countOwn(p pair, actual *Actual) {
+func (a *assessment) countOwn(key routeKey, actual *Actual) {
 	a.own++
-	if !actual.Written[p] {
-		a.unrecorded = append(a.unrecorded, p)
+	if !actual.Written[key] {
+		a.unrecorded = append(a.unrecorded, key)
 	}
 }
 
 // addLeftovers finds the address pairs that leftovers have on ports which still exist, and separates leftovers from
 // entries that need no more cleanup.
-func (a *assessment) addLeftovers(left map[pair]*leftover, wanted wantedSet, actual *Actual) {
-	for p, l := range left {
-		for _, port := range actual.holders(p) {
-			if actual.filters(port) && !wanted.pairs[allowance{port.ID, p.prefix}] && hasPair(port.AddressPairs, p.prefix) {
+func (a *assessment) addLeftovers(left map[routeKey]*leftover, wanted wantedSet, actual *Actual) {
+	for key, l := range left {
+		for _, port := range actual.holders(key) {
+			if actual.filters(port) && !wanted.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
 				l.ports = append(l.ports, port.ID)
 			}
 		}
 		slices.Sort(l.ports)
 		if len(l.written) == 0 && len(l.ports) == 0 {
-			a.obsolete = append(a.obsolete, p)
+			a.obsolete = append(a.obsolete, key)
 			continue
 		}
 		a.leftovers = append(a.leftovers, *l)
 	}
-	slices.SortFunc(a.leftovers, func(x, y leftover) int { return x.compare(y.pair) })
-	slices.SortFunc(a.obsolete, pair.compare)
-	a.unrecorded = sorted(a.unrecorded, pair.compare)
+	slices.SortFunc(a.leftovers, func(x, y leftover) int { return x.compare(y.routeKey) })
+	slices.SortFunc(a.obsolete, routeKey.compare)
+	a.unrecorded = sortedUnique(a.unrecorded, routeKey.compare)
 	slices.SortFunc(a.contested, func(x, y contestedRoute) int {
 		return cmp.Or(cmp.Compare(x.node, y.node), compareRoutes(x.route, y.route))
 	})

@@ -198,7 +198,7 @@ func (c *Controller) recordClusterPairsOff(v *view) {
 	if c.allowClusterCIDRs || len(v.clusterPairs.kept) == 0 {
 		return
 	}
-	cidrs := sorted(lists.Map(v.clusterPairs.kept, func(a allowance) netip.Prefix { return a.prefix }), netip.Prefix.Compare)
+	cidrs := sortedUnique(lists.Map(v.clusterPairs.kept, func(a allowance) netip.Prefix { return a.prefix }), netip.Prefix.Compare)
 	c.recordEvent(firstByName(slices.Collect(maps.Values(v.nodes))), eventClusterPairsOff, "", fmt.Sprintf(
 		"allow-cluster-cidr is off, so new nodes get no allowed address pair for %s, and their pods are unreachable without a tunnel. "+
 			"Existing nodes keep their pairs. Set the option again, or return to the tunnel and remove the pairs: docs/how-to/keep-your-cni-plugin.md#return-to-the-tunnel",

@@ -21,7 +21,7 @@ const conflictGrace = 45 * time.Second
 // conflict is a route of others that keeps a pod CIDR from being routed.
 type conflict struct {
 	nodeCIDR
-	route pair
+	foreignRoute routeKey
 	// portID is the port that has the next hop, or "" if the credentials cannot see it.
 	portID string
 	// removed is true during conflictGrace.
@@ -30,17 +30,17 @@ type conflict struct {
 
 // describe returns the cause and the fix.
 func (c conflict) describe(routerID string) string {
-	target := fmt.Sprintf("%s (port %s), which is not a node of this cluster", c.route.hop, c.portID)
+	target := fmt.Sprintf("%s (port %s), which is not a node of this cluster", c.foreignRoute.nextHop, c.portID)
 	if c.portID == "" {
-		target = fmt.Sprintf("%s, whose port is not visible to these credentials", c.route.hop)
+		target = fmt.Sprintf("%s, whose port is not visible to these credentials", c.foreignRoute.nextHop)
 	}
 	if c.removed {
 		return fmt.Sprintf("router %s had a route for %s to %s that was just removed; the node gets its route within a minute unless the other route is restored",
-			routerID, c.route.prefix, target)
+			routerID, c.foreignRoute.prefix, target)
 	}
 	return fmt.Sprintf("router %s already routes %s to %s, and the two routes would conflict; use a cluster CIDR that no other cluster on "+
 		"the router uses, or, if that route is no longer needed, remove it: openstack router remove route --route destination=%s,gateway=%s %s",
-		routerID, c.route.prefix, target, c.route.prefix, c.route.hop, routerID)
+		routerID, c.foreignRoute.prefix, target, c.foreignRoute.prefix, c.foreignRoute.nextHop, routerID)
 }
 
 // withholdConflicting turns each missing route that conflicts with a route of others into a Problem. A route that exists
@@ -49,15 +49,15 @@ func (d *Desired) withholdConflicting(actual *Actual) {
 	if actual.PairsOnly {
 		return
 	}
-	present := pairsOf(actual.Router)
-	d.foreignRoutes = map[pair]bool{}
+	present := routeKeysOf(actual.Router)
+	d.foreignRoutes = map[routeKey]bool{}
 	foreign := d.routesOfOthers(present, actual)
 	recorded := map[netip.Prefix]bool{}
-	for p := range actual.Written {
-		recorded[p.prefix] = true
+	for key := range actual.Written {
+		recorded[key.prefix] = true
 	}
 	d.Wants = slices.DeleteFunc(d.Wants, func(w DesiredRoute) bool {
-		if present[w.pair()] {
+		if present[w.key()] {
 			return false
 		}
 		competing := foreign.Competing(w.Prefix, d.ClusterCIDRs)
@@ -71,30 +71,30 @@ func (d *Desired) withholdConflicting(actual *Actual) {
 
 // routesOfOthers returns the routes that this cluster has not written and that lead to none of its nodes, with those of
 // earlier conflicts. It notes the ones for a node's pod CIDR in foreignRoutes.
-func (d *Desired) routesOfOthers(present map[pair]bool, actual *Actual) *neutron.RouteTable {
+func (d *Desired) routesOfOthers(present map[routeKey]bool, actual *Actual) *neutron.RouteTable {
 	all := maps.Clone(present)
-	for p := range actual.earlier {
-		all[p] = true
+	for key := range actual.earlier {
+		all[key] = true
 	}
-	maps.DeleteFunc(all, func(p pair, _ bool) bool { return actual.Written[p] || d.Addresses[p.hop] != "" })
+	maps.DeleteFunc(all, func(key routeKey, _ bool) bool { return actual.Written[key] || d.Addresses[key.nextHop] != "" })
 	var routes []neutron.Route
-	for _, p := range slices.SortedFunc(maps.Keys(all), pair.compare) {
-		routes = append(routes, neutron.Route(p.route()))
-		if node := d.PodCIDRs[p.prefix]; node != "" && !d.early[node] && !d.Unroutable[p.prefix] {
-			d.foreignRoutes[p] = present[p]
+	for _, key := range slices.SortedFunc(maps.Keys(all), routeKey.compare) {
+		routes = append(routes, neutron.Route(key.route()))
+		if node := d.PodCIDRs[key.prefix]; node != "" && !d.early[node] && !d.Unroutable[key.prefix] {
+			d.foreignRoutes[key] = present[key]
 		}
 	}
 	return neutron.NewRouteTable(routes)
 }
 
 // addConflicts adds the competing routes that are in use, and reports whether there is any.
-func (d *Desired) addConflicts(w DesiredRoute, competing []neutron.TableRoute, present map[pair]bool, actual *Actual) bool {
+func (d *Desired) addConflicts(w DesiredRoute, competing []neutron.TableRoute, present map[routeKey]bool, actual *Actual) bool {
 	first := len(d.conflicts)
 	for _, route := range competing {
-		p, _ := Route(route.Route).canonical()
-		d.foreignRoutes[p] = present[p]
-		if portID, used := actual.usedBy(p, present[p]); used {
-			d.conflicts = append(d.conflicts, conflict{nodeCIDR{w.Node, w.CIDR}, p, portID, !present[p]})
+		key, _ := Route(route.Route).parseKey()
+		d.foreignRoutes[key] = present[key]
+		if portID, used := actual.usedBy(key, present[key]); used {
+			d.conflicts = append(d.conflicts, conflict{nodeCIDR{w.Node, w.CIDR}, key, portID, !present[key]})
 		}
 	}
 	if len(d.conflicts) == first {
@@ -111,18 +111,18 @@ func (e conflictError) Error() string { return string(e) }
 
 // usedBy reports whether a route of others may deliver packets, and to which port. A route that did so before also counts
 // while its port has lost the address pair, since the route's owner restores that.
-func (a *Actual) usedBy(p pair, present bool) (portID string, used bool) {
-	ports := a.receivers(p)
+func (a *Actual) usedBy(key routeKey, present bool) (portID string, used bool) {
+	ports := a.receivers(key)
 	if len(ports) == 0 {
-		return "", !a.seesPortsAt(p.hop)
+		return "", !a.seesPortsAt(key.nextHop)
 	}
 	port := ports[0]
-	accepts := !a.filters(port) || port.CarriesPartOf(p.prefix)
-	return port.ID, accepts || present && a.earlier[p].portID == port.ID
+	accepts := !a.filters(port) || port.CarriesPartOf(key.prefix)
+	return port.ID, accepts || present && a.earlier[key].portID == port.ID
 }
 
 // conflictHistory has the routes that caused conflicts in the last observation.
-type conflictHistory map[pair]pastConflict
+type conflictHistory map[routeKey]pastConflict
 
 type pastConflict struct {
 	portID string
@@ -134,8 +134,10 @@ func (h conflictHistory) current(router Router) conflictHistory {
 	if len(h) == 0 {
 		return nil
 	}
-	present, current := pairsOf(router), maps.Clone(h)
-	maps.DeleteFunc(current, func(p pair, past pastConflict) bool { return !present[p] && time.Since(past.seen) >= conflictGrace })
+	present, current := routeKeysOf(router), maps.Clone(h)
+	maps.DeleteFunc(current, func(key routeKey, past pastConflict) bool {
+		return !present[key] && time.Since(past.seen) >= conflictGrace
+	})
 	return current
 }
 
@@ -143,11 +145,11 @@ func (h conflictHistory) current(router Router) conflictHistory {
 func (h conflictHistory) next(conflicts []conflict) conflictHistory {
 	next := conflictHistory{}
 	for _, c := range conflicts {
-		past := h[c.route]
+		past := h[c.foreignRoute]
 		if !c.removed {
 			past.seen = time.Now()
 		}
-		next[c.route] = pastConflict{c.portID, past.seen}
+		next[c.foreignRoute] = pastConflict{c.portID, past.seen}
 	}
 	return next
 }

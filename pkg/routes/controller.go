@@ -116,12 +116,14 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.sightings.forget, written: c.notePairsWritten})
 	c.table = newTable(api, c.ledger, tableHooks{
 		plannedRoutes: c.plannedRoutes,
-		applicants:    func(present map[pair]bool, add []pair) applicants { return c.latest.Load().applicants(present, add) },
-		attached:      c.refreshAttachment,
-		limited:       c.recordRouteLimit,
-		countRoutes:   c.countRoutes,
-		removing:      c.sightings.forget,
-		written: func(ctx context.Context, routerID string, added []pair) {
+		applicants: func(present map[routeKey]bool, add []routeKey) applicants {
+			return c.latest.Load().applicants(present, add)
+		},
+		attached:    c.refreshAttachment,
+		limited:     c.recordRouteLimit,
+		countRoutes: c.countRoutes,
+		removing:    c.sightings.forget,
+		written: func(ctx context.Context, routerID string, added []routeKey) {
 			c.noteRoutesWritten(ctx, routerID, added)
 			signal(c.tagDue)
 		},
@@ -164,7 +166,7 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	if len(v.clusterPairs.unused)+len(v.clusterPairs.obsolete) > 0 {
 		c.trigger()
 	}
-	if slices.ContainsFunc(v.assessment.leftovers, func(l leftover) bool { return !inside(l.prefix, c.ranges) }) {
+	if slices.ContainsFunc(v.assessment.leftovers, func(l leftover) bool { return !withinAny(l.prefix, c.ranges) }) {
 		c.trigger() // the framework deletes no route outside --cluster-cidr
 	}
 	if a := v.assessment; len(a.unrecorded)+len(a.obsolete) > 0 {
@@ -175,7 +177,7 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	return v.list(), nil
 }
 
-func (c *Controller) updateLedger(ctx context.Context, add, remove []pair) error {
+func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) error {
 	if c.pairsOnly {
 		return c.ledger.update(ctx, add, remove)
 	}
@@ -266,10 +268,10 @@ func (c *Controller) leftovers(ctx context.Context, route *cloudprovider.Route) 
 	if err != nil {
 		return nil, err
 	}
-	hops := hopsOf(route)
+	hops := nextHopsOf(route)
 	current := func(v *view) bool {
 		return !slices.ContainsFunc(hops, func(hop netip.Addr) bool {
-			node, wanted := v.wanted[pair{prefix, hop}]
+			node, wanted := v.wanted[routeKey{prefix, hop}]
 			return wanted && !c.stillWanted(node, prefix)
 		})
 	}
@@ -281,7 +283,7 @@ func (c *Controller) leftovers(ctx context.Context, route *cloudprovider.Route) 
 	}
 	var found []leftover
 	for _, l := range v.assessment.leftovers {
-		if l.prefix == prefix && (len(hops) == 0 || slices.Contains(hops, l.hop)) {
+		if l.prefix == prefix && (len(hops) == 0 || slices.Contains(hops, l.nextHop)) {
 			found = append(found, l)
 		}
 	}
@@ -304,26 +306,26 @@ func (c *Controller) stillWanted(name string, prefix netip.Prefix) bool {
 // DeleteRoute finds it again.
 func (v *view) list() []*cloudprovider.Route {
 	routes := make([]*cloudprovider.Route, 0, len(v.desired.Wants)+len(v.assessment.leftovers))
-	add := func(node, cidr string, p pair) {
+	add := func(node, cidr string, key routeKey) {
 		routes = append(routes, &cloudprovider.Route{
-			Name:                p.String(),
+			Name:                key.String(),
 			TargetNode:          types.NodeName(node),
 			DestinationCIDR:     cidr,
-			TargetNodeAddresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: p.hop.String()}},
+			TargetNodeAddresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: key.nextHop.String()}},
 		})
 	}
 	for i, w := range v.desired.Wants {
 		if v.assessment.states[i].healthy() {
-			add(w.Node, w.CIDR, w.pair())
+			add(w.Node, w.CIDR, w.key())
 		}
 	}
 	for _, l := range v.assessment.leftovers {
-		add("", l.prefix.String(), l.pair)
+		add("", l.prefix.String(), l.routeKey)
 	}
 	return routes
 }
 
-func hopsOf(route *cloudprovider.Route) []netip.Addr {
+func nextHopsOf(route *cloudprovider.Route) []netip.Addr {
 	var hops []netip.Addr
 	for _, a := range route.TargetNodeAddresses {
 		if addr, err := neutron.ParseAddr(a.Address); err == nil {

@@ -74,12 +74,12 @@ func serverDeleted(ctx context.Context, api LookupAPI, node *v1.Node) bool {
 }
 
 // routesOfDeletedServers returns this cluster's routes on the router for the nodes of deleted servers, by node.
-func (v *view) routesOfDeletedServers(present map[pair]bool) map[string][]pair {
-	routes := map[string][]pair{}
-	for p := range present {
-		node := v.desired.PodCIDRs[p.prefix]
-		if v.serverDeleted[node] && (v.actual.Written[p] || slices.Contains(internalIPs(v.nodes[node]), p.hop)) {
-			routes[node] = append(routes[node], p)
+func (v *view) routesOfDeletedServers(present map[routeKey]bool) map[string][]routeKey {
+	routes := map[string][]routeKey{}
+	for key := range present {
+		node := v.desired.PodCIDRs[key.prefix]
+		if v.serverDeleted[node] && (v.actual.Written[key] || slices.Contains(internalIPs(v.nodes[node]), key.nextHop)) {
+			routes[node] = append(routes[node], key)
 		}
 	}
 	return routes

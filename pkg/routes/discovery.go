@@ -153,8 +153,8 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 // countOn counts the router's routes that lead a pod CIDR to its node.
 func (d *Desired) countOn(router Router) int {
 	count := 0
-	for p := range pairsOf(router) {
-		if node := d.PodCIDRs[p.prefix]; node != "" && node == d.Addresses[p.hop] {
+	for key := range routeKeysOf(router) {
+		if node := d.PodCIDRs[key.prefix]; node != "" && node == d.Addresses[key.nextHop] {
 			count++
 		}
 	}

@@ -126,14 +126,14 @@ func (c *Controller) recordBlocked(err error) {
 }
 
 // recordRouteLimit records an event on each node whose route is beyond the router's limit.
-func (c *Controller) recordRouteLimit(_ context.Context, err *LimitError, refused []pair) {
+func (c *Controller) recordRouteLimit(_ context.Context, err *LimitError, refused []routeKey) {
 	v := c.latest.Load()
 	if v == nil {
 		return
 	}
 	reported := map[string]bool{}
-	for _, p := range refused {
-		if node := v.wanted[p]; !reported[node] {
+	for _, key := range refused {
+		if node := v.wanted[key]; !reported[node] {
 			reported[node] = true
 			c.recordEvent(v.nodes[node], eventRouteLimit, fmt.Sprint(err.RouterID, err.Present, err.Limit), err.Error())
 		}
@@ -158,15 +158,15 @@ func (c *Controller) recordForeignRoutes(v *view) {
 	if len(v.desired.early) > 0 && c.initializing.any(c.nodes) {
 		return
 	}
-	withheld := map[pair]bool{}
+	withheld := map[routeKey]bool{}
 	for _, t := range v.desired.conflicts {
-		withheld[t.route] = true
+		withheld[t.foreignRoute] = true
 		if !t.removed {
-			c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.route), conflictMessage(t.cidr, t.describe(v.actual.Router.ID)))
+			c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.foreignRoute), conflictMessage(t.cidr, t.describe(v.actual.Router.ID)))
 		}
 	}
 	for _, t := range v.assessment.contested {
-		if p, _ := t.route.canonical(); withheld[p] {
+		if key, _ := t.route.parseKey(); withheld[key] {
 			continue
 		}
 		c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
@@ -176,18 +176,18 @@ func (c *Controller) recordForeignRoutes(v *view) {
 }
 
 // plannedRoutes are the pairs that the latest plan adds, as far as their next hops are certain.
-func (c *Controller) plannedRoutes() []pair {
+func (c *Controller) plannedRoutes() []routeKey {
 	v := c.latest.Load()
 	if v == nil {
 		return nil
 	}
-	var pairs []pair
+	var keys []routeKey
 	for i, w := range v.desired.Wants {
 		if !v.assessment.states[i].routed && v.nextHopsCertain(w.Node) {
-			pairs = append(pairs, w.pair())
+			keys = append(keys, w.key())
 		}
 	}
-	return pairs
+	return keys
 }
 
 // countRoutes counts the routes of this cluster on the router, and those it needs.

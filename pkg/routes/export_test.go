@@ -9,10 +9,10 @@ import (
 // CommitBatch executes one batch of changes of the same route: for each entry of removes, a delete or a create.
 // Callers of the Controller get both into one batch only by a race.
 func (c *Controller) CommitBatch(ctx context.Context, destination, hop string, removes []bool) error {
-	route := pair{netip.MustParsePrefix(destination), netip.MustParseAddr(hop)}
+	route := routeKey{netip.MustParsePrefix(destination), netip.MustParseAddr(hop)}
 	var changes []change
 	for _, remove := range removes {
-		changes = append(changes, change{pair: route, remove: remove})
+		changes = append(changes, change{key: route, remove: remove})
 	}
 	return errors.Join(c.table.commit(ctx, changes)...)
 }

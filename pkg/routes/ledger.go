@@ -52,17 +52,17 @@ func (l *MemoryLedger) Save(_ context.Context, routes []Route) error {
 
 // ledgerEntries are the contents of the ledger.
 type ledgerEntries struct {
-	routes map[pair]bool
+	routes map[routeKey]bool
 	// clusterPairs are the address pairs for a whole cluster CIDR that this cluster added. Pairs of users are not listed.
 	clusterPairs map[allowance]bool
 }
 
 func parseEntries(routes []Route) ledgerEntries {
-	entries := ledgerEntries{routes: make(map[pair]bool, len(routes)), clusterPairs: map[allowance]bool{}}
+	entries := ledgerEntries{routes: make(map[routeKey]bool, len(routes)), clusterPairs: map[allowance]bool{}}
 	for _, r := range routes {
 		portID, namesPort := strings.CutPrefix(r.NextHop, owner.LedgerPortPrefix)
-		if p, ok := r.canonical(); ok {
-			entries.routes[p] = true
+		if key, ok := r.parseKey(); ok {
+			entries.routes[key] = true
 		} else if prefix, err := neutron.ParsePrefix(r.Destination); err == nil && namesPort {
 			entries.clusterPairs[allowance{portID, prefix}] = true
 		}
@@ -72,8 +72,8 @@ func parseEntries(routes []Route) ledgerEntries {
 
 func (e ledgerEntries) list() []Route {
 	routes := make([]Route, 0, len(e.routes)+len(e.clusterPairs))
-	for _, p := range slices.SortedFunc(maps.Keys(e.routes), pair.compare) {
-		routes = append(routes, p.route())
+	for _, key := range slices.SortedFunc(maps.Keys(e.routes), routeKey.compare) {
+		routes = append(routes, key.route())
 	}
 	for _, a := range slices.SortedFunc(maps.Keys(e.clusterPairs), allowance.compare) {
 		routes = append(routes, Route{Destination: a.prefix.String(), NextHop: owner.LedgerPortPrefix + a.portID})
@@ -124,7 +124,7 @@ func (c *ledgerCache) open(ctx context.Context) (err error) {
 }
 
 // update adds and removes routes with one save, or with none if nothing changes.
-func (c *ledgerCache) update(ctx context.Context, add, remove []pair) error {
+func (c *ledgerCache) update(ctx context.Context, add, remove []routeKey) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		before := e.routes
 		e.routes = changed(before, add, remove)
@@ -133,7 +133,7 @@ func (c *ledgerCache) update(ctx context.Context, add, remove []pair) error {
 }
 
 // ensure adds all routes with one save, unless the ledger has the needed one of them.
-func (c *ledgerCache) ensure(ctx context.Context, needed pair, all map[pair]bool) error {
+func (c *ledgerCache) ensure(ctx context.Context, needed routeKey, all map[routeKey]bool) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		if e.routes[needed] {
 			return false

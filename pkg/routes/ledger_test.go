@@ -32,14 +32,14 @@ func forbidding(verbs ...string) *fake.Clientset {
 	return kube
 }
 
-func pairFor(prefix, hop string) pair {
-	return pair{netip.MustParsePrefix(prefix), netip.MustParseAddr(hop)}
+func routeKeyFor(prefix, hop string) routeKey {
+	return routeKey{netip.MustParsePrefix(prefix), netip.MustParseAddr(hop)}
 }
 
 var (
-	routeA = pairFor("10.244.1.0/24", "10.0.0.1")
-	routeB = pairFor("10.244.2.0/24", "10.0.0.2")
-	routeC = pairFor("fd00:244::/64", "fd00:10::3")
+	routeA = routeKeyFor("10.244.1.0/24", "10.0.0.1")
+	routeB = routeKeyFor("10.244.2.0/24", "10.0.0.2")
+	routeC = routeKeyFor("fd00:244::/64", "fd00:10::3")
 )
 
 func read(t *testing.T, l Ledger) []string {
@@ -55,10 +55,10 @@ func read(t *testing.T, l Ledger) []string {
 	return texts
 }
 
-func texts(pairs ...pair) []string {
+func texts(keys ...routeKey) []string {
 	var all []string
-	for _, p := range pairs {
-		all = append(all, p.String())
+	for _, key := range keys {
+		all = append(all, key.String())
 	}
 	return all
 }
@@ -66,10 +66,10 @@ func texts(pairs ...pair) []string {
 func TestLedger_Persists(t *testing.T) {
 	kube := kubetest.NewAPI()
 	first := newLedgerCache(NewConfigMapLedger(kube))
-	if err := first.update(t.Context(), []pair{routeC, routeA, routeB}, nil); err != nil {
+	if err := first.update(t.Context(), []routeKey{routeC, routeA, routeB}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := first.update(t.Context(), nil, []pair{routeB}); err != nil {
+	if err := first.update(t.Context(), nil, []routeKey{routeB}); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(texts(routeA, routeC), read(t, NewConfigMapLedger(kube))); diff != "" {
@@ -88,7 +88,7 @@ func TestLedger_SavedOnChange(t *testing.T) {
 	kube := kubetest.NewAPI()
 	book := newLedgerCache(NewConfigMapLedger(kube))
 	for range 5 {
-		if err := book.update(t.Context(), []pair{routeA, routeB}, []pair{routeC}); err != nil {
+		if err := book.update(t.Context(), []routeKey{routeA, routeB}, []routeKey{routeC}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -111,13 +111,13 @@ func TestLedger_TwoLeaders(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := old.update(t.Context(), []pair{routeA}, nil); err != nil {
+	if err := old.update(t.Context(), []routeKey{routeA}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := next.update(t.Context(), []pair{routeB}, nil); err != nil { // both would create it
+	if err := next.update(t.Context(), []routeKey{routeB}, nil); err != nil { // both would create it
 		t.Fatal(err)
 	}
-	if err := old.update(t.Context(), []pair{routeC}, nil); err != nil { // an old resourceVersion
+	if err := old.update(t.Context(), []routeKey{routeC}, nil); err != nil { // an old resourceVersion
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(texts(routeA, routeB, routeC), read(t, NewConfigMapLedger(kube))); diff != "" {
@@ -128,13 +128,13 @@ func TestLedger_TwoLeaders(t *testing.T) {
 func TestLedger_Recreated(t *testing.T) {
 	kube := kubetest.NewAPI()
 	book := newLedgerCache(NewConfigMapLedger(kube))
-	if err := book.update(t.Context(), []pair{routeA}, nil); err != nil {
+	if err := book.update(t.Context(), []routeKey{routeA}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := kube.CoreV1().ConfigMaps(LedgerNamespace).Delete(t.Context(), LedgerName, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if err := book.update(t.Context(), []pair{routeB}, nil); err != nil {
+	if err := book.update(t.Context(), []routeKey{routeB}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(texts(routeA, routeB), read(t, NewConfigMapLedger(kube))); diff != "" {
@@ -147,10 +147,10 @@ func TestLedger_Forbidden(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			ledger := NewConfigMapLedger(kube)
 			book := newLedgerCache(ledger)
-			if err := book.update(t.Context(), []pair{routeA}, nil); err != nil {
+			if err := book.update(t.Context(), []routeKey{routeA}, nil); err != nil {
 				t.Fatal(err)
 			}
-			if err := book.update(t.Context(), []pair{routeB}, nil); err != nil {
+			if err := book.update(t.Context(), []routeKey{routeB}, nil); err != nil {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(texts(routeA, routeB), read(t, ledger)); diff != "" {
@@ -166,7 +166,7 @@ func TestLedger_Forbidden(t *testing.T) {
 // TestLedger_AllowedLater: the rights came after the
 // controller manager, and so did another's entry.
 func TestLedger_AllowedLater(t *testing.T) {
-	for name, theirs := range map[string][]pair{"a new one": nil, "one that is there": {routeC}} {
+	for name, theirs := range map[string][]routeKey{"a new one": nil, "one that is there": {routeC}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				kube := kubetest.NewAPI()
@@ -178,15 +178,15 @@ func TestLedger_AllowedLater(t *testing.T) {
 					return !allowed, nil, apierrors.NewForbidden(configMaps, LedgerName, errors.New("RBAC"))
 				})
 				book := newLedgerCache(NewConfigMapLedger(kube))
-				if err := book.update(t.Context(), []pair{routeA}, nil); err != nil {
+				if err := book.update(t.Context(), []routeKey{routeA}, nil); err != nil {
 					t.Fatal(err)
 				}
 				allowed = true
 				time.Sleep(10 * time.Minute)
-				if err := book.update(t.Context(), []pair{routeB}, nil); err != nil {
+				if err := book.update(t.Context(), []routeKey{routeB}, nil); err != nil {
 					t.Fatal(err)
 				}
-				want := texts(append([]pair{routeA, routeB}, theirs...)...)
+				want := texts(append([]routeKey{routeA, routeB}, theirs...)...)
 				if diff := cmp.Diff(want, read(t, NewConfigMapLedger(kube))); diff != "" {
 					t.Errorf("after a restart (-want +got):\n%s", diff)
 				}
@@ -200,7 +200,7 @@ func TestLedger_Unreadable(t *testing.T) {
 	kube.PrependReactor("get", "configmaps", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, apierrors.NewInternalError(errors.New("etcd is down"))
 	})
-	err := newLedgerCache(NewConfigMapLedger(kube)).update(t.Context(), []pair{routeA}, nil)
+	err := newLedgerCache(NewConfigMapLedger(kube)).update(t.Context(), []routeKey{routeA}, nil)
 	if err == nil || !strings.Contains(err.Error(), "etcd is down") {
 		t.Errorf("got %v, want the API server's error", err)
 	}
@@ -220,10 +220,10 @@ func TestLedger_InvalidLines(t *testing.T) {
 	}
 }
 
-func names(pairs map[pair]bool) map[string]bool {
+func names(pairs map[routeKey]bool) map[string]bool {
 	all := map[string]bool{}
-	for p := range pairs {
-		all[p.String()] = true
+	for key := range pairs {
+		all[key.String()] = true
 	}
 	return all
 }
@@ -239,12 +239,12 @@ func TestLedger_NamesRouter(t *testing.T) {
 		}
 	}
 	note(first, "a", "") // with the first route
-	if err := first.update(t.Context(), []pair{routeA}, nil); err != nil {
+	if err := first.update(t.Context(), []routeKey{routeA}, nil); err != nil {
 		t.Fatal(err)
 	}
 	second := newLedgerCache(NewConfigMapLedger(kube))
 	note(second, "b", "a")
-	if err := second.update(t.Context(), []pair{routeB}, nil); err != nil {
+	if err := second.update(t.Context(), []routeKey{routeB}, nil); err != nil {
 		t.Fatal(err)
 	}
 	note(first, "c", "b")

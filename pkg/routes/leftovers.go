@@ -45,14 +45,14 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 	index, at := indexPorts(ports), attach(attached)
 	routed := map[netip.Prefix]bool{}
 	for _, route := range router.Routes {
-		p, ok := route.canonical()
-		if !ok || !inside(p.prefix, ranges) {
+		key, ok := route.parseKey()
+		if !ok || !withinAny(key.prefix, ranges) {
 			continue
 		}
-		routed[p.prefix] = true
+		routed[key.prefix] = true
 		leftover := LeftoverRoute{Route: route}
-		for _, port := range index.byAddress[p.hop] {
-			if len(attached) == 0 || at.holds(port, p.hop) {
+		for _, port := range index.byAddress[key.nextHop] {
+			if len(attached) == 0 || at.holds(port, key.nextHop) {
 				leftover.DeviceID = port.DeviceID
 			}
 		}
@@ -76,11 +76,11 @@ func leftoverPairs(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]bo
 	var pairs []string
 	for _, p := range port.AddressPairs {
 		prefix, ok := p.Prefix()
-		if ok && p.MACAddress == "" && inside(prefix, ranges) && (routed[prefix] || !podcidr.IsWholeRange(prefix, ranges)) {
+		if ok && p.MACAddress == "" && withinAny(prefix, ranges) && (routed[prefix] || !podcidr.IsWholeRange(prefix, ranges)) {
 			pairs = append(pairs, prefix.String())
 		}
 	}
-	return sorted(pairs, strings.Compare)
+	return sortedUnique(pairs, strings.Compare)
 }
 
 // onRouterSubnet reports whether the port is on a subnet of the router.
@@ -112,7 +112,7 @@ func Clear(ctx context.Context, routers RouterAPI, ports PortAPI, s step.Step) e
 	var err error
 	switch s := s.(type) {
 	case RemoveRoutes:
-		err = (&table{api: routers, id: s.RouterID}).remove(ctx, pairsOf(Router{Routes: s.Routes}))
+		err = (&table{api: routers, id: s.RouterID}).remove(ctx, routeKeysOf(Router{Routes: s.Routes}))
 	case SetPairs:
 		var change pairChange
 		for _, cidr := range s.Remove {

@@ -22,7 +22,7 @@ type model struct {
 	ports      []Port
 	interfaces []Interface
 	router     Router
-	written    map[pair]bool
+	written    map[routeKey]bool
 	features   Features
 }
 
@@ -30,7 +30,7 @@ func newModel() *model {
 	return &model{
 		cluster:  []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("fd00:244::/48")},
 		router:   Router{ID: "r1", Name: "pods"},
-		written:  map[pair]bool{},
+		written:  map[routeKey]bool{},
 		features: Features{Routes: true, AtomicRoutes: true, AddressPairs: true},
 	}
 }
@@ -115,8 +115,8 @@ func (m *model) apply(s step.Step) {
 	switch s := s.(type) {
 	case AddRoutes:
 		for _, r := range s.Routes {
-			p, _ := r.canonical()
-			m.written[p] = true
+			key, _ := r.parseKey()
+			m.written[key] = true
 			if !slices.Contains(m.router.Routes, r) {
 				m.router.Routes = append(m.router.Routes, r)
 			}
@@ -137,11 +137,11 @@ func (m *model) apply(s step.Step) {
 // observe brings the ledger up to date, as the controller does after each observation.
 func (m *model) observe() {
 	a := m.assess()
-	for _, p := range a.unrecorded {
-		m.written[p] = true
+	for _, key := range a.unrecorded {
+		m.written[key] = true
 	}
-	for _, p := range a.obsolete {
-		delete(m.written, p)
+	for _, key := range a.obsolete {
+		delete(m.written, key)
 	}
 }
 
@@ -166,9 +166,9 @@ func (m *model) clone() *model {
 	c := *m
 	c.router.Routes = slices.Clone(m.router.Routes)
 	c.ports = slices.Clone(m.ports)
-	c.written = map[pair]bool{}
-	for p := range m.written {
-		c.written[p] = true
+	c.written = map[routeKey]bool{}
+	for key := range m.written {
+		c.written[key] = true
 	}
 	return &c
 }

@@ -13,7 +13,7 @@ import (
 // decide that such a route is unused: it may be a minute old, and lacks the ports of other projects.
 type nextHops struct {
 	// routes are those that were asked about, as in Desired.foreignRoutes.
-	routes map[pair]bool
+	routes map[routeKey]bool
 	ports  map[netip.Addr][]*Port
 	// hidden are the next hops on a subnet of another project that has no node. Its ports may not be visible.
 	hidden map[netip.Addr]bool
@@ -21,12 +21,12 @@ type nextHops struct {
 }
 
 // receivers are the ports of any project that hold the next hop on a subnet of the router.
-func (a *Actual) receivers(p pair) []*Port {
-	found := slices.DeleteFunc(slices.Clone(a.hops.ports[p.hop]), func(port *Port) bool { return !a.attached.holds(port, p.hop) })
+func (a *Actual) receivers(key routeKey) []*Port {
+	found := slices.DeleteFunc(slices.Clone(a.hops.ports[key.nextHop]), func(port *Port) bool { return !a.attached.holds(port, key.nextHop) })
 	if len(found) > 0 {
 		return found
 	}
-	return a.holders(p)
+	return a.holders(key)
 }
 
 // seesPortsAt reports whether a port with the address would be visible. Neutron accepts only next hops on a subnet of the
@@ -39,7 +39,7 @@ func (a *Actual) seesPortsAt(hop netip.Addr) bool {
 // answer is older than the router may be. It makes no call where there are none. Called with observeMu held.
 func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
 	routes := maps.Clone(v.desired.foreignRoutes)
-	maps.DeleteFunc(routes, func(p pair, _ bool) bool { return !v.actual.attached.reaches(p.hop) })
+	maps.DeleteFunc(routes, func(key routeKey, _ bool) bool { return !v.actual.attached.reaches(key.nextHop) })
 	if len(routes) == 0 {
 		c.hops = nextHops{}
 		return false, nil
@@ -48,10 +48,10 @@ func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, v *view) 
 		return false, nil
 	}
 	var addresses []netip.Addr
-	for p := range routes {
-		addresses = append(addresses, p.hop)
+	for key := range routes {
+		addresses = append(addresses, key.nextHop)
 	}
-	addresses = sorted(addresses, netip.Addr.Compare)
+	addresses = sortedUnique(addresses, netip.Addr.Compare)
 	hops := nextHops{routes: routes, at: time.Now()}
 	if hops.ports, err = c.lookUpPorts(ctx, addresses, s.ports); err != nil {
 		return false, err

@@ -54,7 +54,7 @@ type view struct {
 	nodes    map[string]*v1.Node
 	wants    map[nodeCIDR]int // index into desired.Wants
 	problems map[nodeCIDR]error
-	wanted   map[pair]string           // → node
+	wanted   map[routeKey]string       // → node
 	ensure   map[string][]netip.Prefix // by port: all prefixes that it must allow
 	wasOpen  map[types.UID]bool        // this process has seen the node open
 	// clusterPairs is the state of the address pairs for whole cluster CIDRs.
@@ -72,7 +72,7 @@ func newView(nodes []*v1.Node, desired Desired, actual Actual) *view {
 		nodes:    make(map[string]*v1.Node, len(nodes)),
 		wants:    make(map[nodeCIDR]int, len(desired.Wants)),
 		problems: make(map[nodeCIDR]error, len(desired.Problems)),
-		wanted:   make(map[pair]string, len(desired.Wants)),
+		wanted:   make(map[routeKey]string, len(desired.Wants)),
 		ensure:   make(map[string][]netip.Prefix, len(desired.Wants)),
 	}
 	v.assessment = assess(&v.desired, &v.actual)
@@ -81,7 +81,7 @@ func newView(nodes []*v1.Node, desired Desired, actual Actual) *view {
 	}
 	for i, w := range desired.Wants {
 		v.wants[nodeCIDR{w.Node, w.CIDR}] = i
-		v.wanted[w.pair()] = w.Node
+		v.wanted[w.key()] = w.Node
 		v.ensure[w.PortID] = append(v.ensure[w.PortID], w.Prefix)
 	}
 	for _, p := range desired.Problems {
@@ -357,8 +357,8 @@ func (c *Controller) readRouterOnce(ctx context.Context, s *snapshot) (refreshed
 // none of the known subnets.
 func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
 	doubted := slices.ContainsFunc(v.desired.Problems, func(p Problem) bool { return !p.Early })
-	for p := range v.desired.foreignRoutes {
-		doubted = doubted || !s.attached.reaches(p.hop)
+	for key := range v.desired.foreignRoutes {
+		doubted = doubted || !s.attached.reaches(key.nextHop)
 	}
 	if s.pairsOnly || !doubted {
 		return false, nil
@@ -384,8 +384,8 @@ func (c *Controller) needsNewPorts(v *view) bool {
 func (v *view) unexplained() map[string]bool {
 	keys := maps.Clone(v.desired.unknown)
 	for _, l := range v.assessment.leftovers {
-		_, node := v.desired.Addresses[l.hop]
-		if len(l.ports) > 0 || !v.actual.Written[l.pair] && !node {
+		_, node := v.desired.Addresses[l.nextHop]
+		if len(l.ports) > 0 || !v.actual.Written[l.routeKey] && !node {
 			keys[l.String()] = true
 		}
 	}

@@ -28,36 +28,36 @@ const (
 //	  and a port holds it                                         → contested
 //	  and no port holds it, where we would see one                → ours
 //	anything else                                                 → others
-func (a *Actual) ownerOf(p pair, desired *Desired) ownership {
-	if !desired.manages(p.prefix) || desired.Unroutable[p.prefix] {
+func (a *Actual) ownerOf(key routeKey, desired *Desired) ownership {
+	if !desired.manages(key.prefix) || desired.Unroutable[key.prefix] {
 		return others
 	}
-	if a.Written[p] {
+	if a.Written[key] {
 		return ours
 	}
-	if !inside(p.prefix, desired.ClusterCIDRs) && desired.PodCIDRs[p.prefix] == "" {
+	if !withinAny(key.prefix, desired.ClusterCIDRs) && desired.PodCIDRs[key.prefix] == "" {
 		return others
 	}
-	if _, node := desired.Addresses[p.hop]; node {
+	if _, node := desired.Addresses[key.nextHop]; node {
 		return ours
 	}
-	if node, podCIDR := desired.PodCIDRs[p.prefix]; !podCIDR || desired.early[node] || !a.attached.reaches(p.hop) {
+	if node, podCIDR := desired.PodCIDRs[key.prefix]; !podCIDR || desired.early[node] || !a.attached.reaches(key.nextHop) {
 		return others
 	}
 	switch {
-	case len(a.receivers(p)) > 0:
+	case len(a.receivers(key)) > 0:
 		return contested
-	case a.seesPortsAt(p.hop):
+	case a.seesPortsAt(key.nextHop):
 		return ours
 	}
 	return others
 }
 
 // holders are the visible ports that hold the next hop on a subnet of the router.
-func (a *Actual) holders(p pair) []*Port {
+func (a *Actual) holders(key routeKey) []*Port {
 	var held []*Port
-	for _, port := range a.ports.byAddress[p.hop] {
-		if a.attached.holds(port, p.hop) {
+	for _, port := range a.ports.byAddress[key.nextHop] {
+		if a.attached.holds(port, key.nextHop) {
 			held = append(held, port)
 		}
 	}

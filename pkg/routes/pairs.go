@@ -96,8 +96,8 @@ func (p *portPairs) commit(ctx context.Context, portID string, changes []pairCha
 			all.node = c.node
 		}
 	}
-	all.ensure = sorted(all.ensure, netip.Prefix.Compare)
-	all.remove = sorted(all.remove, netip.Prefix.Compare)
+	all.ensure = sortedUnique(all.ensure, netip.Prefix.Compare)
+	all.remove = sortedUnique(all.remove, netip.Prefix.Compare)
 	if len(all.remove) > 0 {
 		p.hooks.removing(place{id: portID})
 	}

@@ -16,38 +16,38 @@ import (
 
 // writeInParts writes pairs in one call. If the cloud refuses that, it finds out with few calls which of them are
 // accepted. One invalid pair never fails the others.
-func (r *routerBatch) writeInParts(ctx context.Context, pairs []pair, want intent) {
-	if len(pairs) == 0 {
+func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, want intent) {
+	if len(routes) == 0 {
 		return
 	}
 	if r.calls == 0 {
-		r.fail(pairs, fmt.Errorf("write %s: too many were refused in this batch: %w", step.Count(len(pairs), "route"), cloud.ErrUnavailable))
+		r.fail(routes, fmt.Errorf("write %s: too many were refused in this batch: %w", step.Count(len(routes), "route"), cloud.ErrUnavailable))
 		return
 	}
 	r.calls--
 	var err error
 	if want == wantPresent {
-		err = r.send(ctx, pairs, nil)
+		err = r.send(ctx, routes, nil)
 	} else {
-		err = r.send(ctx, nil, pairs)
+		err = r.send(ctx, nil, routes)
 	}
 	switch {
 	case err == nil:
 	case errors.Is(err, cloud.ErrQuota) && want == wantPresent:
-		r.addWithinLimit(ctx, pairs, err)
+		r.addWithinLimit(ctx, routes, err)
 	case errors.Is(err, cloud.ErrInvalid):
-		r.isolateInvalid(ctx, pairs, want, err)
+		r.isolateInvalid(ctx, routes, want, err)
 	default:
-		r.fail(pairs, err)
+		r.fail(routes, err)
 	}
 }
 
 // isolateInvalid finds the pairs that the cloud rejects as invalid. Neutron validates all routes that would be on the
 // router and rejects the call if one is invalid (neutron/db/extraroute_db.py, _validate_routes). A removal is therefore
 // rejected because of a route that stays, and a smaller batch cannot help.
-func (r *routerBatch) isolateInvalid(ctx context.Context, pairs []pair, want intent, err error) {
+func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, want intent, err error) {
 	if want == wantAbsent {
-		r.fail(pairs, err)
+		r.fail(routes, err)
 		return
 	}
 	if !r.nextHopsChecked {
@@ -55,28 +55,28 @@ func (r *routerBatch) isolateInvalid(ctx context.Context, pairs []pair, want int
 		attached, unseen := r.table.hooks.attached(ctx)
 		if unseen != nil {
 			klog.FromContext(ctx).Error(unseen, "Cannot determine which next hops the router reaches; retrying the routes in smaller batches")
-		} else if rest := r.dropUnreachable(pairs, attached, err); len(rest) < len(pairs) {
+		} else if rest := r.dropUnreachable(routes, attached, err); len(rest) < len(routes) {
 			r.writeInParts(ctx, rest, want)
 			return
 		} else if why := r.blockedByRoute(ctx, attached); why != nil {
-			r.backOff(pairs, why)
+			r.backOff(routes, why)
 			return
 		}
 	}
-	if len(pairs) == 1 {
-		r.backOff(pairs, err)
+	if len(routes) == 1 {
+		r.backOff(routes, err)
 		return
 	}
-	half := len(pairs) / 2
-	r.writeInParts(ctx, pairs[:half], want)
-	r.writeInParts(ctx, pairs[half:], want)
+	half := len(routes) / 2
+	r.writeInParts(ctx, routes[:half], want)
+	r.writeInParts(ctx, routes[half:], want)
 }
 
 // backOff starts the backoff of pairs that the cloud refuses.
-func (r *routerBatch) backOff(pairs []pair, err error) {
-	r.fail(pairs, err)
-	for _, p := range pairs {
-		recordError(&r.table.backoff, p, err)
+func (r *routerBatch) backOff(routes []routeKey, err error) {
+	r.fail(routes, err)
+	for _, key := range routes {
+		recordError(&r.table.backoff, key, err)
 	}
 }
 
@@ -87,7 +87,7 @@ func (r *routerBatch) blockedByRoute(ctx context.Context, attached attachment) e
 	router, _ := r.table.seen(ctx) // a router that cannot be read has no routes here
 	var strays []string
 	for _, route := range router.Routes {
-		if p, ok := route.canonical(); ok && !attached.reaches(p.hop) {
+		if key, ok := route.parseKey(); ok && !attached.reaches(key.nextHop) {
 			strays = append(strays, route.Destination+" via "+route.NextHop)
 		}
 	}
@@ -109,43 +109,43 @@ func (r *routerBatch) blockedByRoute(ctx context.Context, attached attachment) e
 
 // dropUnreachable drops the pairs whose next hop the router does not reach any more,
 // which is the usual reason.
-func (r *routerBatch) dropUnreachable(pairs []pair, attached attachment, refused error) []pair {
-	return slices.DeleteFunc(slices.Clone(pairs), func(p pair) bool {
-		if attached.reaches(p.hop) {
+func (r *routerBatch) dropUnreachable(routes []routeKey, attached attachment, refused error) []routeKey {
+	return slices.DeleteFunc(slices.Clone(routes), func(key routeKey) bool {
+		if attached.reaches(key.nextHop) {
 			return false
 		}
-		r.failed[p] = fmt.Errorf("next hop %s is not on any subnet of the router, which is attached to %s: %w", p.hop, attached, refused)
+		r.failed[key] = fmt.Errorf("next hop %s is not on any subnet of the router, which is attached to %s: %w", key.nextHop, attached, refused)
 		return true
 	})
 }
 
 // addWithinLimit adds as many routes as the router has room for: by the limit if the cloud reports it, otherwise by
 // bisection. A removal is rejected if more routes would remain than a lowered limit allows; removing fewer cannot help.
-func (r *routerBatch) addWithinLimit(ctx context.Context, pairs []pair, err error) {
+func (r *routerBatch) addWithinLimit(ctx context.Context, routes []routeKey, err error) {
 	router, readErr := r.table.read(ctx)
 	if readErr != nil {
-		r.fail(pairs, cloud.Join(err, readErr))
+		r.fail(routes, cloud.Join(err, readErr))
 		return
 	}
-	n := len(pairs) / 2
+	n := len(routes) / 2
 	limit, known := parseLimit(err)
-	if room := max(limit-len(router.Routes), 0); known && room < len(pairs) {
+	if room := max(limit-len(router.Routes), 0); known && room < len(routes) {
 		n = room
 	} else {
 		known = false
 	}
 	refused := len(r.overLimit)
-	r.writeInParts(ctx, pairs[:n], wantPresent)
+	r.writeInParts(ctx, routes[:n], wantPresent)
 	if known || n == 0 || len(r.overLimit) > refused {
-		r.noteOverLimit(pairs[n:], err)
+		r.noteOverLimit(routes[n:], err)
 		return
 	}
-	r.writeInParts(ctx, pairs[n:], wantPresent)
+	r.writeInParts(ctx, routes[n:], wantPresent)
 }
 
 // noteOverLimit records pairs beyond the router's limit.
-func (r *routerBatch) noteOverLimit(pairs []pair, err error) {
-	r.overLimit = append(r.overLimit, pairs...)
+func (r *routerBatch) noteOverLimit(routes []routeKey, err error) {
+	r.overLimit = append(r.overLimit, routes...)
 	r.limit = err
 	r.table.mu.Lock()
 	present := len(r.table.router.Routes)

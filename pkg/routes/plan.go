@@ -20,7 +20,7 @@ type Actual struct {
 	// allow: the allowed-address-pairs extension is there.
 	FilterPorts bool
 	// Written are the pairs that this cluster wrote, according to the ledger.
-	Written map[pair]bool
+	Written map[routeKey]bool
 
 	attached attachment
 	ports    *portIndex
@@ -63,7 +63,7 @@ func (a *assessment) steps(desired *Desired, actual *Actual) []step.Step {
 	}
 	for i, w := range desired.Wants {
 		if !a.states[i].routed {
-			add = append(add, w.pair().route())
+			add = append(add, w.key().route())
 		}
 		if !a.states[i].allowed {
 			s := port(w.PortID)
@@ -73,10 +73,10 @@ func (a *assessment) steps(desired *Desired, actual *Actual) []step.Step {
 	}
 	var steps []step.Step
 	if len(remove) > 0 {
-		steps = append(steps, RemoveRoutes{RouterID: actual.Router.ID, Routes: sorted(remove, compareRoutes)})
+		steps = append(steps, RemoveRoutes{RouterID: actual.Router.ID, Routes: sortedUnique(remove, compareRoutes)})
 	}
 	if len(add) > 0 {
-		steps = append(steps, AddRoutes{RouterID: actual.Router.ID, Routes: sorted(add, compareRoutes)})
+		steps = append(steps, AddRoutes{RouterID: actual.Router.ID, Routes: sortedUnique(add, compareRoutes)})
 	}
 	return append(steps, portSteps(ports)...)
 }
@@ -86,14 +86,14 @@ func portSteps(ports map[string]*SetPairs) []step.Step {
 	for _, s := range slices.SortedFunc(maps.Values(ports), func(x, y *SetPairs) int {
 		return cmp.Or(cmp.Compare(x.Node, y.Node), cmp.Compare(x.PortID, y.PortID))
 	}) {
-		s.Add, s.Remove = sorted(s.Add, strings.Compare), sorted(s.Remove, strings.Compare)
+		s.Add, s.Remove = sortedUnique(s.Add, strings.Compare), sortedUnique(s.Remove, strings.Compare)
 		steps = append(steps, *s)
 	}
 	return steps
 }
 
-// sorted sorts in place and drops duplicates.
-func sorted[T comparable](items []T, compare func(T, T) int) []T {
+// sortedUnique sorts in place and drops duplicates.
+func sortedUnique[T comparable](items []T, compare func(T, T) int) []T {
 	slices.SortFunc(items, compare)
 	return slices.Compact(items)
 }

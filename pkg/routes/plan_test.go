@@ -43,8 +43,8 @@ func drawModel(t *rapid.T) *model {
 			continue
 		}
 		m.router.Routes = append(m.router.Routes, r)
-		if p, ok := r.canonical(); ok && rapid.Bool().Draw(t, "in ledger") {
-			m.written[p] = true
+		if key, ok := r.parseKey(); ok && rapid.Bool().Draw(t, "in ledger") {
+			m.written[key] = true
 		}
 	}
 	for i := range m.ports {
@@ -85,9 +85,9 @@ func TestPlan_Converges(t *testing.T) {
 		}
 		m.observe()
 		wants := m.desired().Wants
-		for p := range m.written { // of routes that no node wants nothing is left, in the cloud or in the ledger
-			if inside(p.prefix, m.cluster) && !m.desired().Unroutable[p.prefix] && !slices.ContainsFunc(wants, func(w DesiredRoute) bool { return w.pair() == p }) {
-				t.Fatalf("the ledger still has %v", p)
+		for key := range m.written { // of routes that no node wants nothing is left, in the cloud or in the ledger
+			if withinAny(key.prefix, m.cluster) && !m.desired().Unroutable[key.prefix] && !slices.ContainsFunc(wants, func(w DesiredRoute) bool { return w.key() == key }) {
+				t.Fatalf("the ledger still has %v", key)
 			}
 		}
 	})
@@ -158,11 +158,11 @@ func TestPlan_ForeignUntouched(t *testing.T) {
 				continue
 			}
 			for _, r := range remove.Routes {
-				p, ok := r.canonical()
-				if !ok || !inside(p.prefix, m.cluster) {
+				key, ok := r.parseKey()
+				if !ok || !withinAny(key.prefix, m.cluster) {
 					t.Fatalf("removes %v, which is outside the cluster CIDRs", r)
 				}
-				if actual.ownerOf(p, &desired) != ours {
+				if actual.ownerOf(key, &desired) != ours {
 					t.Fatalf("removes %v, which is not ours", r)
 				}
 			}

@@ -31,8 +31,8 @@ func (c *Controller) widenPorts(ctx context.Context, s *snapshot) (err error) {
 func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope
 	podCIDRs := map[netip.Prefix]bool{}
-	for p := range s.written.routes {
-		scope.Addresses = append(scope.Addresses, p.hop.String())
+	for key := range s.written.routes {
+		scope.Addresses = append(scope.Addresses, key.nextHop.String())
 	}
 	for a := range s.written.clusterPairs { // its Node may be deleted
 		scope.Ports = append(scope.Ports, a.portID)
@@ -48,9 +48,9 @@ func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 			}
 		}
 	}
-	for p := range pairsOf(s.router) {
-		if podCIDRs[p.prefix] || inside(p.prefix, ranges) {
-			scope.Addresses = append(scope.Addresses, p.hop.String())
+	for key := range routeKeysOf(s.router) {
+		if podCIDRs[key.prefix] || withinAny(key.prefix, ranges) {
+			scope.Addresses = append(scope.Addresses, key.nextHop.String())
 		}
 	}
 	return scope.With(neutron.Scope{})

@@ -81,16 +81,16 @@ func joinPrefixes(prefixes []netip.Prefix) string {
 }
 
 // noteRoutesWritten warns of the added routes that somebody had removed.
-func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, added []pair) {
+func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, added []routeKey) {
 	v := c.latest.Load()
 	restored := map[*v1.Node][]string{}
-	for _, p := range added {
-		node := v.nodes[v.wanted[p]]
+	for _, key := range added {
+		node := v.nodes[v.wanted[key]]
 		if node == nil {
 			continue
 		}
-		if _, wasRemoved := c.sightings.add(place{routerID, p.hop}, node.UID, p.prefix); wasRemoved {
-			restored[node] = append(restored[node], p.String())
+		if _, wasRemoved := c.sightings.add(place{routerID, key.nextHop}, node.UID, key.prefix); wasRemoved {
+			restored[node] = append(restored[node], key.String())
 			routesRepaired.Inc()
 		}
 	}

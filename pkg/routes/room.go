@@ -28,14 +28,14 @@ type applicant struct {
 	node    *v1.Node
 	urgency urgency
 	// has are its routes on the router, needs those that the batch adds.
-	has, needs []pair
+	has, needs []routeKey
 }
 
 // applicants are sorted: the first gets room first.
 type applicants []*applicant
 
 // applicants returns the nodes that lack routes on the router, for a batch that adds some. v may be nil.
-func (v *view) applicants(present map[pair]bool, add []pair) applicants {
+func (v *view) applicants(present map[routeKey]bool, add []routeKey) applicants {
 	if v == nil || len(add) == 0 {
 		return nil
 	}
@@ -47,10 +47,10 @@ func (v *view) applicants(present map[pair]bool, add []pair) applicants {
 			byNode[w.Node] = a
 		}
 		switch {
-		case present[w.pair()]:
-			a.has = append(a.has, w.pair())
-		case slices.Contains(add, w.pair()):
-			a.needs = append(a.needs, w.pair())
+		case present[w.key()]:
+			a.has = append(a.has, w.key())
+		case slices.Contains(add, w.key()):
+			a.needs = append(a.needs, w.key())
 		}
 	}
 	var all applicants
@@ -76,23 +76,25 @@ func (v *view) applicants(present map[pair]bool, add []pair) applicants {
 }
 
 // sort orders routes like their nodes, so that a limit cuts through one node at most. Routes of no applicant come last.
-func (all applicants) sort(add []pair) {
-	ahead := map[pair]int{}
+func (all applicants) sort(add []routeKey) {
+	ahead := map[routeKey]int{}
 	for i, a := range all {
-		for _, p := range a.needs {
-			ahead[p] = len(all) - i
+		for _, key := range a.needs {
+			ahead[key] = len(all) - i
 		}
 	}
-	slices.SortFunc(add, func(p, q pair) int { return cmp.Or(cmp.Compare(ahead[q], ahead[p]), p.compare(q)) })
+	slices.SortFunc(add, func(key, other routeKey) int {
+		return cmp.Or(cmp.Compare(ahead[other], ahead[key]), key.compare(other))
+	})
 }
 
 // displaced returns the routes that the last applicants give up so that the first become whole. A route is taken only
 // if that completes a node, so routes never move back and forth.
-func (all applicants) displaced(room int) []pair {
-	var taken []pair
+func (all applicants) displaced(room int) []routeKey {
+	var taken []routeKey
 	last := len(all) - 1
 	for i := 0; i <= last && all[i].urgency < staysClosed; i++ {
-		var offered []pair
+		var offered []routeKey
 		for room+len(offered) < len(all[i].needs) {
 			if last == i || all[last].urgency == mayHavePods {
 				return taken

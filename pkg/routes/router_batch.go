@@ -30,13 +30,13 @@ type routerBatch struct {
 	// atomic: routes are added and removed individually, and not by writing the whole list.
 	atomic bool
 	// add and remove are what must be written, sorted; a pair is in one at most.
-	add, remove []pair
-	added       []pair // those of add that are on the router now
-	asked       map[pair]intent
-	failed      map[pair]error
+	add, remove []routeKey
+	added       []routeKey // those of add that are on the router now
+	asked       map[routeKey]intent
+	failed      map[routeKey]error
 	ledgerErr   error // the error of the ledger write
 	// overLimit are the pairs beyond the router's limit, limit is the cloud's error.
-	overLimit []pair
+	overLimit []routeKey
 	limit     error
 	calls     int // calls left
 	// nextHopsChecked: next hops were already compared with the router's subnets.
@@ -44,28 +44,28 @@ type routerBatch struct {
 }
 
 // addPlanned adds the routes that the latest plan creates anyway.
-func (r *routerBatch) addPlanned(present map[pair]bool) {
+func (r *routerBatch) addPlanned(present map[routeKey]bool) {
 	if len(r.add) == 0 {
 		return
 	}
-	for _, p := range r.table.hooks.plannedRoutes() {
-		if _, asked := r.asked[p]; !asked && !present[p] && len(r.add) < batchRoutes {
-			r.asked[p] = wantPresent
-			r.add = append(r.add, p)
+	for _, key := range r.table.hooks.plannedRoutes() {
+		if _, asked := r.asked[key]; !asked && !present[key] && len(r.add) < batchRoutes {
+			r.asked[key] = wantPresent
+			r.add = append(r.add, key)
 		}
 	}
 }
 
 // skipBackedOff drops routes that are still in backoff.
 func (r *routerBatch) skipBackedOff() {
-	r.add = slices.DeleteFunc(r.add, func(p pair) bool {
-		err := r.table.backoff.Active(p)
+	r.add = slices.DeleteFunc(r.add, func(key routeKey) bool {
+		err := r.table.backoff.Active(key)
 		if err != nil {
-			r.failed[p] = err
+			r.failed[key] = err
 		}
 		return err != nil
 	})
-	slices.SortFunc(r.remove, pair.compare)
+	slices.SortFunc(r.remove, routeKey.compare)
 }
 
 // limitToCapacity drops routes beyond the known limit of the router, after making room for whole nodes. It records no
@@ -83,7 +83,7 @@ func (r *routerBatch) limitToCapacity(router Router, waiting applicants) {
 }
 
 // record writes the ledger ahead of the router, with one save.
-func (r *routerBatch) record(ctx context.Context, add, remove []pair) {
+func (r *routerBatch) record(ctx context.Context, add, remove []routeKey) {
 	r.ledgerErr = r.table.ledger.update(ctx, append(add, r.add...), remove)
 	if r.ledgerErr == nil {
 		return
@@ -122,7 +122,7 @@ func (r *routerBatch) write(ctx context.Context) {
 
 // send writes one set of changes, and handles a busy router and lost responses by reading again and sending only what
 // is still missing.
-func (r *routerBatch) send(ctx context.Context, add, remove []pair) error {
+func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 	for attempt := 1; ; attempt++ {
 		router, err := r.table.seen(ctx)
 		if err != nil {
@@ -158,21 +158,21 @@ func (r *routerBatch) send(ctx context.Context, add, remove []pair) error {
 }
 
 // step returns the write that is needed, or nil.
-func (r *routerBatch) step(router Router, add, remove []pair) step.Step {
-	present := pairsOf(router)
+func (r *routerBatch) step(router Router, add, remove []routeKey) step.Step {
+	present := routeKeysOf(router)
 	var fresh []Route
-	for _, p := range add {
-		if !present[p] {
-			fresh = append(fresh, p.route())
+	for _, key := range add {
+		if !present[key] {
+			fresh = append(fresh, key.route())
 		}
 	}
-	off := make(map[pair]bool, len(remove))
-	for _, p := range remove {
-		off[p] = true
+	off := make(map[routeKey]bool, len(remove))
+	for _, key := range remove {
+		off[key] = true
 	}
 	var stale, kept []Route
 	for _, route := range router.Routes {
-		if p, ok := route.canonical(); ok && off[p] {
+		if key, ok := route.parseKey(); ok && off[key] {
 			stale = append(stale, route)
 		} else {
 			kept = append(kept, route)
@@ -191,9 +191,9 @@ func (r *routerBatch) step(router Router, add, remove []pair) step.Step {
 	}
 }
 
-func (r *routerBatch) fail(pairs []pair, err error) {
-	for _, p := range pairs {
-		r.failed[p] = err
+func (r *routerBatch) fail(routes []routeKey, err error) {
+	for _, key := range routes {
+		r.failed[key] = err
 	}
 }
 
@@ -212,9 +212,9 @@ func (t *table) call(ctx context.Context, s step.Step) (Router, error) {
 }
 
 // recordAccepted forgets refusals and a limit that the router has passed.
-func (t *table) recordAccepted(added []pair) {
-	for _, p := range added {
-		t.backoff.Reset(p)
+func (t *table) recordAccepted(added []routeKey) {
+	for _, key := range added {
+		t.backoff.Reset(key)
 	}
 	t.mu.Lock()
 	present := len(t.router.Routes)

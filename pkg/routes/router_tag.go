@@ -154,14 +154,14 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 // has a route on the router, or "". A rolling replacement of nodes removes the newest one last.
 func (v *view) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
 	nodes = make(map[string]*v1.Node, len(v.nodes))
-	present := pairsOf(router)
+	present := routeKeysOf(router)
 	for _, w := range v.desired.Wants {
 		port, node := v.actual.ports.byID[w.PortID], v.nodes[w.Node]
 		if port == nil || port.DeviceID == "" {
 			continue
 		}
 		nodes[port.DeviceID] = node
-		if present[w.pair()] && (newest == "" || !node.CreationTimestamp.Before(&nodes[newest].CreationTimestamp)) {
+		if present[w.key()] && (newest == "" || !node.CreationTimestamp.Before(&nodes[newest].CreationTimestamp)) {
 			newest = port.DeviceID
 		}
 	}

@@ -20,10 +20,10 @@ func settledSight(n int) *snapshot {
 		m.node(name, addresses, cidrs)
 		port := m.port("port-"+name, "server-"+name, addresses...)
 		for f, cidr := range cidrs {
-			p, _ := Route{cidr, addresses[f]}.canonical()
-			m.router.Routes = append(m.router.Routes, p.route())
-			m.written[p] = true
-			port.AddressPairs = append(port.AddressPairs, AddressPair{IPAddress: p.prefix.String()})
+			key, _ := Route{cidr, addresses[f]}.parseKey()
+			m.router.Routes = append(m.router.Routes, key.route())
+			m.written[key] = true
+			port.AddressPairs = append(port.AddressPairs, AddressPair{IPAddress: key.prefix.String()})
 		}
 	}
 	return &snapshot{

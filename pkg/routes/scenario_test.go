@@ -61,7 +61,7 @@ func (m *model) answer(t *testing.T, words []string, _ string) string {
 	case "security":
 		m.find("port-" + arg(1)).PortSecurity = false
 	case "forget":
-		m.written = map[pair]bool{}
+		m.written = map[routeKey]bool{}
 	default:
 		return m.show(t, words[0])
 	}

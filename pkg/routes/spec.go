@@ -28,7 +28,7 @@ type DesiredRoute struct {
 	PortID string
 }
 
-func (r DesiredRoute) pair() pair { return pair{r.Prefix, r.NextHop} }
+func (r DesiredRoute) key() routeKey { return routeKey{r.Prefix, r.NextHop} }
 
 // Problem is a pod CIDR that cannot be routed at present.
 type Problem struct {
@@ -68,7 +68,7 @@ type Desired struct {
 	// conflicts and foreignRoutes are set by withholdConflicting. foreignRoutes are the routes of others whose next hop
 	// decides something, each with whether the router still has it.
 	conflicts     []conflict
-	foreignRoutes map[pair]bool
+	foreignRoutes map[routeKey]bool
 	// hadRoute are the nodes whose condition says that their routes existed.
 	hadRoute map[string]bool
 	// portless are the nodes that name a server and have no visible port.
@@ -221,7 +221,7 @@ func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []
 	case len(writable) == 0:
 		d.Unroutable[prefix] = true
 		return DesiredRoute{}, noNextHop(prefix, own, attached)
-	case !inside(prefix, d.ClusterCIDRs):
+	case !withinAny(prefix, d.ClusterCIDRs):
 		return DesiredRoute{}, fmt.Errorf("%w %v (--cluster-cidr)", errOutside, d.ClusterCIDRs)
 	}
 	return writable[0], nil
@@ -243,9 +243,9 @@ func checkUnused(prefix netip.Prefix, ports *portIndex, attached attachment) err
 
 func noNextHop(prefix netip.Prefix, own []*Port, attached attachment) error {
 	if attached.subnets == nil {
-		return fmt.Errorf("no %s address to route it to: %s", family(prefix.Addr()), describePorts(own))
+		return fmt.Errorf("no %s address to route it to: %s", familyName(prefix.Addr()), describePorts(own))
 	}
-	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", family(prefix.Addr()), describePorts(own), attached)
+	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", familyName(prefix.Addr()), describePorts(own), attached)
 }
 
 // routesToPorts completes the route with each address of its family that the ports have on some subnets: first the

@@ -25,14 +25,14 @@ const (
 
 // change is one caller's request: add a pair to the router, remove it, or only update the ledger.
 type change struct {
-	pair   pair
+	key    routeKey
 	remove bool
 	ledger *ledgerChange
 }
 
 type ledgerChange struct {
-	add    []pair // ours, but written by another controller
-	remove []pair // no route or address pair is left
+	add    []routeKey // ours, but written by another controller
+	remove []routeKey // no route or address pair is left
 }
 
 // table writes the routes of one router. All writes pass through its group: requests that arrive during one call form
@@ -51,25 +51,25 @@ type table struct {
 	writes int  // begun and ended; a read that overlaps a write may be older than it
 
 	limit   routeLimit
-	backoff backoff.Keyed[pair]
+	backoff backoff.Keyed[routeKey]
 }
 
 // tableHooks are the table's callbacks into the controller.
 type tableHooks struct {
 	// plannedRoutes are the pairs that the current plan adds. The first caller
 	// writes them all, since the others will request them in a moment.
-	plannedRoutes func() []pair
+	plannedRoutes func() []routeKey
 	// applicants are the nodes that compete for the room on the router.
-	applicants func(present map[pair]bool, add []pair) applicants
+	applicants func(present map[routeKey]bool, add []routeKey) applicants
 	// attached reads the router's subnets again.
 	attached func(ctx context.Context) (attachment, error)
 	// limited is called with the routes beyond the router's limit.
-	limited func(ctx context.Context, err *LimitError, refused []pair)
+	limited func(ctx context.Context, err *LimitError, refused []routeKey)
 	// countRoutes counts the routes of ours on the router and those wanted.
 	countRoutes func(router Router) (own, wanted int)
 	// removing is called before a route is removed, and written with the routes that a batch has added.
 	removing func(from place)
-	written  func(ctx context.Context, routerID string, added []pair)
+	written  func(ctx context.Context, routerID string, added []routeKey)
 }
 
 func newTable(api RouterAPI, ledger *ledgerCache, hooks tableHooks) *table {
@@ -133,8 +133,8 @@ func (t *table) commit(ctx context.Context, changes []change) []error {
 	if err != nil {
 		return slices.Repeat([]error{err}, len(changes))
 	}
-	for _, p := range r.remove {
-		t.hooks.removing(place{r.routerID, p.hop})
+	for _, key := range r.remove {
+		t.hooks.removing(place{r.routerID, key.nextHop})
 	}
 	r.write(ctx)
 	t.hooks.written(ctx, r.routerID, r.added)
@@ -148,8 +148,8 @@ func (t *table) commit(ctx context.Context, changes []change) []error {
 		switch {
 		case c.ledger != nil:
 			errs[i] = r.ledgerErr
-		case c.remove == r.asked[c.pair].removed():
-			errs[i] = r.failed[c.pair]
+		case c.remove == r.asked[c.key].removed():
+			errs[i] = r.failed[c.key]
 		}
 	}
 	return errs
@@ -157,12 +157,12 @@ func (t *table) commit(ctx context.Context, changes []change) []error {
 
 // remove removes routes from the router without the queue and the ledger. It is for a table of a router that no
 // Controller writes.
-func (t *table) remove(ctx context.Context, pairs map[pair]bool) error {
+func (t *table) remove(ctx context.Context, routes map[routeKey]bool) error {
 	features, err := t.api.Features(ctx)
 	if err != nil {
 		return err
 	}
-	return (&routerBatch{table: t, atomic: features.AtomicRoutes}).send(ctx, nil, slices.Collect(maps.Keys(pairs)))
+	return (&routerBatch{table: t, atomic: features.AtomicRoutes}).send(ctx, nil, slices.Collect(maps.Keys(routes)))
 }
 
 // intent is what a batch wants of one pair. wantPresent wins over wantAbsent,
@@ -186,8 +186,8 @@ func (t *table) open(ctx context.Context, changes []change) (*routerBatch, error
 	if err != nil {
 		return nil, err
 	}
-	r := &routerBatch{table: t, routerID: router.ID, atomic: features.AtomicRoutes, calls: callBudget, asked: map[pair]intent{}, failed: map[pair]error{}}
-	var ledgerAdd, ledgerRemove []pair
+	r := &routerBatch{table: t, routerID: router.ID, atomic: features.AtomicRoutes, calls: callBudget, asked: map[routeKey]intent{}, failed: map[routeKey]error{}}
+	var ledgerAdd, ledgerRemove []routeKey
 	for _, c := range changes {
 		if c.ledger != nil {
 			ledgerAdd, ledgerRemove = append(ledgerAdd, c.ledger.add...), append(ledgerRemove, c.ledger.remove...)
@@ -197,15 +197,15 @@ func (t *table) open(ctx context.Context, changes []change) (*routerBatch, error
 		if c.remove {
 			want = wantAbsent
 		}
-		r.asked[c.pair] = max(r.asked[c.pair], want)
+		r.asked[c.key] = max(r.asked[c.key], want)
 	}
-	present := pairsOf(router)
-	for p, want := range r.asked {
+	present := routeKeysOf(router)
+	for key, want := range r.asked {
 		switch {
-		case want == wantAbsent && present[p]:
-			r.remove = append(r.remove, p)
-		case want == wantPresent && !present[p]:
-			r.add = append(r.add, p)
+		case want == wantAbsent && present[key]:
+			r.remove = append(r.remove, key)
+		case want == wantPresent && !present[key]:
+			r.add = append(r.add, key)
 		}
 	}
 	r.addPlanned(present)
@@ -214,7 +214,7 @@ func (t *table) open(ctx context.Context, changes []change) (*routerBatch, error
 	waiting := t.hooks.applicants(present, r.add)
 	waiting.sort(r.add)
 	r.limitToCapacity(router, waiting)
-	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(p pair) bool { return present[p] || r.asked[p] == wantPresent })
+	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(key routeKey) bool { return present[key] || r.asked[key] == wantPresent })
 	r.record(ctx, append(ledgerAdd, wanted...), ledgerRemove)
 	return r, nil
 }
@@ -237,12 +237,12 @@ func (t *table) apply(ctx context.Context, s step.Step) error {
 	return err
 }
 
-func pairsOf(router Router) map[pair]bool {
-	pairs := make(map[pair]bool, len(router.Routes))
+func routeKeysOf(router Router) map[routeKey]bool {
+	keys := make(map[routeKey]bool, len(router.Routes))
 	for _, r := range router.Routes {
-		if p, ok := r.canonical(); ok {
-			pairs[p] = true
+		if key, ok := r.parseKey(); ok {
+			keys[key] = true
 		}
 	}
-	return pairs
+	return keys
 }

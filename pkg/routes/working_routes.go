@@ -18,13 +18,13 @@ var (
 
 // manages reports whether the prefix may be a pod CIDR of this cluster: by --cluster-cidr, or by the routes that nodes have.
 func (d *Desired) manages(prefix netip.Prefix) bool {
-	return inside(prefix, d.ClusterCIDRs) || d.pools[podcidr.PoolOf(prefix)]
+	return withinAny(prefix, d.ClusterCIDRs) || d.pools[podcidr.PoolOf(prefix)]
 }
 
 // keepWorking corrects the result of spec by what the cloud has. The rules of spec are for new routes: one that works
 // keeps its next hop, and is wanted with a warning where a rule would refuse it. It reads nothing but its arguments.
 func (d *Desired) keepWorking(actual *Actual) {
-	existing := existingRoutes{actual, pairsOf(actual.Router)}
+	existing := existingRoutes{actual, routeKeysOf(actual.Router)}
 	for i, w := range d.Wants {
 		if route, works := existing.working(d.candidates[nodeCIDR{w.Node, w.CIDR}]); works {
 			d.Wants[i] = route
@@ -56,9 +56,9 @@ func (d *Desired) findPools(existing existingRoutes) {
 			d.pools[podcidr.PoolOf(candidates[0].Prefix)] = true
 		}
 	}
-	for p := range existing.Written {
-		if d.PodCIDRs[p.prefix] != "" {
-			d.pools[podcidr.PoolOf(p.prefix)] = true
+	for key := range existing.Written {
+		if d.PodCIDRs[key.prefix] != "" {
+			d.pools[podcidr.PoolOf(key.prefix)] = true
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (d *Desired) reassign(route DesiredRoute) {
 // existingRoutes is Actual with an index of the router's routes.
 type existingRoutes struct {
 	*Actual
-	present map[pair]bool
+	present map[routeKey]bool
 }
 
 // works reports whether the route and its pair exist. A recorded route whose port has lost the pair counts too, and so
@@ -103,7 +103,7 @@ func (e existingRoutes) works(route DesiredRoute) bool {
 	if e.PairsOnly {
 		return allowed
 	}
-	return e.present[route.pair()] && (allowed || e.Written[route.pair()])
+	return e.present[route.key()] && (allowed || e.Written[route.key()])
 }
 
 // working returns the first of the candidates that works.
@@ -121,8 +121,8 @@ func (e existingRoutes) working(candidates []DesiredRoute) (DesiredRoute, bool) 
 
 // leadToOthers reports whether the router sends the prefix to a port that belongs to no node.
 func (e existingRoutes) leadToOthers(prefix netip.Prefix, desired *Desired) bool {
-	for p := range e.present {
-		if p.prefix == prefix && e.ownerOf(p, desired) == contested {
+	for key := range e.present {
+		if key.prefix == prefix && e.ownerOf(key, desired) == contested {
 			return true
 		}
 	}
