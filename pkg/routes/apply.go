@@ -14,13 +14,13 @@ import (
 
 // createRoute writes the route of one pod CIDR and the address pairs of the node's port, if they are missing.
 // Concurrent callers share the writes.
-func (c *Controller) createRoute(ctx context.Context, v *view, want DesiredRoute) error {
+func (c *Controller) createRoute(ctx context.Context, obs *observation, want DesiredRoute) error {
 	// Both at once: after the router, the ports would trickle in one by one,
 	// and after the ports, the router's batch would be cut into pieces.
 	var wg sync.WaitGroup
 	var portErr error
-	if port := v.actual.ports.byID[want.PortID]; v.actual.filters(port) {
-		wg.Go(func() { portErr = c.allow(ctx, v, want) })
+	if port := obs.actual.ports.byID[want.PortID]; obs.actual.filters(port) {
+		wg.Go(func() { portErr = c.allow(ctx, obs, want) })
 	}
 	var routeErr error
 	if !c.pairsOnly {
@@ -38,21 +38,21 @@ func (c *Controller) createRoute(ctx context.Context, v *view, want DesiredRoute
 
 // allow writes the address pairs of a node's port. A pair needs a route or a ledger entry first: nothing else identifies
 // it when the node is gone. The first caller records those of all nodes, with one save.
-func (c *Controller) allow(ctx context.Context, v *view, want DesiredRoute) error {
-	if unwritten := v.assessment.unwritten; unwritten[want.key()] {
+func (c *Controller) allow(ctx context.Context, obs *observation, want DesiredRoute) error {
+	if unwritten := obs.assessment.unwritten; unwritten[want.key()] {
 		if err := c.ledger.ensure(ctx, want.key(), unwritten); err != nil {
 			return err
 		}
 	}
-	return c.pairs.group.Do(ctx, want.PortID, pairChange{node: want.Node, ensure: v.ensure[want.PortID]})
+	return c.pairs.group.Do(ctx, want.PortID, pairChange{node: want.Node, ensure: obs.prefixesByPort[want.PortID]})
 }
 
 // createRoutes calls createRoute for all wants at the same time.
-func (c *Controller) createRoutes(ctx context.Context, v *view, wants []DesiredRoute) []error {
+func (c *Controller) createRoutes(ctx context.Context, obs *observation, wants []DesiredRoute) []error {
 	errs := make([]error, len(wants))
 	var wg sync.WaitGroup
 	for i, want := range wants {
-		wg.Go(func() { errs[i] = c.createRoute(ctx, v, want) })
+		wg.Go(func() { errs[i] = c.createRoute(ctx, obs, want) })
 	}
 	wg.Wait()
 	return errs

@@ -44,44 +44,46 @@ func (c *Controller) PrepareNode(ctx context.Context, node *v1.Node) error {
 }
 
 func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
-	ownPorts := func(v *view) []*Port { return portsOf(node, internalIPs(node), v.actual.ports, v.actual.attached) }
-	hasPorts := func(v *view) bool { return len(podTrafficPorts(node, ownPorts(v))) > 0 }
-	v := c.latest.Load()
-	for _, look := range []freshness{cached, freshPorts} {
-		if v != nil && hasPorts(v) {
+	ownPorts := func(obs *observation) []*Port {
+		return portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
+	}
+	hasPorts := func(obs *observation) bool { return len(podTrafficPorts(node, ownPorts(obs))) > 0 }
+	obs := c.lastObservation.Load()
+	for _, reread := range []freshness{allowCached, freshPorts} {
+		if obs != nil && hasPorts(obs) {
 			break
 		}
 		var err error
-		if v, err = c.observeUntil(ctx, look, hasPorts); err != nil {
+		if obs, err = c.observeUnless(ctx, reread, hasPorts); err != nil {
 			return err
 		}
 	}
-	own := ownPorts(v)
-	if !v.actual.FilterPorts {
+	own := ownPorts(obs)
+	if !obs.actual.FilterPorts {
 		return nil // Neutron has no address pairs
 	}
 	if len(own) == 0 {
 		return errors.New("no Neutron port of the node is visible to these credentials")
 	}
-	pairs := clusterPairs{overlaps: maps.Clone(v.clusterPairs.overlaps)}
+	pairs := clusterPairs{overlaps: maps.Clone(obs.clusterPairs.overlaps)}
 	if err := c.findOverlaps(ctx, node.Name, own, pairs.overlaps); err != nil {
 		return err
 	}
 	initialized := *node
 	initialized.Spec.Taints = nil
-	pairs.addNode(&initialized, own, c.ranges, &v.actual)
-	return c.addClusterPairs(ctx, v, pairs)
+	pairs.addNode(&initialized, own, c.ranges, &obs.actual)
+	return c.addClusterPairs(ctx, obs, pairs)
 }
 
 // observeClusterPairs compares the ports with the nodes and the ledger. It reads only subnets that it has not seen yet.
-func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, v *view) (clusterPairs, error) {
-	pairs := clusterPairs{overlaps: map[netip.Prefix]error{}, recorded: s.written.clusterPairs}
-	if !c.allowClusterCIDRs && len(s.written.clusterPairs) == 0 {
+func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *observation) (clusterPairs, error) {
+	pairs := clusterPairs{overlaps: map[netip.Prefix]error{}, recorded: s.ledger.clusterPairs}
+	if !c.allowClusterCIDRs && len(s.ledger.clusterPairs) == 0 {
 		return pairs, nil
 	}
 	nodePorts, allMatched := map[string]*v1.Node{}, len(s.nodes) > 0
 	for _, node := range slices.SortedFunc(slices.Values(s.nodes), compareAge) {
-		own := portsOf(node, internalIPs(node), s.ports, v.actual.attached)
+		own := portsOf(node, internalIPs(node), s.ports, obs.actual.attached)
 		allMatched = allMatched && (len(own) > 0 || !Uninitialized(node))
 		for _, port := range own {
 			nodePorts[port.ID] = node
@@ -89,13 +91,13 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, v *vi
 		if !c.allowClusterCIDRs {
 			continue
 		}
-		pairs.addNode(node, own, c.ranges, &v.actual)
+		pairs.addNode(node, own, c.ranges, &obs.actual)
 		if err := c.findOverlaps(ctx, node.Name, own, pairs.overlaps); err != nil {
 			return clusterPairs{}, err
 		}
 	}
 	if len(nodePorts) > 0 { // otherwise the credentials may be for another project
-		pairs.sortEntries(s.written.clusterPairs, nodePorts, allMatched, &v.actual)
+		pairs.sortEntries(s.ledger.clusterPairs, nodePorts, allMatched, &obs.actual)
 	}
 	return pairs, nil
 }
@@ -104,14 +106,14 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, v *vi
 // nothing else tells these pairs from those of users. The first caller records those of all nodes in the view.
 //
 // The pairs that the view shows pass through the port's queue too, because their removal may be in progress.
-func (c *Controller) addClusterPairs(ctx context.Context, v *view, pairs clusterPairs) error {
+func (c *Controller) addClusterPairs(ctx context.Context, obs *observation, pairs clusterPairs) error {
 	var errs []error
 	for _, m := range pairs.missing {
 		if err := pairs.refusal(m); err != nil && !slices.Contains(errs, err) {
 			errs = append(errs, err)
 		}
 	}
-	expected := func() []allowance { return v.clusterPairs.writable(v.clusterPairs.missing) }
+	expected := func() []allowance { return obs.clusterPairs.writable(obs.clusterPairs.missing) }
 	if err := c.ledger.ensureClusterPairs(ctx, pairs.writable(pairs.missing), expected); err != nil {
 		return err
 	}
@@ -135,71 +137,71 @@ func prefixesByPort(all []allowance) map[string][]netip.Prefix {
 
 // syncClusterPairs adds the missing pairs of initialized nodes, and removes this cluster's pairs from the ports of
 // deleted Nodes. It returns only the errors of removals, because the others are events.
-func (c *Controller) syncClusterPairs(ctx context.Context, v *view) error {
+func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) error {
 	byNode := map[string][]clusterPair{}
-	for _, m := range v.clusterPairs.missing {
+	for _, m := range obs.clusterPairs.missing {
 		byNode[m.node] = append(byNode[m.node], m)
 	}
 	// PrepareNode shares the queue of ports, and must not wait for thousands of other nodes.
 	var writes errgroup.Group
 	writes.SetLimit(portWrites)
 	for name, missing := range byNode {
-		if !Uninitialized(v.nodes[name]) {
+		if !Uninitialized(obs.nodes[name]) {
 			writes.Go(func() error {
-				c.restoreClusterPairs(ctx, v, missing)
+				c.restoreClusterPairs(ctx, obs, missing)
 				return nil
 			})
 		}
 	}
-	for portID, prefixes := range prefixesByPort(v.clusterPairs.unused) {
+	for portID, prefixes := range prefixesByPort(obs.clusterPairs.unused) {
 		writes.Go(func() error {
-			if c.mayBeNodePort(v, portID) {
+			if c.mayBeNodePort(obs, portID) {
 				return nil
 			}
 			return c.pairs.group.Do(ctx, portID, pairChange{remove: prefixes})
 		})
 	}
-	for _, p := range v.clusterPairs.needed {
+	for _, p := range obs.clusterPairs.needed {
 		// A node may wait for a route from before allow-cluster-cidr was set. Not every network plugin would open it.
-		if node := v.nodes[p.node]; waitsForRoutes(node) && byNode[p.node] == nil {
+		if node := obs.nodes[p.node]; waitsForRoutes(node) && byNode[p.node] == nil {
 			c.open(ctx, node)
 		}
 	}
 	err := writes.Wait()
-	if len(v.clusterPairs.obsolete) > 0 {
-		err = cloud.Join(err, c.ledger.dropClusterPairs(ctx, v.clusterPairs.obsolete))
+	if len(obs.clusterPairs.obsolete) > 0 {
+		err = cloud.Join(err, c.ledger.dropClusterPairs(ctx, obs.clusterPairs.obsolete))
 	}
 	return err
 }
 
 // restoreClusterPairs adds the missing pairs of one initialized node, or records why it cannot.
-func (c *Controller) restoreClusterPairs(ctx context.Context, v *view, missing []clusterPair) {
-	pairs := clusterPairs{needed: missing, missing: missing, overlaps: v.clusterPairs.overlaps, recorded: v.clusterPairs.recorded}
-	if err := c.addClusterPairs(ctx, v, pairs); err != nil && ctx.Err() == nil {
-		c.recordEvent(v.nodes[missing[0].node], eventClusterCIDRNotAllowed, "",
+func (c *Controller) restoreClusterPairs(ctx context.Context, obs *observation, missing []clusterPair) {
+	pairs := clusterPairs{needed: missing, missing: missing, overlaps: obs.clusterPairs.overlaps, recorded: obs.clusterPairs.recorded}
+	if err := c.addClusterPairs(ctx, obs, pairs); err != nil && ctx.Err() == nil {
+		c.recordEvent(obs.nodes[missing[0].node], eventClusterCIDRNotAllowed, "",
 			"The node's pods need a tunnel, because its port does not allow the cluster CIDR: "+cloud.Text(err))
 	}
 }
 
 // mayBeNodePort reports whether a node that has registered since the view has the port, or has not been matched with its
 // ports yet.
-func (c *Controller) mayBeNodePort(v *view, portID string) bool {
+func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 	return slices.ContainsFunc(c.nodes(), func(node *v1.Node) bool {
-		if seen := v.nodes[node.Name]; seen != nil && seen.UID == node.UID {
+		if seen := obs.nodes[node.Name]; seen != nil && seen.UID == node.UID {
 			return false
 		}
-		own := portsOf(node, internalIPs(node), v.actual.ports, v.actual.attached)
+		own := portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
 		return len(own) == 0 || slices.ContainsFunc(own, func(port *Port) bool { return port.ID == portID })
 	})
 }
 
 // recordClusterPairsOff warns for as long as a node has a pair from the time when allow-cluster-cidr was on.
-func (c *Controller) recordClusterPairsOff(v *view) {
-	if c.allowClusterCIDRs || len(v.clusterPairs.kept) == 0 {
+func (c *Controller) recordClusterPairsOff(obs *observation) {
+	if c.allowClusterCIDRs || len(obs.clusterPairs.kept) == 0 {
 		return
 	}
-	cidrs := sortedUnique(lists.Map(v.clusterPairs.kept, func(a allowance) netip.Prefix { return a.prefix }), netip.Prefix.Compare)
-	c.recordEvent(firstByName(slices.Collect(maps.Values(v.nodes))), eventClusterPairsOff, "", fmt.Sprintf(
+	cidrs := sortedUnique(lists.Map(obs.clusterPairs.kept, func(a allowance) netip.Prefix { return a.prefix }), netip.Prefix.Compare)
+	c.recordEvent(firstByName(slices.Collect(maps.Values(obs.nodes))), eventClusterPairsOff, "", fmt.Sprintf(
 		"allow-cluster-cidr is off, so new nodes get no allowed address pair for %s, and their pods are unreachable without a tunnel. "+
 			"Existing nodes keep their pairs. Set the option again, or return to the tunnel and remove the pairs: docs/how-to/keep-your-cni-plugin.md#return-to-the-tunnel",
 		joinPrefixes(cidrs)))

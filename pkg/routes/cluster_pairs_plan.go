@@ -45,8 +45,8 @@ func specWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region s
 		if len(own) > 0 {
 			d.visible++
 		}
-		if explained := d.addAddresses(node, internal, own); !explained && !Uninitialized(node) {
-			d.addUnknown(node)
+		if matchesPorts := d.addAddresses(node, internal, own); !matchesPorts && !Uninitialized(node) {
+			d.addMismatchedNode(node)
 		}
 		for _, cidr := range node.Spec.PodCIDRs {
 			if prefix, err := neutron.ParsePrefix(cidr); err == nil {

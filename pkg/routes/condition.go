@@ -83,8 +83,8 @@ func (c *corrections) tried(node *v1.Node, open bool) bool {
 }
 
 // maskPlugin returns a node with a plugin's condition as the framework has to see it. v may be nil.
-func (c *Controller) maskPlugin(node *v1.Node, v *view) *v1.Node {
-	routed := v != nil && v.complete(node)
+func (c *Controller) maskPlugin(node *v1.Node, obs *observation) *v1.Node {
+	routed := obs != nil && obs.hasAllRoutes(node)
 	switch {
 	case c.corrections.tried(node, routed):
 		return withOwnCondition(node, routed)
@@ -105,18 +105,18 @@ func withOwnCondition(node *v1.Node, open bool) *v1.Node {
 	return &masked
 }
 
-// complete reports whether all routes and pairs of the node exist.
-func (v *view) complete(node *v1.Node) bool {
+// hasAllRoutes reports whether all routes and pairs of the node exist.
+func (obs *observation) hasAllRoutes(node *v1.Node) bool {
 	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool {
-		i, wanted := v.wants[nodeCIDR{node.Name, cidr}]
-		return !wanted || !v.assessment.states[i].healthy()
+		i, wanted := obs.routeIndex[nodeCIDR{node.Name, cidr}]
+		return !wanted || !obs.assessment.states[i].healthy()
 	})
 }
 
 // noteOpenNodes fills wasOpen before the view is published. before may be nil.
-func (v *view) noteOpenNodes(before *view) {
-	v.wasOpen = make(map[types.UID]bool, len(v.nodes))
-	for _, node := range v.nodes {
-		v.wasOpen[node.UID] = isOpen(node) || before != nil && before.wasOpen[node.UID]
+func (obs *observation) noteOpenNodes(before *observation) {
+	obs.wasOpen = make(map[types.UID]bool, len(obs.nodes))
+	for _, node := range obs.nodes {
+		obs.wasOpen[node.UID] = isOpen(node) || before != nil && before.wasOpen[node.UID]
 	}
 }

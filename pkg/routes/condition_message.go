@@ -14,14 +14,14 @@ import (
 // say what a node waits for.
 
 // waitingMessage returns the message for a node that waits for its routes. v may be nil.
-func waitingMessage(node *v1.Node, v *view) string {
+func waitingMessage(node *v1.Node, obs *observation) string {
 	if len(node.Spec.PodCIDRs) == 0 {
 		return "The node has no pod CIDR, so it cannot get pod routes. If this persists, check that kube-controller-manager runs with " +
 			"--allocate-node-cidrs=true and that its --cluster-cidr has a free range"
 	}
 	for _, cidr := range node.Spec.PodCIDRs {
 		var conflict conflictError
-		if v != nil && errors.As(v.problems[nodeCIDR{node.Name, cidr}], &conflict) {
+		if obs != nil && errors.As(obs.problems[nodeCIDR{node.Name, cidr}], &conflict) {
 			return conflictMessage(cidr, conflict.Error())
 		}
 	}
@@ -41,9 +41,9 @@ func (c *Controller) watchMessages(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		v := c.latest.Load()
+		obs := c.lastObservation.Load()
 		for _, node := range c.nodes() {
-			if err := c.gate.setMessage(ctx, node, waitingMessage(node, v)); err != nil && ctx.Err() == nil {
+			if err := c.gate.setMessage(ctx, node, waitingMessage(node, obs)); err != nil && ctx.Err() == nil {
 				klog.FromContext(ctx).V(2).Info("Cannot update the message of the node's condition; the next reconcile retries", "node", node.Name, "reason", err)
 			}
 		}

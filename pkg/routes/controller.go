@@ -75,14 +75,14 @@ type Controller struct {
 	found            string        // the router found on the nodes' subnets
 	external         externalNetwork
 	announced        string
-	explained        map[string]bool
+	knownMismatches  map[string]bool
 	hops             nextHops
 	conflicts        conflictHistory
 	serverAnswers    map[string]serverAnswer // by nodeFingerprint
 	recordedRouterID atomic.Value            // the id of the router that the ledger names, a string
 	portsStale       atomic.Bool             // a port in the cached list no longer exists
 	scope            atomic.Pointer[neutron.Scope]
-	latest           atomic.Pointer[view]
+	lastObservation  atomic.Pointer[observation]
 }
 
 var _ cloudprovider.Routes = (*Controller)(nil)
@@ -117,7 +117,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 	c.table = newTable(api, c.ledger, tableHooks{
 		plannedRoutes: c.plannedRoutes,
 		applicants: func(present map[routeKey]bool, add []routeKey) applicants {
-			return c.latest.Load().applicants(present, add)
+			return c.lastObservation.Load().applicants(present, add)
 		},
 		attached:    c.refreshAttachment,
 		limited:     c.recordRouteLimit,
@@ -144,37 +144,37 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 // computed from the ports, and a stale one is a leftover beside the right one.
 func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider.Route, error) {
 	c.listedOnce.Do(func() { close(c.listed) })
-	look := freshRouter
-	if last := c.latest.Load(); last != nil && last.inSync() && c.table.recent(routerCacheTTL) {
-		look = cached
+	reread := freshRouter
+	if last := c.lastObservation.Load(); last != nil && last.inSync() && c.table.recent(routerCacheTTL) {
+		reread = allowCached
 	}
-	v, err := c.observe(ctx, look)
-	if err == nil && v != nil && v.needsRouter() {
-		v, err = c.observe(ctx, freshRouter) // writes are based on the router's current state
+	obs, err := c.observe(ctx, reread)
+	if err == nil && obs != nil && obs.needsFreshRouter() {
+		obs, err = c.observe(ctx, freshRouter) // writes are based on the router's current state
 	}
 	if err != nil {
 		c.recordBlocked(err)
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
-	if v == nil {
+	if obs == nil {
 		return nil, nil
 	}
-	c.recordForeignRoutes(v)
-	c.recordWarnings(v)
-	c.noteRouter(ctx, v)
-	c.recordClusterPairsOff(v)
-	if len(v.clusterPairs.unused)+len(v.clusterPairs.obsolete) > 0 {
+	c.recordForeignRoutes(obs)
+	c.recordWarnings(obs)
+	c.noteRouter(ctx, obs)
+	c.recordClusterPairsOff(obs)
+	if len(obs.clusterPairs.unused)+len(obs.clusterPairs.obsolete) > 0 {
 		c.trigger()
 	}
-	if slices.ContainsFunc(v.assessment.leftovers, func(l leftover) bool { return !withinAny(l.prefix, c.ranges) }) {
+	if slices.ContainsFunc(obs.assessment.leftovers, func(l leftover) bool { return !withinAny(l.prefix, c.ranges) }) {
 		c.trigger() // the framework deletes no route outside --cluster-cidr
 	}
-	if a := v.assessment; len(a.unrecorded)+len(a.obsolete) > 0 {
+	if a := obs.assessment; len(a.unrecorded)+len(a.obsolete) > 0 {
 		if err := c.updateLedger(ctx, a.unrecorded, a.obsolete); err != nil {
 			klog.FromContext(ctx).Error(err, "Cannot update the route ledger")
 		}
 	}
-	return v.list(), nil
+	return obs.frameworkRoutes(), nil
 }
 
 func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) error {
@@ -189,14 +189,14 @@ func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) e
 // asks for all nodes that have a pod CIDR. A foreign node needs nothing.
 func (c *Controller) CreateRoute(ctx context.Context, _, _ string, route *cloudprovider.Route) error {
 	c.awaitInitialized(ctx)
-	v, want, err := c.want(ctx, nodeCIDR{string(route.TargetNode), route.DestinationCIDR})
+	obs, want, err := c.want(ctx, nodeCIDR{string(route.TargetNode), route.DestinationCIDR})
 	if errors.Is(err, errForeignNode) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return c.createRoute(ctx, v, want)
+	return c.createRoute(ctx, obs, want)
 }
 
 // DeleteRoute removes a leftover route from the router, and its pair from the port if that still exists. It needs
@@ -217,38 +217,38 @@ var errForeignNode = errors.New("the node is not on a server of this project")
 
 // want returns the desired route for a node's pod CIDR. For a node that joined after the last observation it observes
 // again.
-func (c *Controller) want(ctx context.Context, key nodeCIDR) (*view, DesiredRoute, error) {
-	knows := func(v *view) bool { return v.has(key) && !c.outdated(v, key) }
-	v := c.latest.Load()
-	if v == nil || !knows(v) {
+func (c *Controller) want(ctx context.Context, key nodeCIDR) (*observation, DesiredRoute, error) {
+	knows := func(obs *observation) bool { return obs.hasPodCIDR(key) && !c.outdated(obs, key) }
+	obs := c.lastObservation.Load()
+	if obs == nil || !knows(obs) {
 		var err error
-		if v, err = c.observeUntil(ctx, cached, knows); err != nil {
+		if obs, err = c.observeUnless(ctx, allowCached, knows); err != nil {
 			return nil, DesiredRoute{}, fmt.Errorf("create route %s of node %s: %w", key.cidr, key.node, err)
 		}
 	}
-	if v == nil {
+	if obs == nil {
 		return nil, DesiredRoute{}, fmt.Errorf("create route %s of node %s: there is no such node", key.cidr, key.node)
 	}
-	if v.desired.Foreign[key.node] {
+	if obs.desired.Foreign[key.node] {
 		return nil, DesiredRoute{}, errForeignNode
 	}
-	if err := v.problems[key]; err != nil {
+	if err := obs.problems[key]; err != nil {
 		return nil, DesiredRoute{}, err
 	}
-	i, ok := v.wants[key]
+	i, ok := obs.routeIndex[key]
 	if !ok {
 		return nil, DesiredRoute{}, fmt.Errorf("create route %s of node %s: the node has no such pod CIDR", key.cidr, key.node)
 	}
-	return v, v.desired.Wants[i], nil
+	return obs, obs.desired.Wants[i], nil
 }
 
 // outdated reports whether a problem in the view concerns a node that has changed since.
-func (c *Controller) outdated(v *view, key nodeCIDR) bool {
-	if v.problems[key] == nil && !v.desired.Foreign[key.node] {
+func (c *Controller) outdated(obs *observation, key nodeCIDR) bool {
+	if obs.problems[key] == nil && !obs.desired.Foreign[key.node] {
 		return false
 	}
 	current := c.node(key.node)
-	return current != nil && (v.nodes[key.node] == nil || nodeFingerprint(current) != nodeFingerprint(v.nodes[key.node]))
+	return current != nil && (obs.nodes[key.node] == nil || nodeFingerprint(current) != nodeFingerprint(obs.nodes[key.node]))
 }
 
 // node asks the informer; nil when there is no such node.
@@ -269,20 +269,20 @@ func (c *Controller) leftovers(ctx context.Context, route *cloudprovider.Route) 
 		return nil, err
 	}
 	hops := nextHopsOf(route)
-	current := func(v *view) bool {
+	current := func(obs *observation) bool {
 		return !slices.ContainsFunc(hops, func(hop netip.Addr) bool {
-			node, wanted := v.wanted[routeKey{prefix, hop}]
+			node, wanted := obs.nodeByRoute[routeKey{prefix, hop}]
 			return wanted && !c.stillWanted(node, prefix)
 		})
 	}
-	v := c.latest.Load()
-	if v == nil || !current(v) {
-		if v, err = c.observeUntil(ctx, cached, current); err != nil || v == nil {
+	obs := c.lastObservation.Load()
+	if obs == nil || !current(obs) {
+		if obs, err = c.observeUnless(ctx, allowCached, current); err != nil || obs == nil {
 			return nil, err
 		}
 	}
 	var found []leftover
-	for _, l := range v.assessment.leftovers {
+	for _, l := range obs.assessment.leftovers {
 		if l.prefix == prefix && (len(hops) == 0 || slices.Contains(hops, l.nextHop)) {
 			found = append(found, l)
 		}
@@ -302,10 +302,10 @@ func (c *Controller) stillWanted(name string, prefix netip.Prefix) bool {
 	})
 }
 
-// list renders a view for the framework, each route with its next hop, by which
-// DeleteRoute finds it again.
-func (v *view) list() []*cloudprovider.Route {
-	routes := make([]*cloudprovider.Route, 0, len(v.desired.Wants)+len(v.assessment.leftovers))
+// frameworkRoutes returns the result of ListRoutes. Each route includes its next hop, by which DeleteRoute finds it
+// again.
+func (obs *observation) frameworkRoutes() []*cloudprovider.Route {
+	routes := make([]*cloudprovider.Route, 0, len(obs.desired.Wants)+len(obs.assessment.leftovers))
 	add := func(node, cidr string, key routeKey) {
 		routes = append(routes, &cloudprovider.Route{
 			Name:                key.String(),
@@ -314,12 +314,12 @@ func (v *view) list() []*cloudprovider.Route {
 			TargetNodeAddresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: key.nextHop.String()}},
 		})
 	}
-	for i, w := range v.desired.Wants {
-		if v.assessment.states[i].healthy() {
+	for i, w := range obs.desired.Wants {
+		if obs.assessment.states[i].healthy() {
 			add(w.Node, w.CIDR, w.key())
 		}
 	}
-	for _, l := range v.assessment.leftovers {
+	for _, l := range obs.assessment.leftovers {
 		add("", l.prefix.String(), l.routeKey)
 	}
 	return routes

@@ -29,7 +29,7 @@ type serverAnswer struct {
 // findDeletedServers returns the nodes whose routes may be removed from a full router: they are not ready, Neutron lists
 // no port of theirs, and Nova confirms that their server is deleted. It makes no call unless the router has refused a
 // route. Called with observeMu held.
-func (c *Controller) findDeletedServers(ctx context.Context, v *view) map[string]bool {
+func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) map[string]bool {
 	api, can := c.routers.(LookupAPI)
 	if !can || !c.table.limit.known() {
 		c.serverAnswers = nil
@@ -38,8 +38,8 @@ func (c *Controller) findDeletedServers(ctx context.Context, v *view) map[string
 	ctx, cancel := context.WithTimeout(ctx, serverCheckTime)
 	defer cancel()
 	answers, deleted := map[string]serverAnswer{}, map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(v.desired.portless)) {
-		node := v.nodes[name]
+	for _, name := range slices.Sorted(maps.Keys(obs.desired.portless)) {
+		node := obs.nodes[name]
 		if nodestate.Ready(node) {
 			continue
 		}
@@ -74,11 +74,11 @@ func serverDeleted(ctx context.Context, api LookupAPI, node *v1.Node) bool {
 }
 
 // routesOfDeletedServers returns this cluster's routes on the router for the nodes of deleted servers, by node.
-func (v *view) routesOfDeletedServers(present map[routeKey]bool) map[string][]routeKey {
+func (obs *observation) routesOfDeletedServers(present map[routeKey]bool) map[string][]routeKey {
 	routes := map[string][]routeKey{}
 	for key := range present {
-		node := v.desired.PodCIDRs[key.prefix]
-		if v.serverDeleted[node] && (v.actual.Written[key] || slices.Contains(internalIPs(v.nodes[node]), key.nextHop)) {
+		node := obs.desired.PodCIDRs[key.prefix]
+		if obs.serverDeleted[node] && (obs.actual.Written[key] || slices.Contains(internalIPs(obs.nodes[node]), key.nextHop)) {
 			routes[node] = append(routes[node], key)
 		}
 	}

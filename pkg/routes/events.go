@@ -85,9 +85,9 @@ func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
 
 // noteRouter records which router carries the routes, across restarts, and emits an event if it has changed: the routes
 // on the previous router are left in place.
-func (c *Controller) noteRouter(ctx context.Context, v *view) {
-	id := v.actual.Router.ID
-	if c.pairsOnly || len(v.nodes) == 0 || c.recordedRouterID.Load() == id {
+func (c *Controller) noteRouter(ctx context.Context, obs *observation) {
+	id := obs.actual.Router.ID
+	if c.pairsOnly || len(obs.nodes) == 0 || c.recordedRouterID.Load() == id {
 		return
 	}
 	before, err := c.ledger.setRouter(ctx, id)
@@ -97,7 +97,7 @@ func (c *Controller) noteRouter(ctx context.Context, v *view) {
 	}
 	c.recordedRouterID.Store(id)
 	if before != "" && before != id {
-		first := v.nodes[slices.Min(slices.Collect(maps.Keys(v.nodes)))]
+		first := obs.nodes[slices.Min(slices.Collect(maps.Keys(obs.nodes)))]
 		c.recordEvent(first, eventRouterChanged, before, fmt.Sprintf(
 			"Pod routes are now added to router %s. The routes on router %s are left in place; remove them when no subnet uses that router as its gateway", id, before))
 	}
@@ -127,63 +127,63 @@ func (c *Controller) recordBlocked(err error) {
 
 // recordRouteLimit records an event on each node whose route is beyond the router's limit.
 func (c *Controller) recordRouteLimit(_ context.Context, err *LimitError, refused []routeKey) {
-	v := c.latest.Load()
-	if v == nil {
+	obs := c.lastObservation.Load()
+	if obs == nil {
 		return
 	}
 	reported := map[string]bool{}
 	for _, key := range refused {
-		if node := v.wanted[key]; !reported[node] {
+		if node := obs.nodeByRoute[key]; !reported[node] {
 			reported[node] = true
-			c.recordEvent(v.nodes[node], eventRouteLimit, fmt.Sprint(err.RouterID, err.Present, err.Limit), err.Error())
+			c.recordEvent(obs.nodes[node], eventRouteLimit, fmt.Sprint(err.RouterID, err.Present, err.Limit), err.Error())
 		}
 	}
 }
 
 func (c *Controller) recordPairLimit(_ context.Context, node string, port Port, err error) {
-	if v := c.latest.Load(); v != nil {
-		c.recordEvent(v.nodes[node], eventPairLimit, fmt.Sprint(port.ID, len(port.AddressPairs)), fmt.Sprintf(
+	if obs := c.lastObservation.Load(); obs != nil {
+		c.recordEvent(obs.nodes[node], eventPairLimit, fmt.Sprint(port.ID, len(port.AddressPairs)), fmt.Sprintf(
 			"Port %s has %s and no room for the node's pod CIDRs: %v", port.ID, step.Count(len(port.AddressPairs), "address pair"), err))
 	}
 }
 
-func (c *Controller) recordWarnings(v *view) {
-	for _, w := range v.desired.warnings {
-		c.recordEvent(v.nodes[w.Node], eventRouteInDoubt, w.CIDR, w.String())
+func (c *Controller) recordWarnings(obs *observation) {
+	for _, w := range obs.desired.warnings {
+		c.recordEvent(obs.nodes[w.Node], eventRouteInDoubt, w.CIDR, w.String())
 	}
 }
 
 // recordForeignRoutes waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
-func (c *Controller) recordForeignRoutes(v *view) {
-	if len(v.desired.early) > 0 && c.initializing.any(c.nodes) {
+func (c *Controller) recordForeignRoutes(obs *observation) {
+	if len(obs.desired.early) > 0 && c.initializing.any(c.nodes) {
 		return
 	}
 	withheld := map[routeKey]bool{}
-	for _, t := range v.desired.conflicts {
+	for _, t := range obs.desired.conflicts {
 		withheld[t.foreignRoute] = true
 		if !t.removed {
-			c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.foreignRoute), conflictMessage(t.cidr, t.describe(v.actual.Router.ID)))
+			c.recordEvent(obs.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.foreignRoute), conflictMessage(t.cidr, t.describe(obs.actual.Router.ID)))
 		}
 	}
-	for _, t := range v.assessment.contested {
+	for _, t := range obs.assessment.contested {
 		if key, _ := t.route.parseKey(); withheld[key] {
 			continue
 		}
-		c.recordEvent(v.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
+		c.recordEvent(obs.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.route), fmt.Sprintf(
 			"Router %s also routes %s to %s, an address of port %s, which belongs to no node; part of the traffic for this node's pods is sent there instead",
-			v.actual.Router.ID, t.route.Destination, t.route.NextHop, t.portID))
+			obs.actual.Router.ID, t.route.Destination, t.route.NextHop, t.portID))
 	}
 }
 
 // plannedRoutes are the pairs that the latest plan adds, as far as their next hops are certain.
 func (c *Controller) plannedRoutes() []routeKey {
-	v := c.latest.Load()
-	if v == nil {
+	obs := c.lastObservation.Load()
+	if obs == nil {
 		return nil
 	}
 	var keys []routeKey
-	for i, w := range v.desired.Wants {
-		if !v.assessment.states[i].routed && v.nextHopsCertain(w.Node) {
+	for i, w := range obs.desired.Wants {
+		if !obs.assessment.states[i].routed && obs.nextHopsCertain(w.Node) {
 			keys = append(keys, w.key())
 		}
 	}
@@ -192,11 +192,11 @@ func (c *Controller) plannedRoutes() []routeKey {
 
 // countRoutes counts the routes of this cluster on the router, and those it needs.
 func (c *Controller) countRoutes(router Router) (own, wanted int) {
-	v := c.latest.Load()
-	if v == nil {
+	obs := c.lastObservation.Load()
+	if obs == nil {
 		return 0, 0
 	}
-	actual := v.actual
+	actual := obs.actual
 	actual.Router = router
-	return assess(&v.desired, &actual).own, len(v.desired.Wants)
+	return assess(&obs.desired, &actual).own, len(obs.desired.Wants)
 }

@@ -48,15 +48,15 @@ func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
 		return nil, nil
 	}
 	nodes, err := l.NodeLister.List(selector)
-	v := l.controller.latest.Load()
+	obs := l.controller.lastObservation.Load()
 	for i, node := range nodes {
 		switch {
-		case !namesServer(node, l.controller.region) && !v.decidesCondition(node):
+		case !namesServer(node, l.controller.region) && !obs.decidesCondition(node):
 			hidden := *node
 			hidden.Spec.PodCIDR, hidden.Spec.PodCIDRs = "", nil
 			nodes[i] = &hidden
 		case setByPlugin(node):
-			nodes[i] = l.controller.maskPlugin(node, v)
+			nodes[i] = l.controller.maskPlugin(node, obs)
 		}
 	}
 	return nodes, err
@@ -64,21 +64,21 @@ func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
 
 // decidesCondition reports whether the route controller may set the condition of a node whose provider ID names no
 // server: if the node has a port, or to open a foreign node that a route controller has closed. v may be nil.
-func (v *view) decidesCondition(node *v1.Node) bool {
-	if v == nil || v.nodes[node.Name] == nil || v.nodes[node.Name].UID != node.UID {
+func (obs *observation) decidesCondition(node *v1.Node) bool {
+	if obs == nil || obs.nodes[node.Name] == nil || obs.nodes[node.Name].UID != node.UID {
 		return false
 	}
-	if !v.desired.Foreign[node.Name] {
-		return !v.desired.early[node.Name]
+	if !obs.desired.Foreign[node.Name] {
+		return !obs.desired.early[node.Name]
 	}
-	return v.desired.visible > 0 && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
+	return obs.desired.visible > 0 && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
 		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue && c.Reason == noRouteCreated
 	})
 }
 
 // logForeign logs the nodes that are foreign in v and were not before.
-func logForeign(ctx context.Context, before, v *view) {
-	for name := range v.desired.Foreign {
+func logForeign(ctx context.Context, before, obs *observation) {
+	for name := range obs.desired.Foreign {
 		if before == nil || !before.desired.Foreign[name] {
 			klog.FromContext(ctx).Info("Leaving the pod routes of a node alone: it is not on a server of this project", "node", name)
 		}

@@ -58,7 +58,7 @@ func (l *routeLimit) reached(count int, err error) {
 	defer l.mu.Unlock()
 	l.refusal.Fail(err, limitDelay)
 	l.count = count
-	routeLimitSeen.Set(float64(count))
+	routeLimitGauge.Set(float64(count))
 }
 
 func (l *routeLimit) clear() {
@@ -69,7 +69,7 @@ func (l *routeLimit) clear() {
 
 func (l *routeLimit) forget() {
 	l.refusal = backoff.Entry{}
-	routeLimitSeen.Set(0)
+	routeLimitGauge.Set(0)
 }
 
 // clearIfExceeded forgets the limit when the router holds more routes than at the refusal.

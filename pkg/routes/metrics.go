@@ -27,86 +27,88 @@ var (
 	}
 )
 
-// observed are the gauges that show the latest observation.
-var observed = []struct {
+// observationGauges are the gauges whose values are computed from the last observation.
+var observationGauges = []struct {
 	telemetry.Metric
-	value func(v *view) float64
+	value func(obs *observation) float64
 }{
 	{telemetry.Metric{
 		Name: "underlay_routes_desired", Type: "gauge",
 		Meaning: "Number of required pod routes or, with allow-cluster-cidr, of required address pairs.",
-	}, func(v *view) float64 {
-		return float64(len(v.desired.Wants) + len(v.desired.Problems) + len(v.clusterPairs.needed))
+	}, func(obs *observation) float64 {
+		return float64(len(obs.desired.Wants) + len(obs.desired.Problems) + len(obs.clusterPairs.needed))
 	}},
 	{telemetry.Metric{
 		Name: "underlay_routes_healthy", Type: "gauge",
 		Meaning: "Needed routes that are on the router and whose port allows the pod CIDR.",
 		Advice:  "Less than underlay_routes_desired for minutes: some node has no pod network; see its events.",
-	}, func(v *view) float64 { return float64(v.healthy()) }},
+	}, func(obs *observation) float64 { return float64(obs.countHealthy()) }},
 	{telemetry.Metric{
 		Name: "underlay_routes_without_next_hop", Type: "gauge",
 		Meaning: "Needed routes that cannot be written: no next hop on a subnet of the router, or a pod CIDR that is unusable.",
 		Advice:  "Above 0: the event FailedToCreateRoute of the node says what is missing.",
-	}, func(v *view) float64 { return float64(len(v.desired.Problems)) }},
+	}, func(obs *observation) float64 { return float64(len(obs.desired.Problems)) }},
 	{telemetry.Metric{
 		Name: "underlay_routes_leftover", Type: "gauge",
 		Meaning: "Routes of this cluster that no node needs, or whose address pair is left on a port.",
 		Advice:  "Above 0 for minutes: they cannot be removed; the log says why.",
-	}, func(v *view) float64 { return float64(len(v.assessment.leftovers) + len(v.clusterPairs.unused)) }},
+	}, func(obs *observation) float64 {
+		return float64(len(obs.assessment.leftovers) + len(obs.clusterPairs.unused))
+	}},
 	{telemetry.Metric{
 		Name: "underlay_routes_contested", Type: "gauge",
 		Meaning: "Routes for a pod CIDR of this cluster that do not belong to the cluster.",
 		Advice:  "Above 0: a node loses packets or gets no route; see the event ForeignNextHop.",
-	}, func(v *view) float64 { return float64(len(v.assessment.contested)) }},
+	}, func(obs *observation) float64 { return float64(len(obs.assessment.contested)) }},
 	{telemetry.Metric{
 		Name: "underlay_router_routes", Type: "gauge",
 		Meaning: "Total number of routes on the router.",
 		Advice:  "Near max_routes, or the quota router_route: raise it before adding nodes.",
-	}, func(v *view) float64 { return float64(len(v.actual.Router.Routes)) }},
+	}, func(obs *observation) float64 { return float64(len(obs.actual.Router.Routes)) }},
 	{telemetry.Metric{
 		Name: "underlay_router_routes_own", Type: "gauge",
 		Meaning: "Routes of this cluster on the router.",
-	}, func(v *view) float64 { return float64(v.assessment.own) }},
+	}, func(obs *observation) float64 { return float64(obs.assessment.own) }},
 }
 
 // Metrics lists all metrics of this package.
 func Metrics() []telemetry.Metric {
 	all := []telemetry.Metric{metricLimit, metricRepaired, metricRoutesRepaired}
-	for _, o := range observed {
+	for _, o := range observationGauges {
 		all = append(all, o.Metric)
 	}
 	return all
 }
 
 var (
-	gauges = map[string]*metrics.Gauge{} // of observed, by name
+	gauges = map[string]*metrics.Gauge{} // the registered observationGauges, by name
 
-	routeLimitSeen = metricLimit.Gauge()
-	pairsRepaired  = metricRepaired.Counter()
-	routesRepaired = metricRoutesRepaired.Counter()
+	routeLimitGauge = metricLimit.Gauge()
+	pairsRepaired   = metricRepaired.Counter()
+	routesRepaired  = metricRoutesRepaired.Counter()
 )
 
 // RegisterMetrics registers the metrics of this package with the registry that
 // the controller manager serves. It may be called more than once.
 var RegisterMetrics = sync.OnceFunc(func() {
-	for _, o := range observed {
+	for _, o := range observationGauges {
 		gauges[o.Name] = o.Gauge()
 		legacyregistry.MustRegister(gauges[o.Name])
 	}
-	legacyregistry.MustRegister(routeLimitSeen, pairsRepaired, routesRepaired)
+	legacyregistry.MustRegister(routeLimitGauge, pairsRepaired, routesRepaired)
 })
 
-// record shows an observation in the gauges.
-func record(v *view) {
+// updateGauges sets the gauges to the values of an observation.
+func updateGauges(obs *observation) {
 	RegisterMetrics()
-	for _, o := range observed {
-		gauges[o.Name].Set(o.value(v))
+	for _, o := range observationGauges {
+		gauges[o.Name].Set(o.value(obs))
 	}
 }
 
-func (v *view) healthy() int {
-	n := len(v.clusterPairs.needed) - len(v.clusterPairs.missing)
-	for _, s := range v.assessment.states {
+func (obs *observation) countHealthy() int {
+	n := len(obs.clusterPairs.needed) - len(obs.clusterPairs.missing)
+	for _, s := range obs.assessment.states {
 		if s.healthy() {
 			n++
 		}

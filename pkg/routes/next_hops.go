@@ -37,9 +37,9 @@ func (a *Actual) seesPortsAt(hop netip.Addr) bool {
 
 // refreshNextHops looks up the next hops of the routes of others that concern a node, if those routes have changed or the
 // answer is older than the router may be. It makes no call where there are none. Called with observeMu held.
-func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
-	routes := maps.Clone(v.desired.foreignRoutes)
-	maps.DeleteFunc(routes, func(key routeKey, _ bool) bool { return !v.actual.attached.reaches(key.nextHop) })
+func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
+	routes := maps.Clone(obs.desired.foreignRoutes)
+	maps.DeleteFunc(routes, func(key routeKey, _ bool) bool { return !obs.actual.attached.reaches(key.nextHop) })
 	if len(routes) == 0 {
 		c.hops = nextHops{}
 		return false, nil

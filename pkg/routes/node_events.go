@@ -127,28 +127,28 @@ func (c *Controller) takeTrigger() bool {
 // left to the framework's reconcile, which reports them in an event.
 func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 	log := klog.FromContext(ctx)
-	v, err := c.observe(ctx, cached)
+	obs, err := c.observe(ctx, allowCached)
 	if err != nil {
 		log.V(2).Info("Cannot read the current routes; changed nodes wait for the next reconcile", "reason", err)
 		return false
 	}
-	if v == nil {
+	if obs == nil {
 		return false
 	}
 	var wg sync.WaitGroup
-	if len(v.assessment.leftovers) > 0 {
+	if len(obs.assessment.leftovers) > 0 {
 		wrote = true
-		wg.Go(func() { c.report(ctx, c.removeLeftovers(ctx, v.assessment.leftovers)) })
+		wg.Go(func() { c.report(ctx, c.removeLeftovers(ctx, obs.assessment.leftovers)) })
 	}
-	wg.Go(func() { c.report(ctx, c.syncClusterPairs(ctx, v)) })
-	for name, wants := range v.waiting() {
+	wg.Go(func() { c.report(ctx, c.syncClusterPairs(ctx, obs)) })
+	for name, wants := range obs.waiting() {
 		wrote = wrote || len(wants) > 0
 		wg.Go(func() {
-			if err := cloud.Join(c.createRoutes(ctx, v, wants)...); err != nil {
+			if err := cloud.Join(c.createRoutes(ctx, obs, wants)...); err != nil {
 				c.report(ctx, err)
 				return
 			}
-			c.open(ctx, v.nodes[name])
+			c.open(ctx, obs.nodes[name])
 		})
 	}
 	wg.Wait()
@@ -164,31 +164,31 @@ func (c *Controller) report(ctx context.Context, err error) {
 // waiting returns the nodes whose network is not marked available, with the missing routes of each; none if only the
 // condition is missing. A node with an unroutable pod CIDR or an uncertain next hop is left to the framework's
 // reconcile, which reports the reason.
-func (v *view) waiting() map[string][]DesiredRoute {
+func (obs *observation) waiting() map[string][]DesiredRoute {
 	waiting := map[string][]DesiredRoute{}
-	for i, w := range v.desired.Wants {
+	for i, w := range obs.desired.Wants {
 		switch {
-		case !v.assessment.states[i].healthy():
+		case !obs.assessment.states[i].healthy():
 			waiting[w.Node] = append(waiting[w.Node], w)
-		case !HadRoute(v.nodes[w.Node]) && waiting[w.Node] == nil:
+		case !HadRoute(obs.nodes[w.Node]) && waiting[w.Node] == nil:
 			waiting[w.Node] = []DesiredRoute{}
 		}
 	}
-	for _, p := range v.desired.Problems {
+	for _, p := range obs.desired.Problems {
 		delete(waiting, p.Node)
 	}
-	maps.DeleteFunc(waiting, func(name string, _ []DesiredRoute) bool { return !v.nextHopsCertain(name) })
+	maps.DeleteFunc(waiting, func(name string, _ []DesiredRoute) bool { return !obs.nextHopsCertain(name) })
 	return waiting
 }
 
 // nextHopsCertain reports whether the initialization of a node can no longer change its next hops: it shows its
 // addresses already, or there is only one to choose from. So most nodes get their routes without waiting for Nova.
-func (v *view) nextHopsCertain(name string) bool {
-	node := v.nodes[name]
+func (obs *observation) nextHopsCertain(name string) bool {
+	node := obs.nodes[name]
 	if !Uninitialized(node) && len(internalIPs(node)) > 0 {
 		return true
 	}
-	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return len(v.desired.candidates[nodeCIDR{name, cidr}]) != 1 })
+	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return len(obs.desired.candidates[nodeCIDR{name, cidr}]) != 1 })
 }
 
 // open marks the network available on a node whose routes exist. The framework would do the same at its next reconcile.

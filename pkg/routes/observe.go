@@ -19,160 +19,165 @@ import (
 )
 
 const (
-	// portCacheTTL is how old a port list may be for ListRoutes. repairPairs reads one
-	// every pairCheckPeriod, so ListRoutes reads its own only when Run is not
-	// running, or for a node that the list does not explain.
+	// portCacheTTL is the maximum age of the port list that ListRoutes uses. repairPairs refreshes the list every
+	// pairCheckPeriod, so ListRoutes lists the ports itself only when Run is not running, or when a node does not match
+	// the list.
 	portCacheTTL = 2 * time.Minute
-	// freshCacheTTL is how old an answer may be to count as fresh.
+	// freshCacheTTL is the maximum age of cached data that still counts as just read.
 	freshCacheTTL = 2 * time.Second
-	// routerCacheTTL is how old the router may be for ListRoutes while everything is in sync. The framework asks every
-	// ten seconds; a manual change is noticed after half a minute.
+	// routerCacheTTL is how long ListRoutes uses the cached router while everything is in sync. The framework calls
+	// ListRoutes every ten seconds, so a manual change of the router is noticed within half a minute.
 	routerCacheTTL = 25 * time.Second
 )
 
 // freshness says which data an observation reads again.
 type freshness struct {
-	ports  time.Duration // maximum age of the port list
-	router bool          // read the router; else as last seen
+	maxPortAge time.Duration // maximum age of the port list
+	readRouter bool          // if false, the cached router is used
 }
 
 var (
-	freshRouter = freshness{ports: portCacheTTL, router: true}
-	freshPorts  = freshness{ports: 0}
-	cached      = freshness{ports: portCacheTTL}
+	freshRouter = freshness{maxPortAge: portCacheTTL, readRouter: true}
+	freshPorts  = freshness{maxPortAge: 0}
+	allowCached = freshness{maxPortAge: portCacheTTL}
 )
 
-// nodeCIDR names a pod CIDR as the framework does: in the node's own spelling.
+// nodeCIDR identifies a pod CIDR of a node. Like the framework, it uses the exact string from spec.podCIDRs.
 type nodeCIDR struct{ node, cidr string }
 
-// view is one observation and what follows from it. It is read only.
-type view struct {
+// observation holds the desired and the actual state at one time, their comparison, and indexes into them. It is not
+// modified after it has been stored in Controller.lastObservation.
+type observation struct {
 	desired    Desired
 	actual     Actual
 	assessment *assessment
 
-	nodes    map[string]*v1.Node
-	wants    map[nodeCIDR]int // index into desired.Wants
-	problems map[nodeCIDR]error
-	wanted   map[routeKey]string       // → node
-	ensure   map[string][]netip.Prefix // by port: all prefixes that it must allow
-	wasOpen  map[types.UID]bool        // this process has seen the node open
+	nodes      map[string]*v1.Node
+	routeIndex map[nodeCIDR]int // index into desired.Wants
+	problems   map[nodeCIDR]error
+	// nodeByRoute has the name of the node for each desired route.
+	nodeByRoute    map[routeKey]string
+	prefixesByPort map[string][]netip.Prefix // all prefixes that a port must allow, by port ID
+	wasOpen        map[types.UID]bool        // true if this process has ever seen the node's network available
 	// clusterPairs is the state of the address pairs for whole cluster CIDRs.
 	clusterPairs clusterPairs
-	// serverDeleted is the result of findDeletedServers.
+	// serverDeleted is true for the names of the nodes whose servers are deleted; see findDeletedServers.
 	serverDeleted map[string]bool
 	// routerFresh is true if this observation has read the router.
 	routerFresh bool
 }
 
-func newView(nodes []*v1.Node, desired Desired, actual Actual) *view {
-	v := &view{
-		desired:  desired,
-		actual:   actual,
-		nodes:    make(map[string]*v1.Node, len(nodes)),
-		wants:    make(map[nodeCIDR]int, len(desired.Wants)),
-		problems: make(map[nodeCIDR]error, len(desired.Problems)),
-		wanted:   make(map[routeKey]string, len(desired.Wants)),
-		ensure:   make(map[string][]netip.Prefix, len(desired.Wants)),
+func newObservation(nodes []*v1.Node, desired Desired, actual Actual) *observation {
+	obs := &observation{
+		desired:        desired,
+		actual:         actual,
+		nodes:          make(map[string]*v1.Node, len(nodes)),
+		routeIndex:     make(map[nodeCIDR]int, len(desired.Wants)),
+		problems:       make(map[nodeCIDR]error, len(desired.Problems)),
+		nodeByRoute:    make(map[routeKey]string, len(desired.Wants)),
+		prefixesByPort: make(map[string][]netip.Prefix, len(desired.Wants)),
 	}
-	v.assessment = assess(&v.desired, &v.actual)
+	obs.assessment = assess(&obs.desired, &obs.actual)
 	for _, node := range nodes {
-		v.nodes[node.Name] = node
+		obs.nodes[node.Name] = node
 	}
 	for i, w := range desired.Wants {
-		v.wants[nodeCIDR{w.Node, w.CIDR}] = i
-		v.wanted[w.key()] = w.Node
-		v.ensure[w.PortID] = append(v.ensure[w.PortID], w.Prefix)
+		obs.routeIndex[nodeCIDR{w.Node, w.CIDR}] = i
+		obs.nodeByRoute[w.key()] = w.Node
+		obs.prefixesByPort[w.PortID] = append(obs.prefixesByPort[w.PortID], w.Prefix)
 	}
 	for _, p := range desired.Problems {
-		v.problems[nodeCIDR{p.Node, p.CIDR}] = p.Err
+		obs.problems[nodeCIDR{p.Node, p.CIDR}] = p.Err
 	}
-	return v
+	return obs
 }
 
 // inSync reports whether nothing has to change, and no node waits for a change of the router.
-func (v *view) inSync() bool {
-	return len(v.assessment.leftovers)+len(v.assessment.unrecorded)+len(v.assessment.obsolete)+len(v.desired.conflicts) == 0 &&
-		!slices.ContainsFunc(v.assessment.states, func(s state) bool { return !s.healthy() })
+func (obs *observation) inSync() bool {
+	return len(obs.assessment.leftovers)+len(obs.assessment.unrecorded)+len(obs.assessment.obsolete)+len(obs.desired.conflicts) == 0 &&
+		!slices.ContainsFunc(obs.assessment.states, func(s state) bool { return !s.healthy() })
 }
 
-// needsRouter reports whether the view calls for writes, but has the router only as last seen.
-func (v *view) needsRouter() bool { return !v.routerFresh && !v.inSync() }
+// needsFreshRouter reports whether the observation is out of sync but used the cached router, which must be read again
+// before anything is written.
+func (obs *observation) needsFreshRouter() bool { return !obs.routerFresh && !obs.inSync() }
 
-func (v *view) has(key nodeCIDR) bool {
-	_, want := v.wants[key]
-	return want || v.problems[key] != nil || v.desired.Foreign[key.node]
+// hasPodCIDR reports whether the observation covers the pod CIDR: as a desired route, as a problem, or on a foreign node.
+func (obs *observation) hasPodCIDR(key nodeCIDR) bool {
+	_, want := obs.routeIndex[key]
+	return want || obs.problems[key] != nil || obs.desired.Foreign[key.node]
 }
 
-// portListUnusable reports whether the port list is unusable: it has no port of any node,
-// although the router or, without one, the ledger has routes for their pod CIDRs.
-func (v *view) portListUnusable() bool {
-	if v.actual.PairsOnly {
-		return v.desired.visible == 0 && len(v.nodes) > 0 && len(v.actual.Written) > 0
+// portListUnusable reports whether the port list has no port of any node, although routes for their pod CIDRs exist. That
+// suggests credentials for the wrong project. With address-pairs-only, the ledger stands in for the router.
+func (obs *observation) portListUnusable() bool {
+	if obs.actual.PairsOnly {
+		return obs.desired.visible == 0 && len(obs.nodes) > 0 && len(obs.actual.Written) > 0
 	}
-	return v.desired.visible == 0 && v.assessment.kept > 0
+	return obs.desired.visible == 0 && obs.assessment.kept > 0
 }
 
-// observe reads the actual state and compares it with the desired one. It returns nil when nothing can be compared yet:
-// no router is named and there is no node to discover it by.
-func (c *Controller) observe(ctx context.Context, l freshness) (*view, error) {
-	return c.observeUntil(ctx, l, func(*view) bool { return false })
+// observe reads the actual state and compares it with the desired one. It returns nil if there is no router yet, because
+// none is configured and there is no node by which to discover it.
+func (c *Controller) observe(ctx context.Context, reread freshness) (*observation, error) {
+	return c.observeUnless(ctx, reread, func(*observation) bool { return false })
 }
 
-// observeUntil observes unless another caller's observation, finished while
-// this one waited, is enough.
-func (c *Controller) observeUntil(ctx context.Context, l freshness, enough func(*view) bool) (*view, error) {
+// observeUnless observes, unless the last observation is sufficient for the caller. It checks that after taking the lock,
+// so that callers that have waited for the same observation share it.
+func (c *Controller) observeUnless(ctx context.Context, reread freshness, sufficient func(*observation) bool) (*observation, error) {
 	unlock, err := c.observeMu.Lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	if v := c.latest.Load(); v != nil && enough(v) {
-		return v, nil
+	if obs := c.lastObservation.Load(); obs != nil && sufficient(obs) {
+		return obs, nil
 	}
-	s, err := c.readSnapshot(ctx, l)
+	s, err := c.readSnapshot(ctx, reread)
 	if err != nil || s == nil {
 		return nil, err
 	}
-	if err := c.widenPorts(ctx, s); err != nil {
+	if err := c.updatePortScope(ctx, s); err != nil {
 		return nil, err
 	}
-	v, err := c.refresh(ctx, s)
+	obs, err := c.refresh(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	c.explained = v.unexplained()
-	// With allow-cluster-cidr, a node that is known only by its name gets its ports from its initialization.
-	starting := c.allowClusterCIDRs && !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return !Uninitialized(node) })
-	if v.portListUnusable() && !starting {
+	c.knownMismatches = obs.portMismatches()
+	// With allow-cluster-cidr, the ports of a node that is known only by its name cannot be found before its
+	// initialization. So it is no error that no port is visible while all nodes are uninitialized.
+	noNodeInitialized := c.allowClusterCIDRs && !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return !Uninitialized(node) })
+	if obs.portListUnusable() && !noNodeInitialized {
 		return nil, fmt.Errorf("read the ports of %s: none is visible, but there are routes to them; check that the credentials are "+
 			"for the nodes' project. Nothing is changed in the meantime: %w", step.Count(len(s.nodes), "node"), cloud.ErrUnavailable)
 	}
 	if err := c.checkConfigured(ctx, s); err != nil {
 		return nil, err
 	}
-	if v.clusterPairs, err = c.observeClusterPairs(ctx, s, v); err != nil {
+	if obs.clusterPairs, err = c.observeClusterPairs(ctx, s, obs); err != nil {
 		return nil, err
 	}
-	v.noteOpenNodes(c.latest.Load())
-	v.serverDeleted = c.findDeletedServers(ctx, v)
-	c.conflicts = c.conflicts.next(v.desired.conflicts)
-	logForeign(ctx, c.latest.Swap(v), v)
+	obs.noteOpenNodes(c.lastObservation.Load())
+	obs.serverDeleted = c.findDeletedServers(ctx, obs)
+	c.conflicts = c.conflicts.next(obs.desired.conflicts)
+	logForeign(ctx, c.lastObservation.Swap(obs), obs)
 	signal(c.observed)
 	signal(c.tagDue)
-	c.sightings.observe(v)
-	record(v)
-	c.resetStaleState(s, v)
-	return v, nil
+	c.sightings.observe(obs)
+	updateGauges(obs)
+	c.resetStaleState(s, obs)
+	return obs, nil
 }
 
-// resetStaleState resets state that an observation has disproved: the limit of the router, once
-// no route is missing, and the discovered router, once it is on none of the nodes' subnets.
-func (c *Controller) resetStaleState(s *snapshot, v *view) {
-	if !slices.ContainsFunc(v.assessment.states, func(s state) bool { return !s.routed }) {
+// resetStaleState drops remembered state that an observation has shown to be outdated. It clears the router's limit once
+// no route is missing, and forgets the discovered router once that is on none of the nodes' subnets.
+func (c *Controller) resetStaleState(s *snapshot, obs *observation) {
+	if !slices.ContainsFunc(obs.assessment.states, func(s state) bool { return !s.routed }) {
 		c.table.limit.clear()
 	}
-	if c.pairsOnly || c.configured != "" || v.desired.visible == 0 {
+	if c.pairsOnly || c.configured != "" || obs.desired.visible == 0 {
 		return
 	}
 	if !s.routerReachesNodes() {
@@ -180,15 +185,15 @@ func (c *Controller) resetStaleState(s *snapshot, v *view) {
 	}
 }
 
-// snapshot is what an observation reads.
+// snapshot is the raw data that one observation reads from Kubernetes and Neutron.
 type snapshot struct {
 	nodes     []*v1.Node
 	region    string
 	features  Features
-	written   ledgerEntries
+	ledger    ledgerEntries
 	ports     *portIndex
-	pairsOnly bool // attached and router are empty
-	// allowClusterCIDRs: the nodes need no routes and no pairs for their pod CIDRs.
+	pairsOnly bool // if true, attached and router are empty
+	// allowClusterCIDRs is true if the nodes need neither routes nor address pairs for their own pod CIDRs.
 	allowClusterCIDRs bool
 	attached          attachment
 	external          externalNetwork
@@ -203,7 +208,9 @@ func (s *snapshot) routerReachesNodes() bool {
 	return slices.ContainsFunc(subnetsOf(s.nodes, s.ports), s.attached.includes)
 }
 
-func (s *snapshot) view(ranges []netip.Prefix) *view {
+// toObservation computes the desired state from the snapshot, and compares it with the actual state. It makes no API
+// call.
+func (s *snapshot) toObservation(ranges []netip.Prefix) *observation {
 	attached := s.attached
 	attached.external = s.external
 	specify := spec
@@ -212,20 +219,20 @@ func (s *snapshot) view(ranges []netip.Prefix) *view {
 	}
 	desired := specify(s.nodes, ranges, s.region, s.ports, attached)
 	actual := Actual{
-		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.written.routes,
+		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.ledger.routes,
 		attached: attached, ports: s.ports, hops: s.hops, earlier: s.conflicts.current(s.router),
 	}
 	desired.keepWorking(&actual)
 	desired.withholdConflicting(&actual)
-	v := newView(s.nodes, desired, actual)
-	v.routerFresh = s.routerFresh
-	return v
+	obs := newObservation(s.nodes, desired, actual)
+	obs.routerFresh = s.routerFresh
+	return obs
 }
 
-func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, error) {
+func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snapshot, error) {
 	s := &snapshot{
 		region: c.region, pairsOnly: c.pairsOnly, allowClusterCIDRs: c.allowClusterCIDRs,
-		routerFresh: l.router, hops: c.hops, conflicts: c.conflicts,
+		routerFresh: reread.readRouter, hops: c.hops, conflicts: c.conflicts,
 	}
 	var err error
 	if s.features, err = c.routers.Features(ctx); err != nil {
@@ -234,11 +241,11 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 	if !s.features.Routes && !c.pairsOnly {
 		return nil, fmt.Errorf("write routes: the network service has no extension extraroute: %w", cloud.ErrUnsupported)
 	}
-	if s.written, err = c.ledger.read(ctx); err != nil {
+	if s.ledger, err = c.ledger.read(ctx); err != nil {
 		return nil, err
 	}
 	s.nodes = c.nodes() // after the ledger, so that the entry of a new node does not look unused
-	if s.ports, err = c.listPorts(ctx, l.ports); err != nil {
+	if s.ports, err = c.listPorts(ctx, reread.maxPortAge); err != nil {
 		return nil, err
 	}
 	if c.pairsOnly {
@@ -249,9 +256,9 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 		return nil, err
 	}
 	c.table.setRouter(id)
-	s.router, err = c.readRouter(ctx, id, s, l)
+	s.router, err = c.readRouter(ctx, id, s, reread)
 	if errors.Is(err, cloud.ErrNotFound) {
-		record(s.view(c.ranges)) // a router that is gone has no routes
+		updateGauges(s.toObservation(c.ranges)) // a router that is gone has no routes
 	}
 	if err != nil {
 		return nil, err
@@ -266,9 +273,9 @@ func (c *Controller) readSnapshot(ctx context.Context, l freshness) (*snapshot, 
 	return s, nil
 }
 
-func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, l freshness) (Router, error) {
+func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, reread freshness) (Router, error) {
 	read := c.table.seen
-	if l.router {
+	if reread.readRouter {
 		read = c.table.read
 	}
 	router, err := read(ctx)
@@ -299,34 +306,34 @@ func (c *Controller) listPorts(ctx context.Context, maxAge time.Duration) (*port
 	return indexPorts(ports), nil
 }
 
-// refresh returns the view of the snapshot, after rereading the cached data that it casts doubt on. Each read may give a
-// reason for the following ones.
-func (c *Controller) refresh(ctx context.Context, s *snapshot) (*view, error) {
-	v := s.view(c.ranges)
-	for _, read := range []func(context.Context, *snapshot, *view) (bool, error){
+// refresh returns the observation for the snapshot, after reading again any cached data that appears to be outdated. The
+// observation is recomputed after each read, because new data can show that another read is needed.
+func (c *Controller) refresh(ctx context.Context, s *snapshot) (*observation, error) {
+	obs := s.toObservation(c.ranges)
+	for _, read := range []func(context.Context, *snapshot, *observation) (bool, error){
 		c.refreshPorts, c.refreshRouter, c.refreshSubnets, c.refreshPorts, c.refreshNextHops,
 	} {
-		refreshed, err := read(ctx, s, v)
+		refreshed, err := read(ctx, s, obs)
 		if err == nil && refreshed {
-			err = c.widenPorts(ctx, s)
-			v = s.view(c.ranges)
+			err = c.updatePortScope(ctx, s)
+			obs = s.toObservation(c.ranges)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return v, nil
+	return obs, nil
 }
 
-// refreshPorts reads the port list for nodes that are missing from it, and before pairs are removed from ports that may
-// have been deleted with their servers. It does so once for a snapshot.
-func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
-	if s.portsFresh || !c.needsNewPorts(v) {
+// refreshPorts lists the ports again if a node does not match the cached list, and before address pairs are removed from
+// ports that may have been deleted with their servers. It does so at most once for a snapshot.
+func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
+	if s.portsFresh || !c.needsNewPorts(obs) {
 		return false, nil
 	}
 	var wg sync.WaitGroup
 	var routerErr error
-	if len(v.desired.unknown) > 0 { // a new node will need the router too, and should not wait for one read after the other
+	if len(obs.desired.mismatchedNodes) > 0 { // a new node needs the router too, so read both in parallel
 		wg.Go(func() { _, routerErr = c.readRouterOnce(ctx, s) })
 	}
 	ports, err := c.listPorts(ctx, 0)
@@ -336,14 +343,14 @@ func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, v *view) (re
 }
 
 // refreshRouter reads the router before a new route is written: another cluster may have just added a conflicting one.
-func (c *Controller) refreshRouter(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
-	if len(v.assessment.unwritten) == 0 {
+func (c *Controller) refreshRouter(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
+	if len(obs.assessment.unwritten) == 0 {
 		return false, nil
 	}
 	return c.readRouterOnce(ctx, s)
 }
 
-// readRouterOnce reads the router, unless that was done for the snapshot.
+// readRouterOnce reads the router, unless it has already been read for this snapshot.
 func (c *Controller) readRouterOnce(ctx context.Context, s *snapshot) (refreshed bool, err error) {
 	if s.pairsOnly || s.routerFresh {
 		return false, nil
@@ -355,37 +362,37 @@ func (c *Controller) readRouterOnce(ctx context.Context, s *snapshot) (refreshed
 
 // refreshSubnets reads the router's subnets for nodes that get no route, and for next hops of other routes that are on
 // none of the known subnets.
-func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, v *view) (refreshed bool, err error) {
-	doubted := slices.ContainsFunc(v.desired.Problems, func(p Problem) bool { return !p.Early })
-	for key := range v.desired.foreignRoutes {
-		doubted = doubted || !s.attached.reaches(key.nextHop)
+func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
+	mayBeStale := slices.ContainsFunc(obs.desired.Problems, func(p Problem) bool { return !p.Early })
+	for key := range obs.desired.foreignRoutes {
+		mayBeStale = mayBeStale || !s.attached.reaches(key.nextHop)
 	}
-	if s.pairsOnly || !doubted {
+	if s.pairsOnly || !mayBeStale {
 		return false, nil
 	}
 	s.attached, refreshed, err = c.attachments.read(ctx, s.router.ID, freshCacheTTL)
 	return refreshed, err
 }
 
-// needsNewPorts reports whether the port list has to be read again. A mismatch that the last read did not resolve waits
-// for the next list of repairPairs.
-func (c *Controller) needsNewPorts(v *view) bool {
-	for key := range v.unexplained() {
-		if !c.explained[key] {
+// needsNewPorts reports whether the port list has to be read again because of a new mismatch. A mismatch that remained
+// after the last observation causes no further read, and waits until repairPairs lists the ports.
+func (c *Controller) needsNewPorts(obs *observation) bool {
+	for key := range obs.portMismatches() {
+		if !c.knownMismatches[key] {
 			return true
 		}
 	}
 	return false
 }
 
-// unexplained returns the mismatches that a newer port list might resolve: nodes that do not match the list, ports with
-// leftover pairs to remove, and next hops without a port in routes that we never wrote, since the port may have just
-// been created.
-func (v *view) unexplained() map[string]bool {
-	keys := maps.Clone(v.desired.unknown)
-	for _, l := range v.assessment.leftovers {
-		_, node := v.desired.Addresses[l.nextHop]
-		if len(l.ports) > 0 || !v.actual.Written[l.routeKey] && !node {
+// portMismatches returns a key for each mismatch that a newer port list might resolve. These are nodes that do not match
+// the list, leftovers with address pairs to remove, and leftover routes that this cluster never wrote and whose next hop
+// has no port, since that port may have just been created.
+func (obs *observation) portMismatches() map[string]bool {
+	keys := maps.Clone(obs.desired.mismatchedNodes)
+	for _, l := range obs.assessment.leftovers {
+		_, node := obs.desired.Addresses[l.nextHop]
+		if len(l.ports) > 0 || !obs.actual.Written[l.routeKey] && !node {
 			keys[l.String()] = true
 		}
 	}

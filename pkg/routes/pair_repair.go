@@ -49,31 +49,31 @@ func (c *Controller) watchPairs(ctx context.Context) {
 // repairPairs reads all ports in one list and restores missing address pairs.
 func (c *Controller) repairPairs(ctx context.Context) {
 	log := klog.FromContext(ctx)
-	if c.latest.Load() == nil {
+	if c.lastObservation.Load() == nil {
 		return // nothing has been listed yet, so there is nothing to repair
 	}
-	v, err := c.observe(ctx, freshPorts)
+	obs, err := c.observe(ctx, freshPorts)
 	if err != nil {
 		log.Error(err, "Address pairs were not checked; the next check is in a minute")
 		return
 	}
-	if v == nil {
+	if obs == nil {
 		return
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if err := c.syncClusterPairs(ctx, v); err != nil {
+		if err := c.syncClusterPairs(ctx, obs); err != nil {
 			log.Error(err, "Cannot update the address pairs for the cluster CIDR; the next check is in a minute")
 		}
 	})
 	asked := map[string]bool{}
-	for i, w := range v.desired.Wants {
-		if v.assessment.states[i].allowed || asked[w.PortID] {
+	for i, w := range obs.desired.Wants {
+		if obs.assessment.states[i].allowed || asked[w.PortID] {
 			continue
 		}
 		asked[w.PortID] = true
 		wg.Go(func() {
-			if err := c.allow(ctx, v, w); err != nil {
+			if err := c.allow(ctx, obs, w); err != nil {
 				log.Error(err, "Pod traffic of the node is dropped at its port", "node", w.Node)
 			}
 		})

@@ -15,9 +15,9 @@ func (c *Controller) PortScope() neutron.Scope {
 	return neutron.Scope{}
 }
 
-// widenPorts publishes the scope of the snapshot, and gets the ports again if it has grown. That needs no call unless
-// the list has only the cluster's ports.
-func (c *Controller) widenPorts(ctx context.Context, s *snapshot) (err error) {
+// updatePortScope stores the port scope that the snapshot needs, and gets the port list again if the scope has grown.
+// That makes an API call only if the shared list is restricted to the cluster's ports.
+func (c *Controller) updatePortScope(ctx context.Context, s *snapshot) (err error) {
 	before, scope := c.PortScope(), s.portScope(c.ranges)
 	c.scope.Store(&scope)
 	if !before.Covers(scope) {
@@ -31,10 +31,10 @@ func (c *Controller) widenPorts(ctx context.Context, s *snapshot) (err error) {
 func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope
 	podCIDRs := map[netip.Prefix]bool{}
-	for key := range s.written.routes {
+	for key := range s.ledger.routes {
 		scope.Addresses = append(scope.Addresses, key.nextHop.String())
 	}
-	for a := range s.written.clusterPairs { // its Node may be deleted
+	for a := range s.ledger.clusterPairs { // the port's Node may have been deleted
 		scope.Ports = append(scope.Ports, a.portID)
 	}
 	for _, node := range s.nodes {

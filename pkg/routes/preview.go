@@ -28,14 +28,14 @@ type Preview struct {
 
 // Preview reads the cloud and writes nothing.
 func (c *Controller) Preview(ctx context.Context) (Preview, error) {
-	v, err := c.observe(ctx, freshRouter)
-	if err != nil || v == nil {
+	obs, err := c.observe(ctx, freshRouter)
+	if err != nil || obs == nil {
 		return Preview{}, err
 	}
 	return Preview{
-		Steps:    append(plan(&v.desired, &v.actual), v.clusterPairs.steps()...),
-		Problems: slices.Concat(v.desired.Problems, v.clusterPairs.problems()),
-		Warnings: v.desired.warnings,
+		Steps:    append(plan(&obs.desired, &obs.actual), obs.clusterPairs.steps()...),
+		Problems: slices.Concat(obs.desired.Problems, obs.clusterPairs.problems()),
+		Warnings: obs.desired.warnings,
 	}, nil
 }
 

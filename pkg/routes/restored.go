@@ -34,7 +34,7 @@ var (
 
 // notePairsWritten warns of the written pairs that somebody had removed. before is the port without the change.
 func (c *Controller) notePairsWritten(ctx context.Context, before Port, written pairChange) {
-	node := c.latest.Load().nodes[written.node]
+	node := c.lastObservation.Load().nodes[written.node]
 	if node == nil {
 		return
 	}
@@ -82,10 +82,10 @@ func joinPrefixes(prefixes []netip.Prefix) string {
 
 // noteRoutesWritten warns of the added routes that somebody had removed.
 func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, added []routeKey) {
-	v := c.latest.Load()
+	obs := c.lastObservation.Load()
 	restored := map[*v1.Node][]string{}
 	for _, key := range added {
-		node := v.nodes[v.wanted[key]]
+		node := obs.nodes[obs.nodeByRoute[key]]
 		if node == nil {
 			continue
 		}

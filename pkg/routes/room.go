@@ -35,15 +35,15 @@ type applicant struct {
 type applicants []*applicant
 
 // applicants returns the nodes that lack routes on the router, for a batch that adds some. v may be nil.
-func (v *view) applicants(present map[routeKey]bool, add []routeKey) applicants {
-	if v == nil || len(add) == 0 {
+func (obs *observation) applicants(present map[routeKey]bool, add []routeKey) applicants {
+	if obs == nil || len(add) == 0 {
 		return nil
 	}
 	byNode := map[string]*applicant{}
-	for _, w := range v.desired.Wants {
+	for _, w := range obs.desired.Wants {
 		a := byNode[w.Node]
 		if a == nil {
-			a = &applicant{node: v.nodes[w.Node], urgency: opensWithRoom}
+			a = &applicant{node: obs.nodes[w.Node], urgency: opensWithRoom}
 			byNode[w.Node] = a
 		}
 		switch {
@@ -54,15 +54,15 @@ func (v *view) applicants(present map[routeKey]bool, add []routeKey) applicants 
 		}
 	}
 	var all applicants
-	for node, routes := range v.routesOfDeletedServers(present) {
+	for node, routes := range obs.routesOfDeletedServers(present) {
 		delete(byNode, node)
-		all = append(all, &applicant{node: v.nodes[node], urgency: hasNoServer, has: routes})
+		all = append(all, &applicant{node: obs.nodes[node], urgency: hasNoServer, has: routes})
 	}
 	for _, a := range byNode {
 		switch missing := len(a.node.Spec.PodCIDRs) - len(a.has); {
 		case missing == 0:
 			continue
-		case v.wasOpen[a.node.UID]:
+		case obs.wasOpen[a.node.UID]:
 			a.urgency = mayHavePods
 		case missing > len(a.needs):
 			a.urgency = staysClosed

@@ -57,7 +57,7 @@ func (c *Controller) watchTag(ctx context.Context, tagger *routerTagger) {
 		case <-ctx.Done():
 			return
 		}
-		err := tagger.sync(ctx, c.latest.Load())
+		err := tagger.sync(ctx, c.lastObservation.Load())
 		if err == nil || ctx.Err() != nil {
 			failures = 0
 			continue
@@ -84,12 +84,12 @@ func isTagRefused(err error) bool {
 }
 
 // sync makes no call if the tag is known to be current.
-func (t *routerTagger) sync(ctx context.Context, v *view) error {
+func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 	router, err := t.table.seen(ctx)
 	if err != nil {
 		return nil //nolint:nilerr // the next observation reports it
 	}
-	nodes, newest := v.nodeServers(router)
+	nodes, newest := obs.nodeServers(router)
 	if current := t.routerID == router.ID && nodes[t.server] != nil; current || newest == "" {
 		return nil
 	}
@@ -152,11 +152,11 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 
 // nodeServers returns the nodes that need routes, by the IDs of their servers, and the server of the newest node that
 // has a route on the router, or "". A rolling replacement of nodes removes the newest one last.
-func (v *view) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
-	nodes = make(map[string]*v1.Node, len(v.nodes))
+func (obs *observation) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
+	nodes = make(map[string]*v1.Node, len(obs.nodes))
 	present := routeKeysOf(router)
-	for _, w := range v.desired.Wants {
-		port, node := v.actual.ports.byID[w.PortID], v.nodes[w.Node]
+	for _, w := range obs.desired.Wants {
+		port, node := obs.actual.ports.byID[w.PortID], obs.nodes[w.Node]
 		if port == nil || port.DeviceID == "" {
 			continue
 		}

@@ -27,7 +27,7 @@ func settledSight(n int) *snapshot {
 		}
 	}
 	return &snapshot{
-		nodes: m.nodes, features: m.features, written: ledgerEntries{routes: m.written},
+		nodes: m.nodes, features: m.features, ledger: ledgerEntries{routes: m.written},
 		ports: indexPorts(m.ports), attached: attach(m.interfaces), router: m.router,
 	}
 }
@@ -45,7 +45,7 @@ func BenchmarkListRoutes(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				s.ports = indexPorts(ports)
-				if got := len(s.view(ranges).list()); got != 2*n {
+				if got := len(s.toObservation(ranges).frameworkRoutes()); got != 2*n {
 					b.Fatalf("listed %d routes, want %d", got, 2*n)
 				}
 			}
@@ -59,7 +59,7 @@ func TestListRoutes_Linear(t *testing.T) {
 	work := func(n int) float64 {
 		s, ranges := settledSight(n), newModel().cluster
 		return testing.AllocsPerRun(3, func() {
-			if got := len(s.view(ranges).list()); got != 2*n {
+			if got := len(s.toObservation(ranges).frameworkRoutes()); got != 2*n {
 				t.Fatalf("listed %d routes, want %d", got, 2*n)
 			}
 		})
@@ -74,9 +74,9 @@ func TestListRoutes_Linear(t *testing.T) {
 // The order of anything that comes from maps must not show.
 func TestListRoutes_Sorted(t *testing.T) {
 	s, ranges := settledSight(50), newModel().cluster
-	first := s.view(ranges).list()
+	first := s.toObservation(ranges).frameworkRoutes()
 	for range 5 {
-		for i, r := range s.view(ranges).list() {
+		for i, r := range s.toObservation(ranges).frameworkRoutes() {
 			if r.Name != first[i].Name || r.TargetNode != first[i].TargetNode {
 				t.Fatalf("route %d is %v, was %v", i, r, first[i])
 			}

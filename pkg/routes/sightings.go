@@ -45,14 +45,14 @@ func indexOfSighting(all []sighting, node types.UID, prefix netip.Prefix) int {
 }
 
 // observe adds what a view shows, and drops what no node wants any more.
-func (s *sightings) observe(v *view) {
+func (s *sightings) observe(obs *observation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.removals, func(_ place, began time.Time) bool { return time.Since(began) > batchTime })
 	before := s.seen
 	s.seen = make(map[place][]sighting, len(before))
 	keep := func(at place, node string, prefix, seenAs netip.Prefix, present bool) {
-		uid := v.nodes[node].UID
+		uid := obs.nodes[node].UID
 		_, removing := s.removals[at]
 		switch i := indexOfSighting(before[at], uid, prefix); {
 		case i >= 0 && !present:
@@ -64,18 +64,18 @@ func (s *sightings) observe(v *view) {
 		}
 	}
 	keepPair := func(portID, node string, prefix netip.Prefix) {
-		if port := v.actual.ports.byID[portID]; v.actual.filters(port) {
+		if port := obs.actual.ports.byID[portID]; obs.actual.filters(port) {
 			covering, allowed := narrowestPair(port.AddressPairs, prefix)
 			keep(place{id: portID}, node, prefix, covering, allowed)
 		}
 	}
-	for i, w := range v.desired.Wants {
-		if !v.actual.PairsOnly {
-			keep(place{v.actual.Router.ID, w.NextHop}, w.Node, w.Prefix, w.Prefix, v.assessment.states[i].routed)
+	for i, w := range obs.desired.Wants {
+		if !obs.actual.PairsOnly {
+			keep(place{obs.actual.Router.ID, w.NextHop}, w.Node, w.Prefix, w.Prefix, obs.assessment.states[i].routed)
 		}
 		keepPair(w.PortID, w.Node, w.Prefix)
 	}
-	for _, p := range v.clusterPairs.needed {
+	for _, p := range obs.clusterPairs.needed {
 		keepPair(p.portID, p.node, p.prefix)
 	}
 }

@@ -77,25 +77,25 @@ type Desired struct {
 	early map[string]bool
 	// visible counts the nodes with a visible port.
 	visible int
-	// unknown holds a key for each node that the port list does not explain;
-	// the key is its nodeFingerprint.
-	unknown map[string]bool
+	// mismatchedNodes has a key for each node that does not match the port list, which may therefore be outdated. The key
+	// includes the nodeFingerprint, so a node that changes gets a new key.
+	mismatchedNodes map[string]bool
 }
 
 // spec computes what the nodes need from the existing ports and the subnets of
 // the router. It is pure; the order of the nodes does not matter.
 func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
 	desired := Desired{
-		ClusterCIDRs: clusterCIDRs,
-		Addresses:    make(map[netip.Addr]string, len(nodes)),
-		PodCIDRs:     make(map[netip.Prefix]string, len(nodes)),
-		Unroutable:   map[netip.Prefix]bool{},
-		Foreign:      map[string]bool{},
-		candidates:   make(map[nodeCIDR][]DesiredRoute, len(nodes)),
-		hadRoute:     make(map[string]bool, len(nodes)),
-		portless:     map[string]bool{},
-		early:        map[string]bool{},
-		unknown:      map[string]bool{},
+		ClusterCIDRs:    clusterCIDRs,
+		Addresses:       make(map[netip.Addr]string, len(nodes)),
+		PodCIDRs:        make(map[netip.Prefix]string, len(nodes)),
+		Unroutable:      map[netip.Prefix]bool{},
+		Foreign:         map[string]bool{},
+		candidates:      make(map[nodeCIDR][]DesiredRoute, len(nodes)),
+		hadRoute:        make(map[string]bool, len(nodes)),
+		portless:        map[string]bool{},
+		early:           map[string]bool{},
+		mismatchedNodes: map[string]bool{},
 	}
 	// The oldest node comes first: it keeps a pod CIDR that two nodes claim.
 	for _, node := range slices.SortedFunc(slices.Values(nodes), compareAge) {
@@ -131,11 +131,11 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 		d.portless[node.Name] = true
 	}
 	d.hadRoute[node.Name] = HadRoute(node)
-	explained := d.addAddresses(node, internal, own) && !hasUnlistedServer(node, ports)
+	matchesPorts := d.addAddresses(node, internal, own) && !hasUnlistedServer(node, ports)
 	for _, cidr := range node.Spec.PodCIDRs {
 		want, err := d.want(node, cidr, internal, own, ports, attached)
 		if err != nil {
-			explained = false
+			matchesPorts = false
 			problem := newProblem(node.Name, cidr, err)
 			problem.Early = early
 			d.Problems = append(d.Problems, problem)
@@ -144,8 +144,8 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 		d.Wants = append(d.Wants, want)
 	}
 	identifiable := !early || len(nodeidentity.Of(node).FromSystemUUID) > 0 || namesServer(node, region)
-	if !explained && identifiable && len(node.Spec.PodCIDRs) > 0 {
-		d.addUnknown(node)
+	if !matchesPorts && identifiable && len(node.Spec.PodCIDRs) > 0 {
+		d.addMismatchedNode(node)
 	}
 }
 
@@ -156,13 +156,15 @@ func hasUnlistedServer(node *v1.Node, ports *portIndex) bool {
 	return len(ids) > 0 && !slices.ContainsFunc(ids, func(id string) bool { return len(ports.byDevice[id]) > 0 })
 }
 
-func (d *Desired) addUnknown(node *v1.Node) { d.unknown[node.Name+" "+nodeFingerprint(node)] = true }
+func (d *Desired) addMismatchedNode(node *v1.Node) {
+	d.mismatchedNodes[node.Name+" "+nodeFingerprint(node)] = true
+}
 
 // addForeign protects the routes for the node's pod CIDRs. The node is unknown too: its port may be newer than the list.
 func (d *Desired) addForeign(node *v1.Node) {
 	for _, cidr := range node.Spec.PodCIDRs {
 		d.Foreign[node.Name] = true
-		d.addUnknown(node)
+		d.addMismatchedNode(node)
 		if prefix, err := neutron.ParsePrefix(cidr); err == nil && d.PodCIDRs[prefix] == "" {
 			d.PodCIDRs[prefix], d.Unroutable[prefix] = node.Name, true
 		}
@@ -181,14 +183,14 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port
 			}
 		}
 	}
-	explained := len(own) > 0
+	matchesPorts := len(own) > 0
 	for _, addr := range internal {
-		explained = explained && held[addr]
+		matchesPorts = matchesPorts && held[addr]
 		if _, known := d.Addresses[addr]; !known {
 			d.Addresses[addr] = node.Name
 		}
 	}
-	return explained
+	return matchesPorts
 }
 
 // want computes the desired route for one pod CIDR, or the reason against one. errOutside means that there is no other
