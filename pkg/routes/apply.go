@@ -14,45 +14,45 @@ import (
 
 // createRoute writes the route of one pod CIDR and the address pairs of the node's port, if they are missing.
 // Concurrent callers share the writes.
-func (c *Controller) createRoute(ctx context.Context, obs *observation, want DesiredRoute) error {
+func (c *Controller) createRoute(ctx context.Context, obs *observation, desired DesiredRoute) error {
 	// Both at once: after the router, the ports would trickle in one by one,
 	// and after the ports, the router's batch would be cut into pieces.
 	var wg sync.WaitGroup
 	var portErr error
-	if port := obs.actual.ports.byID[want.PortID]; obs.actual.filters(port) {
-		wg.Go(func() { portErr = c.allow(ctx, obs, want) })
+	if port := obs.actual.ports.byID[desired.PortID]; obs.actual.filters(port) {
+		wg.Go(func() { portErr = c.allow(ctx, obs, desired) })
 	}
 	var routeErr error
 	if !c.pairsOnly {
-		routeErr = c.table.group.Do(ctx, change{key: want.key()})
+		routeErr = c.table.group.Do(ctx, change{key: desired.key()})
 	}
 	wg.Wait()
 	if errors.Is(portErr, cloud.ErrNotFound) {
 		c.portsStale.Store(true)
 	}
 	if err := cloud.Join(routeErr, portErr); err != nil {
-		return fmt.Errorf("create route %s of node %s: %w", want.key(), want.Node, err)
+		return fmt.Errorf("create route %s of node %s: %w", desired.key(), desired.Node, err)
 	}
 	return nil
 }
 
 // allow writes the address pairs of a node's port. A pair needs a route or a ledger entry first: nothing else identifies
 // it when the node is gone. The first caller records those of all nodes, with one save.
-func (c *Controller) allow(ctx context.Context, obs *observation, want DesiredRoute) error {
-	if unwritten := obs.assessment.unwritten; unwritten[want.key()] {
-		if err := c.ledger.ensure(ctx, want.key(), unwritten); err != nil {
+func (c *Controller) allow(ctx context.Context, obs *observation, desired DesiredRoute) error {
+	if unwritten := obs.assessment.unwritten; unwritten[desired.key()] {
+		if err := c.ledger.ensure(ctx, desired.key(), unwritten); err != nil {
 			return err
 		}
 	}
-	return c.pairs.group.Do(ctx, want.PortID, pairChange{node: want.Node, ensure: obs.prefixesByPort[want.PortID]})
+	return c.pairs.group.Do(ctx, desired.PortID, pairChange{node: desired.Node, ensure: obs.prefixesByPort[desired.PortID]})
 }
 
 // createRoutes calls createRoute for all wants at the same time.
-func (c *Controller) createRoutes(ctx context.Context, obs *observation, wants []DesiredRoute) []error {
-	errs := make([]error, len(wants))
+func (c *Controller) createRoutes(ctx context.Context, obs *observation, desired []DesiredRoute) []error {
+	errs := make([]error, len(desired))
 	var wg sync.WaitGroup
-	for i, want := range wants {
-		wg.Go(func() { errs[i] = c.createRoute(ctx, obs, want) })
+	for i, route := range desired {
+		wg.Go(func() { errs[i] = c.createRoute(ctx, obs, route) })
 	}
 	wg.Wait()
 	return errs

@@ -11,7 +11,7 @@ import (
 // plan both use it, so that they agree.
 type assessment struct {
 	// states has one entry for each of Desired.Wants, in that order.
-	states []state
+	states []routeState
 	// leftovers are routes and address pairs of ours that no node wants, sorted.
 	leftovers []leftover
 	// contested are routes of others that compete with a node's, sorted.
@@ -29,10 +29,10 @@ type assessment struct {
 	own int
 }
 
-// state records which parts of a DesiredRoute exist.
-type state struct{ routed, allowed bool }
+// routeState records which parts of a DesiredRoute exist.
+type routeState struct{ onRouter, allowedOnPort bool }
 
-func (s state) healthy() bool { return s.routed && s.allowed }
+func (s routeState) healthy() bool { return s.onRouter && s.allowedOnPort }
 
 // leftover is a route of ours that no node wants, or what is left of one.
 type leftover struct {
@@ -58,22 +58,22 @@ func (a allowance) compare(b allowance) int {
 	return cmp.Or(a.prefix.Compare(b.prefix), cmp.Compare(a.portID, b.portID))
 }
 
-// wantedSet are the Wants by what they ask of the router and of ports.
-type wantedSet struct {
+// desiredIndex holds the routes and the address pairs of Desired.Wants as sets.
+type desiredIndex struct {
 	routes map[routeKey]bool
 	pairs  map[allowance]bool
 }
 
 // assess compares, in time proportional to routes, nodes and ledger entries.
 func assess(desired *Desired, actual *Actual) *assessment {
-	a := &assessment{states: make([]state, len(desired.Wants)), unwritten: map[routeKey]bool{}}
-	wanted := wantedSet{
+	a := &assessment{states: make([]routeState, len(desired.Wants)), unwritten: map[routeKey]bool{}}
+	index := desiredIndex{
 		routes: make(map[routeKey]bool, len(desired.Wants)),
 		pairs:  make(map[allowance]bool, len(desired.Wants)),
 	}
-	for _, w := range desired.Wants {
-		wanted.routes[w.key()] = true
-		wanted.pairs[allowance{w.PortID, w.Prefix}] = true
+	for _, route := range desired.Wants {
+		index.routes[route.key()] = true
+		index.pairs[allowance{route.PortID, route.Prefix}] = true
 	}
 	present := make(map[routeKey]bool, len(actual.Router.Routes))
 	left := map[routeKey]*leftover{}
@@ -86,27 +86,27 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		if desired.Unroutable[key.prefix] && (!desired.Foreign[desired.PodCIDRs[key.prefix]] || actual.Written[key]) {
 			a.kept++
 		}
-		if wanted.routes[key] {
+		if index.routes[key] {
 			a.countOwn(key, actual)
 			continue
 		}
 		a.classify(key, r, desired, actual, left)
 	}
-	for i, w := range desired.Wants {
-		a.states[i] = state{routed: actual.PairsOnly || present[w.key()], allowed: actual.allows(w.PortID, w.Prefix)}
-		if !present[w.key()] && !actual.Written[w.key()] {
-			a.unwritten[w.key()] = true
+	for i, route := range desired.Wants {
+		a.states[i] = routeState{onRouter: actual.PairsOnly || present[route.key()], allowedOnPort: actual.allows(route.PortID, route.Prefix)}
+		if !present[route.key()] && !actual.Written[route.key()] {
+			a.unwritten[route.key()] = true
 		}
 	}
 	if actual.PairsOnly {
 		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten)) // the ledger entry identifies the pair after the node is gone
 	}
 	for key := range actual.Written {
-		if !wanted.routes[key] && left[key] == nil && actual.ownerOf(key, desired) == ours {
+		if !index.routes[key] && left[key] == nil && actual.ownerOf(key, desired) == ours {
 			left[key] = &leftover{routeKey: key}
 		}
 	}
-	a.addLeftovers(left, wanted, actual)
+	a.addLeftovers(left, index, actual)
 	return a
 }
 
@@ -136,10 +136,10 @@ func (a *assessment) countOwn(key routeKey, actual *Actual) {
 
 // addLeftovers finds the address pairs that leftovers have on ports which still exist, and separates leftovers from
 // entries that need no more cleanup.
-func (a *assessment) addLeftovers(left map[routeKey]*leftover, wanted wantedSet, actual *Actual) {
+func (a *assessment) addLeftovers(left map[routeKey]*leftover, index desiredIndex, actual *Actual) {
 	for key, l := range left {
 		for _, port := range actual.holders(key) {
-			if actual.filters(port) && !wanted.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
+			if actual.filters(port) && !index.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
 				l.ports = append(l.ports, port.ID)
 			}
 		}

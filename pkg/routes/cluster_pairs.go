@@ -44,10 +44,10 @@ func (c *Controller) PrepareNode(ctx context.Context, node *v1.Node) error {
 }
 
 func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
-	ownPorts := func(obs *observation) []*Port {
+	portsOfNode := func(obs *observation) []*Port {
 		return portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
 	}
-	hasPorts := func(obs *observation) bool { return len(podTrafficPorts(node, ownPorts(obs))) > 0 }
+	hasPorts := func(obs *observation) bool { return len(podTrafficPorts(node, portsOfNode(obs))) > 0 }
 	obs := c.lastObservation.Load()
 	for _, reread := range []freshness{allowCached, freshPorts} {
 		if obs != nil && hasPorts(obs) {
@@ -58,20 +58,20 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 			return err
 		}
 	}
-	own := ownPorts(obs)
+	ownPorts := portsOfNode(obs)
 	if !obs.actual.FilterPorts {
 		return nil // Neutron has no address pairs
 	}
-	if len(own) == 0 {
+	if len(ownPorts) == 0 {
 		return errors.New("no Neutron port of the node is visible to these credentials")
 	}
 	pairs := clusterPairs{overlaps: maps.Clone(obs.clusterPairs.overlaps)}
-	if err := c.findOverlaps(ctx, node.Name, own, pairs.overlaps); err != nil {
+	if err := c.findOverlaps(ctx, node.Name, ownPorts, pairs.overlaps); err != nil {
 		return err
 	}
 	initialized := *node
 	initialized.Spec.Taints = nil
-	pairs.addNode(&initialized, own, c.ranges, &obs.actual)
+	pairs.addNode(&initialized, ownPorts, c.ranges, &obs.actual)
 	return c.addClusterPairs(ctx, obs, pairs)
 }
 
@@ -83,16 +83,16 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *
 	}
 	nodePorts, allMatched := map[string]*v1.Node{}, len(s.nodes) > 0
 	for _, node := range slices.SortedFunc(slices.Values(s.nodes), compareAge) {
-		own := portsOf(node, internalIPs(node), s.ports, obs.actual.attached)
-		allMatched = allMatched && (len(own) > 0 || !Uninitialized(node))
-		for _, port := range own {
+		ownPorts := portsOf(node, internalIPs(node), s.ports, obs.actual.attached)
+		allMatched = allMatched && (len(ownPorts) > 0 || !Uninitialized(node))
+		for _, port := range ownPorts {
 			nodePorts[port.ID] = node
 		}
 		if !c.allowClusterCIDRs {
 			continue
 		}
-		pairs.addNode(node, own, c.ranges, &obs.actual)
-		if err := c.findOverlaps(ctx, node.Name, own, pairs.overlaps); err != nil {
+		pairs.addNode(node, ownPorts, c.ranges, &obs.actual)
+		if err := c.findOverlaps(ctx, node.Name, ownPorts, pairs.overlaps); err != nil {
 			return clusterPairs{}, err
 		}
 	}
@@ -190,8 +190,8 @@ func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 		if seen := obs.nodes[node.Name]; seen != nil && seen.UID == node.UID {
 			return false
 		}
-		own := portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
-		return len(own) == 0 || slices.ContainsFunc(own, func(port *Port) bool { return port.ID == portID })
+		ownPorts := portsOf(node, internalIPs(node), obs.actual.ports, obs.actual.attached)
+		return len(ownPorts) == 0 || slices.ContainsFunc(ownPorts, func(port *Port) bool { return port.ID == portID })
 	})
 }
 

@@ -51,9 +51,9 @@ func (s *subnetCache) cidrOf(ctx context.Context, api ExternalAPI, port *Port, i
 
 // findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports. With such a
 // pair, every node could send packets in the name of the other servers on that subnet.
-func (c *Controller) findOverlaps(ctx context.Context, node string, own []*Port, overlaps map[netip.Prefix]error) error {
+func (c *Controller) findOverlaps(ctx context.Context, node string, ownPorts []*Port, overlaps map[netip.Prefix]error) error {
 	api, _ := c.routers.(ExternalAPI)
-	for _, port := range own {
+	for _, port := range ownPorts {
 		for _, ip := range port.FixedIPs {
 			subnet, err := c.subnets.cidrOf(ctx, api, port, ip)
 			if err != nil {

@@ -35,17 +35,18 @@ type clusterPairs struct {
 	kept, unused, obsolete []allowance
 }
 
-// specWithoutPodCIDRs is spec for allow-cluster-cidr. No pod CIDR needs a route or an address pair, but the pairs from
-// before stay until their nodes are deleted.
-func specWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
-	d := spec(nil, clusterCIDRs, region, ports, attached)
+// buildDesiredWithoutPodCIDRs replaces buildDesired when allow-cluster-cidr is set. No pod CIDR needs a route or an
+// address pair then. All pod CIDRs are marked as unroutable, so that their existing pairs stay until their nodes are
+// deleted.
+func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
+	d := buildDesired(nil, clusterCIDRs, region, ports, attached)
 	for _, node := range nodes {
 		internal := internalIPs(node)
-		own := portsOf(node, internal, ports, attached)
-		if len(own) > 0 {
-			d.visible++
+		ownPorts := portsOf(node, internal, ports, attached)
+		if len(ownPorts) > 0 {
+			d.nodesWithPorts++
 		}
-		if matchesPorts := d.addAddresses(node, internal, own); !matchesPorts && !Uninitialized(node) {
+		if matchesPorts := d.addAddresses(node, internal, ownPorts); !matchesPorts && !Uninitialized(node) {
 			d.addMismatchedNode(node)
 		}
 		for _, cidr := range node.Spec.PodCIDRs {
@@ -59,22 +60,22 @@ func specWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region s
 
 // podTrafficPorts returns those ports of a node that have one of its InternalIP addresses, since network plugins route
 // to these. A server with one port leaves no choice, even before the node has addresses.
-func podTrafficPorts(node *v1.Node, own []*Port) []*Port {
-	if len(own) < 2 {
-		return own
+func podTrafficPorts(node *v1.Node, ownPorts []*Port) []*Port {
+	if len(ownPorts) < 2 {
+		return ownPorts
 	}
 	internal := internalIPs(node)
 	if len(internal) == 0 && !Uninitialized(node) {
-		return own
+		return ownPorts
 	}
-	return slices.DeleteFunc(slices.Clone(own), func(port *Port) bool {
+	return slices.DeleteFunc(slices.Clone(ownPorts), func(port *Port) bool {
 		return !slices.ContainsFunc(internal, func(addr netip.Addr) bool { return slices.Contains(port.Addresses(), addr.String()) })
 	})
 }
 
 // addNode adds the pairs that a node needs. own are the ports of its server.
-func (p *clusterPairs) addNode(node *v1.Node, own []*Port, clusterCIDRs []netip.Prefix, actual *Actual) {
-	for _, port := range podTrafficPorts(node, own) {
+func (p *clusterPairs) addNode(node *v1.Node, ownPorts []*Port, clusterCIDRs []netip.Prefix, actual *Actual) {
+	for _, port := range podTrafficPorts(node, ownPorts) {
 		for _, prefix := range clusterCIDRs {
 			needed := clusterPair{node.Name, allowance{port.ID, prefix}}
 			p.needed = append(p.needed, needed)

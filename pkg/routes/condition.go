@@ -108,8 +108,8 @@ func withOwnCondition(node *v1.Node, open bool) *v1.Node {
 // hasAllRoutes reports whether all routes and pairs of the node exist.
 func (obs *observation) hasAllRoutes(node *v1.Node) bool {
 	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool {
-		i, wanted := obs.routeIndex[nodeCIDR{node.Name, cidr}]
-		return !wanted || !obs.assessment.states[i].healthy()
+		i, desired := obs.routeIndex[nodeCIDR{node.Name, cidr}]
+		return !desired || !obs.assessment.states[i].healthy()
 	})
 }
 

@@ -56,15 +56,15 @@ func (d *Desired) withholdConflicting(actual *Actual) {
 	for key := range actual.Written {
 		recorded[key.prefix] = true
 	}
-	d.Wants = slices.DeleteFunc(d.Wants, func(w DesiredRoute) bool {
-		if present[w.key()] {
+	d.Wants = slices.DeleteFunc(d.Wants, func(route DesiredRoute) bool {
+		if present[route.key()] {
 			return false
 		}
-		competing := foreign.Competing(w.Prefix, d.ClusterCIDRs)
-		if recorded[w.Prefix] || d.hadRoute[w.Node] {
-			competing = foreign.To(w.Prefix) // restoring the route changes nothing for wider and narrower ones
+		competing := foreign.Competing(route.Prefix, d.ClusterCIDRs)
+		if recorded[route.Prefix] || d.hadRoute[route.Node] {
+			competing = foreign.To(route.Prefix) // restoring the route changes nothing for wider and narrower ones
 		}
-		return d.addConflicts(w, competing, present, actual)
+		return d.addConflicts(route, competing, present, actual)
 	})
 	d.sortByNode()
 }
@@ -80,7 +80,7 @@ func (d *Desired) routesOfOthers(present map[routeKey]bool, actual *Actual) *neu
 	var routes []neutron.Route
 	for _, key := range slices.SortedFunc(maps.Keys(all), routeKey.compare) {
 		routes = append(routes, neutron.Route(key.route()))
-		if node := d.PodCIDRs[key.prefix]; node != "" && !d.early[node] && !d.Unroutable[key.prefix] {
+		if node := d.PodCIDRs[key.prefix]; node != "" && !d.unidentified[node] && !d.Unroutable[key.prefix] {
 			d.foreignRoutes[key] = present[key]
 		}
 	}
@@ -88,19 +88,19 @@ func (d *Desired) routesOfOthers(present map[routeKey]bool, actual *Actual) *neu
 }
 
 // addConflicts adds the competing routes that are in use, and reports whether there is any.
-func (d *Desired) addConflicts(w DesiredRoute, competing []neutron.TableRoute, present map[routeKey]bool, actual *Actual) bool {
+func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRoute, present map[routeKey]bool, actual *Actual) bool {
 	first := len(d.conflicts)
 	for _, route := range competing {
 		key, _ := Route(route.Route).parseKey()
 		d.foreignRoutes[key] = present[key]
 		if portID, used := actual.usedBy(key, present[key]); used {
-			d.conflicts = append(d.conflicts, conflict{nodeCIDR{w.Node, w.CIDR}, key, portID, !present[key]})
+			d.conflicts = append(d.conflicts, conflict{nodeCIDR{desired.Node, desired.CIDR}, key, portID, !present[key]})
 		}
 	}
 	if len(d.conflicts) == first {
 		return false
 	}
-	d.Problems = append(d.Problems, newProblem(w.Node, w.CIDR, conflictError(d.conflicts[first].describe(actual.Router.ID))))
+	d.Problems = append(d.Problems, newProblem(desired.Node, desired.CIDR, conflictError(d.conflicts[first].describe(actual.Router.ID))))
 	return true
 }
 

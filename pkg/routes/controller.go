@@ -189,20 +189,20 @@ func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) e
 // asks for all nodes that have a pod CIDR. A foreign node needs nothing.
 func (c *Controller) CreateRoute(ctx context.Context, _, _ string, route *cloudprovider.Route) error {
 	c.awaitInitialized(ctx)
-	obs, want, err := c.want(ctx, nodeCIDR{string(route.TargetNode), route.DestinationCIDR})
+	obs, desired, err := c.desiredRoute(ctx, nodeCIDR{string(route.TargetNode), route.DestinationCIDR})
 	if errors.Is(err, errForeignNode) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return c.createRoute(ctx, obs, want)
+	return c.createRoute(ctx, obs, desired)
 }
 
 // DeleteRoute removes a leftover route from the router, and its pair from the port if that still exists. It needs
 // neither the node nor the instance. A route that a node needs again is kept.
 func (c *Controller) DeleteRoute(ctx context.Context, _ string, route *cloudprovider.Route) error {
-	leftovers, err := c.leftovers(ctx, route)
+	leftovers, err := c.findLeftoversOf(ctx, route)
 	if err == nil {
 		err = c.removeLeftovers(ctx, leftovers)
 	}
@@ -215,14 +215,14 @@ func (c *Controller) DeleteRoute(ctx context.Context, _ string, route *cloudprov
 // errForeignNode is returned for a node that is not on a server of the project.
 var errForeignNode = errors.New("the node is not on a server of this project")
 
-// want returns the desired route for a node's pod CIDR. For a node that joined after the last observation it observes
-// again.
-func (c *Controller) want(ctx context.Context, key nodeCIDR) (*observation, DesiredRoute, error) {
-	knows := func(obs *observation) bool { return obs.hasPodCIDR(key) && !c.outdated(obs, key) }
+// desiredRoute returns the desired route for a node's pod CIDR, and the observation that it is from. It observes again if
+// the last observation lacks the pod CIDR, or has a problem for a node that has changed since.
+func (c *Controller) desiredRoute(ctx context.Context, key nodeCIDR) (*observation, DesiredRoute, error) {
+	hasNode := func(obs *observation) bool { return obs.hasPodCIDR(key) && !c.problemOutdated(obs, key) }
 	obs := c.lastObservation.Load()
-	if obs == nil || !knows(obs) {
+	if obs == nil || !hasNode(obs) {
 		var err error
-		if obs, err = c.observeUnless(ctx, allowCached, knows); err != nil {
+		if obs, err = c.observeUnless(ctx, allowCached, hasNode); err != nil {
 			return nil, DesiredRoute{}, fmt.Errorf("create route %s of node %s: %w", key.cidr, key.node, err)
 		}
 	}
@@ -242,8 +242,9 @@ func (c *Controller) want(ctx context.Context, key nodeCIDR) (*observation, Desi
 	return obs, obs.desired.Wants[i], nil
 }
 
-// outdated reports whether a problem in the view concerns a node that has changed since.
-func (c *Controller) outdated(obs *observation, key nodeCIDR) bool {
+// problemOutdated reports whether the observation gives the pod CIDR no route, but the node has changed since, so that a
+// new observation might give it one.
+func (c *Controller) problemOutdated(obs *observation, key nodeCIDR) bool {
 	if obs.problems[key] == nil && !obs.desired.Foreign[key.node] {
 		return false
 	}
@@ -261,23 +262,23 @@ func (c *Controller) node(name string) *v1.Node {
 	return nil
 }
 
-// leftovers finds what DeleteRoute has to remove: routes that ListRoutes returned and no node needs. A route whose node
-// was deleted after it was listed is observed again, because its port may be gone too.
-func (c *Controller) leftovers(ctx context.Context, route *cloudprovider.Route) ([]leftover, error) {
+// findLeftoversOf returns the leftovers that DeleteRoute has to remove for a route that ListRoutes returned. If the
+// route's node was deleted after the last observation, it observes again, because the node's port may be gone too.
+func (c *Controller) findLeftoversOf(ctx context.Context, route *cloudprovider.Route) ([]leftover, error) {
 	prefix, err := neutron.ParsePrefix(route.DestinationCIDR)
 	if err != nil {
 		return nil, err
 	}
 	hops := nextHopsOf(route)
-	current := func(obs *observation) bool {
+	upToDate := func(obs *observation) bool {
 		return !slices.ContainsFunc(hops, func(hop netip.Addr) bool {
-			node, wanted := obs.nodeByRoute[routeKey{prefix, hop}]
-			return wanted && !c.stillWanted(node, prefix)
+			node, desired := obs.nodeByRoute[routeKey{prefix, hop}]
+			return desired && !c.nodeHasPodCIDR(node, prefix)
 		})
 	}
 	obs := c.lastObservation.Load()
-	if obs == nil || !current(obs) {
-		if obs, err = c.observeUnless(ctx, allowCached, current); err != nil || obs == nil {
+	if obs == nil || !upToDate(obs) {
+		if obs, err = c.observeUnless(ctx, allowCached, upToDate); err != nil || obs == nil {
 			return nil, err
 		}
 	}
@@ -290,8 +291,9 @@ func (c *Controller) leftovers(ctx context.Context, route *cloudprovider.Route) 
 	return found, nil
 }
 
-// stillWanted asks the informer, which may be ahead of the last observation.
-func (c *Controller) stillWanted(name string, prefix netip.Prefix) bool {
+// nodeHasPodCIDR reports whether the node exists and has the pod CIDR. It reads the informer's cache, which may be newer
+// than the last observation.
+func (c *Controller) nodeHasPodCIDR(name string, prefix netip.Prefix) bool {
 	node := c.node(name)
 	if node == nil {
 		return false
@@ -314,9 +316,9 @@ func (obs *observation) frameworkRoutes() []*cloudprovider.Route {
 			TargetNodeAddresses: []v1.NodeAddress{{Type: v1.NodeInternalIP, Address: key.nextHop.String()}},
 		})
 	}
-	for i, w := range obs.desired.Wants {
+	for i, route := range obs.desired.Wants {
 		if obs.assessment.states[i].healthy() {
-			add(w.Node, w.CIDR, w.key())
+			add(route.Node, route.CIDR, route.key())
 		}
 	}
 	for _, l := range obs.assessment.leftovers {

@@ -38,7 +38,7 @@ func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) m
 	ctx, cancel := context.WithTimeout(ctx, serverCheckTime)
 	defer cancel()
 	answers, deleted := map[string]serverAnswer{}, map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(obs.desired.portless)) {
+	for _, name := range slices.Sorted(maps.Keys(obs.desired.withoutPorts)) {
 		node := obs.nodes[name]
 		if nodestate.Ready(node) {
 			continue

@@ -93,7 +93,7 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		subnets = subnetsOf(s.nodes, s.ports)
 	}
 	if len(subnets) == 0 {
-		if !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return namesServer(node, c.region) }) {
+		if !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return hasServerProviderID(node, c.region) }) {
 			c.awaitsNodes.Do(func() {
 				klog.FromContext(ctx).Info("Waiting for a node on a server of this project, to find the router")
 			})
@@ -130,7 +130,7 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 	if recorded := c.ledger.router(); slices.Contains(ids, recorded) {
 		return recorded, nil
 	}
-	nodes := spec(s.nodes, c.ranges, s.region, s.ports, attachment{})
+	nodes := buildDesired(s.nodes, c.ranges, s.region, s.ports, attachment{})
 	best, most := "", 0
 	for _, id := range ids {
 		router, err := c.routers.Router(ctx, id)
@@ -140,7 +140,7 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 		if err != nil {
 			return "", fmt.Errorf("look for the nodes' routes on router %s: %w", id, err)
 		}
-		switch count := nodes.countOn(router); {
+		switch count := nodes.countRoutesToNodes(router); {
 		case count > most:
 			best, most = id, count
 		case count == most:
@@ -150,8 +150,9 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 	return best, nil
 }
 
-// countOn counts the router's routes that lead a pod CIDR to its node.
-func (d *Desired) countOn(router Router) int {
+// countRoutesToNodes counts the router's routes whose destination is a node's pod CIDR and whose next hop is an address
+// of that node.
+func (d *Desired) countRoutesToNodes(router Router) int {
 	count := 0
 	for key := range routeKeysOf(router) {
 		if node := d.PodCIDRs[key.prefix]; node != "" && node == d.Addresses[key.nextHop] {

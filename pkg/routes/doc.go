@@ -5,7 +5,7 @@
 // CreateRoute and DeleteRoute for what is missing or left over, one route at a
 // time, from up to 200 goroutines. In between:
 //
-//	spec.go            nodes and ports → what is needed (pure)
+//	desired.go         nodes and ports → what is needed (pure)
 //	working_routes.go  what works already overrides the rules for new routes (pure)
 //	conflicts.go       withholds a route that would take traffic from another cluster (pure)
 //	next_hops.go       looks up the ports behind the routes of others

@@ -108,7 +108,7 @@ func (c *Controller) recordBlocked(err error) {
 	lasting := []error{cloud.ErrNotFound, cloud.ErrDenied, cloud.ErrInvalid, cloud.ErrUnsupported}
 	class := slices.IndexFunc(lasting, func(class error) bool { return errors.Is(err, class) })
 	nodes := slices.DeleteFunc(slices.Clone(c.nodes()), func(node *v1.Node) bool {
-		return len(node.Spec.PodCIDRs) == 0 || !namesServer(node, c.region)
+		return len(node.Spec.PodCIDRs) == 0 || !hasServerProviderID(node, c.region)
 	})
 	if len(nodes) == 0 {
 		nodes = c.nodes()
@@ -116,7 +116,7 @@ func (c *Controller) recordBlocked(err error) {
 	if class < 0 || len(nodes) == 0 {
 		return
 	}
-	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return isOpen(node) || !namesServer(node, c.region) })
+	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return isOpen(node) || !hasServerProviderID(node, c.region) })
 	if len(waiting) == 0 {
 		waiting = []*v1.Node{firstByName(nodes)}
 	}
@@ -155,7 +155,7 @@ func (c *Controller) recordWarnings(obs *observation) {
 
 // recordForeignRoutes waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
 func (c *Controller) recordForeignRoutes(obs *observation) {
-	if len(obs.desired.early) > 0 && c.initializing.any(c.nodes) {
+	if len(obs.desired.unidentified) > 0 && c.initializing.any(c.nodes) {
 		return
 	}
 	withheld := map[routeKey]bool{}
@@ -182,16 +182,16 @@ func (c *Controller) plannedRoutes() []routeKey {
 		return nil
 	}
 	var keys []routeKey
-	for i, w := range obs.desired.Wants {
-		if !obs.assessment.states[i].routed && obs.nextHopsCertain(w.Node) {
-			keys = append(keys, w.key())
+	for i, route := range obs.desired.Wants {
+		if !obs.assessment.states[i].onRouter && obs.nextHopsCertain(route.Node) {
+			keys = append(keys, route.key())
 		}
 	}
 	return keys
 }
 
 // countRoutes counts the routes of this cluster on the router, and those it needs.
-func (c *Controller) countRoutes(router Router) (own, wanted int) {
+func (c *Controller) countRoutes(router Router) (own, desired int) {
 	obs := c.lastObservation.Load()
 	if obs == nil {
 		return 0, 0

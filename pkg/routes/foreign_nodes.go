@@ -13,9 +13,9 @@ import (
 	"underlay/internal/nodeidentity"
 )
 
-// namesServer reports whether the node's provider ID names a server of the region. Any other node is ours only if a
-// port of the project belongs to it.
-func namesServer(node *v1.Node, region string) bool {
+// hasServerProviderID reports whether the node's provider ID names a server in the region. Any other node is managed only
+// if a port of the project belongs to it.
+func hasServerProviderID(node *v1.Node, region string) bool {
 	id, err := nodeidentity.ParseProviderID(node.Spec.ProviderID)
 	return err == nil && (id.Region == "" || region == "" || id.Region == region)
 }
@@ -51,7 +51,7 @@ func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
 	obs := l.controller.lastObservation.Load()
 	for i, node := range nodes {
 		switch {
-		case !namesServer(node, l.controller.region) && !obs.decidesCondition(node):
+		case !hasServerProviderID(node, l.controller.region) && !obs.decidesCondition(node):
 			hidden := *node
 			hidden.Spec.PodCIDR, hidden.Spec.PodCIDRs = "", nil
 			nodes[i] = &hidden
@@ -69,9 +69,9 @@ func (obs *observation) decidesCondition(node *v1.Node) bool {
 		return false
 	}
 	if !obs.desired.Foreign[node.Name] {
-		return !obs.desired.early[node.Name]
+		return !obs.desired.unidentified[node.Name]
 	}
-	return obs.desired.visible > 0 && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
+	return obs.desired.nodesWithPorts > 0 && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
 		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue && c.Reason == noRouteCreated
 	})
 }

@@ -128,8 +128,8 @@ func (t *table) limitError(refused int, cause error) *LimitError {
 	t.mu.Lock()
 	router := t.router
 	t.mu.Unlock()
-	own, wanted := t.hooks.countRoutes(router)
+	own, desired := t.hooks.countRoutes(router)
 	limit, _ := parseLimit(cause)
-	return &LimitError{RouterID: router.ID, Present: len(router.Routes), Own: own, Wanted: wanted,
+	return &LimitError{RouterID: router.ID, Present: len(router.Routes), Own: own, Wanted: desired,
 		Refused: refused, Limit: limit, Cause: cause}
 }

@@ -87,8 +87,8 @@ func (m *model) node(name string, addrs, podCIDRs []string) *v1.Node {
 
 func (m *model) desired() Desired {
 	actual := m.actual()
-	desired := spec(m.nodes, m.cluster, "", actual.ports, actual.attached)
-	desired.keepWorking(&actual)
+	desired := buildDesired(m.nodes, m.cluster, "", actual.ports, actual.attached)
+	desired.keepWorkingRoutes(&actual)
 	desired.withholdConflicting(&actual)
 	return desired
 }

@@ -141,10 +141,10 @@ func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 		wg.Go(func() { c.report(ctx, c.removeLeftovers(ctx, obs.assessment.leftovers)) })
 	}
 	wg.Go(func() { c.report(ctx, c.syncClusterPairs(ctx, obs)) })
-	for name, wants := range obs.waiting() {
-		wrote = wrote || len(wants) > 0
+	for name, missing := range obs.waiting() {
+		wrote = wrote || len(missing) > 0
 		wg.Go(func() {
-			if err := cloud.Join(c.createRoutes(ctx, obs, wants)...); err != nil {
+			if err := cloud.Join(c.createRoutes(ctx, obs, missing)...); err != nil {
 				c.report(ctx, err)
 				return
 			}
@@ -166,12 +166,12 @@ func (c *Controller) report(ctx context.Context, err error) {
 // reconcile, which reports the reason.
 func (obs *observation) waiting() map[string][]DesiredRoute {
 	waiting := map[string][]DesiredRoute{}
-	for i, w := range obs.desired.Wants {
+	for i, route := range obs.desired.Wants {
 		switch {
 		case !obs.assessment.states[i].healthy():
-			waiting[w.Node] = append(waiting[w.Node], w)
-		case !HadRoute(obs.nodes[w.Node]) && waiting[w.Node] == nil:
-			waiting[w.Node] = []DesiredRoute{}
+			waiting[route.Node] = append(waiting[route.Node], route)
+		case !HadRoute(obs.nodes[route.Node]) && waiting[route.Node] == nil:
+			waiting[route.Node] = []DesiredRoute{}
 		}
 	}
 	for _, p := range obs.desired.Problems {

@@ -81,10 +81,10 @@ func newObservation(nodes []*v1.Node, desired Desired, actual Actual) *observati
 	for _, node := range nodes {
 		obs.nodes[node.Name] = node
 	}
-	for i, w := range desired.Wants {
-		obs.routeIndex[nodeCIDR{w.Node, w.CIDR}] = i
-		obs.nodeByRoute[w.key()] = w.Node
-		obs.prefixesByPort[w.PortID] = append(obs.prefixesByPort[w.PortID], w.Prefix)
+	for i, route := range desired.Wants {
+		obs.routeIndex[nodeCIDR{route.Node, route.CIDR}] = i
+		obs.nodeByRoute[route.key()] = route.Node
+		obs.prefixesByPort[route.PortID] = append(obs.prefixesByPort[route.PortID], route.Prefix)
 	}
 	for _, p := range desired.Problems {
 		obs.problems[nodeCIDR{p.Node, p.CIDR}] = p.Err
@@ -95,7 +95,7 @@ func newObservation(nodes []*v1.Node, desired Desired, actual Actual) *observati
 // inSync reports whether nothing has to change, and no node waits for a change of the router.
 func (obs *observation) inSync() bool {
 	return len(obs.assessment.leftovers)+len(obs.assessment.unrecorded)+len(obs.assessment.obsolete)+len(obs.desired.conflicts) == 0 &&
-		!slices.ContainsFunc(obs.assessment.states, func(s state) bool { return !s.healthy() })
+		!slices.ContainsFunc(obs.assessment.states, func(s routeState) bool { return !s.healthy() })
 }
 
 // needsFreshRouter reports whether the observation is out of sync but used the cached router, which must be read again
@@ -104,17 +104,17 @@ func (obs *observation) needsFreshRouter() bool { return !obs.routerFresh && !ob
 
 // hasPodCIDR reports whether the observation covers the pod CIDR: as a desired route, as a problem, or on a foreign node.
 func (obs *observation) hasPodCIDR(key nodeCIDR) bool {
-	_, want := obs.routeIndex[key]
-	return want || obs.problems[key] != nil || obs.desired.Foreign[key.node]
+	_, desired := obs.routeIndex[key]
+	return desired || obs.problems[key] != nil || obs.desired.Foreign[key.node]
 }
 
 // portListUnusable reports whether the port list has no port of any node, although routes for their pod CIDRs exist. That
 // suggests credentials for the wrong project. With address-pairs-only, the ledger stands in for the router.
 func (obs *observation) portListUnusable() bool {
 	if obs.actual.PairsOnly {
-		return obs.desired.visible == 0 && len(obs.nodes) > 0 && len(obs.actual.Written) > 0
+		return obs.desired.nodesWithPorts == 0 && len(obs.nodes) > 0 && len(obs.actual.Written) > 0
 	}
-	return obs.desired.visible == 0 && obs.assessment.kept > 0
+	return obs.desired.nodesWithPorts == 0 && obs.assessment.kept > 0
 }
 
 // observe reads the actual state and compares it with the desired one. It returns nil if there is no router yet, because
@@ -174,10 +174,10 @@ func (c *Controller) observeUnless(ctx context.Context, reread freshness, suffic
 // resetStaleState drops remembered state that an observation has shown to be outdated. It clears the router's limit once
 // no route is missing, and forgets the discovered router once that is on none of the nodes' subnets.
 func (c *Controller) resetStaleState(s *snapshot, obs *observation) {
-	if !slices.ContainsFunc(obs.assessment.states, func(s state) bool { return !s.routed }) {
+	if !slices.ContainsFunc(obs.assessment.states, func(s routeState) bool { return !s.onRouter }) {
 		c.table.limit.clear()
 	}
-	if c.pairsOnly || c.configured != "" || obs.desired.visible == 0 {
+	if c.pairsOnly || c.configured != "" || obs.desired.nodesWithPorts == 0 {
 		return
 	}
 	if !s.routerReachesNodes() {
@@ -213,16 +213,16 @@ func (s *snapshot) routerReachesNodes() bool {
 func (s *snapshot) toObservation(ranges []netip.Prefix) *observation {
 	attached := s.attached
 	attached.external = s.external
-	specify := spec
+	build := buildDesired
 	if s.allowClusterCIDRs {
-		specify = specWithoutPodCIDRs
+		build = buildDesiredWithoutPodCIDRs
 	}
-	desired := specify(s.nodes, ranges, s.region, s.ports, attached)
+	desired := build(s.nodes, ranges, s.region, s.ports, attached)
 	actual := Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.ledger.routes,
 		attached: attached, ports: s.ports, hops: s.hops, earlier: s.conflicts.current(s.router),
 	}
-	desired.keepWorking(&actual)
+	desired.keepWorkingRoutes(&actual)
 	desired.withholdConflicting(&actual)
 	obs := newObservation(s.nodes, desired, actual)
 	obs.routerFresh = s.routerFresh

@@ -29,7 +29,7 @@ const (
 //	  and no port holds it, where we would see one                → ours
 //	anything else                                                 → others
 func (a *Actual) ownerOf(key routeKey, desired *Desired) ownership {
-	if !desired.manages(key.prefix) || desired.Unroutable[key.prefix] {
+	if !desired.mayBePodCIDR(key.prefix) || desired.Unroutable[key.prefix] {
 		return others
 	}
 	if a.Written[key] {
@@ -41,7 +41,7 @@ func (a *Actual) ownerOf(key routeKey, desired *Desired) ownership {
 	if _, node := desired.Addresses[key.nextHop]; node {
 		return ours
 	}
-	if node, podCIDR := desired.PodCIDRs[key.prefix]; !podCIDR || desired.early[node] || !a.attached.reaches(key.nextHop) {
+	if node, podCIDR := desired.PodCIDRs[key.prefix]; !podCIDR || desired.unidentified[node] || !a.attached.reaches(key.nextHop) {
 		return others
 	}
 	switch {

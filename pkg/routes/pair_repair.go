@@ -66,15 +66,15 @@ func (c *Controller) repairPairs(ctx context.Context) {
 			log.Error(err, "Cannot update the address pairs for the cluster CIDR; the next check is in a minute")
 		}
 	})
-	asked := map[string]bool{}
-	for i, w := range obs.desired.Wants {
-		if obs.assessment.states[i].allowed || asked[w.PortID] {
+	repairing := map[string]bool{}
+	for i, route := range obs.desired.Wants {
+		if obs.assessment.states[i].allowedOnPort || repairing[route.PortID] {
 			continue
 		}
-		asked[w.PortID] = true
+		repairing[route.PortID] = true
 		wg.Go(func() {
-			if err := c.allow(ctx, obs, w); err != nil {
-				log.Error(err, "Pod traffic of the node is dropped at its port", "node", w.Node)
+			if err := c.allow(ctx, obs, route); err != nil {
+				log.Error(err, "Pod traffic of the node is dropped at its port", "node", route.Node)
 			}
 		})
 	}

@@ -16,7 +16,7 @@ import (
 
 // writeInParts writes pairs in one call. If the cloud refuses that, it finds out with few calls which of them are
 // accepted. One invalid pair never fails the others.
-func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, want intent) {
+func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, intent routeIntent) {
 	if len(routes) == 0 {
 		return
 	}
@@ -26,17 +26,17 @@ func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, want 
 	}
 	r.calls--
 	var err error
-	if want == wantPresent {
+	if intent == desiredPresent {
 		err = r.send(ctx, routes, nil)
 	} else {
 		err = r.send(ctx, nil, routes)
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, cloud.ErrQuota) && want == wantPresent:
+	case errors.Is(err, cloud.ErrQuota) && intent == desiredPresent:
 		r.addWithinLimit(ctx, routes, err)
 	case errors.Is(err, cloud.ErrInvalid):
-		r.isolateInvalid(ctx, routes, want, err)
+		r.isolateInvalid(ctx, routes, intent, err)
 	default:
 		r.fail(routes, err)
 	}
@@ -45,8 +45,8 @@ func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, want 
 // isolateInvalid finds the pairs that the cloud rejects as invalid. Neutron validates all routes that would be on the
 // router and rejects the call if one is invalid (neutron/db/extraroute_db.py, _validate_routes). A removal is therefore
 // rejected because of a route that stays, and a smaller batch cannot help.
-func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, want intent, err error) {
-	if want == wantAbsent {
+func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, intent routeIntent, err error) {
+	if intent == desiredAbsent {
 		r.fail(routes, err)
 		return
 	}
@@ -56,7 +56,7 @@ func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, wan
 		if unseen != nil {
 			klog.FromContext(ctx).Error(unseen, "Cannot determine which next hops the router reaches; retrying the routes in smaller batches")
 		} else if rest := r.dropUnreachable(routes, attached, err); len(rest) < len(routes) {
-			r.writeInParts(ctx, rest, want)
+			r.writeInParts(ctx, rest, intent)
 			return
 		} else if why := r.blockedByRoute(ctx, attached); why != nil {
 			r.backOff(routes, why)
@@ -68,8 +68,8 @@ func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, wan
 		return
 	}
 	half := len(routes) / 2
-	r.writeInParts(ctx, routes[:half], want)
-	r.writeInParts(ctx, routes[half:], want)
+	r.writeInParts(ctx, routes[:half], intent)
+	r.writeInParts(ctx, routes[half:], intent)
 }
 
 // backOff starts the backoff of pairs that the cloud refuses.
@@ -135,12 +135,12 @@ func (r *routerBatch) addWithinLimit(ctx context.Context, routes []routeKey, err
 		known = false
 	}
 	refused := len(r.overLimit)
-	r.writeInParts(ctx, routes[:n], wantPresent)
+	r.writeInParts(ctx, routes[:n], desiredPresent)
 	if known || n == 0 || len(r.overLimit) > refused {
 		r.noteOverLimit(routes[n:], err)
 		return
 	}
-	r.writeInParts(ctx, routes[n:], wantPresent)
+	r.writeInParts(ctx, routes[n:], desiredPresent)
 }
 
 // noteOverLimit records pairs beyond the router's limit.

@@ -13,13 +13,13 @@ import (
 // Actual is the state of the cloud that matters for routes.
 type Actual struct {
 	Router Router
-	// PairsOnly is true where the network plugin routes between the nodes: a node's route
-	// exists without a router, and only its port is looked at.
+	// PairsOnly is true if the network plugin routes between the nodes. Every route then counts as existing, and only the
+	// nodes' ports are checked.
 	PairsOnly bool
-	// FilterPorts is true where ports drop what their address pairs do not
-	// allow: the allowed-address-pairs extension is there.
+	// FilterPorts is true if Neutron has the allowed-address-pairs extension, so that ports drop the packets that their
+	// address pairs do not allow.
 	FilterPorts bool
-	// Written are the pairs that this cluster wrote, according to the ledger.
+	// Written are the routes that this cluster wrote, according to the ledger.
 	Written map[routeKey]bool
 
 	attached attachment
@@ -31,21 +31,22 @@ type Actual struct {
 // filters reports whether the port drops what its address pairs do not allow.
 func (a *Actual) filters(port *Port) bool { return port != nil && a.FilterPorts && port.PortSecurity }
 
-// allows reports whether the port allows the prefix: it does not filter, or a pair with its own MAC address covers the
-// prefix. An existing pair for the whole cluster CIDR is enough. A port that is not visible counts as allowing.
+// allows reports whether the port lets the prefix's packets through: either it does not enforce address pairs, or a pair
+// with its own MAC address covers the prefix. An existing pair for the whole cluster CIDR is enough. A port that is not
+// visible is assumed to allow the prefix.
 func (a *Actual) allows(portID string, prefix netip.Prefix) bool {
 	port := a.ports.byID[portID]
 	return !a.filters(port) || CoveredBy(port.AddressPairs, prefix)
 }
 
-// plan compares what the nodes need with what the cloud has and lists the steps that lead from one to the other:
-// removals before additions, so that a full router has room and a destination never has a stale next hop beside the
-// right one. It is pure; an empty plan means that everything is in sync.
+// plan returns the steps that lead from the actual to the desired state. Removals come before additions, so that a full
+// router has capacity for the new routes, and a destination never has an outdated next hop beside the right one. plan is
+// pure. An empty plan means that everything is in sync.
 func plan(desired *Desired, actual *Actual) []step.Step {
 	return assess(desired, actual).steps(desired, actual)
 }
 
-// steps renders the assessment as a plan.
+// steps converts the assessment into the steps of a plan.
 func (a *assessment) steps(desired *Desired, actual *Actual) []step.Step {
 	var remove, add []Route
 	ports := map[string]*SetPairs{}
@@ -61,14 +62,14 @@ func (a *assessment) steps(desired *Desired, actual *Actual) []step.Step {
 			port(id).Remove = append(port(id).Remove, l.prefix.String())
 		}
 	}
-	for i, w := range desired.Wants {
-		if !a.states[i].routed {
-			add = append(add, w.key().route())
+	for i, route := range desired.Wants {
+		if !a.states[i].onRouter {
+			add = append(add, route.key().route())
 		}
-		if !a.states[i].allowed {
-			s := port(w.PortID)
-			s.Node = w.Node
-			s.Add = append(s.Add, w.Prefix.String())
+		if !a.states[i].allowedOnPort {
+			s := port(route.PortID)
+			s.Node = route.Node
+			s.Add = append(s.Add, route.Prefix.String())
 		}
 	}
 	var steps []step.Step

@@ -86,7 +86,7 @@ func TestPlan_Converges(t *testing.T) {
 		m.observe()
 		wants := m.desired().Wants
 		for key := range m.written { // of routes that no node wants nothing is left, in the cloud or in the ledger
-			if withinAny(key.prefix, m.cluster) && !m.desired().Unroutable[key.prefix] && !slices.ContainsFunc(wants, func(w DesiredRoute) bool { return w.key() == key }) {
+			if withinAny(key.prefix, m.cluster) && !m.desired().Unroutable[key.prefix] && !slices.ContainsFunc(wants, func(route DesiredRoute) bool { return route.key() == key }) {
 				t.Fatalf("the ledger still has %v", key)
 			}
 		}
@@ -103,9 +103,9 @@ func TestPlan_EmptyWhenEqual(t *testing.T) {
 			t.Fatalf("a second plan changed what was right:\n%s", diff)
 		}
 		a := m.assess()
-		for i, w := range m.desired().Wants {
+		for i, route := range m.desired().Wants {
 			if !a.states[i].healthy() {
-				t.Fatalf("%v is not there: %+v", w, a.states[i])
+				t.Fatalf("%v is not there: %+v", route, a.states[i])
 			}
 		}
 	})

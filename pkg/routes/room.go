@@ -40,17 +40,17 @@ func (obs *observation) applicants(present map[routeKey]bool, add []routeKey) ap
 		return nil
 	}
 	byNode := map[string]*applicant{}
-	for _, w := range obs.desired.Wants {
-		a := byNode[w.Node]
+	for _, route := range obs.desired.Wants {
+		a := byNode[route.Node]
 		if a == nil {
-			a = &applicant{node: obs.nodes[w.Node], urgency: opensWithRoom}
-			byNode[w.Node] = a
+			a = &applicant{node: obs.nodes[route.Node], urgency: opensWithRoom}
+			byNode[route.Node] = a
 		}
 		switch {
-		case present[w.key()]:
-			a.has = append(a.has, w.key())
-		case slices.Contains(add, w.key()):
-			a.needs = append(a.needs, w.key())
+		case present[route.key()]:
+			a.has = append(a.has, route.key())
+		case slices.Contains(add, route.key()):
+			a.needs = append(a.needs, route.key())
 		}
 	}
 	var all applicants

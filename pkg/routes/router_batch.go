@@ -32,7 +32,7 @@ type routerBatch struct {
 	// add and remove are what must be written, sorted; a pair is in one at most.
 	add, remove []routeKey
 	added       []routeKey // those of add that are on the router now
-	asked       map[routeKey]intent
+	intents     map[routeKey]routeIntent
 	failed      map[routeKey]error
 	ledgerErr   error // the error of the ledger write
 	// overLimit are the pairs beyond the router's limit, limit is the cloud's error.
@@ -49,8 +49,8 @@ func (r *routerBatch) addPlanned(present map[routeKey]bool) {
 		return
 	}
 	for _, key := range r.table.hooks.plannedRoutes() {
-		if _, asked := r.asked[key]; !asked && !present[key] && len(r.add) < batchRoutes {
-			r.asked[key] = wantPresent
+		if _, requested := r.intents[key]; !requested && !present[key] && len(r.add) < batchRoutes {
+			r.intents[key] = desiredPresent
 			r.add = append(r.add, key)
 		}
 	}
@@ -107,17 +107,17 @@ func (r *routerBatch) write(ctx context.Context) {
 			return
 		}
 	}
-	r.writeInParts(ctx, r.remove, wantAbsent)
+	r.writeInParts(ctx, r.remove, desiredAbsent)
 	if r.table.limit.probing() && len(r.add) > 1 {
 		// One route shows whether the limit still holds.
-		r.writeInParts(ctx, r.add[:1], wantPresent)
+		r.writeInParts(ctx, r.add[:1], desiredPresent)
 		if len(r.overLimit) > 0 {
 			r.noteOverLimit(r.add[1:], r.limit)
 			return
 		}
 		r.add = r.add[1:]
 	}
-	r.writeInParts(ctx, r.add, wantPresent)
+	r.writeInParts(ctx, r.add, desiredPresent)
 }
 
 // send writes one set of changes, and handles a busy router and lost responses by reading again and sending only what

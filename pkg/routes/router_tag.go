@@ -99,24 +99,24 @@ func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 		}
 	}
 	tags := owner.RouterTags(router.Tags)
-	wanted := owner.RouterTag{Cluster: t.cluster, Server: newest}
+	desired := owner.RouterTag{Cluster: t.cluster, Server: newest}
 	if valid := lists.First(tags, func(tag owner.RouterTag) bool { return tag.Cluster == t.cluster && nodes[tag.Server] != nil }); valid != nil {
-		wanted = *valid
+		desired = *valid
 	}
 	// Another cluster's tag that names one of these nodes is from before the server was reused, or the ID changed.
 	outdated := lists.Filter(tags, func(tag owner.RouterTag) bool {
-		return tag != wanted && (tag.Cluster == t.cluster || nodes[tag.Server] != nil)
+		return tag != desired && (tag.Cluster == t.cluster || nodes[tag.Server] != nil)
 	})
-	if err := t.write(ctx, router, wanted, outdated); err != nil {
+	if err := t.write(ctx, router, desired, outdated); err != nil {
 		return err
 	}
-	t.routerID, t.server = router.ID, wanted.Server
+	t.routerID, t.server = router.ID, desired.Server
 	return nil
 }
 
 // write removes tags first, which makes room on a router that has as many tags as Neutron allows.
-func (t *routerTagger) write(ctx context.Context, router Router, wanted owner.RouterTag, outdated []owner.RouterTag) error {
-	missing := !slices.Contains(router.Tags, wanted.String())
+func (t *routerTagger) write(ctx context.Context, router Router, desired owner.RouterTag, outdated []owner.RouterTag) error {
+	missing := !slices.Contains(router.Tags, desired.String())
 	if !missing && len(outdated) == 0 {
 		return nil
 	}
@@ -126,10 +126,10 @@ func (t *routerTagger) write(ctx context.Context, router Router, wanted owner.Ro
 		}
 	}
 	if missing {
-		if err := t.api.AddRouterTag(ctx, router.ID, wanted.String()); err != nil {
+		if err := t.api.AddRouterTag(ctx, router.ID, desired.String()); err != nil {
 			return err
 		}
-		klog.FromContext(ctx).Info("Tagged the router with the cluster ID", "router", router.ID, "tag", wanted.String())
+		klog.FromContext(ctx).Info("Tagged the router with the cluster ID", "router", router.ID, "tag", desired.String())
 		t.prune(ctx, router)
 	}
 	_, _ = t.table.read(ctx) // the router has a new revision; if this fails, the next write of routes reads it
@@ -155,13 +155,13 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 func (obs *observation) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
 	nodes = make(map[string]*v1.Node, len(obs.nodes))
 	present := routeKeysOf(router)
-	for _, w := range obs.desired.Wants {
-		port, node := obs.actual.ports.byID[w.PortID], obs.nodes[w.Node]
+	for _, route := range obs.desired.Wants {
+		port, node := obs.actual.ports.byID[route.PortID], obs.nodes[route.Node]
 		if port == nil || port.DeviceID == "" {
 			continue
 		}
 		nodes[port.DeviceID] = node
-		if present[w.key()] && (newest == "" || !node.CreationTimestamp.Before(&nodes[newest].CreationTimestamp)) {
+		if present[route.key()] && (newest == "" || !node.CreationTimestamp.Before(&nodes[newest].CreationTimestamp)) {
 			newest = port.DeviceID
 		}
 	}

@@ -69,11 +69,11 @@ func (s *sightings) observe(obs *observation) {
 			keep(place{id: portID}, node, prefix, covering, allowed)
 		}
 	}
-	for i, w := range obs.desired.Wants {
+	for i, route := range obs.desired.Wants {
 		if !obs.actual.PairsOnly {
-			keep(place{obs.actual.Router.ID, w.NextHop}, w.Node, w.Prefix, w.Prefix, obs.assessment.states[i].routed)
+			keep(place{obs.actual.Router.ID, route.NextHop}, route.Node, route.Prefix, route.Prefix, obs.assessment.states[i].onRouter)
 		}
-		keepPair(w.PortID, w.Node, w.Prefix)
+		keepPair(route.PortID, route.Node, route.Prefix)
 	}
 	for _, p := range obs.clusterPairs.needed {
 		keepPair(p.portID, p.node, p.prefix)

@@ -66,7 +66,7 @@ type tableHooks struct {
 	// limited is called with the routes beyond the router's limit.
 	limited func(ctx context.Context, err *LimitError, refused []routeKey)
 	// countRoutes counts the routes of ours on the router and those wanted.
-	countRoutes func(router Router) (own, wanted int)
+	countRoutes func(router Router) (own, desired int)
 	// removing is called before a route is removed, and written with the routes that a batch has added.
 	removing func(from place)
 	written  func(ctx context.Context, routerID string, added []routeKey)
@@ -148,7 +148,7 @@ func (t *table) commit(ctx context.Context, changes []change) []error {
 		switch {
 		case c.ledger != nil:
 			errs[i] = r.ledgerErr
-		case c.remove == r.asked[c.key].removed():
+		case c.remove == r.intents[c.key].isRemoval():
 			errs[i] = r.failed[c.key]
 		}
 	}
@@ -165,16 +165,16 @@ func (t *table) remove(ctx context.Context, routes map[routeKey]bool) error {
 	return (&routerBatch{table: t, atomic: features.AtomicRoutes}).send(ctx, nil, slices.Collect(maps.Keys(routes)))
 }
 
-// intent is what a batch wants of one pair. wantPresent wins over wantAbsent,
-// which was decided before the node existed.
-type intent int
+// routeIntent says whether a batch adds or removes a route. If both are requested, desiredPresent wins, because the
+// removal was decided before the route's new node existed.
+type routeIntent int
 
 const (
-	wantAbsent intent = iota + 1
-	wantPresent
+	desiredAbsent routeIntent = iota + 1
+	desiredPresent
 )
 
-func (i intent) removed() bool { return i == wantAbsent }
+func (i routeIntent) isRemoval() bool { return i == desiredAbsent }
 
 // open determines which of the changes need to be written.
 func (t *table) open(ctx context.Context, changes []change) (*routerBatch, error) {
@@ -186,36 +186,36 @@ func (t *table) open(ctx context.Context, changes []change) (*routerBatch, error
 	if err != nil {
 		return nil, err
 	}
-	r := &routerBatch{table: t, routerID: router.ID, atomic: features.AtomicRoutes, calls: callBudget, asked: map[routeKey]intent{}, failed: map[routeKey]error{}}
+	r := &routerBatch{table: t, routerID: router.ID, atomic: features.AtomicRoutes, calls: callBudget, intents: map[routeKey]routeIntent{}, failed: map[routeKey]error{}}
 	var ledgerAdd, ledgerRemove []routeKey
 	for _, c := range changes {
 		if c.ledger != nil {
 			ledgerAdd, ledgerRemove = append(ledgerAdd, c.ledger.add...), append(ledgerRemove, c.ledger.remove...)
 			continue
 		}
-		want := wantPresent
+		intent := desiredPresent
 		if c.remove {
-			want = wantAbsent
+			intent = desiredAbsent
 		}
-		r.asked[c.key] = max(r.asked[c.key], want)
+		r.intents[c.key] = max(r.intents[c.key], intent)
 	}
 	present := routeKeysOf(router)
-	for key, want := range r.asked {
+	for key, intent := range r.intents {
 		switch {
-		case want == wantAbsent && present[key]:
+		case intent == desiredAbsent && present[key]:
 			r.remove = append(r.remove, key)
-		case want == wantPresent && !present[key]:
+		case intent == desiredPresent && !present[key]:
 			r.add = append(r.add, key)
 		}
 	}
 	r.addPlanned(present)
-	wanted := slices.Clone(r.add) // their address pairs may be written, whatever happens to the routes
+	requested := slices.Clone(r.add) // their address pairs may be written, whatever happens to the routes
 	r.skipBackedOff()
 	waiting := t.hooks.applicants(present, r.add)
 	waiting.sort(r.add)
 	r.limitToCapacity(router, waiting)
-	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(key routeKey) bool { return present[key] || r.asked[key] == wantPresent })
-	r.record(ctx, append(ledgerAdd, wanted...), ledgerRemove)
+	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(key routeKey) bool { return present[key] || r.intents[key] == desiredPresent })
+	r.record(ctx, append(ledgerAdd, requested...), ledgerRemove)
 	return r, nil
 }
 

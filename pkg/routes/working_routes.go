@@ -10,45 +10,47 @@ import (
 	"underlay/internal/podcidr"
 )
 
-// The reasons of a Problem that keepWorking tells apart.
+// These errors are the reasons for a Problem that keepWorkingRoutes handles specially.
 var (
-	errOutside = errors.New("it is outside the cluster CIDRs")
-	errClaimed = errors.New("has the same CIDR")
+	errOutsideClusterCIDR = errors.New("it is outside the cluster CIDRs")
+	errDuplicatePodCIDR   = errors.New("has the same CIDR")
 )
 
-// manages reports whether the prefix may be a pod CIDR of this cluster: by --cluster-cidr, or by the routes that nodes have.
-func (d *Desired) manages(prefix netip.Prefix) bool {
+// mayBePodCIDR reports whether the prefix may be a pod CIDR of this cluster: it is inside --cluster-cidr, or in the same
+// podcidr.Pool as a pod CIDR whose route works.
+func (d *Desired) mayBePodCIDR(prefix netip.Prefix) bool {
 	return withinAny(prefix, d.ClusterCIDRs) || d.pools[podcidr.PoolOf(prefix)]
 }
 
-// keepWorking corrects the result of spec by what the cloud has. The rules of spec are for new routes: one that works
-// keeps its next hop, and is wanted with a warning where a rule would refuse it. It reads nothing but its arguments.
-func (d *Desired) keepWorking(actual *Actual) {
+// keepWorkingRoutes adjusts the result of buildDesired so that no working route is removed. The rules of buildDesired are
+// meant for new routes. A route that already works keeps its next hop, and if a rule would reject it, it stays desired
+// and gets a warning. keepWorkingRoutes makes no API call.
+func (d *Desired) keepWorkingRoutes(actual *Actual) {
 	existing := existingRoutes{actual, routeKeysOf(actual.Router)}
-	for i, w := range d.Wants {
-		if route, works := existing.working(d.candidates[nodeCIDR{w.Node, w.CIDR}]); works {
-			d.Wants[i] = route
+	for i, route := range d.Wants {
+		if kept, works := existing.firstWorking(d.candidates[nodeCIDR{route.Node, route.CIDR}]); works {
+			d.Wants[i] = kept
 		}
 	}
 	d.findPools(existing)
 	problems := d.Problems
 	d.Problems = nil
 	for _, p := range problems {
-		route, routed := d.routeDespite(p, existing)
+		kept, routed := d.routeDespiteProblem(p, existing)
 		if !routed {
 			d.Problems = append(d.Problems, p)
 			continue
 		}
-		if errors.Is(p.Err, errClaimed) {
-			d.reassign(route)
+		if errors.Is(p.Err, errDuplicatePodCIDR) {
+			d.reassignPodCIDR(kept)
 		}
-		d.Wants = append(d.Wants, route)
+		d.Wants = append(d.Wants, kept)
 		d.warnings = append(d.warnings, Warning{Node: p.Node, CIDR: p.CIDR, Reason: cmp.Or(errors.Unwrap(p.Err), p.Err).Error()})
 	}
 	d.sortByNode()
 }
 
-// findPools notes the pools of the pod CIDRs that work, or did so according to the ledger.
+// findPools records the podcidr.Pool of each pod CIDR that has a working route, or that has an entry in the ledger.
 func (d *Desired) findPools(existing existingRoutes) {
 	d.pools = map[podcidr.Pool]bool{}
 	for _, candidates := range d.candidates {
@@ -63,31 +65,33 @@ func (d *Desired) findPools(existing existingRoutes) {
 	}
 }
 
-// routeDespite returns the route that a pod CIDR keeps or gets although spec has refused it.
-func (d *Desired) routeDespite(p Problem, existing existingRoutes) (DesiredRoute, bool) {
+// routeDespiteProblem returns the route for a pod CIDR that buildDesired has rejected, and reports whether the CIDR keeps
+// or gets that route anyway.
+func (d *Desired) routeDespiteProblem(p Problem, existing existingRoutes) (DesiredRoute, bool) {
 	candidates := d.candidates[nodeCIDR{p.Node, p.CIDR}]
-	route, works := existing.working(candidates)
+	route, works := existing.firstWorking(candidates)
 	switch {
-	case works && errors.Is(p.Err, errClaimed):
-		rival, rivalWorks := existing.working(d.candidates[nodeCIDR{d.PodCIDRs[route.Prefix], p.CIDR}])
+	case works && errors.Is(p.Err, errDuplicatePodCIDR):
+		rival, rivalWorks := existing.firstWorking(d.candidates[nodeCIDR{d.PodCIDRs[route.Prefix], p.CIDR}])
 		return route, !rivalWorks || rival.PortID == ""
-	case !works && errors.Is(p.Err, errOutside):
+	case !works && errors.Is(p.Err, errOutsideClusterCIDR):
 		route = candidates[0]
-		return route, d.manages(route.Prefix) && !existing.leadToOthers(route.Prefix, d)
+		return route, d.mayBePodCIDR(route.Prefix) && !existing.hasContestedRoute(route.Prefix, d)
 	}
 	return route, works
 }
 
-// reassign takes a pod CIDR from an older node that has no route for it.
-func (d *Desired) reassign(route DesiredRoute) {
+// reassignPodCIDR gives a pod CIDR that two nodes claim to the node of the working route. The older node, which has no
+// route for it, gets a Problem instead.
+func (d *Desired) reassignPodCIDR(route DesiredRoute) {
 	d.PodCIDRs[route.Prefix] = route.Node
-	at := slices.IndexFunc(d.Wants, func(w DesiredRoute) bool { return w.Prefix == route.Prefix })
+	at := slices.IndexFunc(d.Wants, func(other DesiredRoute) bool { return other.Prefix == route.Prefix })
 	if at < 0 {
 		return
 	}
 	older := d.Wants[at]
 	d.Wants = slices.Delete(d.Wants, at, at+1)
-	d.Problems = append(d.Problems, newProblem(older.Node, older.CIDR, fmt.Errorf("node %s %w and already has a route for it", route.Node, errClaimed)))
+	d.Problems = append(d.Problems, newProblem(older.Node, older.CIDR, fmt.Errorf("node %s %w and already has a route for it", route.Node, errDuplicatePodCIDR)))
 }
 
 // existingRoutes is Actual with an index of the router's routes.
@@ -96,8 +100,8 @@ type existingRoutes struct {
 	present map[routeKey]bool
 }
 
-// works reports whether the route and its pair exist. A recorded route whose port has lost the pair counts too, and so
-// gets the pair back.
+// works reports whether the route and its address pair exist. A route in the ledger also counts if its port has lost the
+// pair, so that the pair is restored.
 func (e existingRoutes) works(route DesiredRoute) bool {
 	allowed := e.allows(route.PortID, route.Prefix)
 	if e.PairsOnly {
@@ -106,8 +110,8 @@ func (e existingRoutes) works(route DesiredRoute) bool {
 	return e.present[route.key()] && (allowed || e.Written[route.key()])
 }
 
-// working returns the first of the candidates that works.
-func (e existingRoutes) working(candidates []DesiredRoute) (DesiredRoute, bool) {
+// firstWorking returns the first of the candidates that works.
+func (e existingRoutes) firstWorking(candidates []DesiredRoute) (DesiredRoute, bool) {
 	for _, route := range candidates {
 		if e.PairsOnly && route.NextHop != candidates[0].NextHop {
 			break // network plugins route to the node's first address, so its port always needs the pair
@@ -119,8 +123,8 @@ func (e existingRoutes) working(candidates []DesiredRoute) (DesiredRoute, bool) 
 	return DesiredRoute{}, false
 }
 
-// leadToOthers reports whether the router sends the prefix to a port that belongs to no node.
-func (e existingRoutes) leadToOthers(prefix netip.Prefix, desired *Desired) bool {
+// hasContestedRoute reports whether the router sends the prefix to a port that belongs to no node.
+func (e existingRoutes) hasContestedRoute(prefix netip.Prefix, desired *Desired) bool {
 	for key := range e.present {
 		if key.prefix == prefix && e.ownerOf(key, desired) == contested {
 			return true

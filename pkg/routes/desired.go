@@ -18,8 +18,8 @@ import (
 // DesiredRoute is one pod CIDR of one node and its next hop.
 type DesiredRoute struct {
 	Node string
-	// CIDR is the node's own spelling in spec.podCIDRs: the framework compares
-	// strings, so a listed route must carry exactly this one.
+	// CIDR is the exact string from the node's spec.podCIDRs. The framework compares strings, so ListRoutes must return
+	// this spelling.
 	CIDR    string
 	Prefix  netip.Prefix
 	NextHop netip.Addr
@@ -34,7 +34,7 @@ func (r DesiredRoute) key() routeKey { return routeKey{r.Prefix, r.NextHop} }
 type Problem struct {
 	Node, CIDR string
 	Err        error
-	// Early is true while the node is being initialized, and no port is known to be its server's.
+	// Early is true if the node is still being initialized and the ports of its server have not been found yet.
 	Early bool
 }
 
@@ -42,49 +42,51 @@ func newProblem(node, cidr string, reason error) Problem {
 	return Problem{Node: node, CIDR: cidr, Err: fmt.Errorf("route pod CIDR %s of node %s: %w", cidr, node, reason)}
 }
 
-// Desired is what the nodes need of the cloud.
+// Desired is the desired state: the routes that the nodes need, and the reasons why some pod CIDRs cannot have one.
 type Desired struct {
 	ClusterCIDRs []netip.Prefix
-	// Wants and Problems together have every pod CIDR of every node that is not foreign once,
-	// each sorted by node name.
+	// Wants are the desired routes, and Problems the pod CIDRs that cannot be routed. Each pod CIDR of a node that is not
+	// foreign is in exactly one of them. Both are sorted by node name.
 	Wants    []DesiredRoute
 	Problems []Problem
-	// Foreign are the nodes with pod CIDRs that are elsewhere: no port of the project belongs to them, and their
-	// provider ID names no server of the region. Whoever runs them sees to their routes.
+	// Foreign has the names of the nodes that have pod CIDRs but run outside this project: no port of the project belongs
+	// to them, and their provider ID names no server in the region. Their routes are not managed here.
 	Foreign map[string]bool
-	// Addresses are the addresses of all current nodes that are not foreign, with the node's name.
+	// Addresses maps the addresses of all current nodes that are not foreign to the node's name.
 	Addresses map[netip.Addr]string
-	// PodCIDRs are the pod CIDRs of all current nodes, routable or not.
+	// PodCIDRs maps the pod CIDRs of all current nodes, routable or not, to the node's name.
 	PodCIDRs map[netip.Prefix]string
-	// Unroutable are the pod CIDRs of current nodes for which no next hop is known, or where the router has addresses
-	// in use. A route for one of them is kept, whatever its next hop: an invisible port proves nothing, there is no
-	// better next hop, and Neutron would not restore the subnet's own route.
+	// Unroutable are the pod CIDRs of current nodes that have no known next hop, or that contain addresses which are in
+	// use on the router's networks. An existing route for such a CIDR is kept, whatever its next hop. The node's port may
+	// merely be invisible, there is no better next hop, and after a removal Neutron would not restore an overlapping
+	// subnet's own route.
 	Unroutable map[netip.Prefix]bool
-	// candidates are the routes that could serve a pod CIDR, the best first.
+	// candidates are the possible routes for each pod CIDR, one for each next hop, with the preferred route first.
 	candidates map[nodeCIDR][]DesiredRoute
-	// warnings and pools are set by keepWorking.
+	// warnings and pools are set by keepWorkingRoutes.
 	warnings []Warning
 	pools    map[podcidr.Pool]bool
-	// conflicts and foreignRoutes are set by withholdConflicting. foreignRoutes are the routes of others whose next hop
-	// decides something, each with whether the router still has it.
+	// conflicts and foreignRoutes are set by withholdConflicting. foreignRoutes are the foreign routes that concern a
+	// node's pod CIDR, and whose next hops must therefore be looked up. The value is true if the router still has the
+	// route.
 	conflicts     []conflict
 	foreignRoutes map[routeKey]bool
-	// hadRoute are the nodes whose condition says that their routes existed.
+	// hadRoute is true for the nodes whose NetworkUnavailable condition shows that their routes have existed.
 	hadRoute map[string]bool
-	// portless are the nodes that name a server and have no visible port.
-	portless map[string]bool
-	// early are the nodes that are being initialized and do not identify their server yet.
-	early map[string]bool
-	// visible counts the nodes with a visible port.
-	visible int
+	// withoutPorts are the nodes whose provider ID names a server, but that have no visible port.
+	withoutPorts map[string]bool
+	// unidentified are the nodes that are being initialized and whose ports have not been found yet.
+	unidentified map[string]bool
+	// nodesWithPorts counts the nodes with a visible port.
+	nodesWithPorts int
 	// mismatchedNodes has a key for each node that does not match the port list, which may therefore be outdated. The key
 	// includes the nodeFingerprint, so a node that changes gets a new key.
 	mismatchedNodes map[string]bool
 }
 
-// spec computes what the nodes need from the existing ports and the subnets of
-// the router. It is pure; the order of the nodes does not matter.
-func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
+// buildDesired computes the desired state from the nodes, the existing ports and the subnets of the router. It is pure,
+// and the order of the nodes does not matter.
+func buildDesired(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
 	desired := Desired{
 		ClusterCIDRs:    clusterCIDRs,
 		Addresses:       make(map[netip.Addr]string, len(nodes)),
@@ -93,11 +95,11 @@ func spec(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *p
 		Foreign:         map[string]bool{},
 		candidates:      make(map[nodeCIDR][]DesiredRoute, len(nodes)),
 		hadRoute:        make(map[string]bool, len(nodes)),
-		portless:        map[string]bool{},
-		early:           map[string]bool{},
+		withoutPorts:    map[string]bool{},
+		unidentified:    map[string]bool{},
 		mismatchedNodes: map[string]bool{},
 	}
-	// The oldest node comes first: it keeps a pod CIDR that two nodes claim.
+	// Add the oldest node first, so that it keeps a pod CIDR that two nodes claim.
 	for _, node := range slices.SortedFunc(slices.Values(nodes), compareAge) {
 		desired.addNode(node, region, ports, attached)
 	}
@@ -117,23 +119,23 @@ func (d *Desired) sortByNode() {
 
 func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attached attachment) {
 	internal := internalIPs(node)
-	own := portsOf(node, internal, ports, attached)
-	early := len(own) == 0 && Uninitialized(node)
+	ownPorts := portsOf(node, internal, ports, attached)
+	early := len(ownPorts) == 0 && Uninitialized(node)
 	switch {
-	case len(own) > 0:
-		d.visible++
+	case len(ownPorts) > 0:
+		d.nodesWithPorts++
 	case early:
-		d.early[node.Name] = true
-	case !namesServer(node, region):
+		d.unidentified[node.Name] = true
+	case !hasServerProviderID(node, region):
 		d.addForeign(node)
 		return
 	default:
-		d.portless[node.Name] = true
+		d.withoutPorts[node.Name] = true
 	}
 	d.hadRoute[node.Name] = HadRoute(node)
-	matchesPorts := d.addAddresses(node, internal, own) && !hasUnlistedServer(node, ports)
+	matchesPorts := d.addAddresses(node, internal, ownPorts) && !hasUnlistedServer(node, ports)
 	for _, cidr := range node.Spec.PodCIDRs {
-		want, err := d.want(node, cidr, internal, own, ports, attached)
+		route, err := d.desiredRoute(node, cidr, internal, ownPorts, ports, attached)
 		if err != nil {
 			matchesPorts = false
 			problem := newProblem(node.Name, cidr, err)
@@ -141,16 +143,16 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 			d.Problems = append(d.Problems, problem)
 			continue
 		}
-		d.Wants = append(d.Wants, want)
+		d.Wants = append(d.Wants, route)
 	}
-	identifiable := !early || len(nodeidentity.Of(node).FromSystemUUID) > 0 || namesServer(node, region)
+	identifiable := !early || len(nodeidentity.Of(node).FromSystemUUID) > 0 || hasServerProviderID(node, region)
 	if !matchesPorts && identifiable && len(node.Spec.PodCIDRs) > 0 {
 		d.addMismatchedNode(node)
 	}
 }
 
-// hasUnlistedServer reports whether the node's system UUID names a server without ports in the list. The kubelet may
-// have moved to a server that is newer than the list.
+// hasUnlistedServer reports whether the node's system UUID names a server that has no port in the port list. The kubelet
+// may have moved to a server that was created after the list was read.
 func hasUnlistedServer(node *v1.Node, ports *portIndex) bool {
 	ids := nodeidentity.Of(node).FromSystemUUID
 	return len(ids) > 0 && !slices.ContainsFunc(ids, func(id string) bool { return len(ports.byDevice[id]) > 0 })
@@ -160,7 +162,8 @@ func (d *Desired) addMismatchedNode(node *v1.Node) {
 	d.mismatchedNodes[node.Name+" "+nodeFingerprint(node)] = true
 }
 
-// addForeign protects the routes for the node's pod CIDRs. The node is unknown too: its port may be newer than the list.
+// addForeign records a foreign node, and marks its pod CIDRs as unroutable so that their routes are kept. The node also
+// counts as mismatched, because it may only look foreign while its port is newer than the port list.
 func (d *Desired) addForeign(node *v1.Node) {
 	for _, cidr := range node.Spec.PodCIDRs {
 		d.Foreign[node.Name] = true
@@ -171,11 +174,11 @@ func (d *Desired) addForeign(node *v1.Node) {
 	}
 }
 
-// addAddresses adds the node's addresses, and reports whether the port list explains
-// the node: it has ports, and they hold all addresses that it shows.
-func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port) bool {
+// addAddresses records the node's addresses. It reports whether the node matches the port list, which means that it has
+// ports and that they hold all its InternalIP addresses.
+func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, ownPorts []*Port) bool {
 	held := map[netip.Addr]bool{}
-	for _, port := range own {
+	for _, port := range ownPorts {
 		for _, fixed := range port.FixedIPs {
 			if addr, err := neutron.ParseAddr(fixed.Address); err == nil {
 				held[addr] = true
@@ -183,7 +186,7 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port
 			}
 		}
 	}
-	matchesPorts := len(own) > 0
+	matchesPorts := len(ownPorts) > 0
 	for _, addr := range internal {
 		matchesPorts = matchesPorts && held[addr]
 		if _, known := d.Addresses[addr]; !known {
@@ -193,24 +196,24 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, own []*Port
 	return matchesPorts
 }
 
-// want computes the desired route for one pod CIDR, or the reason against one. errOutside means that there is no other
-// reason.
-func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []*Port, ports *portIndex, attached attachment) (DesiredRoute, error) {
+// desiredRoute returns the desired route for one pod CIDR, or the reason why there is none. It also records the CIDR's
+// candidates. It checks for errOutsideClusterCIDR last, so that error implies that nothing else prevents the route.
+func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr, ownPorts []*Port, ports *portIndex, attached attachment) (DesiredRoute, error) {
 	prefix, err := neutron.ParsePrefix(cidr)
 	if err != nil {
 		return DesiredRoute{}, err
 	}
 	route := DesiredRoute{Node: node.Name, CIDR: cidr, Prefix: prefix}
-	writable := routesToPorts(route, internal, own, attached.includes)
+	writable := routesToPorts(route, internal, ownPorts, attached.includes)
 	writable = slices.DeleteFunc(writable, func(r DesiredRoute) bool { return attached.own[r.NextHop] })
-	candidates := slices.Concat(writable, routesToPorts(route, internal, own, attached.external.hasGatewayOn))
-	if len(own) == 0 && isOpen(node) {
-		candidates = routesToUnlisted(route, internal, ports)
+	candidates := slices.Concat(writable, routesToPorts(route, internal, ownPorts, attached.external.hasGatewayOn))
+	if len(ownPorts) == 0 && isOpen(node) {
+		candidates = routesToUnlistedAddresses(route, internal, ports)
 	}
 	d.candidates[nodeCIDR{node.Name, cidr}] = candidates
 
 	if other, claimed := d.PodCIDRs[prefix]; claimed && other != node.Name {
-		return DesiredRoute{}, fmt.Errorf("the older node %s %w", other, errClaimed)
+		return DesiredRoute{}, fmt.Errorf("the older node %s %w", other, errDuplicatePodCIDR)
 	}
 	d.PodCIDRs[prefix] = node.Name
 	if err := checkUnused(prefix, ports, attached); err != nil {
@@ -218,13 +221,13 @@ func (d *Desired) want(node *v1.Node, cidr string, internal []netip.Addr, own []
 		return DesiredRoute{}, err
 	}
 	switch {
-	case len(own) == 0 && Uninitialized(node):
+	case len(ownPorts) == 0 && Uninitialized(node):
 		return DesiredRoute{}, errors.New("the node is not initialized yet")
 	case len(writable) == 0:
 		d.Unroutable[prefix] = true
-		return DesiredRoute{}, noNextHop(prefix, own, attached)
+		return DesiredRoute{}, noNextHop(prefix, ownPorts, attached)
 	case !withinAny(prefix, d.ClusterCIDRs):
-		return DesiredRoute{}, fmt.Errorf("%w %v (--cluster-cidr)", errOutside, d.ClusterCIDRs)
+		return DesiredRoute{}, fmt.Errorf("%w %v (--cluster-cidr)", errOutsideClusterCIDR, d.ClusterCIDRs)
 	}
 	return writable[0], nil
 }
@@ -243,18 +246,19 @@ func checkUnused(prefix netip.Prefix, ports *portIndex, attached attachment) err
 	return nil
 }
 
-func noNextHop(prefix netip.Prefix, own []*Port, attached attachment) error {
+func noNextHop(prefix netip.Prefix, ownPorts []*Port, attached attachment) error {
 	if attached.subnets == nil {
-		return fmt.Errorf("no %s address to route it to: %s", familyName(prefix.Addr()), describePorts(own))
+		return fmt.Errorf("no %s address to route it to: %s", familyName(prefix.Addr()), describePorts(ownPorts))
 	}
-	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", familyName(prefix.Addr()), describePorts(own), attached)
+	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", familyName(prefix.Addr()), describePorts(ownPorts), attached)
 }
 
-// routesToPorts completes the route with each address of its family that the ports have on some subnets: first the
-// node's InternalIPs in the order of status.addresses, then the others, ascending.
-func routesToPorts(route DesiredRoute, internal []netip.Addr, own []*Port, onSubnet func(id string) bool) []DesiredRoute {
+// routesToPorts returns a copy of the route for each possible next hop: each address of the ports that is in the route's
+// family and on a subnet that onSubnet accepts. The node's InternalIPs come first, in the order of status.addresses, and
+// the other addresses follow in ascending order.
+func routesToPorts(route DesiredRoute, internal []netip.Addr, ownPorts []*Port, onSubnet func(id string) bool) []DesiredRoute {
 	var all []DesiredRoute
-	for _, port := range own {
+	for _, port := range ownPorts {
 		for _, fixed := range port.FixedIPs {
 			addr, err := neutron.ParseAddr(fixed.Address)
 			if err == nil && addr.Is4() == route.Prefix.Addr().Is4() && onSubnet(fixed.SubnetID) {
@@ -275,8 +279,9 @@ func routesToPorts(route DesiredRoute, internal []netip.Addr, own []*Port, onSub
 	return all
 }
 
-// routesToUnlisted completes the route with each InternalIP of its family that no visible port has.
-func routesToUnlisted(route DesiredRoute, internal []netip.Addr, ports *portIndex) []DesiredRoute {
+// routesToUnlistedAddresses returns a copy of the route for each InternalIP of its family that no visible port has, with
+// that address as the next hop.
+func routesToUnlistedAddresses(route DesiredRoute, internal []netip.Addr, ports *portIndex) []DesiredRoute {
 	var all []DesiredRoute
 	for _, addr := range internal {
 		if addr.Is4() == route.Prefix.Addr().Is4() && len(ports.byAddress[addr]) == 0 {
@@ -287,8 +292,8 @@ func routesToUnlisted(route DesiredRoute, internal []netip.Addr, ports *portInde
 	return all
 }
 
-// portsOf finds the node's ports: those of its server; if only name and addresses can identify the server, those with
-// an InternalIP of the node on a subnet of the router.
+// portsOf returns the ports of the node's server. If neither the provider ID nor the system UUID identifies the server,
+// it returns the ports that have an InternalIP of the node on a subnet of the router.
 func portsOf(node *v1.Node, internal []netip.Addr, ports *portIndex, attached attachment) []*Port {
 	if id := nodeidentity.Of(node).Server(func(id string) bool { return len(ports.byDevice[id]) > 0 }); id != "" {
 		return ports.byDevice[id]
@@ -317,7 +322,7 @@ func internalIPs(node *v1.Node) []netip.Addr {
 	return addrs
 }
 
-// describePorts lists the node's addresses, for the message that none is a next hop.
+// describePorts lists the ports' addresses for the error message of a node that has no next hop.
 func describePorts(ports []*Port) string {
 	var addrs []string
 	for _, port := range ports {

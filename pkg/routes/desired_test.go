@@ -168,10 +168,10 @@ func TestNextHop(t *testing.T) {
 			if l.node != nil {
 				l.node(node)
 			}
-			desired := spec([]*v1.Node{node}, newModel().cluster, "", indexPorts(l.ports), attached)
+			desired := buildDesired([]*v1.Node{node}, newModel().cluster, "", indexPorts(l.ports), attached)
 			var hops []string
-			for _, w := range desired.Wants {
-				hops = append(hops, w.NextHop.String()+"@"+w.PortID)
+			for _, route := range desired.Wants {
+				hops = append(hops, route.NextHop.String()+"@"+route.PortID)
 			}
 			if got := strings.Join(hops, " "); got != l.want {
 				t.Errorf("got next hops %q, want %q", got, l.want)
