@@ -54,14 +54,14 @@ type Controller struct {
 	allowClusterCIDRs bool
 	subnets           subnetCache
 
-	ledger      *ledgerCache
-	table       *table
-	pairs       *portPairs
-	sightings   *sightings
-	attachments *attachmentCache
-	events      *telemetry.DedupRecorder
-	gate        *Gate
-	tagger      *routerTagger // nil: the router is not tagged
+	ledger          *ledgerCache
+	table           *table
+	pairs           *portPairs
+	removalDetector *removalDetector
+	attachments     *attachmentCache
+	events          *telemetry.DedupRecorder
+	gate            *Gate
+	tagger          *routerTagger // nil: the router is not tagged
 
 	initializing     initializingNodes
 	corrections      corrections
@@ -104,7 +104,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		nodes:             nodes,
 		allowClusterCIDRs: o.AllowClusterCIDRs,
 		ledger:            newLedgerCache(ledger),
-		sightings:         newSightings(),
+		removalDetector:   newRemovalDetector(),
 		attachments:       newAttachmentCache(api),
 		events:            telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
 		gate:              o.Gate,
@@ -113,7 +113,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		tagDue:            make(chan struct{}, 1),
 		listed:            make(chan struct{}),
 	}
-	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.sightings.forget, written: c.notePairsWritten})
+	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.removalDetector.noteOwnRemoval, written: c.notePairsWritten})
 	c.table = newTable(api, c.ledger, tableHooks{
 		plannedRoutes: c.plannedRoutes,
 		applicants: func(present map[routeKey]bool, add []routeKey) applicants {
@@ -122,7 +122,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		attached:    c.refreshAttachment,
 		limited:     c.recordRouteLimit,
 		countRoutes: c.countRoutes,
-		removing:    c.sightings.forget,
+		removing:    c.removalDetector.noteOwnRemoval,
 		written: func(ctx context.Context, routerID string, added []routeKey) {
 			c.noteRoutesWritten(ctx, routerID, added)
 			signal(c.tagDue)

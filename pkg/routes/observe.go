@@ -165,7 +165,7 @@ func (c *Controller) observeUnless(ctx context.Context, reread freshness, suffic
 	logForeign(ctx, c.lastObservation.Swap(obs), obs)
 	signal(c.observed)
 	signal(c.tagDue)
-	c.sightings.observe(obs)
+	c.removalDetector.observe(obs)
 	updateGauges(obs)
 	c.resetStaleState(s, obs)
 	return obs, nil

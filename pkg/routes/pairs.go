@@ -52,14 +52,14 @@ type pairHooks struct {
 	// exhausted is called for a port that has reached its limit of pairs.
 	exhausted func(ctx context.Context, node string, port Port, err error)
 	// removing is called before pairs are removed, and written after a write has taken effect.
-	removing func(from place)
+	removing func(from writeTarget)
 	written  func(ctx context.Context, before Port, c pairChange)
 }
 
 // noPairHooks are for ports that no Controller writes.
 var noPairHooks = pairHooks{
 	exhausted: func(context.Context, string, Port, error) {},
-	removing:  func(place) {},
+	removing:  func(writeTarget) {},
 	written:   func(context.Context, Port, pairChange) {},
 }
 
@@ -99,7 +99,7 @@ func (p *portPairs) commit(ctx context.Context, portID string, changes []pairCha
 	all.ensure = sortedUnique(all.ensure, netip.Prefix.Compare)
 	all.remove = sortedUnique(all.remove, netip.Prefix.Compare)
 	if len(all.remove) > 0 {
-		p.hooks.removing(place{id: portID})
+		p.hooks.removing(writeTarget{id: portID})
 	}
 	err := p.write(ctx, portID, all)
 	if errors.Is(err, cloud.ErrNotFound) && len(all.ensure) == 0 {

@@ -32,7 +32,8 @@ var (
 	}
 )
 
-// notePairsWritten warns of the written pairs that somebody had removed. before is the port without the change.
+// notePairsWritten records a Warning event if a write has restored address pairs that another client had removed. before
+// is the port as it was before the write.
 func (c *Controller) notePairsWritten(ctx context.Context, before Port, written pairChange) {
 	node := c.lastObservation.Load().nodes[written.node]
 	if node == nil {
@@ -44,7 +45,7 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 		if CoveredBy(before.AddressPairs, prefix) {
 			continue
 		}
-		switch removed, wasRemoved := c.sightings.add(place{id: before.ID}, node.UID, prefix); {
+		switch removed, wasRemoved := c.removalDetector.noteWrite(writeTarget{id: before.ID}, node.UID, prefix); {
 		case wasRemoved && (removed == prefix || c.allowClusterCIDRs):
 			restored = append(restored, prefix.String())
 		case wasRemoved:
@@ -61,26 +62,28 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 		return
 	}
 	klog.FromContext(ctx).Info("Restored address pairs that the node's port had lost", "node", node.Name, "port", before.ID)
-	c.recordEachTime(node, eventPairRestored, fmt.Sprintf(
+	c.recordRepeatedEvent(node, eventPairRestored, fmt.Sprintf(
 		"Another client removed %s from the allowed address pairs of port %s, which made the node's pods unreachable until Underlay restored it. "+
 			"Likely cause: Terraform declares the port without ignore_changes = [allowed_address_pairs], "+
 			"or Cluster API without the cluster CIDR in allowedAddressPairs", strings.Join(restored, " and "), before.ID))
 }
 
-// recordWiderPairsRemoved warns that a port has lost pairs that Underlay did not write, and has got narrower ones.
+// recordWiderPairsRemoved warns that another client removed wide address pairs that Underlay had not written, and that
+// Underlay added only the narrower pod CIDRs in their place.
 func (c *Controller) recordWiderPairsRemoved(ctx context.Context, node *v1.Node, portID string, removed, added []netip.Prefix) {
 	message := fmt.Sprintf("Another client removed %s from the allowed address pairs of port %s, and Underlay added only %s. "+
 		"If the network plugin gives pods other addresses, they are still unreachable. In that case, run: %s",
 		joinPrefixes(removed), portID, joinPrefixes(added), advice.AllowAddresses(portID, removed...))
 	klog.FromContext(ctx).Info(message, "node", node.Name)
-	c.recordEachTime(node, eventPairRemoved, message)
+	c.recordRepeatedEvent(node, eventPairRemoved, message)
 }
 
 func joinPrefixes(prefixes []netip.Prefix) string {
 	return strings.Join(lists.Map(prefixes, netip.Prefix.String), " and ")
 }
 
-// noteRoutesWritten warns of the added routes that somebody had removed.
+// noteRoutesWritten records a Warning event for each node whose added routes replace ones that another client had
+// removed.
 func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, added []routeKey) {
 	obs := c.lastObservation.Load()
 	restored := map[*v1.Node][]string{}
@@ -89,22 +92,23 @@ func (c *Controller) noteRoutesWritten(ctx context.Context, routerID string, add
 		if node == nil {
 			continue
 		}
-		if _, wasRemoved := c.sightings.add(place{routerID, key.nextHop}, node.UID, key.prefix); wasRemoved {
+		if _, wasRemoved := c.removalDetector.noteWrite(writeTarget{routerID, key.nextHop}, node.UID, key.prefix); wasRemoved {
 			restored[node] = append(restored[node], key.String())
 			routesRepaired.Inc()
 		}
 	}
 	for node, routes := range restored {
 		klog.FromContext(ctx).Info("Restored routes that the router had lost", "node", node.Name, "router", routerID)
-		c.recordEachTime(node, eventRouteRestored, fmt.Sprintf(
+		c.recordRepeatedEvent(node, eventRouteRestored, fmt.Sprintf(
 			"Another client removed %s from router %s, which made the node's pods unreachable until Underlay restored it. "+
 				"Likely cause: a provisioner or script overwrites all routes of the router, "+
 				"or another cluster on the router has an overlapping cluster CIDR", strings.Join(routes, " and "), routerID))
 	}
 }
 
-// recordEachTime records an incident, so that the event's count shows how often it happened.
-func (c *Controller) recordEachTime(node *v1.Node, e telemetry.Event, message string) {
+// recordRepeatedEvent records an event without deduplication, so that the event's count shows how often the incident
+// happened.
+func (c *Controller) recordRepeatedEvent(node *v1.Node, e telemetry.Event, message string) {
 	c.events.Reset(node, e.Reason)
 	c.events.Event(node, e, "", message)
 }

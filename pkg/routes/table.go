@@ -68,7 +68,7 @@ type tableHooks struct {
 	// countRoutes counts the routes of ours on the router and those wanted.
 	countRoutes func(router Router) (own, desired int)
 	// removing is called before a route is removed, and written with the routes that a batch has added.
-	removing func(from place)
+	removing func(from writeTarget)
 	written  func(ctx context.Context, routerID string, added []routeKey)
 }
 
@@ -134,7 +134,7 @@ func (t *table) commit(ctx context.Context, changes []change) []error {
 		return slices.Repeat([]error{err}, len(changes))
 	}
 	for _, key := range r.remove {
-		t.hooks.removing(place{r.routerID, key.nextHop})
+		t.hooks.removing(writeTarget{r.routerID, key.nextHop})
 	}
 	r.write(ctx)
 	t.hooks.written(ctx, r.routerID, r.added)
