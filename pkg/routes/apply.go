@@ -15,16 +15,16 @@ import (
 // createRoute writes the route of one pod CIDR and the address pairs of the node's port, if they are missing.
 // Concurrent callers share the writes.
 func (c *Controller) createRoute(ctx context.Context, obs *observation, desired DesiredRoute) error {
-	// Both at once: after the router, the ports would trickle in one by one,
-	// and after the ports, the router's batch would be cut into pieces.
+	// Write the port and the router in parallel. If the ports came second, their writes would start one by one. If the
+	// router came second, the routes would reach its queue at different times and need several batches.
 	var wg sync.WaitGroup
 	var portErr error
-	if port := obs.actual.ports.byID[desired.PortID]; obs.actual.filters(port) {
-		wg.Go(func() { portErr = c.allow(ctx, obs, desired) })
+	if port := obs.actual.ports.byID[desired.PortID]; obs.actual.enforcesPairs(port) {
+		wg.Go(func() { portErr = c.ensureAddressPairs(ctx, obs, desired) })
 	}
 	var routeErr error
 	if !c.pairsOnly {
-		routeErr = c.table.group.Do(ctx, change{key: desired.key()})
+		routeErr = c.routerWriter.queue.Do(ctx, routerChange{key: desired.key()})
 	}
 	wg.Wait()
 	if errors.Is(portErr, cloud.ErrNotFound) {
@@ -36,18 +36,19 @@ func (c *Controller) createRoute(ctx context.Context, obs *observation, desired 
 	return nil
 }
 
-// allow writes the address pairs of a node's port. A pair needs a route or a ledger entry first: nothing else identifies
-// it when the node is gone. The first caller records those of all nodes, with one save.
-func (c *Controller) allow(ctx context.Context, obs *observation, desired DesiredRoute) error {
+// ensureAddressPairs writes the address pairs of a node's port. If neither the router nor the ledger has the route yet,
+// it writes the ledger first, because nothing else identifies the pair after the node is gone. The first caller records
+// the routes of all nodes with one save.
+func (c *Controller) ensureAddressPairs(ctx context.Context, obs *observation, desired DesiredRoute) error {
 	if unwritten := obs.assessment.unwritten; unwritten[desired.key()] {
 		if err := c.ledger.ensure(ctx, desired.key(), unwritten); err != nil {
 			return err
 		}
 	}
-	return c.pairs.group.Do(ctx, desired.PortID, pairChange{node: desired.Node, ensure: obs.prefixesByPort[desired.PortID]})
+	return c.pairWriter.queue.Do(ctx, desired.PortID, pairChange{node: desired.Node, ensure: obs.prefixesByPort[desired.PortID]})
 }
 
-// createRoutes calls createRoute for all wants at the same time.
+// createRoutes calls createRoute for all the desired routes concurrently, and returns their errors in the same order.
 func (c *Controller) createRoutes(ctx context.Context, obs *observation, desired []DesiredRoute) []error {
 	errs := make([]error, len(desired))
 	var wg sync.WaitGroup
@@ -58,7 +59,7 @@ func (c *Controller) createRoutes(ctx context.Context, obs *observation, desired
 	return errs
 }
 
-// removeLeftovers removes leftovers: routes from the router, pairs from ports.
+// removeLeftovers removes the leftovers' routes from the router and their address pairs from the ports, concurrently.
 func (c *Controller) removeLeftovers(ctx context.Context, leftovers []leftover) error {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -74,11 +75,11 @@ func (c *Controller) removeLeftovers(ctx context.Context, leftovers []leftover) 
 	}
 	for _, l := range leftovers {
 		if !c.pairsOnly {
-			do(func() error { return c.table.group.Do(ctx, change{key: l.routeKey, remove: true}) })
+			do(func() error { return c.routerWriter.queue.Do(ctx, routerChange{key: l.routeKey, remove: true}) })
 		}
 		for _, port := range l.ports {
 			do(func() error {
-				return c.pairs.group.Do(ctx, port, pairChange{remove: []netip.Prefix{l.prefix}})
+				return c.pairWriter.queue.Do(ctx, port, pairChange{remove: []netip.Prefix{l.prefix}})
 			})
 		}
 	}
@@ -87,14 +88,15 @@ func (c *Controller) removeLeftovers(ctx context.Context, leftovers []leftover) 
 }
 
 const (
-	// initializeWait bounds how long CreateRoute waits for nodes that are being initialized. The framework's reconcile
-	// waits for it in the meantime, so it is short.
+	// initializeWait bounds how long CreateRoute waits for nodes that are being initialized. It is short, because the
+	// framework's reconcile is blocked in the meantime.
 	initializeWait = 6 * time.Second
 	initializePoll = 200 * time.Millisecond
 )
 
-// awaitInitialized waits until no node is being initialized, for a bounded time. Without it each new node would begin
-// with a warning; and since all callers are released at the same moment, their routes go into one write.
+// awaitInitialized waits until no node is being initialized, for at most initializeWait. Without this wait, each new node
+// would get a Warning event because its route cannot be created yet. All callers also stop waiting at the same moment, so
+// their routes share one write.
 func (c *Controller) awaitInitialized(ctx context.Context) {
 	for range int(initializeWait / initializePoll) {
 		if !c.initializing.any(c.nodes) || poll.Sleep(ctx, initializePoll) != nil {

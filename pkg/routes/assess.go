@@ -139,7 +139,7 @@ func (a *assessment) countOwn(key routeKey, actual *Actual) {
 func (a *assessment) addLeftovers(left map[routeKey]*leftover, index desiredIndex, actual *Actual) {
 	for key, l := range left {
 		for _, port := range actual.holders(key) {
-			if actual.filters(port) && !index.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
+			if actual.enforcesPairs(port) && !index.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
 				l.ports = append(l.ports, port.ID)
 			}
 		}

@@ -8,15 +8,15 @@ import (
 	"underlay/internal/cloud"
 )
 
-// The delays before a refused write is sent again. The framework retries every
-// ten seconds; in between it gets the last error.
+// These delays bound the backoff before a rejected write is sent again. The framework retries every ten seconds, and gets
+// the last error while the backoff lasts.
 const (
 	initialDelay = 30 * time.Second
 	maxDelay     = 5 * time.Minute
 )
 
-// recordError starts the backoff of key if the error is permanent.
-func recordError[K comparable](b *backoff.Keyed[K], key K, err error) {
+// backOffIfPermanent starts the backoff of key if the error is permanent.
+func backOffIfPermanent[K comparable](b *backoff.Keyed[K], key K, err error) {
 	if isPermanent(err) {
 		b.Fail(key, err, initialDelay, maxDelay)
 	}

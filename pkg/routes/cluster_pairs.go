@@ -118,7 +118,7 @@ func (c *Controller) addClusterPairs(ctx context.Context, obs *observation, pair
 		return err
 	}
 	for portID, prefixes := range prefixesByPort(pairs.writable(pairs.needed)) {
-		err := c.pairs.group.Do(ctx, portID, pairChange{node: pairs.needed[0].node, ensure: prefixes})
+		err := c.pairWriter.queue.Do(ctx, portID, pairChange{node: pairs.needed[0].node, ensure: prefixes})
 		if errors.Is(err, cloud.ErrNotFound) {
 			c.portsStale.Store(true)
 		}
@@ -144,7 +144,7 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 	}
 	// PrepareNode shares the queue of ports, and must not wait for thousands of other nodes.
 	var writes errgroup.Group
-	writes.SetLimit(portWrites)
+	writes.SetLimit(maxParallelPortWrites)
 	for name, missing := range byNode {
 		if !Uninitialized(obs.nodes[name]) {
 			writes.Go(func() error {
@@ -158,7 +158,7 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 			if c.mayBeNodePort(obs, portID) {
 				return nil
 			}
-			return c.pairs.group.Do(ctx, portID, pairChange{remove: prefixes})
+			return c.pairWriter.queue.Do(ctx, portID, pairChange{remove: prefixes})
 		})
 	}
 	for _, p := range obs.clusterPairs.needed {

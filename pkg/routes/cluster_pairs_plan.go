@@ -95,7 +95,7 @@ func (p *clusterPairs) sortEntries(entries map[allowance]bool, nodePorts map[str
 	}
 	for a := range entries {
 		port := actual.ports.byID[a.portID]
-		exists := actual.filters(port) && hasPair(port.AddressPairs, a.prefix)
+		exists := actual.enforcesPairs(port) && hasPair(port.AddressPairs, a.prefix)
 		switch node := nodePorts[a.portID]; {
 		case exists && node != nil:
 			p.kept = append(p.kept, a)

@@ -117,7 +117,7 @@ func (a *Actual) usedBy(key routeKey, present bool) (portID string, used bool) {
 		return "", !a.seesPortsAt(key.nextHop)
 	}
 	port := ports[0]
-	accepts := !a.filters(port) || port.CarriesPartOf(key.prefix)
+	accepts := !a.enforcesPairs(port) || port.CarriesPartOf(key.prefix)
 	return port.ID, accepts || present && a.earlier[key].portID == port.ID
 }
 

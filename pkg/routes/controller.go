@@ -55,8 +55,8 @@ type Controller struct {
 	subnets           subnetCache
 
 	ledger          *ledgerCache
-	table           *table
-	pairs           *portPairs
+	routerWriter    *routerWriter
+	pairWriter      *pairWriter
 	removalDetector *removalDetector
 	attachments     *attachmentCache
 	events          *telemetry.DedupRecorder
@@ -113,23 +113,23 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		tagDue:            make(chan struct{}, 1),
 		listed:            make(chan struct{}),
 	}
-	c.pairs = newPortPairs(api, pairHooks{exhausted: c.recordPairLimit, removing: c.removalDetector.noteOwnRemoval, written: c.notePairsWritten})
-	c.table = newTable(api, c.ledger, tableHooks{
+	c.pairWriter = newPairWriter(api, pairHooks{onLimitReached: c.recordPairLimit, beforeRemove: c.removalDetector.noteOwnRemoval, afterWrite: c.notePairsWritten})
+	c.routerWriter = newRouterWriter(api, c.ledger, routerHooks{
 		plannedRoutes: c.plannedRoutes,
 		applicants: func(present map[routeKey]bool, add []routeKey) applicants {
 			return c.lastObservation.Load().applicants(present, add)
 		},
-		attached:    c.refreshAttachment,
-		limited:     c.recordRouteLimit,
-		countRoutes: c.countRoutes,
-		removing:    c.removalDetector.noteOwnRemoval,
-		written: func(ctx context.Context, routerID string, added []routeKey) {
+		refreshSubnets: c.refreshAttachment,
+		onLimitReached: c.recordRouteLimit,
+		countRoutes:    c.countRoutes,
+		beforeRemove:   c.removalDetector.noteOwnRemoval,
+		afterWrite: func(ctx context.Context, routerID string, added []routeKey) {
 			c.noteRoutesWritten(ctx, routerID, added)
 			signal(c.tagDue)
 		},
 	})
 	if tags, can := api.(tagAPI); can && o.ClusterID != nil && !o.AddressPairsOnly {
-		c.tagger = &routerTagger{api: tags, table: c.table, clusterID: o.ClusterID}
+		c.tagger = &routerTagger{api: tags, routerWriter: c.routerWriter, clusterID: o.ClusterID}
 	}
 	return c
 }
@@ -145,7 +145,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider.Route, error) {
 	c.listedOnce.Do(func() { close(c.listed) })
 	reread := freshRouter
-	if last := c.lastObservation.Load(); last != nil && last.inSync() && c.table.recent(routerCacheTTL) {
+	if last := c.lastObservation.Load(); last != nil && last.inSync() && c.routerWriter.cachedWithin(routerCacheTTL) {
 		reread = allowCached
 	}
 	obs, err := c.observe(ctx, reread)
@@ -181,7 +181,7 @@ func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) e
 	if c.pairsOnly {
 		return c.ledger.update(ctx, add, remove)
 	}
-	return c.table.group.Do(ctx, change{ledger: &ledgerChange{add: add, remove: remove}})
+	return c.routerWriter.queue.Do(ctx, routerChange{ledger: &ledgerChange{add: add, remove: remove}})
 }
 
 // CreateRoute puts a node's route on the router and the pairs of all its pod CIDRs on its port, if they are missing. It

@@ -31,7 +31,7 @@ type serverAnswer struct {
 // route. Called with observeMu held.
 func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) map[string]bool {
 	api, can := c.routers.(LookupAPI)
-	if !can || !c.table.limit.known() {
+	if !can || !c.routerWriter.limit.known() {
 		c.serverAnswers = nil
 		return nil
 	}

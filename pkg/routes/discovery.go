@@ -65,9 +65,9 @@ func (c *attachmentCache) read(ctx context.Context, routerID string, maxAge time
 
 // refreshAttachment reads the router's subnets again, after Neutron has refused a route.
 func (c *Controller) refreshAttachment(ctx context.Context) (attachment, error) {
-	c.table.mu.Lock()
-	id := c.table.id
-	c.table.mu.Unlock()
+	c.routerWriter.mu.Lock()
+	id := c.routerWriter.id
+	c.routerWriter.mu.Unlock()
 	attached, _, err := c.attachments.read(ctx, id, 0)
 	return attached, err
 }

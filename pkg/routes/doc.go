@@ -13,11 +13,11 @@
 //	assess.go          what is needed, compared with what exists (pure)
 //	plan.go            the comparison as steps (pure)
 //	observe.go         what exists, in as few calls as Neutron allows
-//	table.go           writes to the router: group commit, a ledger ahead of it
+//	router_writer.go   writes to the router: group commit, a ledger ahead of it
 //	room.go            which nodes get the room on a full router (pure)
 //	deleted_servers.go nodes whose routes make room on a full router
 //	partial_writes.go  isolates the routes that Neutron rejects, in few calls
-//	pairs.go           writes to ports: group commit port by port
+//	pair_writer.go     writes to ports: group commit port by port
 //	pair_repair.go     checks the address pairs of all ports once a minute
 //	cluster_pairs*.go  allow-cluster-cidr: pairs for the whole cluster CIDR in place of routes
 //	node_events.go     routes a new node at once, ahead of the framework

@@ -10,9 +10,9 @@ import (
 // Callers of the Controller get both into one batch only by a race.
 func (c *Controller) CommitBatch(ctx context.Context, destination, hop string, removes []bool) error {
 	route := routeKey{netip.MustParsePrefix(destination), netip.MustParseAddr(hop)}
-	var changes []change
+	var changes []routerChange
 	for _, remove := range removes {
-		changes = append(changes, change{key: route, remove: remove})
+		changes = append(changes, routerChange{key: route, remove: remove})
 	}
-	return errors.Join(c.table.commit(ctx, changes)...)
+	return errors.Join(c.routerWriter.commit(ctx, changes)...)
 }

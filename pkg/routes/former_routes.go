@@ -49,7 +49,7 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("reason", "address-pairs-only"))
 	var errs []error
 	for _, id := range ids {
-		err := (&table{api: c.routers, id: id}).remove(ctx, written.routes)
+		err := (&routerWriter{api: c.routers, id: id}).removeDirectly(ctx, written.routes)
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			errs = append(errs, fmt.Errorf("remove routes from router %s: %w", id, err))
 		}

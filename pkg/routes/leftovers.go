@@ -112,7 +112,7 @@ func Clear(ctx context.Context, routers RouterAPI, ports PortAPI, s step.Step) e
 	var err error
 	switch s := s.(type) {
 	case RemoveRoutes:
-		err = (&table{api: routers, id: s.RouterID}).remove(ctx, routeKeysOf(Router{Routes: s.Routes}))
+		err = (&routerWriter{api: routers, id: s.RouterID}).removeDirectly(ctx, routeKeysOf(Router{Routes: s.Routes}))
 	case SetPairs:
 		var change pairChange
 		for _, cidr := range s.Remove {
@@ -120,7 +120,7 @@ func Clear(ctx context.Context, routers RouterAPI, ports PortAPI, s step.Step) e
 				change.remove = append(change.remove, prefix)
 			}
 		}
-		err = newPortPairs(ports, noPairHooks).write(ctx, s.PortID, change)
+		err = newPairWriter(ports, noPairHooks).write(ctx, s.PortID, change)
 	default:
 		err = errors.New("not a step that removes leftovers")
 	}

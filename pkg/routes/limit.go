@@ -124,11 +124,11 @@ func parseLimit(err error) (int, bool) {
 }
 
 // limitError describes a router that had no room for the refused routes.
-func (t *table) limitError(refused int, cause error) *LimitError {
-	t.mu.Lock()
-	router := t.router
-	t.mu.Unlock()
-	own, desired := t.hooks.countRoutes(router)
+func (w *routerWriter) limitError(refused int, cause error) *LimitError {
+	w.mu.Lock()
+	router := w.router
+	w.mu.Unlock()
+	own, desired := w.hooks.countRoutes(router)
 	limit, _ := parseLimit(cause)
 	return &LimitError{RouterID: router.ID, Present: len(router.Routes), Own: own, Wanted: desired,
 		Refused: refused, Limit: limit, Cause: cause}

@@ -175,7 +175,7 @@ func (c *Controller) observeUnless(ctx context.Context, reread freshness, suffic
 // no route is missing, and forgets the discovered router once that is on none of the nodes' subnets.
 func (c *Controller) resetStaleState(s *snapshot, obs *observation) {
 	if !slices.ContainsFunc(obs.assessment.states, func(s routeState) bool { return !s.onRouter }) {
-		c.table.limit.clear()
+		c.routerWriter.limit.clear()
 	}
 	if c.pairsOnly || c.configured != "" || obs.desired.nodesWithPorts == 0 {
 		return
@@ -255,7 +255,7 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 	if err != nil || id == "" {
 		return nil, err
 	}
-	c.table.setRouter(id)
+	c.routerWriter.setRouter(id)
 	s.router, err = c.readRouter(ctx, id, s, reread)
 	if errors.Is(err, cloud.ErrNotFound) {
 		updateGauges(s.toObservation(c.ranges)) // a router that is gone has no routes
@@ -274,9 +274,9 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 }
 
 func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, reread freshness) (Router, error) {
-	read := c.table.seen
+	read := c.routerWriter.cachedRouter
 	if reread.readRouter {
-		read = c.table.read
+		read = c.routerWriter.read
 	}
 	router, err := read(ctx)
 	switch {
@@ -302,7 +302,7 @@ func (c *Controller) listPorts(ctx context.Context, maxAge time.Duration) (*port
 	if err != nil {
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
-	c.pairs.setPorts(ports)
+	c.pairWriter.setPorts(ports)
 	return indexPorts(ports), nil
 }
 
@@ -360,8 +360,8 @@ func (c *Controller) readRouterOnce(ctx context.Context, s *snapshot) (refreshed
 	return true, err
 }
 
-// refreshSubnets reads the router's subnets for nodes that get no route, and for next hops of other routes that are on
-// none of the known subnets.
+// refreshSubnets reads the router's subnets again if a node gets no route, or if the next hop of a foreign route is on
+// none of the known subnets. In both cases a subnet may have just been attached.
 func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
 	mayBeStale := slices.ContainsFunc(obs.desired.Problems, func(p Problem) bool { return !p.Early })
 	for key := range obs.desired.foreignRoutes {

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// pairCheckPeriod is the time between two port lists: with the list and the repair a pair that another client
-	// removed is restored within a minute.
+	// pairCheckPeriod is the time between two checks of the address pairs. It leaves two seconds for listing the ports
+	// and writing, so that a pair that another client removed is restored within a minute.
 	pairCheckPeriod = 58 * time.Second
-	// drainTime bounds how long a stopping controller waits for its writes.
-	drainTime = 10 * time.Second
+	// drainTimeout bounds how long a stopping controller waits for its writes.
+	drainTimeout = 10 * time.Second
 )
 
-// Run repairs address pairs, reconciles changed nodes, tells waiting nodes why and tags the router, until ctx ends. It
-// then waits for writes in flight.
+// Run does the Controller's background work until ctx ends: it repairs address pairs, reconciles changed nodes, updates
+// the condition messages of waiting nodes and tags the router. It then waits for the writes in flight.
 func (c *Controller) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	all.Go(func() { c.watchPairs(ctx) })
@@ -38,8 +38,8 @@ func (c *Controller) Run(ctx context.Context) {
 	c.drain(ctx)
 }
 
-// watchPairs calls repairPairs once a minute: the framework checks only routes,
-// and a port without its address pair drops the pod traffic.
+// watchPairs calls repairPairs once a minute. The framework checks only routes, but a port that has lost its address pair
+// drops the pod traffic too.
 func (c *Controller) watchPairs(ctx context.Context) {
 	for poll.Sleep(ctx, pairCheckPeriod) == nil {
 		c.repairPairs(ctx)
@@ -73,7 +73,7 @@ func (c *Controller) repairPairs(ctx context.Context) {
 		}
 		repairing[route.PortID] = true
 		wg.Go(func() {
-			if err := c.allow(ctx, obs, route); err != nil {
+			if err := c.ensureAddressPairs(ctx, obs, route); err != nil {
 				log.Error(err, "Pod traffic of the node is dropped at its port", "node", route.Node)
 			}
 		})
@@ -82,9 +82,9 @@ func (c *Controller) repairPairs(ctx context.Context) {
 }
 
 func (c *Controller) drain(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
-	if err := cloud.Join(c.table.group.Close(ctx), c.pairs.group.Close(ctx)); err != nil {
+	if err := cloud.Join(c.routerWriter.queue.Close(ctx), c.pairWriter.queue.Close(ctx)); err != nil {
 		klog.FromContext(ctx).Error(err, "Stopped with writes in flight; the next leader reconciles their results")
 	}
 }

@@ -14,17 +14,17 @@ import (
 	"underlay/internal/step"
 )
 
-// writeInParts writes pairs in one call. If the cloud refuses that, it finds out with few calls which of them are
-// accepted. One invalid pair never fails the others.
+// writeInParts adds or removes the routes in one call. If the cloud rejects the call, it splits the routes to find those
+// that the cloud accepts, in as few calls as it can. So one invalid route does not fail the others.
 func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, intent routeIntent) {
 	if len(routes) == 0 {
 		return
 	}
-	if r.calls == 0 {
+	if r.callsLeft == 0 {
 		r.fail(routes, fmt.Errorf("write %s: too many were refused in this batch: %w", step.Count(len(routes), "route"), cloud.ErrUnavailable))
 		return
 	}
-	r.calls--
+	r.callsLeft--
 	var err error
 	if intent == desiredPresent {
 		err = r.send(ctx, routes, nil)
@@ -42,9 +42,9 @@ func (r *routerBatch) writeInParts(ctx context.Context, routes []routeKey, inten
 	}
 }
 
-// isolateInvalid finds the pairs that the cloud rejects as invalid. Neutron validates all routes that would be on the
-// router and rejects the call if one is invalid (neutron/db/extraroute_db.py, _validate_routes). A removal is therefore
-// rejected because of a route that stays, and a smaller batch cannot help.
+// isolateInvalid finds the routes that the cloud rejects as invalid, and writes the others. Neutron validates all routes
+// that would be on the router, and rejects the call if one is invalid (neutron/db/extraroute_db.py, _validate_routes). A
+// removal is therefore rejected because of a route that stays, and a smaller batch cannot help.
 func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, intent routeIntent, err error) {
 	if intent == desiredAbsent {
 		r.fail(routes, err)
@@ -52,13 +52,13 @@ func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, int
 	}
 	if !r.nextHopsChecked {
 		r.nextHopsChecked = true
-		attached, unseen := r.table.hooks.attached(ctx)
-		if unseen != nil {
-			klog.FromContext(ctx).Error(unseen, "Cannot determine which next hops the router reaches; retrying the routes in smaller batches")
+		attached, readErr := r.writer.hooks.refreshSubnets(ctx)
+		if readErr != nil {
+			klog.FromContext(ctx).Error(readErr, "Cannot determine which next hops the router reaches; retrying the routes in smaller batches")
 		} else if rest := r.dropUnreachable(routes, attached, err); len(rest) < len(routes) {
 			r.writeInParts(ctx, rest, intent)
 			return
-		} else if why := r.blockedByRoute(ctx, attached); why != nil {
+		} else if why := r.checkBlockingRoute(ctx, attached); why != nil {
 			r.backOff(routes, why)
 			return
 		}
@@ -72,43 +72,42 @@ func (r *routerBatch) isolateInvalid(ctx context.Context, routes []routeKey, int
 	r.writeInParts(ctx, routes[half:], intent)
 }
 
-// backOff starts the backoff of pairs that the cloud refuses.
+// backOff fails the routes with the cloud's error, and starts their backoff.
 func (r *routerBatch) backOff(routes []routeKey, err error) {
 	r.fail(routes, err)
 	for _, key := range routes {
-		recordError(&r.table.backoff, key, err)
+		backOffIfPermanent(&r.writer.backoff, key, err)
 	}
 }
 
-// blockedByRoute returns an error where Neutron refuses every change of the router: the router has
-// a route whose next hop is on none of its subnets any more. It tests that with a write that
-// changes nothing.
-func (r *routerBatch) blockedByRoute(ctx context.Context, attached attachment) error {
-	router, _ := r.table.seen(ctx) // a router that cannot be read has no routes here
-	var strays []string
+// checkBlockingRoute returns an error if Neutron rejects every change to the router, because an existing route has a next
+// hop that is no longer on any of the router's subnets. It confirms that with a write that changes nothing.
+func (r *routerBatch) checkBlockingRoute(ctx context.Context, attached attachment) error {
+	router, _ := r.writer.cachedRouter(ctx) // after an error, the router has no routes and nil is returned
+	var unreachable []string
 	for _, route := range router.Routes {
 		if key, ok := route.parseKey(); ok && !attached.reaches(key.nextHop) {
-			strays = append(strays, route.Destination+" via "+route.NextHop)
+			unreachable = append(unreachable, route.Destination+" via "+route.NextHop)
 		}
 	}
-	if len(strays) == 0 {
+	if len(unreachable) == 0 {
 		return nil
 	}
 	var same step.Step = AddRoutes{RouterID: router.ID, Routes: router.Routes[:1]}
 	if !r.atomic {
 		same = ReplaceRoutes{RouterID: router.ID, Revision: router.Revision, Routes: router.Routes}
 	}
-	r.calls = max(r.calls-1, 0)
-	err := r.table.apply(ctx, same)
+	r.callsLeft = max(r.callsLeft-1, 0)
+	err := r.writer.apply(ctx, same)
 	if !errors.Is(err, cloud.ErrInvalid) {
 		return nil
 	}
 	return fmt.Errorf("the router rejects all changes because Neutron considers one of its existing routes invalid; remove "+
-		"that route first. These routes have a next hop outside the router's subnets: %s: %w", strings.Join(lists.Abridged(strays, 5), ", "), err)
+		"that route first. These routes have a next hop outside the router's subnets: %s: %w", strings.Join(lists.Abridged(unreachable, 5), ", "), err)
 }
 
-// dropUnreachable drops the pairs whose next hop the router does not reach any more,
-// which is the usual reason.
+// dropUnreachable fails the routes whose next hop is no longer on a subnet of the router, which is the usual reason for a
+// rejection. It returns the other routes.
 func (r *routerBatch) dropUnreachable(routes []routeKey, attached attachment, refused error) []routeKey {
 	return slices.DeleteFunc(slices.Clone(routes), func(key routeKey) bool {
 		if attached.reaches(key.nextHop) {
@@ -119,10 +118,11 @@ func (r *routerBatch) dropUnreachable(routes []routeKey, attached attachment, re
 	})
 }
 
-// addWithinLimit adds as many routes as the router has room for: by the limit if the cloud reports it, otherwise by
-// bisection. A removal is rejected if more routes would remain than a lowered limit allows; removing fewer cannot help.
+// addWithinLimit adds as many of the routes as fit on the router. It computes their number from the limit if the cloud's
+// error states it, and otherwise bisects. Removals are not split in this way: Neutron rejects one if more routes would
+// remain than a lowered limit allows, so removing fewer cannot help.
 func (r *routerBatch) addWithinLimit(ctx context.Context, routes []routeKey, err error) {
-	router, readErr := r.table.read(ctx)
+	router, readErr := r.writer.read(ctx)
 	if readErr != nil {
 		r.fail(routes, cloud.Join(err, readErr))
 		return
@@ -143,12 +143,12 @@ func (r *routerBatch) addWithinLimit(ctx context.Context, routes []routeKey, err
 	r.writeInParts(ctx, routes[n:], desiredPresent)
 }
 
-// noteOverLimit records pairs beyond the router's limit.
+// noteOverLimit records the routes that did not fit, and remembers that the router is at its limit.
 func (r *routerBatch) noteOverLimit(routes []routeKey, err error) {
 	r.overLimit = append(r.overLimit, routes...)
-	r.limit = err
-	r.table.mu.Lock()
-	present := len(r.table.router.Routes)
-	r.table.mu.Unlock()
-	r.table.limit.reached(present, err)
+	r.limitErr = err
+	r.writer.mu.Lock()
+	present := len(r.writer.router.Routes)
+	r.writer.mu.Unlock()
+	r.writer.limit.reached(present, err)
 }

@@ -28,15 +28,17 @@ type Actual struct {
 	earlier  conflictHistory
 }
 
-// filters reports whether the port drops what its address pairs do not allow.
-func (a *Actual) filters(port *Port) bool { return port != nil && a.FilterPorts && port.PortSecurity }
+// enforcesPairs reports whether the port drops the packets that its address pairs do not allow. port may be nil.
+func (a *Actual) enforcesPairs(port *Port) bool {
+	return port != nil && a.FilterPorts && port.PortSecurity
+}
 
 // allows reports whether the port lets the prefix's packets through: either it does not enforce address pairs, or a pair
 // with its own MAC address covers the prefix. An existing pair for the whole cluster CIDR is enough. A port that is not
 // visible is assumed to allow the prefix.
 func (a *Actual) allows(portID string, prefix netip.Prefix) bool {
 	port := a.ports.byID[portID]
-	return !a.filters(port) || CoveredBy(port.AddressPairs, prefix)
+	return !a.enforcesPairs(port) || CoveredBy(port.AddressPairs, prefix)
 }
 
 // plan returns the steps that lead from the actual to the desired state. Removals come before additions, so that a full

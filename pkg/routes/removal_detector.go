@@ -37,7 +37,8 @@ type seenPrefix struct {
 type removalDetector struct {
 	mu   sync.Mutex
 	seen map[writeTarget][]seenPrefix
-	// ownRemovals are the times at which our own removals began. For batchTime, a view may still show what they remove.
+	// ownRemovals has the times at which this process began to remove something. For up to batchTimeout, an observation
+	// may still show what is being removed.
 	ownRemovals map[writeTarget]time.Time
 }
 
@@ -54,7 +55,7 @@ func indexOfSeenPrefix(all []seenPrefix, node types.UID, prefix netip.Prefix) in
 func (s *removalDetector) observe(obs *observation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.ownRemovals, func(_ writeTarget, began time.Time) bool { return time.Since(began) > batchTime })
+	maps.DeleteFunc(s.ownRemovals, func(_ writeTarget, began time.Time) bool { return time.Since(began) > batchTimeout })
 	before := s.seen
 	s.seen = make(map[writeTarget][]seenPrefix, len(before))
 	keep := func(target writeTarget, node string, prefix, seenAs netip.Prefix, present bool) {
@@ -70,7 +71,7 @@ func (s *removalDetector) observe(obs *observation) {
 		}
 	}
 	keepPair := func(portID, node string, prefix netip.Prefix) {
-		if port := obs.actual.ports.byID[portID]; obs.actual.filters(port) {
+		if port := obs.actual.ports.byID[portID]; obs.actual.enforcesPairs(port) {
 			covering, allowed := narrowestPair(port.AddressPairs, prefix)
 			keep(writeTarget{id: portID}, node, prefix, covering, allowed)
 		}

@@ -16,40 +16,41 @@ import (
 )
 
 const (
-	// callBudget bounds the writes of one batch, so that a batch with many bad
-	// routes cannot flood the cloud. What is left waits for the next reconcile.
-	callBudget = 24
+	// maxBatchCalls bounds the writes of one batch, so that a batch with many invalid routes cannot flood the cloud. The
+	// remaining routes wait for the next reconcile.
+	maxBatchCalls = 24
 	// sendAttempts bounds the attempts of one write to a busy router.
 	sendAttempts = 6
 )
 
-// routerBatch is one batch in progress.
+// routerBatch holds the state of one batch of route changes while it is being written.
 type routerBatch struct {
-	table    *table
+	writer   *routerWriter
 	routerID string
-	// atomic: routes are added and removed individually, and not by writing the whole list.
+	// atomic is true if routes are added and removed individually, and false if the whole list is replaced.
 	atomic bool
-	// add and remove are what must be written, sorted; a pair is in one at most.
+	// add and remove are the routes to write, sorted. No route is in both.
 	add, remove []routeKey
 	added       []routeKey // those of add that are on the router now
 	intents     map[routeKey]routeIntent
 	failed      map[routeKey]error
 	ledgerErr   error // the error of the ledger write
-	// overLimit are the pairs beyond the router's limit, limit is the cloud's error.
+	// overLimit are the routes that did not fit within the router's limit, and limitErr is the cloud's error for them.
 	overLimit []routeKey
-	limit     error
-	calls     int // calls left
-	// nextHopsChecked: next hops were already compared with the router's subnets.
+	limitErr  error
+	callsLeft int // starts at maxBatchCalls
+	// nextHopsChecked is true once the next hops have been compared with the router's subnets.
 	nextHopsChecked bool
 }
 
-// addPlanned adds the routes that the latest plan creates anyway.
+// addPlanned extends a batch that adds routes with all other routes that are known to be missing, up to maxBatchRoutes.
+// That saves the writes that their own requests would cause.
 func (r *routerBatch) addPlanned(present map[routeKey]bool) {
 	if len(r.add) == 0 {
 		return
 	}
-	for _, key := range r.table.hooks.plannedRoutes() {
-		if _, requested := r.intents[key]; !requested && !present[key] && len(r.add) < batchRoutes {
+	for _, key := range r.writer.hooks.plannedRoutes() {
+		if _, requested := r.intents[key]; !requested && !present[key] && len(r.add) < maxBatchRoutes {
 			r.intents[key] = desiredPresent
 			r.add = append(r.add, key)
 		}
@@ -59,7 +60,7 @@ func (r *routerBatch) addPlanned(present map[routeKey]bool) {
 // skipBackedOff drops routes that are still in backoff.
 func (r *routerBatch) skipBackedOff() {
 	r.add = slices.DeleteFunc(r.add, func(key routeKey) bool {
-		err := r.table.backoff.Active(key)
+		err := r.writer.backoff.Active(key)
 		if err != nil {
 			r.failed[key] = err
 		}
@@ -68,35 +69,35 @@ func (r *routerBatch) skipBackedOff() {
 	slices.SortFunc(r.remove, routeKey.compare)
 }
 
-// limitToCapacity drops routes beyond the known limit of the router, after making room for whole nodes. It records no
-// event: that was done when the limit was reached.
+// limitToCapacity drops the routes that exceed the router's known limit, after evicting routes where that completes a
+// node of higher priority. It records no event, because one was recorded when the limit was reached.
 func (r *routerBatch) limitToCapacity(router Router, waiting applicants) {
-	room, cause := r.table.limit.room(len(router.Routes) - len(r.remove))
+	room, cause := r.writer.limit.room(len(router.Routes) - len(r.remove))
 	if room >= len(r.add) {
 		return
 	}
 	displaced := waiting.displaced(room)
 	r.remove = append(r.remove, displaced...)
 	room = min(room+len(displaced), len(r.add))
-	r.fail(r.add[room:], r.table.limitError(len(r.add)-room, cause))
+	r.fail(r.add[room:], r.writer.limitError(len(r.add)-room, cause))
 	r.add = r.add[:room]
 }
 
-// record writes the ledger ahead of the router, with one save.
-func (r *routerBatch) record(ctx context.Context, add, remove []routeKey) {
-	r.ledgerErr = r.table.ledger.update(ctx, append(add, r.add...), remove)
+// writeLedger updates the ledger with one save. It must be called before the router is written.
+func (r *routerBatch) writeLedger(ctx context.Context, add, remove []routeKey) {
+	r.ledgerErr = r.writer.ledger.update(ctx, append(add, r.add...), remove)
 	if r.ledgerErr == nil {
 		return
 	}
-	// Without a ledger entry a route could lose its owner, so none is written.
+	// Add no route, because without a ledger entry its owner might later be unknown.
 	r.fail(r.add, r.ledgerErr)
 	r.add = nil
 }
 
-// write applies the batch: removals first, then additions, in one call where
-// the cloud replaces the whole list anyway.
+// write applies the batch, removals before additions. If the cloud can only replace the whole list, it first tries to do
+// both in one call.
 func (r *routerBatch) write(ctx context.Context) {
-	if !r.atomic && len(r.add) > 0 && len(r.remove) > 0 && !r.table.limit.probing() {
+	if !r.atomic && len(r.add) > 0 && len(r.remove) > 0 && !r.writer.limit.probing() {
 		err := r.send(ctx, r.add, r.remove)
 		if err == nil {
 			return
@@ -108,11 +109,11 @@ func (r *routerBatch) write(ctx context.Context) {
 		}
 	}
 	r.writeInParts(ctx, r.remove, desiredAbsent)
-	if r.table.limit.probing() && len(r.add) > 1 {
+	if r.writer.limit.probing() && len(r.add) > 1 {
 		// One route shows whether the limit still holds.
 		r.writeInParts(ctx, r.add[:1], desiredPresent)
 		if len(r.overLimit) > 0 {
-			r.noteOverLimit(r.add[1:], r.limit)
+			r.noteOverLimit(r.add[1:], r.limitErr)
 			return
 		}
 		r.add = r.add[1:]
@@ -124,16 +125,16 @@ func (r *routerBatch) write(ctx context.Context) {
 // is still missing.
 func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 	for attempt := 1; ; attempt++ {
-		router, err := r.table.seen(ctx)
+		router, err := r.writer.cachedRouter(ctx)
 		if err != nil {
 			return err
 		}
-		s := r.step(router, add, remove)
+		s := r.nextStep(router, add, remove)
 		if s == nil {
-			r.added = append(r.added, add...) // by a write whose answer was lost
+			r.added = append(r.added, add...) // an earlier write added them, but its response was lost
 			return nil
 		}
-		err = r.table.apply(ctx, s)
+		err = r.writer.apply(ctx, s)
 		if r.atomic && errors.Is(err, cloud.ErrUnsupported) {
 			r.atomic = false
 			attempt--
@@ -141,53 +142,53 @@ func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 		}
 		if err == nil {
 			klog.FromContext(ctx).Info("Applied", "step", s.String())
-			r.table.recordAccepted(add)
+			r.writer.recordAccepted(add)
 			r.added = append(r.added, add...)
 			return nil
 		}
 		if !errors.Is(err, cloud.ErrBusy) && !errors.Is(err, cloud.ErrAmbiguous) || attempt == sendAttempts {
 			return err
 		}
-		if err := pause(ctx, attempt); err != nil {
+		if err := waitBeforeRetry(ctx, attempt); err != nil {
 			return err
 		}
-		if _, readErr := r.table.read(ctx); readErr != nil {
+		if _, readErr := r.writer.read(ctx); readErr != nil {
 			return cloud.Join(err, readErr)
 		}
 	}
 }
 
-// step returns the write that is needed, or nil.
-func (r *routerBatch) step(router Router, add, remove []routeKey) step.Step {
+// nextStep returns the write that brings the router closer to having add and not having remove, or nil if none is needed.
+func (r *routerBatch) nextStep(router Router, add, remove []routeKey) step.Step {
 	present := routeKeysOf(router)
-	var fresh []Route
+	var missing []Route
 	for _, key := range add {
 		if !present[key] {
-			fresh = append(fresh, key.route())
+			missing = append(missing, key.route())
 		}
 	}
-	off := make(map[routeKey]bool, len(remove))
+	toRemove := make(map[routeKey]bool, len(remove))
 	for _, key := range remove {
-		off[key] = true
+		toRemove[key] = true
 	}
 	var stale, kept []Route
 	for _, route := range router.Routes {
-		if key, ok := route.parseKey(); ok && off[key] {
+		if key, ok := route.parseKey(); ok && toRemove[key] {
 			stale = append(stale, route)
 		} else {
 			kept = append(kept, route)
 		}
 	}
 	switch {
-	case len(fresh) == 0 && len(stale) == 0:
+	case len(missing) == 0 && len(stale) == 0:
 		return nil
 	case !r.atomic:
 		return ReplaceRoutes{RouterID: router.ID, Revision: router.Revision,
-			Routes: append(kept, fresh...), Added: len(fresh), Removed: len(stale)}
+			Routes: append(kept, missing...), Added: len(missing), Removed: len(stale)}
 	case len(stale) > 0:
 		return RemoveRoutes{RouterID: router.ID, Routes: stale}
 	default:
-		return AddRoutes{RouterID: router.ID, Routes: fresh}
+		return AddRoutes{RouterID: router.ID, Routes: missing}
 	}
 }
 
@@ -198,32 +199,33 @@ func (r *routerBatch) fail(routes []routeKey, err error) {
 }
 
 // call makes the step's one API call.
-func (t *table) call(ctx context.Context, s step.Step) (Router, error) {
+func (w *routerWriter) call(ctx context.Context, s step.Step) (Router, error) {
 	switch s := s.(type) {
 	case AddRoutes:
-		return t.api.AddRoutes(ctx, s.RouterID, s.Routes)
+		return w.api.AddRoutes(ctx, s.RouterID, s.Routes)
 	case RemoveRoutes:
-		return t.api.RemoveRoutes(ctx, s.RouterID, s.Routes)
+		return w.api.RemoveRoutes(ctx, s.RouterID, s.Routes)
 	case ReplaceRoutes:
-		return t.api.SetRoutes(ctx, s.RouterID, s.Revision, s.Routes)
+		return w.api.SetRoutes(ctx, s.RouterID, s.Revision, s.Routes)
 	default:
 		return Router{}, fmt.Errorf("apply step %v: not a route change", s)
 	}
 }
 
-// recordAccepted forgets refusals and a limit that the router has passed.
-func (t *table) recordAccepted(added []routeKey) {
+// recordAccepted resets the backoff of the added routes, and clears the known limit if the router now has more routes
+// than that.
+func (w *routerWriter) recordAccepted(added []routeKey) {
 	for _, key := range added {
-		t.backoff.Reset(key)
+		w.backoff.Reset(key)
 	}
-	t.mu.Lock()
-	present := len(t.router.Routes)
-	t.mu.Unlock()
-	t.limit.clearIfExceeded(present)
+	w.mu.Lock()
+	present := len(w.router.Routes)
+	w.mu.Unlock()
+	w.limit.clearIfExceeded(present)
 }
 
-// pause waits a little longer each attempt, with jitter, or until ctx ends.
-func pause(ctx context.Context, attempt int) error {
+// waitBeforeRetry sleeps for an exponential backoff with jitter. It returns an error if ctx ends first.
+func waitBeforeRetry(ctx context.Context, attempt int) error {
 	base := backoff.Delay(100*time.Millisecond, 3200*time.Millisecond, attempt)
 	if poll.Sleep(ctx, base/2+new(backoff.Jitter).Below(base/2)) != nil {
 		return context.Cause(ctx)

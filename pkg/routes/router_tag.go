@@ -38,9 +38,9 @@ type tagAPI interface {
 // replaces the tag only when the server that the tag names is no longer a node. A tag that someone else removes is not
 // added again before the next start, so it does not compete with a tool that replaces all tags.
 type routerTagger struct {
-	api       tagAPI
-	table     *table
-	clusterID func(context.Context) (string, error)
+	api          tagAPI
+	routerWriter *routerWriter
+	clusterID    func(context.Context) (string, error)
 
 	cluster string // the result of clusterID
 	// routerID and server are those of the tag that was last found or added.
@@ -85,7 +85,7 @@ func isTagRefused(err error) bool {
 
 // sync makes no call if the tag is known to be current.
 func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
-	router, err := t.table.seen(ctx)
+	router, err := t.routerWriter.cachedRouter(ctx)
 	if err != nil {
 		return nil //nolint:nilerr // the next observation reports it
 	}
@@ -132,7 +132,7 @@ func (t *routerTagger) write(ctx context.Context, router Router, desired owner.R
 		klog.FromContext(ctx).Info("Tagged the router with the cluster ID", "router", router.ID, "tag", desired.String())
 		t.prune(ctx, router)
 	}
-	_, _ = t.table.read(ctx) // the router has a new revision; if this fails, the next write of routes reads it
+	_, _ = t.routerWriter.read(ctx) // the router has a new revision; if this fails, the next write of routes reads it
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"underlay/internal/step"
 )
 
-// RemoveRoutes removes routes from the router, in Neutron's own spelling.
+// RemoveRoutes removes routes from the router. Each route must be spelled exactly as Neutron has it.
 type RemoveRoutes struct {
 	RouterID string
 	Routes   []Route
@@ -20,8 +20,8 @@ type AddRoutes struct {
 	Routes   []Route
 }
 
-// ReplaceRoutes writes the router's whole list, if the cloud cannot add and remove single routes; it succeeds only if
-// the router still has the revision.
+// ReplaceRoutes replaces all routes of the router, for clouds that cannot add and remove single routes. It succeeds only
+// if the router is still at Revision.
 type ReplaceRoutes struct {
 	RouterID string
 	Revision int

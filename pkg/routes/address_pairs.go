@@ -28,9 +28,9 @@ func hasPair(pairs []AddressPair, prefix netip.Prefix) bool {
 	return slices.ContainsFunc(pairs, func(p AddressPair) bool { return isPair(p, prefix) })
 }
 
-// mergePairs adds the prefixes that are not allowed yet and drops those to remove. All other pairs stay byte for byte,
-// in their order: a write replaces the whole list, and its entries may belong to others. A prefix that is both added
-// and removed is kept.
+// mergePairs returns the pairs with the prefixes in ensure added, unless they are already allowed, and those in remove
+// dropped. A prefix that is in both is kept. All other pairs stay unchanged and in order, because a write replaces the
+// whole list and its entries may belong to other clients.
 func mergePairs(pairs []AddressPair, ensure, remove []netip.Prefix) []AddressPair {
 	merged := make([]AddressPair, 0, len(pairs)+len(ensure))
 	for _, p := range pairs {

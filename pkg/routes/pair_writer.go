@@ -18,65 +18,65 @@ import (
 )
 
 const (
-	// portWrites bounds how many ports are written at the same time. Neutron's
-	// port update is its slow call: more in parallel only queue up there.
-	portWrites = 8
-	// portTime bounds one port's batch with all its retries.
-	portTime = 2 * time.Minute
+	// maxParallelPortWrites bounds how many ports are updated at the same time. Port updates are slow in Neutron, and
+	// more parallel requests would only queue up there.
+	maxParallelPortWrites = 8
+	// portBatchTimeout bounds one port's batch with all its retries.
+	portBatchTimeout = 2 * time.Minute
 	// pairAttempts bounds the attempts of one write to a port that others are changing.
 	pairAttempts = 6
 )
 
-// pairChange is one caller's request for one port: prefixes to allow, and prefixes of nodes that left.
+// pairChange is one caller's request for one port. It has the prefixes to allow, and the prefixes to remove.
 type pairChange struct {
 	node           string
 	ensure, remove []netip.Prefix
 }
 
-// portPairs writes allowed address pairs. All writes of one port pass through
-// its own queue, so that two families of one node are one write and none
-// overwrites the other.
-type portPairs struct {
+// pairWriter writes allowed address pairs. Each port has its own queue, so that the IPv4 and IPv6 pairs of a node share
+// one write, and no write overwrites another.
+type pairWriter struct {
 	api   PortAPI
-	group *batch.Keyed[string, pairChange]
+	queue *batch.Keyed[string, pairChange]
 	hooks pairHooks
 
 	mu sync.Mutex
-	// ports returns a write its port's revision without a search of the shared list.
+	// ports caches the ports by ID, so that a write finds its port's revision without searching the shared list.
 	ports   map[string]Port
 	backoff backoff.Keyed[portRevision]
 }
 
-// pairHooks are the callbacks of portPairs into the controller.
+// pairHooks are the callbacks of pairWriter into the controller.
 type pairHooks struct {
-	// exhausted is called for a port that has reached its limit of pairs.
-	exhausted func(ctx context.Context, node string, port Port, err error)
-	// removing is called before pairs are removed, and written after a write has taken effect.
-	removing func(from writeTarget)
-	written  func(ctx context.Context, before Port, c pairChange)
+	// onLimitReached is called for a port that has reached its limit of address pairs.
+	onLimitReached func(ctx context.Context, node string, port Port, err error)
+	// beforeRemove is called before pairs are removed. afterWrite is called after a write has taken effect.
+	beforeRemove func(from writeTarget)
+	afterWrite   func(ctx context.Context, before Port, c pairChange)
 }
 
-// noPairHooks are for ports that no Controller writes.
+// noPairHooks do nothing. They are for a pairWriter that does not belong to a Controller.
 var noPairHooks = pairHooks{
-	exhausted: func(context.Context, string, Port, error) {},
-	removing:  func(writeTarget) {},
-	written:   func(context.Context, Port, pairChange) {},
+	onLimitReached: func(context.Context, string, Port, error) {},
+	beforeRemove:   func(writeTarget) {},
+	afterWrite:     func(context.Context, Port, pairChange) {},
 }
 
-// portRevision identifies the revision at which a port refused a write: a port that has changed is retried at once.
+// portRevision is the backoff key of a port that rejected a write. It includes the revision, so that the write is retried
+// as soon as the port has changed.
 type portRevision struct {
 	id       string
 	revision int
 }
 
-func newPortPairs(api PortAPI, hooks pairHooks) *portPairs {
-	p := &portPairs{api: api, hooks: hooks, ports: map[string]Port{}}
-	p.group = batch.NewKeyed(p.commit, batch.Parallel(portWrites), batch.Timeout(portTime))
+func newPairWriter(api PortAPI, hooks pairHooks) *pairWriter {
+	p := &pairWriter{api: api, hooks: hooks, ports: map[string]Port{}}
+	p.queue = batch.NewKeyed(p.commit, batch.Parallel(maxParallelPortWrites), batch.Timeout(portBatchTimeout))
 	return p
 }
 
 // setPorts indexes the shared list of ports, which has the results of all earlier writes.
-func (p *portPairs) setPorts(ports []Port) {
+func (p *pairWriter) setPorts(ports []Port) {
 	byID := make(map[string]Port, len(ports))
 	for _, port := range ports {
 		byID[port.ID] = port
@@ -86,8 +86,8 @@ func (p *portPairs) setPorts(ports []Port) {
 	p.ports = byID
 }
 
-// commit executes one port's batch with at most one write that succeeds.
-func (p *portPairs) commit(ctx context.Context, portID string, changes []pairChange) []error {
+// commit merges the changes for one port and writes them. It may retry, but makes at most one successful write.
+func (p *pairWriter) commit(ctx context.Context, portID string, changes []pairChange) []error {
 	all := pairChange{}
 	for _, c := range changes {
 		all.ensure = append(all.ensure, c.ensure...)
@@ -99,11 +99,11 @@ func (p *portPairs) commit(ctx context.Context, portID string, changes []pairCha
 	all.ensure = sortedUnique(all.ensure, netip.Prefix.Compare)
 	all.remove = sortedUnique(all.remove, netip.Prefix.Compare)
 	if len(all.remove) > 0 {
-		p.hooks.removing(writeTarget{id: portID})
+		p.hooks.beforeRemove(writeTarget{id: portID})
 	}
 	err := p.write(ctx, portID, all)
 	if errors.Is(err, cloud.ErrNotFound) && len(all.ensure) == 0 {
-		err = nil // a port that is gone allows nothing
+		err = nil // a deleted port has no pairs to remove
 	}
 	if err == nil {
 		return nil
@@ -111,14 +111,14 @@ func (p *portPairs) commit(ctx context.Context, portID string, changes []pairCha
 	return slices.Repeat([]error{fmt.Errorf("allow pod CIDRs on port %s: %w", portID, err)}, len(changes))
 }
 
-func (p *portPairs) write(ctx context.Context, portID string, c pairChange) error {
-	port, err := p.seen(ctx, portID)
+func (p *pairWriter) write(ctx context.Context, portID string, c pairChange) error {
+	port, err := p.cachedPort(ctx, portID)
 	var unanswered *Port // the port before a write whose answer was lost
 	for attempt := 1; err == nil; attempt++ {
 		merged := mergePairs(port.AddressPairs, c.ensure, c.remove)
 		if !port.PortSecurity || slices.Equal(merged, port.AddressPairs) {
 			if unanswered != nil && port.PortSecurity {
-				p.hooks.written(ctx, *unanswered, c)
+				p.hooks.afterWrite(ctx, *unanswered, c)
 			}
 			return nil
 		}
@@ -129,53 +129,54 @@ func (p *portPairs) write(ctx context.Context, portID string, c pairChange) erro
 		var written Port
 		written, err = p.api.SetAddressPairs(ctx, portID, port.Revision, merged)
 		if err == nil {
-			p.remember(written)
+			p.cachePort(written)
 			p.backoff.Reset(portRevision{portID, port.Revision})
-			klog.FromContext(ctx).Info("Applied", "step", setPairs(portID, c).String())
-			p.hooks.written(ctx, port, c)
+			klog.FromContext(ctx).Info("Applied", "step", setPairsStep(portID, c).String())
+			p.hooks.afterWrite(ctx, port, c)
 			return nil
 		}
 		if errors.Is(err, cloud.ErrAmbiguous) {
 			unanswered = new(port)
 		}
-		if port, err = p.recover(ctx, port, c, attempt, err); err != nil {
+		if port, err = p.handleWriteError(ctx, port, c, attempt, err); err != nil {
 			return err
 		}
 	}
 	return err
 }
 
-// recover handles a failed write: it returns the port to retry with, or the error.
-func (p *portPairs) recover(ctx context.Context, port Port, c pairChange, attempt int, err error) (Port, error) {
+// handleWriteError decides how to continue after a failed write. It returns either the port as just read, for another
+// attempt, or the final error.
+func (p *pairWriter) handleWriteError(ctx context.Context, port Port, c pairChange, attempt int, err error) (Port, error) {
 	busy := errors.Is(err, cloud.ErrBusy) || errors.Is(err, cloud.ErrAmbiguous)
 	invalid := errors.Is(err, cloud.ErrInvalid)
 	if errors.Is(err, cloud.ErrNotFound) {
-		p.forget(port.ID)
+		p.evictPort(port.ID)
 	}
 	if busy && attempt < pairAttempts || invalid {
-		if pauseErr := pause(ctx, attempt); pauseErr != nil {
+		if pauseErr := waitBeforeRetry(ctx, attempt); pauseErr != nil {
 			return Port{}, cloud.Join(err, pauseErr)
 		}
 		again, readErr := p.api.Port(ctx, port.ID)
 		if readErr != nil {
 			return Port{}, cloud.Join(err, readErr)
 		}
-		p.remember(again)
-		// Refused as invalid: port security may have been turned off meanwhile.
+		p.cachePort(again)
+		// If the write was rejected as invalid, port security may have been turned off in the meantime.
 		if busy || !again.PortSecurity {
 			return again, nil
 		}
 		port = again
 	}
 	if errors.Is(err, cloud.ErrQuota) {
-		p.hooks.exhausted(ctx, c.node, port, err)
+		p.hooks.onLimitReached(ctx, c.node, port, err)
 		err = fmt.Errorf("the port already has %s: %w", step.Count(len(port.AddressPairs), "address pair"), err)
 	}
-	recordError(&p.backoff, portRevision{port.ID, port.Revision}, err)
+	backOffIfPermanent(&p.backoff, portRevision{port.ID, port.Revision}, err)
 	return Port{}, err
 }
 
-func (p *portPairs) seen(ctx context.Context, portID string) (Port, error) {
+func (p *pairWriter) cachedPort(ctx context.Context, portID string) (Port, error) {
 	p.mu.Lock()
 	port, ok := p.ports[portID]
 	p.mu.Unlock()
@@ -184,24 +185,24 @@ func (p *portPairs) seen(ctx context.Context, portID string) (Port, error) {
 	}
 	port, err := p.api.Port(ctx, portID)
 	if err == nil {
-		p.remember(port)
+		p.cachePort(port)
 	}
 	return port, err
 }
 
-func (p *portPairs) remember(port Port) {
+func (p *pairWriter) cachePort(port Port) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ports[port.ID] = port
 }
 
-func (p *portPairs) forget(portID string) {
+func (p *pairWriter) evictPort(portID string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.ports, portID)
 }
 
-func setPairs(portID string, c pairChange) SetPairs {
+func setPairsStep(portID string, c pairChange) SetPairs {
 	s := SetPairs{PortID: portID, Node: c.node}
 	for _, prefix := range c.ensure {
 		s.Add = append(s.Add, prefix.String())
