@@ -71,16 +71,16 @@ type Controller struct {
 	listed           chan struct{} // closed by the first ListRoutes
 	listedOnce       sync.Once
 	awaitsNodes      sync.Once     // logs that discovery waits
-	observeMu        keylock.Mutex // one observation at a time; guards the fields from found to serverAnswers
+	observeMu        keylock.Mutex // one observation at a time; guards the fields from found to serverChecks
 	found            string        // the router found on the nodes' subnets
 	external         externalNetwork
 	announced        string
 	knownMismatches  map[string]bool
 	hops             nextHops
 	conflicts        conflictHistory
-	serverAnswers    map[string]serverAnswer // by nodeFingerprint
-	recordedRouterID atomic.Value            // the id of the router that the ledger names, a string
-	portsStale       atomic.Bool             // a port in the cached list no longer exists
+	serverChecks     map[string]serverCheck // by nodeFingerprint
+	recordedRouterID atomic.Value           // the id of the router that the ledger names, a string
+	portsStale       atomic.Bool            // a port in the cached list no longer exists
 	scope            atomic.Pointer[neutron.Scope]
 	lastObservation  atomic.Pointer[observation]
 }
@@ -116,8 +116,8 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 	c.pairWriter = newPairWriter(api, pairHooks{onLimitReached: c.recordPairLimit, beforeRemove: c.removalDetector.noteOwnRemoval, afterWrite: c.notePairsWritten})
 	c.routerWriter = newRouterWriter(api, c.ledger, routerHooks{
 		plannedRoutes: c.plannedRoutes,
-		applicants: func(present map[routeKey]bool, add []routeKey) applicants {
-			return c.lastObservation.Load().applicants(present, add)
+		nodeDemands: func(present map[routeKey]bool, add []routeKey) nodeDemands {
+			return c.lastObservation.Load().nodeDemands(present, add)
 		},
 		refreshSubnets: c.refreshAttachment,
 		onLimitReached: c.recordRouteLimit,

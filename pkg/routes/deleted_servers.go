@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// serverCheckTime bounds how long one observation waits for Nova.
-	serverCheckTime = 5 * time.Second
-	// serverAnswerTTL is how long Nova is not asked again about a node.
-	serverAnswerTTL = time.Minute
+	// serverCheckTimeout bounds how long one observation waits for Nova.
+	serverCheckTimeout = 5 * time.Second
+	// serverCheckTTL is how long the result of checking a node's server in Nova is cached.
+	serverCheckTTL = time.Minute
 )
 
-// serverAnswer is whether Nova has confirmed that a node's server is deleted.
-type serverAnswer struct {
+// serverCheck is the cached result of asking Nova whether a node's server is deleted.
+type serverCheck struct {
 	deleted bool
 	at      time.Time
 }
@@ -31,30 +31,31 @@ type serverAnswer struct {
 // route. Called with observeMu held.
 func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) map[string]bool {
 	api, can := c.routers.(LookupAPI)
-	if !can || !c.routerWriter.limit.known() {
-		c.serverAnswers = nil
+	if !can || !c.routerWriter.limit.isReached() {
+		c.serverChecks = nil
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, serverCheckTime)
+	ctx, cancel := context.WithTimeout(ctx, serverCheckTimeout)
 	defer cancel()
-	answers, deleted := map[string]serverAnswer{}, map[string]bool{}
+	answers, deleted := map[string]serverCheck{}, map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(obs.desired.withoutPorts)) {
 		node := obs.nodes[name]
 		if nodestate.Ready(node) {
 			continue
 		}
 		key := nodeFingerprint(node)
-		answer := c.serverAnswers[key]
-		if time.Since(answer.at) >= serverAnswerTTL && ctx.Err() == nil {
-			answer = serverAnswer{serverDeleted(ctx, api, node), time.Now()}
+		answer := c.serverChecks[key]
+		if time.Since(answer.at) >= serverCheckTTL && ctx.Err() == nil {
+			answer = serverCheck{serverDeleted(ctx, api, node), time.Now()}
 		}
 		answers[key], deleted[name] = answer, answer.deleted
 	}
-	c.serverAnswers = answers
+	c.serverChecks = answers
 	return deleted
 }
 
-// serverDeleted reports whether Nova has none of the servers that the node may run on. An error counts as no.
+// serverDeleted reports whether Nova confirms the deletion of every server that the node may run on. It returns false
+// after an error.
 func serverDeleted(ctx context.Context, api LookupAPI, node *v1.Node) bool {
 	identity := nodeidentity.Of(node)
 	ids := []string{identity.FromProviderID}

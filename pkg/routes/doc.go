@@ -14,7 +14,7 @@
 //	plan.go            the comparison as steps (pure)
 //	observe.go         what exists, in as few calls as Neutron allows
 //	router_writer.go   writes to the router: group commit, a ledger ahead of it
-//	room.go            which nodes get the room on a full router (pure)
+//	capacity.go        which nodes get the room on a full router (pure)
 //	deleted_servers.go nodes whose routes make room on a full router
 //	partial_writes.go  isolates the routes that Neutron rejects, in few calls
 //	pair_writer.go     writes to ports: group commit port by port

@@ -14,22 +14,22 @@ import (
 	"underlay/internal/step"
 )
 
-// limitDelay is how long a full router is left alone when no route is freed.
-const limitDelay = 5 * time.Minute
+// limitRetryDelay is how long no route is added to a full router, unless a route is removed in the meantime.
+const limitRetryDelay = 5 * time.Minute
 
-// LimitError means that the router has reached its limit of routes, with the numbers
-// that decide what to do. It unwraps to the cloud's own error (cloud.ErrQuota).
+// LimitError means that the router has reached its limit of routes. It has the numbers that an operator needs to choose a
+// fix, and unwraps to the cloud's own error (cloud.ErrQuota).
 type LimitError struct {
 	RouterID string
-	// Present is how many routes the router has, Own how many of them are this
-	// cluster's, Wanted how many this cluster needs, Refused how many found no room.
+	// Present is the number of routes on the router, and Own is how many of them belong to this cluster. Wanted is the
+	// number of routes that this cluster needs, and Refused is how many could not be added.
 	Present, Own, Wanted, Refused int
 	// Limit is the limit that the cloud reports, or 0 if it reports none.
 	Limit int
 	Cause error
 }
 
-// Error returns the numbers and what to do.
+// Error describes the limit and the numbers of routes, and says how to make room.
 func (e *LimitError) Error() string {
 	limit := "its route limit (the cloud does not report the value)"
 	if e.Limit > 0 {
@@ -44,19 +44,19 @@ func (e *LimitError) Error() string {
 // Unwrap returns the cloud's error.
 func (e *LimitError) Unwrap() error { return e.Cause }
 
-// routeLimit remembers a router that was full, so that the framework's request every ten seconds does not cause a call
-// every ten seconds.
+// routeLimit remembers that the router is at its limit of routes, so that the framework's retries every ten seconds do
+// not each cause an API call.
 type routeLimit struct {
 	mu      sync.Mutex
 	refusal backoff.Entry
 	count   int // routes on the router when it refused one more
 }
 
-// reached records that the router refused another route when it had count routes.
-func (l *routeLimit) reached(count int, err error) {
+// recordRefusal records that the router refused another route when it had count routes.
+func (l *routeLimit) recordRefusal(count int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.refusal.Fail(err, limitDelay)
+	l.refusal.Fail(err, limitRetryDelay)
 	l.count = count
 	routeLimitGauge.Set(float64(count))
 }
@@ -64,10 +64,10 @@ func (l *routeLimit) reached(count int, err error) {
 func (l *routeLimit) clear() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.forget()
+	l.clearLocked()
 }
 
-func (l *routeLimit) forget() {
+func (l *routeLimit) clearLocked() {
 	l.refusal = backoff.Entry{}
 	routeLimitGauge.Set(0)
 }
@@ -77,13 +77,13 @@ func (l *routeLimit) clearIfExceeded(count int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.refusal.Err != nil && count > l.count {
-		l.forget()
+		l.clearLocked()
 	}
 }
 
-// room returns how many more routes may fit on a router with count routes, and
-// the cloud's error at the limit.
-func (l *routeLimit) room(count int) (int, error) {
+// freeCapacity returns how many more routes may fit on a router that has count routes, and the cloud's error from the
+// last refusal. Without a refusal in the last limitRetryDelay, the capacity is unlimited.
+func (l *routeLimit) freeCapacity(count int) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.refusal.Wait() == 0 {
@@ -92,21 +92,22 @@ func (l *routeLimit) room(count int) (int, error) {
 	return max(l.count-count, 0), l.refusal.Err
 }
 
-// known reports whether the router has refused a route that is still missing.
-func (l *routeLimit) known() bool {
+// isReached reports whether the router has refused a route that is still missing.
+func (l *routeLimit) isReached() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.refusal.Err != nil
 }
 
-// probing reports whether the limit is old enough to be tested with one route.
-func (l *routeLimit) probing() bool {
+// dueForProbe reports whether limitRetryDelay has passed since the last refusal, so that one route should be sent to test
+// whether the limit still applies.
+func (l *routeLimit) dueForProbe() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.refusal.Err != nil && l.refusal.Wait() == 0
 }
 
-var numbers = regexp.MustCompile(`\d+`)
+var numberPattern = regexp.MustCompile(`\d+`)
 
 // parseLimit reads the limit from the cloud's message. Neutron's RoutesExhausted ends with it: "… exceeds the maximum
 // 30." (neutron-lib, exceptions/l3.py); OverQuota names the resource only.
@@ -115,7 +116,7 @@ func parseLimit(err error) (int, bool) {
 	if !errors.As(err, &answer) || answer.Type != "RoutesExhausted" {
 		return 0, false
 	}
-	found := numbers.FindAllString(answer.Message, -1)
+	found := numberPattern.FindAllString(answer.Message, -1)
 	if len(found) == 0 {
 		return 0, false
 	}

@@ -129,8 +129,8 @@ func (r *routerBatch) addWithinLimit(ctx context.Context, routes []routeKey, err
 	}
 	n := len(routes) / 2
 	limit, known := parseLimit(err)
-	if room := max(limit-len(router.Routes), 0); known && room < len(routes) {
-		n = room
+	if free := max(limit-len(router.Routes), 0); known && free < len(routes) {
+		n = free
 	} else {
 		known = false
 	}
@@ -150,5 +150,5 @@ func (r *routerBatch) noteOverLimit(routes []routeKey, err error) {
 	r.writer.mu.Lock()
 	present := len(r.writer.router.Routes)
 	r.writer.mu.Unlock()
-	r.writer.limit.reached(present, err)
+	r.writer.limit.recordRefusal(present, err)
 }

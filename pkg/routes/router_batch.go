@@ -71,16 +71,16 @@ func (r *routerBatch) skipBackedOff() {
 
 // limitToCapacity drops the routes that exceed the router's known limit, after evicting routes where that completes a
 // node of higher priority. It records no event, because one was recorded when the limit was reached.
-func (r *routerBatch) limitToCapacity(router Router, waiting applicants) {
-	room, cause := r.writer.limit.room(len(router.Routes) - len(r.remove))
-	if room >= len(r.add) {
+func (r *routerBatch) limitToCapacity(router Router, demands nodeDemands) {
+	free, cause := r.writer.limit.freeCapacity(len(router.Routes) - len(r.remove))
+	if free >= len(r.add) {
 		return
 	}
-	displaced := waiting.displaced(room)
-	r.remove = append(r.remove, displaced...)
-	room = min(room+len(displaced), len(r.add))
-	r.fail(r.add[room:], r.writer.limitError(len(r.add)-room, cause))
-	r.add = r.add[:room]
+	evicted := demands.routesToEvict(free)
+	r.remove = append(r.remove, evicted...)
+	free = min(free+len(evicted), len(r.add))
+	r.fail(r.add[free:], r.writer.limitError(len(r.add)-free, cause))
+	r.add = r.add[:free]
 }
 
 // writeLedger updates the ledger with one save. It must be called before the router is written.
@@ -97,7 +97,7 @@ func (r *routerBatch) writeLedger(ctx context.Context, add, remove []routeKey) {
 // write applies the batch, removals before additions. If the cloud can only replace the whole list, it first tries to do
 // both in one call.
 func (r *routerBatch) write(ctx context.Context) {
-	if !r.atomic && len(r.add) > 0 && len(r.remove) > 0 && !r.writer.limit.probing() {
+	if !r.atomic && len(r.add) > 0 && len(r.remove) > 0 && !r.writer.limit.dueForProbe() {
 		err := r.send(ctx, r.add, r.remove)
 		if err == nil {
 			return
@@ -109,7 +109,7 @@ func (r *routerBatch) write(ctx context.Context) {
 		}
 	}
 	r.writeInParts(ctx, r.remove, desiredAbsent)
-	if r.writer.limit.probing() && len(r.add) > 1 {
+	if r.writer.limit.dueForProbe() && len(r.add) > 1 {
 		// One route shows whether the limit still holds.
 		r.writeInParts(ctx, r.add[:1], desiredPresent)
 		if len(r.overLimit) > 0 {

@@ -59,8 +59,8 @@ type routerHooks struct {
 	// plannedRoutes returns the routes that the last observation found missing. The first batch adds them all, because
 	// other callers are about to request them.
 	plannedRoutes func() []routeKey
-	// applicants are the nodes that compete for the room on the router.
-	applicants func(present map[routeKey]bool, add []routeKey) applicants
+	// nodeDemands returns the nodes that compete for the router's remaining capacity, by priority.
+	nodeDemands func(present map[routeKey]bool, add []routeKey) nodeDemands
 	// refreshSubnets reads the router's subnets again.
 	refreshSubnets func(ctx context.Context) (attachment, error)
 	// onLimitReached is called with the routes that did not fit within the router's limit.
@@ -212,9 +212,9 @@ func (w *routerWriter) newBatch(ctx context.Context, changes []routerChange) (*r
 	r.addPlanned(present)
 	requested := slices.Clone(r.add) // all go into the ledger: their address pairs may be written even if the routes are not
 	r.skipBackedOff()
-	waiting := w.hooks.applicants(present, r.add)
-	waiting.sort(r.add)
-	r.limitToCapacity(router, waiting)
+	demands := w.hooks.nodeDemands(present, r.add)
+	demands.sortRoutes(r.add)
+	r.limitToCapacity(router, demands)
 	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(key routeKey) bool { return present[key] || r.intents[key] == desiredPresent })
 	r.writeLedger(ctx, append(ledgerAdd, requested...), ledgerRemove)
 	return r, nil

@@ -1,0 +1,115 @@
+package routes
+
+import (
+	"cmp"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// This file decides which nodes get a route when the router is at its limit. A node can run pods only when it has all its
+// routes, so the remaining capacity is assigned to whole nodes rather than to single routes.
+
+// routePriority orders the nodes that lack routes. Nodes with a lower value get their routes first.
+type routePriority int
+
+const (
+	// priorityMayHavePods is for a node whose network was available before, so it may be running pods. Its routes are
+	// never evicted.
+	priorityMayHavePods routePriority = iota
+	// priorityCompletable is for a node that will have all its routes if the batch succeeds.
+	priorityCompletable
+	// priorityBlocked is for a node that would still lack a route after the batch, because that route cannot be written
+	// now.
+	priorityBlocked
+	// priorityServerDeleted is for a node whose server is deleted. Its routes are evicted first.
+	priorityServerDeleted
+)
+
+// nodeDemand describes a node that lacks routes, or that has routes which it cannot use.
+type nodeDemand struct {
+	node     *v1.Node
+	priority routePriority
+	// existing are the node's routes on the router, and toAdd are those that the batch adds.
+	existing, toAdd []routeKey
+}
+
+// nodeDemands is a list of nodes in the order in which they get their routes.
+type nodeDemands []*nodeDemand
+
+// nodeDemands returns the nodes that lack routes on the router, and those whose servers are deleted, by priority. add are
+// the routes that the batch adds; without any, the result is nil. obs may be nil.
+func (obs *observation) nodeDemands(present map[routeKey]bool, add []routeKey) nodeDemands {
+	if obs == nil || len(add) == 0 {
+		return nil
+	}
+	byNode := map[string]*nodeDemand{}
+	for _, route := range obs.desired.Wants {
+		demand := byNode[route.Node]
+		if demand == nil {
+			demand = &nodeDemand{node: obs.nodes[route.Node], priority: priorityCompletable}
+			byNode[route.Node] = demand
+		}
+		switch {
+		case present[route.key()]:
+			demand.existing = append(demand.existing, route.key())
+		case slices.Contains(add, route.key()):
+			demand.toAdd = append(demand.toAdd, route.key())
+		}
+	}
+	var all nodeDemands
+	for node, routes := range obs.routesOfDeletedServers(present) {
+		delete(byNode, node)
+		all = append(all, &nodeDemand{node: obs.nodes[node], priority: priorityServerDeleted, existing: routes})
+	}
+	for _, demand := range byNode {
+		switch missing := len(demand.node.Spec.PodCIDRs) - len(demand.existing); {
+		case missing == 0:
+			continue
+		case obs.wasOpen[demand.node.UID]:
+			demand.priority = priorityMayHavePods
+		case missing > len(demand.toAdd):
+			demand.priority = priorityBlocked
+		}
+		all = append(all, demand)
+	}
+	slices.SortFunc(all, func(demand, b *nodeDemand) int {
+		return cmp.Or(cmp.Compare(demand.priority, b.priority), cmp.Compare(len(demand.toAdd), len(b.toAdd)), compareAge(demand.node, b.node))
+	})
+	return all
+}
+
+// sortRoutes sorts routes in the order of their nodes, so that cutting the list at the router's limit leaves at most one
+// node with only some of its routes. Routes of nodes that are not in the list come last.
+func (all nodeDemands) sortRoutes(add []routeKey) {
+	ahead := map[routeKey]int{}
+	for i, demand := range all {
+		for _, key := range demand.toAdd {
+			ahead[key] = len(all) - i
+		}
+	}
+	slices.SortFunc(add, func(key, other routeKey) int {
+		return cmp.Or(cmp.Compare(ahead[other], ahead[key]), key.compare(other))
+	})
+}
+
+// routesToEvict returns the routes to remove from the nodes with the lowest priority, so that the nodes with the highest
+// priority can get all their routes. free is the router's free capacity. A route is evicted only if that completes
+// another node, so routes never move back and forth.
+func (all nodeDemands) routesToEvict(free int) []routeKey {
+	var evicted []routeKey
+	last := len(all) - 1
+	for i := 0; i <= last && all[i].priority < priorityBlocked; i++ {
+		var offered []routeKey
+		for free+len(offered) < len(all[i].toAdd) {
+			if last == i || all[last].priority == priorityMayHavePods {
+				return evicted
+			}
+			offered = append(offered, all[last].existing...)
+			last--
+		}
+		evicted = append(evicted, offered...)
+		free += len(offered) - len(all[i].toAdd)
+	}
+	return evicted
+}
