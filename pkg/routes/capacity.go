@@ -66,7 +66,7 @@ func (obs *observation) nodeDemands(present map[routeKey]bool, add []routeKey) n
 		switch missing := len(demand.node.Spec.PodCIDRs) - len(demand.existing); {
 		case missing == 0:
 			continue
-		case obs.wasOpen[demand.node.UID]:
+		case obs.wasAvailable[demand.node.UID]:
 			demand.priority = priorityMayHavePods
 		case missing > len(demand.toAdd):
 			demand.priority = priorityBlocked

@@ -164,7 +164,7 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 	for _, p := range obs.clusterPairs.needed {
 		// A node may wait for a route from before allow-cluster-cidr was set. Not every network plugin would open it.
 		if node := obs.nodes[p.node]; waitsForRoutes(node) && byNode[p.node] == nil {
-			c.open(ctx, node)
+			c.markNetworkAvailable(ctx, node)
 		}
 	}
 	err := writes.Wait()

@@ -13,7 +13,7 @@ import (
 // The framework leaves the message of NetworkUnavailable alone while status and reason stay the same. So the message can
 // say what a node waits for.
 
-// waitingMessage returns the message for a node that waits for its routes. v may be nil.
+// waitingMessage returns the condition's message for a node that waits for its routes. obs may be nil.
 func waitingMessage(node *v1.Node, obs *observation) string {
 	if len(node.Spec.PodCIDRs) == 0 {
 		return "The node has no pod CIDR, so it cannot get pod routes. If this persists, check that kube-controller-manager runs with " +
@@ -32,12 +32,12 @@ func conflictMessage(cidr, cause string) string {
 	return "Pod CIDR " + cidr + " gets no route: " + cause
 }
 
-// watchMessages updates the messages after each observation until ctx ends. It runs apart from the reconciles, so that
-// no route waits for the API server.
+// watchMessages updates the condition messages of waiting nodes after each observation, until ctx ends. It runs in its
+// own goroutine, so that these writes to the API server delay no route.
 func (c *Controller) watchMessages(ctx context.Context) {
 	for {
 		select {
-		case <-c.observed:
+		case <-c.messagesDue:
 		case <-ctx.Done():
 			return
 		}
@@ -50,13 +50,14 @@ func (c *Controller) watchMessages(ctx context.Context) {
 	}
 }
 
-// setMessage changes the message of a node that a route controller has marked unavailable, and nothing else.
+// setMessage updates the message of NetworkUnavailable if a route controller has marked the node's network unavailable.
+// It changes no other field.
 func (g *Gate) setMessage(ctx context.Context, node *v1.Node, message string) error {
 	condition, message := networkCondition(node), text.Message(message)
 	if !waitsForRoutes(node) || condition.Message == message {
 		return nil
 	}
 	condition.Message = message
-	_, err := g.patch(ctx, node, conditionalPatch(node, "status", object{"conditions": []v1.NodeCondition{condition}}), "status")
+	_, err := g.patch(ctx, node, conditionalPatch(node, "status", jsonObject{"conditions": []v1.NodeCondition{condition}}), "status")
 	return err
 }

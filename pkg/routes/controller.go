@@ -63,26 +63,26 @@ type Controller struct {
 	gate            *Gate
 	tagger          *routerTagger // nil: the router is not tagged
 
-	initializing     initializingNodes
-	corrections      corrections
-	triggers         chan struct{} // signaled when nodes have changed
-	observed         chan struct{} // signaled after an observation
-	tagDue           chan struct{} // signaled after an observation, and after a write of routes
-	listed           chan struct{} // closed by the first ListRoutes
-	listedOnce       sync.Once
-	awaitsNodes      sync.Once     // logs that discovery waits
-	observeMu        keylock.Mutex // one observation at a time; guards the fields from found to serverChecks
-	found            string        // the router found on the nodes' subnets
-	external         externalNetwork
-	announced        string
-	knownMismatches  map[string]bool
-	hops             nextHops
-	conflicts        conflictHistory
-	serverChecks     map[string]serverCheck // by nodeFingerprint
-	recordedRouterID atomic.Value           // the id of the router that the ledger names, a string
-	portsStale       atomic.Bool            // a port in the cached list no longer exists
-	scope            atomic.Pointer[neutron.Scope]
-	lastObservation  atomic.Pointer[observation]
+	initializing       initializingNodes
+	conditionOverrides conditionOverrides
+	triggers           chan struct{} // signaled when nodes have changed
+	messagesDue        chan struct{} // signaled after an observation
+	tagDue             chan struct{} // signaled after an observation, and after a write of routes
+	listed             chan struct{} // closed by the first ListRoutes
+	listedOnce         sync.Once
+	awaitsNodes        sync.Once     // logs that discovery waits
+	observeMu          keylock.Mutex // one observation at a time; guards the fields from found to serverChecks
+	found              string        // the router found on the nodes' subnets
+	external           externalNetwork
+	announced          string
+	knownMismatches    map[string]bool
+	hops               nextHops
+	conflicts          conflictHistory
+	serverChecks       map[string]serverCheck // by nodeFingerprint
+	recordedRouterID   atomic.Value           // the id of the router that the ledger names, a string
+	portsStale         atomic.Bool            // a port in the cached list no longer exists
+	scope              atomic.Pointer[neutron.Scope]
+	lastObservation    atomic.Pointer[observation]
 }
 
 var _ cloudprovider.Routes = (*Controller)(nil)
@@ -109,7 +109,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		events:            telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
 		gate:              o.Gate,
 		triggers:          make(chan struct{}, 1),
-		observed:          make(chan struct{}, 1),
+		messagesDue:       make(chan struct{}, 1),
 		tagDue:            make(chan struct{}, 1),
 		listed:            make(chan struct{}),
 	}

@@ -207,7 +207,7 @@ func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr
 	writable := routesToPorts(route, internal, ownPorts, attached.includes)
 	writable = slices.DeleteFunc(writable, func(r DesiredRoute) bool { return attached.own[r.NextHop] })
 	candidates := slices.Concat(writable, routesToPorts(route, internal, ownPorts, attached.external.hasGatewayOn))
-	if len(ownPorts) == 0 && isOpen(node) {
+	if len(ownPorts) == 0 && isNetworkAvailable(node) {
 		candidates = routesToUnlistedAddresses(route, internal, ports)
 	}
 	d.candidates[nodeCIDR{node.Name, cidr}] = candidates

@@ -168,7 +168,7 @@ func (c *Controller) checkConfigured(ctx context.Context, s *snapshot) error {
 	if c.configured == "" || c.pairsOnly {
 		return nil
 	}
-	if s.routerReachesNodes() || !slices.ContainsFunc(s.nodes, isOpen) {
+	if s.routerReachesNodes() || !slices.ContainsFunc(s.nodes, isNetworkAvailable) {
 		return nil
 	}
 	ids, err := c.routers.RoutersOn(ctx, subnetsOf(s.nodes, s.ports))

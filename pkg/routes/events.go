@@ -116,7 +116,7 @@ func (c *Controller) recordBlocked(err error) {
 	if class < 0 || len(nodes) == 0 {
 		return
 	}
-	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return isOpen(node) || !hasServerProviderID(node, c.region) })
+	waiting := slices.DeleteFunc(slices.Clone(nodes), func(node *v1.Node) bool { return isNetworkAvailable(node) || !hasServerProviderID(node, c.region) })
 	if len(waiting) == 0 {
 		waiting = []*v1.Node{firstByName(nodes)}
 	}

@@ -20,9 +20,9 @@ func hasServerProviderID(node *v1.Node, region string) bool {
 	return err == nil && (id.Region == "" || region == "" || id.Region == region)
 }
 
-// Informer returns the nodes for the framework's route controller. That sets NetworkUnavailable on every node with a
-// pod CIDR, so a node that is not known to be ours is listed without any. For the conditions of network plugins, see
-// maskPlugin. With allow-cluster-cidr, no node is listed.
+// Informer wraps the node informer for the framework's route controller. That controller sets NetworkUnavailable on every
+// node with a pod CIDR, so a node that is not known to run in this project is listed without its pod CIDRs. For the
+// conditions of network plugins, see maskPluginCondition. With allow-cluster-cidr, no node is listed.
 func (c *Controller) Informer(nodes coreinformers.NodeInformer) coreinformers.NodeInformer {
 	return ownNodesInformer{nodes, c}
 }
@@ -51,20 +51,21 @@ func (l ownNodesLister) List(selector labels.Selector) ([]*v1.Node, error) {
 	obs := l.controller.lastObservation.Load()
 	for i, node := range nodes {
 		switch {
-		case !hasServerProviderID(node, l.controller.region) && !obs.decidesCondition(node):
+		case !hasServerProviderID(node, l.controller.region) && !obs.maySetCondition(node):
 			hidden := *node
 			hidden.Spec.PodCIDR, hidden.Spec.PodCIDRs = "", nil
 			nodes[i] = &hidden
-		case setByPlugin(node):
-			nodes[i] = l.controller.maskPlugin(node, obs)
+		case conditionSetByPlugin(node):
+			nodes[i] = l.controller.maskPluginCondition(node, obs)
 		}
 	}
 	return nodes, err
 }
 
-// decidesCondition reports whether the route controller may set the condition of a node whose provider ID names no
-// server: if the node has a port, or to open a foreign node that a route controller has closed. v may be nil.
-func (obs *observation) decidesCondition(node *v1.Node) bool {
+// maySetCondition reports whether the framework may set NetworkUnavailable on a node whose provider ID names no server.
+// It may if the node has a port in the project. It also may for a foreign node that a route controller has marked
+// unavailable, so that the mark is cleared. obs may be nil.
+func (obs *observation) maySetCondition(node *v1.Node) bool {
 	if obs == nil || obs.nodes[node.Name] == nil || obs.nodes[node.Name].UID != node.UID {
 		return false
 	}
@@ -72,11 +73,11 @@ func (obs *observation) decidesCondition(node *v1.Node) bool {
 		return !obs.desired.unidentified[node.Name]
 	}
 	return obs.desired.nodesWithPorts > 0 && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue && c.Reason == noRouteCreated
+		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue && c.Reason == reasonNoRouteCreated
 	})
 }
 
-// logForeign logs the nodes that are foreign in v and were not before.
+// logForeign logs the nodes that are foreign in obs, but were not in the previous observation.
 func logForeign(ctx context.Context, before, obs *observation) {
 	for name := range obs.desired.Foreign {
 		if before == nil || !before.desired.Foreign[name] {

@@ -21,16 +21,15 @@ import (
 	"underlay/internal/text"
 )
 
-// The reasons that the framework's route controller uses, so that it treats the condition as its own and clears it when
-// the routes exist.
+// These are the reasons that the framework's route controller writes. Using them makes it treat the condition as its own,
+// and clear it when the routes exist.
 const (
-	noRouteCreated = "NoRouteCreated"
-	routeCreated   = "RouteCreated"
+	reasonNoRouteCreated = "NoRouteCreated"
+	reasonRouteCreated   = "RouteCreated"
 )
 
-// Gate keeps pods off a new node until its routes exist. Nothing in the
-// framework does: NetworkUnavailable is first set after a reconcile of routes,
-// and until then an initialized node looks ready (kubernetes/kubernetes#70526).
+// Gate keeps pods off a new node until its routes exist. The framework does not do this: it first sets NetworkUnavailable
+// after a reconcile of the routes, and until then an initialized node looks ready (kubernetes/kubernetes#70526).
 type Gate struct{ nodes corev1.NodeInterface }
 
 // NewGate returns a Gate that uses client.
@@ -64,10 +63,10 @@ func (g *Gate) Close(ctx context.Context, node *v1.Node) error {
 	return nil
 }
 
-// Open marks the node's network available, with the framework's own texts (controllers/route/route_controller.go,
-// updateNetworkingCondition), so that it changes nothing afterwards, and removes the taint.
+// Open marks the node's network available and removes the taint. It writes the same reason and message as the framework
+// (updateNetworkingCondition in controllers/route/route_controller.go), so that the framework finds nothing to change.
 func (g *Gate) Open(ctx context.Context, node *v1.Node) error {
-	// Several controllers write a node that has just joined.
+	// Retry conflicts, because several controllers update a node that has just joined.
 	if err := retry.OnError(gateBackoff, isConflict, func() error { return g.markAvailable(ctx, node) }); err != nil {
 		return fmt.Errorf("mark the network of node %s available: %w", node.Name, err)
 	}
@@ -82,12 +81,12 @@ func (g *Gate) markAvailable(ctx context.Context, node *v1.Node) error {
 	if current.UID != node.UID || !slices.Equal(current.Spec.PodCIDRs, node.Spec.PodCIDRs) {
 		return errors.New("the node was recreated or its pod CIDRs changed")
 	}
-	opened, err := g.patch(ctx, current, conditionPatch(current, v1.ConditionFalse, routeCreated, "RouteController created a route"), "status")
-	if err != nil || !slices.ContainsFunc(opened.Spec.Taints, isUnavailableTaint) {
+	updated, err := g.patch(ctx, current, conditionPatch(current, v1.ConditionFalse, reasonRouteCreated, "RouteController created a route"), "status")
+	if err != nil || !slices.ContainsFunc(updated.Spec.Taints, isUnavailableTaint) {
 		return err
 	}
-	// kube-controller-manager removes the taint too, but at its default rate limit only from ten nodes a second.
-	_, err = g.patch(ctx, opened, taintsPatch(opened, slices.DeleteFunc(slices.Clone(opened.Spec.Taints), isUnavailableTaint)))
+	// kube-controller-manager would remove the taint too, but its default rate limit allows only ten nodes a second.
+	_, err = g.patch(ctx, updated, taintsPatch(updated, slices.DeleteFunc(slices.Clone(updated.Spec.Taints), isUnavailableTaint)))
 	if isConflict(err) {
 		return nil
 	}
@@ -102,19 +101,19 @@ func isUnavailableTaint(t v1.Taint) bool { return t.MatchTaint(&unavailableTaint
 // existed.
 func HadRoute(node *v1.Node) bool {
 	return slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
-		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionFalse && c.Reason == routeCreated
+		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionFalse && c.Reason == reasonRouteCreated
 	})
 }
 
-// markUnavailable sets the condition, then the taint: kube-controller-manager removes the
-// taint of a node that has no such condition.
+// markUnavailable sets the condition and then the taint. The order matters, because kube-controller-manager removes the
+// taint from a node that does not have the condition.
 func (g *Gate) markUnavailable(ctx context.Context, node *v1.Node) error {
 	i := slices.IndexFunc(node.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeNetworkUnavailable })
 	if i >= 0 && node.Status.Conditions[i].Status != v1.ConditionTrue {
 		return nil
 	}
 	if i < 0 {
-		marked, err := g.patch(ctx, node, conditionPatch(node, v1.ConditionTrue, noRouteCreated, waitingMessage(node, nil)), "status")
+		marked, err := g.patch(ctx, node, conditionPatch(node, v1.ConditionTrue, reasonNoRouteCreated, waitingMessage(node, nil)), "status")
 		if err != nil {
 			return err
 		}
@@ -128,8 +127,8 @@ func (g *Gate) markUnavailable(ctx context.Context, node *v1.Node) error {
 	return err
 }
 
-// patch fails with a conflict if the node has changed since it was read, by its
-// resourceVersion: the route controller may have set the condition meanwhile.
+// patch sends a strategic merge patch for the node. Callers build it with conditionalPatch, so that it fails with a
+// conflict if the node has changed since it was read. The framework may have set the condition in the meantime.
 func (g *Gate) patch(ctx context.Context, node *v1.Node, change any, subresource ...string) (*v1.Node, error) {
 	body, err := json.Marshal(change)
 	if err != nil {
@@ -138,21 +137,21 @@ func (g *Gate) patch(ctx context.Context, node *v1.Node, change any, subresource
 	return g.nodes.Patch(ctx, node.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{}, subresource...)
 }
 
-type object map[string]any
+type jsonObject map[string]any
 
-// conditionalPatch makes a patch fail with Conflict if the node has changed or was recreated. The UID is not enough,
-// since the same Node object changes.
-func conditionalPatch(node *v1.Node, key string, change any) object {
-	metadata := object{"uid": node.UID}
+// conditionalPatch returns a patch that fails with a conflict if the node has changed or was recreated. It includes the
+// resourceVersion, because the UID only detects a recreated node.
+func conditionalPatch(node *v1.Node, key string, change any) jsonObject {
+	metadata := jsonObject{"uid": node.UID}
 	if node.ResourceVersion != "" {
 		metadata["resourceVersion"] = node.ResourceVersion
 	}
-	return object{"metadata": metadata, key: change}
+	return jsonObject{"metadata": metadata, key: change}
 }
 
-func conditionPatch(node *v1.Node, status v1.ConditionStatus, reason, message string) object {
+func conditionPatch(node *v1.Node, status v1.ConditionStatus, reason, message string) jsonObject {
 	now := metav1.Now()
-	return conditionalPatch(node, "status", object{"conditions": []v1.NodeCondition{{
+	return conditionalPatch(node, "status", jsonObject{"conditions": []v1.NodeCondition{{
 		Type:               v1.NodeNetworkUnavailable,
 		Status:             status,
 		Reason:             reason,
@@ -162,9 +161,10 @@ func conditionPatch(node *v1.Node, status v1.ConditionStatus, reason, message st
 	}}})
 }
 
-// taintsPatch carries all taints: the list has no merge key, a patch replaces it.
-func taintsPatch(node *v1.Node, taints []v1.Taint) object {
-	return conditionalPatch(node, "spec", object{"taints": taints})
+// taintsPatch returns a patch that sets the node's taints. It must be given all of them, because the list has no merge
+// key and a patch replaces it.
+func taintsPatch(node *v1.Node, taints []v1.Taint) jsonObject {
+	return conditionalPatch(node, "spec", jsonObject{"taints": taints})
 }
 
 func isConflict(err error) bool { return apierrors.IsConflict(err) }

@@ -41,14 +41,14 @@ func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 			if !ok || !also {
 				return
 			}
-			c.corrections.observe(was, is)
+			c.conditionOverrides.observe(was, is)
 			if c.serves(is) && nodeFingerprint(was) != nodeFingerprint(is) {
 				c.trigger()
 			}
 		},
 		DeleteFunc: func(deleted any) {
 			if node, ok := deleted.(*v1.Node); ok {
-				c.corrections.forget(node)
+				c.conditionOverrides.forget(node)
 			}
 			c.trigger()
 		},
@@ -141,14 +141,14 @@ func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 		wg.Go(func() { c.report(ctx, c.removeLeftovers(ctx, obs.assessment.leftovers)) })
 	}
 	wg.Go(func() { c.report(ctx, c.syncClusterPairs(ctx, obs)) })
-	for name, missing := range obs.waiting() {
+	for name, missing := range obs.waitingNodes() {
 		wrote = wrote || len(missing) > 0
 		wg.Go(func() {
 			if err := cloud.Join(c.createRoutes(ctx, obs, missing)...); err != nil {
 				c.report(ctx, err)
 				return
 			}
-			c.open(ctx, obs.nodes[name])
+			c.markNetworkAvailable(ctx, obs.nodes[name])
 		})
 	}
 	wg.Wait()
@@ -161,10 +161,10 @@ func (c *Controller) report(ctx context.Context, err error) {
 	}
 }
 
-// waiting returns the nodes whose network is not marked available, with the missing routes of each; none if only the
-// condition is missing. A node with an unroutable pod CIDR or an uncertain next hop is left to the framework's
+// waitingNodes returns the missing routes by node name. A node that has all its routes but whose network is not marked
+// available has an empty list. Nodes with an unroutable pod CIDR or an uncertain next hop are left to the framework's
 // reconcile, which reports the reason.
-func (obs *observation) waiting() map[string][]DesiredRoute {
+func (obs *observation) waitingNodes() map[string][]DesiredRoute {
 	waiting := map[string][]DesiredRoute{}
 	for i, route := range obs.desired.Wants {
 		switch {
@@ -191,10 +191,10 @@ func (obs *observation) nextHopsCertain(name string) bool {
 	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return len(obs.desired.candidates[nodeCIDR{name, cidr}]) != 1 })
 }
 
-// open marks the network available on a node whose routes exist. The framework would do the same at its next reconcile.
+// markNetworkAvailable marks the network available on a node whose routes exist. The framework would do the same at its next reconcile.
 // A network plugin's condition is left to that reconcile.
-func (c *Controller) open(ctx context.Context, node *v1.Node) {
-	if c.gate == nil || setByPlugin(node) {
+func (c *Controller) markNetworkAvailable(ctx context.Context, node *v1.Node) {
+	if c.gate == nil || conditionSetByPlugin(node) {
 		return
 	}
 	if err := c.gate.Open(ctx, node); err != nil && ctx.Err() == nil {

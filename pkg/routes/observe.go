@@ -58,7 +58,7 @@ type observation struct {
 	// nodeByRoute has the name of the node for each desired route.
 	nodeByRoute    map[routeKey]string
 	prefixesByPort map[string][]netip.Prefix // all prefixes that a port must allow, by port ID
-	wasOpen        map[types.UID]bool        // true if this process has ever seen the node's network available
+	wasAvailable   map[types.UID]bool        // true if this process has ever seen the node's network available
 	// clusterPairs is the state of the address pairs for whole cluster CIDRs.
 	clusterPairs clusterPairs
 	// serverDeleted is true for the names of the nodes whose servers are deleted; see findDeletedServers.
@@ -159,11 +159,11 @@ func (c *Controller) observeUnless(ctx context.Context, reread freshness, suffic
 	if obs.clusterPairs, err = c.observeClusterPairs(ctx, s, obs); err != nil {
 		return nil, err
 	}
-	obs.noteOpenNodes(c.lastObservation.Load())
+	obs.noteAvailableNodes(c.lastObservation.Load())
 	obs.serverDeleted = c.findDeletedServers(ctx, obs)
 	c.conflicts = c.conflicts.next(obs.desired.conflicts)
 	logForeign(ctx, c.lastObservation.Swap(obs), obs)
-	signal(c.observed)
+	signal(c.messagesDue)
 	signal(c.tagDue)
 	c.removalDetector.observe(obs)
 	updateGauges(obs)

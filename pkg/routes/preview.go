@@ -8,7 +8,8 @@ import (
 	"underlay/internal/step"
 )
 
-// Warning is a pod CIDR that is routed although a setting or a rule speaks against that. Its node stays open.
+// Warning describes a pod CIDR that is routed although a setting or a rule would reject a new route for it. The network
+// of its node stays available.
 type Warning struct {
 	Node, CIDR string
 	Reason     string
@@ -21,12 +22,12 @@ func (w Warning) String() string {
 // Preview is what a reconcile would do now.
 type Preview struct {
 	Steps []step.Step
-	// Problems are the pod CIDRs that get no route. Their nodes close, or stay closed.
+	// Problems are the pod CIDRs that get no route. The network of their nodes is marked unavailable, or stays so.
 	Problems []Problem
 	Warnings []Warning
 }
 
-// Preview reads the cloud and writes nothing.
+// Preview returns what a reconcile would do now. It reads the cloud and writes nothing.
 func (c *Controller) Preview(ctx context.Context) (Preview, error) {
 	obs, err := c.observe(ctx, freshRouter)
 	if err != nil || obs == nil {
