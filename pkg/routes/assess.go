@@ -12,21 +12,23 @@ import (
 type assessment struct {
 	// states has one entry for each of Desired.Wants, in that order.
 	states []routeState
-	// leftovers are routes and address pairs of ours that no node wants, sorted.
+	// leftovers are the routes and address pairs of this cluster that no node needs, sorted.
 	leftovers []leftover
-	// contested are routes of others that compete with a node's, sorted.
+	// contested are the foreign routes whose destination is a node's pod CIDR, sorted.
 	contested []contestedRoute
 	// obsolete are ledger entries with no route or address pair left, sorted.
 	obsolete []routeKey
-	// unrecorded are routes of ours that the ledger does not have, sorted: another controller wrote them. Once in the
-	// ledger they stay known as ours when their node and its instance are deleted.
+	// unrecorded are the routes of this cluster that are missing from the ledger because another controller wrote them,
+	// sorted. They are added to the ledger, so that their owner is still known after their node and its instance are
+	// deleted.
 	unrecorded []routeKey
-	// unwritten are wanted routes that neither the router nor the ledger has.
+	// unwritten are the desired routes that neither the router nor the ledger has.
 	unwritten map[routeKey]bool
-	// kept counts routes for pod CIDRs without a known next hop, except those that others wrote for foreign nodes.
-	kept int
-	// own counts the routes of ours on the router, wanted or left over.
-	own int
+	// unroutableKept counts the routes on the router whose destination is in Desired.Unroutable. The route of a foreign
+	// node counts only if it is in the ledger.
+	unroutableKept int
+	// ownRoutes counts this cluster's routes on the router, both desired and leftover ones.
+	ownRoutes int
 }
 
 // routeState records which parts of a DesiredRoute exist.
@@ -34,14 +36,14 @@ type routeState struct{ onRouter, allowedOnPort bool }
 
 func (s routeState) healthy() bool { return s.onRouter && s.allowedOnPort }
 
-// leftover is a route of ours that no node wants, or what is left of one.
+// leftover is a route of this cluster that no node needs, or the address pairs that remain of such a route.
 type leftover struct {
 	routeKey
-	written []Route  // as spelled on the router; none if only address pairs are left
-	ports   []string // the ports that still allow the prefix
+	routes []Route  // as spelled on the router; none if only address pairs are left
+	ports  []string // the ports that still allow the prefix
 }
 
-// contestedRoute is a foreign route for one of our pod CIDRs.
+// contestedRoute is a foreign route whose destination is the pod CIDR of a node of this cluster.
 type contestedRoute struct {
 	node   string
 	route  Route
@@ -64,7 +66,8 @@ type desiredIndex struct {
 	pairs  map[allowance]bool
 }
 
-// assess compares, in time proportional to routes, nodes and ledger entries.
+// assess compares the desired with the actual state. Its time is proportional to the number of routes, nodes and ledger
+// entries.
 func assess(desired *Desired, actual *Actual) *assessment {
 	a := &assessment{states: make([]routeState, len(desired.Wants)), unwritten: map[routeKey]bool{}}
 	index := desiredIndex{
@@ -76,7 +79,7 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		index.pairs[allowance{route.PortID, route.Prefix}] = true
 	}
 	present := make(map[routeKey]bool, len(actual.Router.Routes))
-	left := map[routeKey]*leftover{}
+	leftovers := map[routeKey]*leftover{}
 	for _, r := range actual.Router.Routes {
 		key, ok := r.parseKey()
 		if !ok {
@@ -84,13 +87,13 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		}
 		present[key] = true
 		if desired.Unroutable[key.prefix] && (!desired.Foreign[desired.PodCIDRs[key.prefix]] || actual.Written[key]) {
-			a.kept++
+			a.unroutableKept++
 		}
 		if index.routes[key] {
 			a.countOwn(key, actual)
 			continue
 		}
-		a.classify(key, r, desired, actual, left)
+		a.classify(key, r, desired, actual, leftovers)
 	}
 	for i, route := range desired.Wants {
 		a.states[i] = routeState{onRouter: actual.PairsOnly || present[route.key()], allowedOnPort: actual.allows(route.PortID, route.Prefix)}
@@ -102,49 +105,50 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten)) // the ledger entry identifies the pair after the node is gone
 	}
 	for key := range actual.Written {
-		if !index.routes[key] && left[key] == nil && actual.ownerOf(key, desired) == ours {
-			left[key] = &leftover{routeKey: key}
+		if !index.routes[key] && leftovers[key] == nil && actual.ownerOf(key, desired) == ownedByCluster {
+			leftovers[key] = &leftover{routeKey: key}
 		}
 	}
-	a.addLeftovers(left, index, actual)
+	a.addLeftovers(leftovers, index, actual)
 	return a
 }
 
-// classify adds a route that no node wants to the leftovers or the contested
-// routes, or ignores it.
-func (a *assessment) classify(key routeKey, r Route, desired *Desired, actual *Actual, left map[routeKey]*leftover) {
+// classify handles a route on the router that is not desired. Depending on its owner, the route becomes a leftover,
+// becomes a contested route, or is ignored.
+func (a *assessment) classify(key routeKey, r Route, desired *Desired, actual *Actual, leftovers map[routeKey]*leftover) {
 	switch actual.ownerOf(key, desired) {
-	case ours:
-		if left[key] == nil {
-			left[key] = &leftover{routeKey: key}
+	case ownedByCluster:
+		if leftovers[key] == nil {
+			leftovers[key] = &leftover{routeKey: key}
 		}
-		left[key].written = append(left[key].written, r)
+		leftovers[key].routes = append(leftovers[key].routes, r)
 		a.countOwn(key, actual)
 	case contested:
-		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[key.prefix], r, actual.receivers(key)[0].ID})
-	case others:
+		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[key.prefix], r, actual.nextHopPorts(key)[0].ID})
+	case ownedByOthers:
 	}
 }
 
-// countOwn counts a route of ours.
+// countOwn counts a route of this cluster, and adds it to unrecorded if the ledger lacks it.
 func (a *assessment) countOwn(key routeKey, actual *Actual) {
-	a.own++
+	a.ownRoutes++
 	if !actual.Written[key] {
 		a.unrecorded = append(a.unrecorded, key)
 	}
 }
 
-// addLeftovers finds the address pairs that leftovers have on ports which still exist, and separates leftovers from
-// entries that need no more cleanup.
-func (a *assessment) addLeftovers(left map[routeKey]*leftover, index desiredIndex, actual *Actual) {
-	for key, l := range left {
-		for _, port := range actual.holders(key) {
+// addLeftovers completes each leftover with the ports that still have its address pair, and adds it to the assessment. If
+// neither a route nor a pair remains, only its ledger entry is left, which becomes obsolete. Finally it sorts the
+// assessment's lists.
+func (a *assessment) addLeftovers(leftovers map[routeKey]*leftover, index desiredIndex, actual *Actual) {
+	for key, l := range leftovers {
+		for _, port := range actual.listedNextHopPorts(key) {
 			if actual.enforcesPairs(port) && !index.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
 				l.ports = append(l.ports, port.ID)
 			}
 		}
 		slices.Sort(l.ports)
-		if len(l.written) == 0 && len(l.ports) == 0 {
+		if len(l.routes) == 0 && len(l.ports) == 0 {
 			a.obsolete = append(a.obsolete, key)
 			continue
 		}

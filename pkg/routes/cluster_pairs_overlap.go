@@ -55,7 +55,7 @@ func (c *Controller) findOverlaps(ctx context.Context, node string, ownPorts []*
 	api, _ := c.routers.(ExternalAPI)
 	for _, port := range ownPorts {
 		for _, ip := range port.FixedIPs {
-			subnet, err := c.subnets.cidrOf(ctx, api, port, ip)
+			subnet, err := c.nodeSubnets.cidrOf(ctx, api, port, ip)
 			if err != nil {
 				return err
 			}

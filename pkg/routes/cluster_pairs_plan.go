@@ -38,7 +38,7 @@ type clusterPairs struct {
 // buildDesiredWithoutPodCIDRs replaces buildDesired when allow-cluster-cidr is set. No pod CIDR needs a route or an
 // address pair then. All pod CIDRs are marked as unroutable, so that their existing pairs stay until their nodes are
 // deleted.
-func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
+func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached routerSubnets) Desired {
 	d := buildDesired(nil, clusterCIDRs, region, ports, attached)
 	for _, node := range nodes {
 		internal := internalIPs(node)

@@ -18,17 +18,17 @@ import (
 // half a minute to restore its own.
 const conflictGrace = 45 * time.Second
 
-// conflict is a route of others that keeps a pod CIDR from being routed.
+// conflict is a foreign route that prevents a pod CIDR from being routed.
 type conflict struct {
 	nodeCIDR
 	foreignRoute routeKey
 	// portID is the port that has the next hop, or "" if the credentials cannot see it.
 	portID string
-	// removed is true during conflictGrace.
+	// removed is true if the route has disappeared from the router, but still counts because of conflictGrace.
 	removed bool
 }
 
-// describe returns the cause and the fix.
+// describe returns a message that explains the conflict and how to resolve it.
 func (c conflict) describe(routerID string) string {
 	target := fmt.Sprintf("%s (port %s), which is not a node of this cluster", c.foreignRoute.nextHop, c.portID)
 	if c.portID == "" {
@@ -43,15 +43,15 @@ func (c conflict) describe(routerID string) string {
 		routerID, c.foreignRoute.prefix, target, c.foreignRoute.prefix, c.foreignRoute.nextHop, routerID)
 }
 
-// withholdConflicting turns each missing route that conflicts with a route of others into a Problem. A route that exists
-// is never withdrawn. It reads nothing but its arguments.
+// withholdConflicting replaces each desired route with a Problem if it is missing and conflicts with a foreign route. A
+// route that already exists is never withdrawn. It makes no API call.
 func (d *Desired) withholdConflicting(actual *Actual) {
 	if actual.PairsOnly {
 		return
 	}
 	present := routeKeysOf(actual.Router)
 	d.foreignRoutes = map[routeKey]bool{}
-	foreign := d.routesOfOthers(present, actual)
+	foreign := d.foreignRouteTable(present, actual)
 	recorded := map[netip.Prefix]bool{}
 	for key := range actual.Written {
 		recorded[key.prefix] = true
@@ -62,18 +62,19 @@ func (d *Desired) withholdConflicting(actual *Actual) {
 		}
 		competing := foreign.Competing(route.Prefix, d.ClusterCIDRs)
 		if recorded[route.Prefix] || d.hadRoute[route.Node] {
-			competing = foreign.To(route.Prefix) // restoring the route changes nothing for wider and narrower ones
+			competing = foreign.To(route.Prefix) // the route existed before, so restoring it takes no new traffic from wider or narrower routes
 		}
 		return d.addConflicts(route, competing, present, actual)
 	})
 	d.sortByNode()
 }
 
-// routesOfOthers returns the routes that this cluster has not written and that lead to none of its nodes, with those of
-// earlier conflicts. It notes the ones for a node's pod CIDR in foreignRoutes.
-func (d *Desired) routesOfOthers(present map[routeKey]bool, actual *Actual) *neutron.RouteTable {
+// foreignRouteTable returns the routes that this cluster has not written and that lead to none of its nodes. It includes
+// the routes of recent conflicts, even if the router no longer has them. It adds those whose destination is a node's pod
+// CIDR to foreignRoutes.
+func (d *Desired) foreignRouteTable(present map[routeKey]bool, actual *Actual) *neutron.RouteTable {
 	all := maps.Clone(present)
-	for key := range actual.earlier {
+	for key := range actual.pastConflicts {
 		all[key] = true
 	}
 	maps.DeleteFunc(all, func(key routeKey, _ bool) bool { return actual.Written[key] || d.Addresses[key.nextHop] != "" })
@@ -87,13 +88,14 @@ func (d *Desired) routesOfOthers(present map[routeKey]bool, actual *Actual) *neu
 	return neutron.NewRouteTable(routes)
 }
 
-// addConflicts adds the competing routes that are in use, and reports whether there is any.
+// addConflicts records a conflict for each competing route that is in use. If there is any, it adds a Problem for the
+// desired route and returns true.
 func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRoute, present map[routeKey]bool, actual *Actual) bool {
 	first := len(d.conflicts)
 	for _, route := range competing {
 		key, _ := Route(route.Route).parseKey()
 		d.foreignRoutes[key] = present[key]
-		if portID, used := actual.usedBy(key, present[key]); used {
+		if portID, used := actual.routeInUse(key, present[key]); used {
 			d.conflicts = append(d.conflicts, conflict{nodeCIDR{desired.Node, desired.CIDR}, key, portID, !present[key]})
 		}
 	}
@@ -104,52 +106,52 @@ func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRo
 	return true
 }
 
-// conflictError is the reason of a Problem that a conflict causes.
+// conflictError is the error of a Problem that is caused by a conflict.
 type conflictError string
 
 func (e conflictError) Error() string { return string(e) }
 
-// usedBy reports whether a route of others may deliver packets, and to which port. A route that did so before also counts
-// while its port has lost the address pair, since the route's owner restores that.
-func (a *Actual) usedBy(key routeKey, present bool) (portID string, used bool) {
-	ports := a.receivers(key)
+// routeInUse reports whether a foreign route may be delivering packets, and to which port. A route that caused a conflict
+// before still counts while its port lacks the address pair, because the route's owner is expected to restore the pair.
+func (a *Actual) routeInUse(key routeKey, present bool) (portID string, used bool) {
+	ports := a.nextHopPorts(key)
 	if len(ports) == 0 {
-		return "", !a.seesPortsAt(key.nextHop)
+		return "", !a.canSeePortAt(key.nextHop)
 	}
 	port := ports[0]
 	accepts := !a.enforcesPairs(port) || port.CarriesPartOf(key.prefix)
-	return port.ID, accepts || present && a.earlier[key].portID == port.ID
+	return port.ID, accepts || present && a.pastConflicts[key].portID == port.ID
 }
 
-// conflictHistory has the routes that caused conflicts in the last observation.
+// conflictHistory remembers the foreign routes that caused conflicts in the last observation.
 type conflictHistory map[routeKey]pastConflict
 
 type pastConflict struct {
-	portID string
-	seen   time.Time // when the router last had the route
+	portID   string
+	lastSeen time.Time // when the router last had the route
 }
 
-// current returns the history without the routes that the router has not had for conflictGrace.
-func (h conflictHistory) current(router Router) conflictHistory {
+// withoutExpired returns the history without the routes that the router has not had for conflictGrace.
+func (h conflictHistory) withoutExpired(router Router) conflictHistory {
 	if len(h) == 0 {
 		return nil
 	}
 	present, current := routeKeysOf(router), maps.Clone(h)
 	maps.DeleteFunc(current, func(key routeKey, past pastConflict) bool {
-		return !present[key] && time.Since(past.seen) >= conflictGrace
+		return !present[key] && time.Since(past.lastSeen) >= conflictGrace
 	})
 	return current
 }
 
-// next returns the history after an observation.
+// next returns the history that follows an observation with the given conflicts.
 func (h conflictHistory) next(conflicts []conflict) conflictHistory {
 	next := conflictHistory{}
 	for _, c := range conflicts {
 		past := h[c.foreignRoute]
 		if !c.removed {
-			past.seen = time.Now()
+			past.lastSeen = time.Now()
 		}
-		next[c.foreignRoute] = pastConflict{c.portID, past.seen}
+		next[c.foreignRoute] = pastConflict{c.portID, past.lastSeen}
 	}
 	return next
 }

@@ -52,13 +52,13 @@ type Controller struct {
 	nodes      func() []*v1.Node
 
 	allowClusterCIDRs bool
-	subnets           subnetCache
+	nodeSubnets       subnetCache
 
 	ledger          *ledgerCache
 	routerWriter    *routerWriter
 	pairWriter      *pairWriter
 	removalDetector *removalDetector
-	attachments     *attachmentCache
+	routerSubnets   *routerSubnetCache
 	events          *telemetry.DedupRecorder
 	gate            *Gate
 	tagger          *routerTagger // nil: the router is not tagged
@@ -76,7 +76,7 @@ type Controller struct {
 	external           externalNetwork
 	announced          string
 	knownMismatches    map[string]bool
-	hops               nextHops
+	nextHops           nextHopLookup
 	conflicts          conflictHistory
 	serverChecks       map[string]serverCheck // by nodeFingerprint
 	recordedRouterID   atomic.Value           // the id of the router that the ledger names, a string
@@ -105,7 +105,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		allowClusterCIDRs: o.AllowClusterCIDRs,
 		ledger:            newLedgerCache(ledger),
 		removalDetector:   newRemovalDetector(),
-		attachments:       newAttachmentCache(api),
+		routerSubnets:     newRouterSubnetCache(api),
 		events:            telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
 		gate:              o.Gate,
 		triggers:          make(chan struct{}, 1),
@@ -119,7 +119,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		nodeDemands: func(present map[routeKey]bool, add []routeKey) nodeDemands {
 			return c.lastObservation.Load().nodeDemands(present, add)
 		},
-		refreshSubnets: c.refreshAttachment,
+		refreshSubnets: c.refreshRouterSubnets,
 		onLimitReached: c.recordRouteLimit,
 		countRoutes:    c.countRoutes,
 		beforeRemove:   c.removalDetector.noteOwnRemoval,

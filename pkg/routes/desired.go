@@ -86,7 +86,7 @@ type Desired struct {
 
 // buildDesired computes the desired state from the nodes, the existing ports and the subnets of the router. It is pure,
 // and the order of the nodes does not matter.
-func buildDesired(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached attachment) Desired {
+func buildDesired(nodes []*v1.Node, clusterCIDRs []netip.Prefix, region string, ports *portIndex, attached routerSubnets) Desired {
 	desired := Desired{
 		ClusterCIDRs:    clusterCIDRs,
 		Addresses:       make(map[netip.Addr]string, len(nodes)),
@@ -117,7 +117,7 @@ func (d *Desired) sortByNode() {
 	slices.SortStableFunc(d.Problems, func(a, b Problem) int { return cmp.Compare(a.Node, b.Node) })
 }
 
-func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attached attachment) {
+func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attached routerSubnets) {
 	internal := internalIPs(node)
 	ownPorts := portsOf(node, internal, ports, attached)
 	early := len(ownPorts) == 0 && Uninitialized(node)
@@ -198,14 +198,14 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, ownPorts []
 
 // desiredRoute returns the desired route for one pod CIDR, or the reason why there is none. It also records the CIDR's
 // candidates. It checks for errOutsideClusterCIDR last, so that error implies that nothing else prevents the route.
-func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr, ownPorts []*Port, ports *portIndex, attached attachment) (DesiredRoute, error) {
+func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr, ownPorts []*Port, ports *portIndex, attached routerSubnets) (DesiredRoute, error) {
 	prefix, err := neutron.ParsePrefix(cidr)
 	if err != nil {
 		return DesiredRoute{}, err
 	}
 	route := DesiredRoute{Node: node.Name, CIDR: cidr, Prefix: prefix}
-	writable := routesToPorts(route, internal, ownPorts, attached.includes)
-	writable = slices.DeleteFunc(writable, func(r DesiredRoute) bool { return attached.own[r.NextHop] })
+	writable := routesToPorts(route, internal, ownPorts, attached.includesSubnet)
+	writable = slices.DeleteFunc(writable, func(r DesiredRoute) bool { return attached.routerAddresses[r.NextHop] })
 	candidates := slices.Concat(writable, routesToPorts(route, internal, ownPorts, attached.external.hasGatewayOn))
 	if len(ownPorts) == 0 && isNetworkAvailable(node) {
 		candidates = routesToUnlistedAddresses(route, internal, ports)
@@ -216,7 +216,7 @@ func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr
 		return DesiredRoute{}, fmt.Errorf("the older node %s %w", other, errDuplicatePodCIDR)
 	}
 	d.PodCIDRs[prefix] = node.Name
-	if err := checkUnused(prefix, ports, attached); err != nil {
+	if err := checkNoAddressesInUse(prefix, ports, attached); err != nil {
 		d.Unroutable[prefix] = true
 		return DesiredRoute{}, err
 	}
@@ -225,28 +225,29 @@ func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr
 		return DesiredRoute{}, errors.New("the node is not initialized yet")
 	case len(writable) == 0:
 		d.Unroutable[prefix] = true
-		return DesiredRoute{}, noNextHop(prefix, ownPorts, attached)
+		return DesiredRoute{}, noNextHopError(prefix, ownPorts, attached)
 	case !withinAny(prefix, d.ClusterCIDRs):
 		return DesiredRoute{}, fmt.Errorf("%w %v (--cluster-cidr)", errOutsideClusterCIDR, d.ClusterCIDRs)
 	}
 	return writable[0], nil
 }
 
-// checkUnused returns an error if the router reaches addresses in the prefix directly.
-func checkUnused(prefix netip.Prefix, ports *portIndex, attached attachment) error {
+// checkNoAddressesInUse returns an error if the prefix contains addresses that the router reaches directly, which a route
+// for the prefix would make unreachable.
+func checkNoAddressesInUse(prefix netip.Prefix, ports *portIndex, attached routerSubnets) error {
 	const registerAgain = "register the node again so that it gets another pod CIDR (docs/how-to/routes-do-not-work.md#register-a-node-again)"
 	if external, found := attached.external.overlap(prefix); found {
 		return fmt.Errorf("it overlaps %s of the router's external network, which a route would make "+
 			"unreachable; use a cluster CIDR outside that network, or %s", external, registerAgain)
 	}
-	if what := attached.inUse(prefix, ports); what != "" {
+	if what := attached.findUserOf(prefix, ports); what != "" {
 		return fmt.Errorf("%s of the router's network has addresses in it, which a route would make unreachable; "+
 			"remove it, or %s", what, registerAgain)
 	}
 	return nil
 }
 
-func noNextHop(prefix netip.Prefix, ownPorts []*Port, attached attachment) error {
+func noNextHopError(prefix netip.Prefix, ownPorts []*Port, attached routerSubnets) error {
 	if attached.subnets == nil {
 		return fmt.Errorf("no %s address to route it to: %s", familyName(prefix.Addr()), describePorts(ownPorts))
 	}
@@ -294,14 +295,14 @@ func routesToUnlistedAddresses(route DesiredRoute, internal []netip.Addr, ports 
 
 // portsOf returns the ports of the node's server. If neither the provider ID nor the system UUID identifies the server,
 // it returns the ports that have an InternalIP of the node on a subnet of the router.
-func portsOf(node *v1.Node, internal []netip.Addr, ports *portIndex, attached attachment) []*Port {
+func portsOf(node *v1.Node, internal []netip.Addr, ports *portIndex, attached routerSubnets) []*Port {
 	if id := nodeidentity.Of(node).Server(func(id string) bool { return len(ports.byDevice[id]) > 0 }); id != "" {
 		return ports.byDevice[id]
 	}
 	var found []*Port
 	for _, addr := range internal {
 		for _, port := range ports.byAddress[addr] {
-			if attached.holds(port, addr) && !slices.Contains(found, port) {
+			if attached.portHasAddress(port, addr) && !slices.Contains(found, port) {
 				found = append(found, port)
 			}
 		}

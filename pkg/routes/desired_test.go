@@ -155,7 +155,7 @@ var lookups = []lookup{
 }
 
 func TestNextHop(t *testing.T) {
-	attached := attach([]Interface{
+	attached := newRouterSubnets([]Interface{
 		{SubnetID: "s4", CIDR: "10.0.0.0/24", Address: "10.0.0.1"},
 		{SubnetID: "s6", CIDR: "fd00:10::/64", Address: "fd00:10::1"},
 	})
@@ -196,7 +196,7 @@ func TestWhichServer(t *testing.T) {
 		all = append(all, portWith(s.Port, s.ID, "s4="+s.Address))
 		want[s.ID] = s.Port
 	}
-	ports, attached := indexPorts(all), attach([]Interface{{SubnetID: "s4", CIDR: identitytest.Subnet, Address: "10.0.0.1"}})
+	ports, attached := indexPorts(all), newRouterSubnets([]Interface{{SubnetID: "s4", CIDR: identitytest.Subnet, Address: "10.0.0.1"}})
 	for _, c := range identitytest.Cases {
 		got := ""
 		for _, port := range portsOf(c.Node, internalIPs(c.Node), ports, attached) {

@@ -16,39 +16,41 @@ import (
 	"underlay/internal/step"
 )
 
-// attachmentMinGap is the minimum time between two reads of the router's subnets that are triggered by a next hop on
-// none of them.
-const attachmentMinGap = 30 * time.Second
+// routerSubnetRefreshGap is the minimum time between two early reads of the router's subnets, such as those that a next
+// hop outside the known subnets triggers.
+const routerSubnetRefreshGap = 30 * time.Second
 
-// attachmentCacheTTL is how long the router's subnets are cached: a newly attached subnet may overlap a pod CIDR.
-const attachmentCacheTTL = time.Hour
+// routerSubnetCacheTTL is how long the router's subnets are cached. The cache expires because a newly attached subnet may
+// overlap a pod CIDR.
+const routerSubnetCacheTTL = time.Hour
 
-// attachmentCache keeps the subnets that a router is attached to.
-type attachmentCache struct {
+// routerSubnetCache keeps the subnets that a router is attached to.
+type routerSubnetCache struct {
 	api RouterAPI
 
 	mu                keylock.Mutex // guards what follows
 	routerID          string
-	attached          attachment
-	at                time.Time // of the last read
+	attached          routerSubnets
+	readAt            time.Time // when the subnets were last read
 	lastForcedRefresh time.Time // when a next hop last triggered a read
 }
 
-func newAttachmentCache(api RouterAPI) *attachmentCache {
-	return &attachmentCache{api: api}
+func newRouterSubnetCache(api RouterAPI) *routerSubnetCache {
+	return &routerSubnetCache{api: api}
 }
 
-// read returns the router's subnets, with at most two calls, or from the cache for attachmentCacheTTL. A caller that
-// doubts them gives a shorter maxAge, which is honored once per attachmentMinGap. It reports whether it has read them.
-func (c *attachmentCache) read(ctx context.Context, routerID string, maxAge time.Duration) (attached attachment, fresh bool, err error) {
+// read returns the router's subnets, from the cache if that is younger than routerSubnetCacheTTL, and otherwise with at
+// most two API calls. A caller that suspects a change passes a shorter maxAge, which is honored at most once per
+// routerSubnetRefreshGap. fresh is true if the subnets were read from the API.
+func (c *routerSubnetCache) read(ctx context.Context, routerID string, maxAge time.Duration) (attached routerSubnets, fresh bool, err error) {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
-		return attachment{}, false, err
+		return routerSubnets{}, false, err
 	}
 	defer unlock()
 	if c.routerID == routerID {
-		again := maxAge < attachmentCacheTTL && time.Since(c.at) >= maxAge && time.Since(c.lastForcedRefresh) >= attachmentMinGap
-		if !again && time.Since(c.at) < attachmentCacheTTL {
+		again := maxAge < routerSubnetCacheTTL && time.Since(c.readAt) >= maxAge && time.Since(c.lastForcedRefresh) >= routerSubnetRefreshGap
+		if !again && time.Since(c.readAt) < routerSubnetCacheTTL {
 			return c.attached, false, nil
 		}
 		if again {
@@ -57,23 +59,23 @@ func (c *attachmentCache) read(ctx context.Context, routerID string, maxAge time
 	}
 	interfaces, err := c.api.Interfaces(ctx, routerID)
 	if err != nil {
-		return attachment{}, false, fmt.Errorf("read the subnets of router %s: %w", routerID, err)
+		return routerSubnets{}, false, fmt.Errorf("read the subnets of router %s: %w", routerID, err)
 	}
-	c.routerID, c.attached, c.at = routerID, attach(interfaces), time.Now()
+	c.routerID, c.attached, c.readAt = routerID, newRouterSubnets(interfaces), time.Now()
 	return c.attached, true, nil
 }
 
-// refreshAttachment reads the router's subnets again, after Neutron has refused a route.
-func (c *Controller) refreshAttachment(ctx context.Context) (attachment, error) {
+// refreshRouterSubnets reads the router's subnets again, after Neutron has refused a route.
+func (c *Controller) refreshRouterSubnets(ctx context.Context) (routerSubnets, error) {
 	c.routerWriter.mu.Lock()
 	id := c.routerWriter.id
 	c.routerWriter.mu.Unlock()
-	attached, _, err := c.attachments.read(ctx, id, 0)
+	attached, _, err := c.routerSubnets.read(ctx, id, 0)
 	return attached, err
 }
 
-// routerID returns the router that carries the routes: the configured one, else one on the subnets of the nodes.
-// "" without an error means that no node is known yet to be on a server. Called with observeMu held.
+// routerID returns the ID of the router for the pod routes: the configured router, or otherwise one on the nodes'
+// subnets. It returns "" without an error if no node is known to run on a server yet. The caller must hold observeMu.
 func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) {
 	if c.configured != "" {
 		return c.configured, nil
@@ -124,13 +126,13 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "), cloud.ErrInvalid)
 }
 
-// routerInUse returns the router that the ledger names if it is among the ids, else the one with the most routes to the
-// nodes; "" if no single one has the most.
+// routerInUse chooses among several routers. It returns the one that the ledger names, or otherwise the one with the most
+// routes to the nodes. It returns "" if no single router has the most.
 func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot) (string, error) {
 	if recorded := c.ledger.router(); slices.Contains(ids, recorded) {
 		return recorded, nil
 	}
-	nodes := buildDesired(s.nodes, c.ranges, s.region, s.ports, attachment{})
+	nodes := buildDesired(s.nodes, c.ranges, s.region, s.ports, routerSubnets{})
 	best, most := "", 0
 	for _, id := range ids {
 		router, err := c.routers.Router(ctx, id)
@@ -187,7 +189,7 @@ func (c *Controller) checkConfigured(ctx context.Context, s *snapshot) error {
 func subnetsOf(nodes []*v1.Node, ports *portIndex) []string {
 	var subnets []string
 	for _, node := range nodes {
-		for _, port := range portsOf(node, internalIPs(node), ports, attachment{}) {
+		for _, port := range portsOf(node, internalIPs(node), ports, routerSubnets{}) {
 			for _, fixed := range port.FixedIPs {
 				subnets = append(subnets, fixed.SubnetID)
 			}

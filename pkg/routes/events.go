@@ -198,5 +198,5 @@ func (c *Controller) countRoutes(router Router) (own, desired int) {
 	}
 	actual := obs.actual
 	actual.Router = router
-	return assess(&obs.desired, &actual).own, len(obs.desired.Wants)
+	return assess(&obs.desired, &actual).ownRoutes, len(obs.desired.Wants)
 }

@@ -12,7 +12,8 @@ import (
 	"underlay/internal/neutron"
 )
 
-// ExternalAPI is an optional part of Cloud. Without it, only the router's own addresses show its external network.
+// ExternalAPI is an optional part of Cloud. Without it, all that is known of the router's external network is the
+// router's own addresses there.
 type ExternalAPI interface {
 	// NetworkCIDRs lists the ranges of the network's visible subnets. One call.
 	NetworkCIDRs(ctx context.Context, networkID string) ([]string, error)
@@ -22,13 +23,13 @@ type ExternalAPI interface {
 type externalNetwork struct {
 	id      string
 	gateway []FixedIP
-	// ranges are the subnets that the cloud's policy shows, then the router's addresses.
+	// ranges are the CIDRs of the subnets that these credentials can see, followed by the router's own addresses.
 	ranges []netip.Prefix
-	at     time.Time // of the read
+	readAt time.Time // when the network was last read
 }
 
-// overlap returns the first range that has addresses in the prefix. Any overlap counts, since the hosts of an external
-// network have no visible ports.
+// overlap returns the first of the network's ranges that overlaps the prefix. Any overlap counts, because the hosts of an
+// external network have no visible ports that would show which addresses are in use.
 func (n externalNetwork) overlap(prefix netip.Prefix) (netip.Prefix, bool) {
 	if at := slices.IndexFunc(n.ranges, prefix.Overlaps); at >= 0 {
 		return n.ranges[at], true
@@ -41,20 +42,20 @@ func (n externalNetwork) hasGatewayOn(subnetID string) bool {
 	return slices.ContainsFunc(n.gateway, func(ip FixedIP) bool { return ip.SubnetID == subnetID })
 }
 
-// readExternal returns the router's external network: with one call if the gateway has changed, or after
-// attachmentCacheTTL. If only that renewal fails, the known ranges hold for another period. Called with
-// observeMu held.
+// readExternal returns the router's external network from a cache. It makes one API call if the gateway has changed, or
+// if the cache is older than routerSubnetCacheTTL. If the call fails and the gateway is unchanged, the cached ranges are
+// used for another period. The caller must hold observeMu.
 func (c *Controller) readExternal(ctx context.Context, router Router) (externalNetwork, error) {
 	unchanged := c.external.id == router.GatewayNetworkID && slices.Equal(c.external.gateway, router.GatewayIPs)
-	if unchanged && time.Since(c.external.at) < attachmentCacheTTL {
+	if unchanged && time.Since(c.external.readAt) < routerSubnetCacheTTL {
 		return c.external, nil
 	}
-	network := externalNetwork{id: router.GatewayNetworkID, gateway: router.GatewayIPs, at: time.Now()}
+	network := externalNetwork{id: router.GatewayNetworkID, gateway: router.GatewayIPs, readAt: time.Now()}
 	if api, can := c.routers.(ExternalAPI); can && network.id != "" {
 		cidrs, err := api.NetworkCIDRs(ctx, network.id)
 		if err != nil && unchanged {
 			klog.FromContext(ctx).Info("The last known external subnets are used", "router", router.ID, "reason", err)
-			c.external.at = network.at
+			c.external.readAt = network.readAt
 			return c.external, nil
 		}
 		if err != nil && !isPermanent(err) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// OwnerAPI is the part of RouterAPI that shows a router of another project.
+// OwnerAPI is the part of RouterAPI that is needed to recognize a router of another project.
 type OwnerAPI interface {
 	// Interfaces lists the router's addresses with the subnets they are on. At most
 	// two calls, and one more for each 50 subnets beyond the first.
@@ -17,8 +17,9 @@ type OwnerAPI interface {
 	ForeignSubnets(ctx context.Context, subnetIDs []string) (map[string]string, error)
 }
 
-// DescribeForeignRouter is for a router that Neutron does not show. It returns the evidence that the router belongs to
-// another project, with advice, or "" if there is none or it cannot be read. routerID may be "". subnets are the nodes'.
+// DescribeForeignRouter explains why a router cannot be found, if the reason is that it belongs to another project. It
+// returns the evidence with advice, or "" if there is no evidence or it cannot be read. routerID may be "". subnets are
+// the IDs of the nodes' subnets.
 func DescribeForeignRouter(ctx context.Context, api OwnerAPI, routerID string, subnets []string) string {
 	const advice = "; only a router's own project can write its routes: put the nodes on a network and router of " +
 		"this project, or use the network plugin's native routing (address-pairs-only in [Route])"

@@ -23,26 +23,26 @@ type Leftovers struct {
 	Pairs  []LeftoverPairs
 }
 
-// LeftoverRoute is one route with the device that has its next hop: a server's
-// UUID, or "" when no port of the project has that address.
+// LeftoverRoute is a leftover route. DeviceID is the UUID of the server that has its next hop, or "" if no port of the
+// project has that address.
 type LeftoverRoute struct {
 	Route
 	DeviceID string
 }
 
-// LeftoverPairs are the allowed address pairs of one port, in the spelling of
-// netip.Prefix.
+// LeftoverPairs are the leftover allowed address pairs of one port. CIDRs are formatted as by netip.Prefix.String.
 type LeftoverPairs struct {
 	PortID, DeviceID string
 	CIDRs            []string
 }
 
-// FindLeftovers finds routes of the router, and address pairs of ports on its subnets, that lie in the ranges; all
-// ports count where there is no router (attached is empty). It never returns anything outside the ranges, nor a pair
-// for a whole cluster CIDR, which a user may have added. It is pure and sorted.
+// FindLeftovers returns the router's routes that lie in the ranges, and the address pairs in the ranges on the ports of
+// the router's subnets. If attached is empty because there is no router, it searches all ports. It never returns anything
+// outside the ranges, nor a pair for a whole cluster CIDR, which a user may have added. It is pure, and its result is
+// sorted.
 func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []netip.Prefix) Leftovers {
 	found := Leftovers{Router: router}
-	index, at := indexPorts(ports), attach(attached)
+	index, subnets := indexPorts(ports), newRouterSubnets(attached)
 	routed := map[netip.Prefix]bool{}
 	for _, route := range router.Routes {
 		key, ok := route.parseKey()
@@ -52,7 +52,7 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 		routed[key.prefix] = true
 		leftover := LeftoverRoute{Route: route}
 		for _, port := range index.byAddress[key.nextHop] {
-			if len(attached) == 0 || at.holds(port, key.nextHop) {
+			if len(attached) == 0 || subnets.portHasAddress(port, key.nextHop) {
 				leftover.DeviceID = port.DeviceID
 			}
 		}
@@ -60,7 +60,7 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 	}
 	slices.SortFunc(found.Routes, func(a, b LeftoverRoute) int { return compareRoutes(a.Route, b.Route) })
 	for i := range ports {
-		if pairs := leftoverPairs(&ports[i], ranges, routed); len(pairs) > 0 && onRouterSubnet(&ports[i], attached) {
+		if pairs := leftoverPairsOf(&ports[i], ranges, routed); len(pairs) > 0 && onRouterSubnet(&ports[i], attached) {
 			found.Pairs = append(found.Pairs, LeftoverPairs{PortID: ports[i].ID, DeviceID: ports[i].DeviceID, CIDRs: pairs})
 		}
 	}
@@ -70,9 +70,9 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 	return found
 }
 
-// leftoverPairs returns the pairs with the port's own MAC address inside the ranges. routed are the destinations of the
+// leftoverPairsOf returns the pairs with the port's own MAC address inside the ranges. routed are the destinations of the
 // router's routes.
-func leftoverPairs(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]bool) []string {
+func leftoverPairsOf(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]bool) []string {
 	var pairs []string
 	for _, p := range port.AddressPairs {
 		prefix, ok := p.Prefix()
@@ -106,8 +106,8 @@ func (l Leftovers) Steps() []step.Step {
 	return steps
 }
 
-// Clear applies one step of Leftovers with the writers that the Controller uses. It succeeds if the object is already
-// gone.
+// Clear applies one step from Leftovers.Steps, with the same retries as the Controller. It succeeds if the router or the
+// port no longer exists.
 func Clear(ctx context.Context, routers RouterAPI, ports PortAPI, s step.Step) error {
 	var err error
 	switch s := s.(type) {

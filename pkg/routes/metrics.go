@@ -68,7 +68,7 @@ var observationGauges = []struct {
 	{telemetry.Metric{
 		Name: "underlay_router_routes_own", Type: "gauge",
 		Meaning: "Routes of this cluster on the router.",
-	}, func(obs *observation) float64 { return float64(obs.assessment.own) }},
+	}, func(obs *observation) float64 { return float64(obs.assessment.ownRoutes) }},
 }
 
 // Metrics lists all metrics of this package.

@@ -96,7 +96,7 @@ func (m *model) desired() Desired {
 func (m *model) actual() Actual {
 	return Actual{
 		Router: m.router, FilterPorts: m.features.AddressPairs, Written: m.written,
-		attached: attach(m.interfaces), ports: indexPorts(m.ports),
+		attached: newRouterSubnets(m.interfaces), ports: indexPorts(m.ports),
 	}
 }
 

@@ -9,42 +9,46 @@ import (
 	"time"
 )
 
-// nextHops is what Neutron has answered about the next hops of routes of others. The shared port list is not enough to
-// decide that such a route is unused: it may be a minute old, and lacks the ports of other projects.
-type nextHops struct {
-	// routes are those that were asked about, as in Desired.foreignRoutes.
+// nextHopLookup caches the ports that have the next hops of foreign routes. The shared port list is not enough to decide
+// that such a route is unused, because it may be a minute old and lacks the ports of other projects.
+type nextHopLookup struct {
+	// routes are the routes that were looked up, in the form of Desired.foreignRoutes.
 	routes map[routeKey]bool
 	ports  map[netip.Addr][]*Port
-	// hidden are the next hops on a subnet of another project that has no node. Its ports may not be visible.
+	// hidden is true for the next hops whose ports may be invisible, because they are on a subnet that belongs to another
+	// project and has no node.
 	hidden map[netip.Addr]bool
-	at     time.Time
+	readAt time.Time
 }
 
-// receivers are the ports of any project that hold the next hop on a subnet of the router.
-func (a *Actual) receivers(key routeKey) []*Port {
-	found := slices.DeleteFunc(slices.Clone(a.hops.ports[key.nextHop]), func(port *Port) bool { return !a.attached.holds(port, key.nextHop) })
+// nextHopPorts returns the ports of any project that have the route's next hop on a subnet of the router. It prefers the
+// result of the lookup to the shared port list.
+func (a *Actual) nextHopPorts(key routeKey) []*Port {
+	found := slices.DeleteFunc(slices.Clone(a.nextHops.ports[key.nextHop]), func(port *Port) bool { return !a.attached.portHasAddress(port, key.nextHop) })
 	if len(found) > 0 {
 		return found
 	}
-	return a.holders(key)
+	return a.listedNextHopPorts(key)
 }
 
-// seesPortsAt reports whether a port with the address would be visible. Neutron accepts only next hops on a subnet of the
-// router, so any other address is on a subnet that is new, external, or not visible.
-func (a *Actual) seesPortsAt(hop netip.Addr) bool {
-	return a.attached.reaches(hop) && !a.hops.hidden[hop]
+// canSeePortAt reports whether these credentials would see a port with the address, if one existed. It is false for an
+// address outside the router's known subnets. Neutron accepts next hops only on the router's subnets, so such an address
+// must be on a subnet that is new, external or invisible.
+func (a *Actual) canSeePortAt(hop netip.Addr) bool {
+	return a.attached.reachesNextHop(hop) && !a.nextHops.hidden[hop]
 }
 
-// refreshNextHops looks up the next hops of the routes of others that concern a node, if those routes have changed or the
-// answer is older than the router may be. It makes no call where there are none. Called with observeMu held.
+// refreshNextHops looks up the ports behind the foreign routes that concern a node. It does so if these routes have
+// changed, or if the last lookup is older than routerCacheTTL. It makes no call if there are no such routes. The caller
+// must hold observeMu.
 func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
 	routes := maps.Clone(obs.desired.foreignRoutes)
-	maps.DeleteFunc(routes, func(key routeKey, _ bool) bool { return !obs.actual.attached.reaches(key.nextHop) })
+	maps.DeleteFunc(routes, func(key routeKey, _ bool) bool { return !obs.actual.attached.reachesNextHop(key.nextHop) })
 	if len(routes) == 0 {
-		c.hops = nextHops{}
+		c.nextHops = nextHopLookup{}
 		return false, nil
 	}
-	if maps.Equal(routes, c.hops.routes) && time.Since(c.hops.at) < routerCacheTTL {
+	if maps.Equal(routes, c.nextHops.routes) && time.Since(c.nextHops.readAt) < routerCacheTTL {
 		return false, nil
 	}
 	var addresses []netip.Addr
@@ -52,18 +56,19 @@ func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *obse
 		addresses = append(addresses, key.nextHop)
 	}
 	addresses = sortedUnique(addresses, netip.Addr.Compare)
-	hops := nextHops{routes: routes, at: time.Now()}
+	hops := nextHopLookup{routes: routes, readAt: time.Now()}
 	if hops.ports, err = c.lookUpPorts(ctx, addresses, s.ports); err != nil {
 		return false, err
 	}
 	if hops.hidden, err = c.hiddenAddresses(ctx, addresses, s); err != nil {
 		return false, err
 	}
-	c.hops, s.hops = hops, hops
+	c.nextHops, s.nextHops = hops, hops
 	return true, nil
 }
 
-// lookUpPorts returns the ports by address. If the shared list has one more, it is marked to be read again.
+// lookUpPorts returns the ports that have the addresses, by address. If the shared port list has a port that the lookup
+// did not find, it marks that list as stale.
 func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, listed *portIndex) (map[netip.Addr][]*Port, error) {
 	api, can := c.routers.(LookupAPI)
 	if !can {
@@ -71,7 +76,7 @@ func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, li
 	}
 	ports, err := api.PortsWithAddresses(ctx, addresses)
 	if isPermanent(err) {
-		return nil, nil // the shared list decides alone
+		return nil, nil // fall back to the shared port list
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look up the next hops of other routes: %w", err)
@@ -83,8 +88,8 @@ func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, li
 	return found, nil
 }
 
-// hiddenAddresses returns those of the addresses that are on a subnet without nodes that another project owns, or whose
-// owner cannot be read.
+// hiddenAddresses returns the addresses whose ports may be invisible. Such an address is on a subnet that has no nodes,
+// and that either belongs to another project or has an owner that cannot be read.
 func (c *Controller) hiddenAddresses(ctx context.Context, addresses []netip.Addr, s *snapshot) (map[netip.Addr]bool, error) {
 	withNodes := subnetsOf(s.nodes, s.ports)
 	var ids []string

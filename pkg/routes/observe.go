@@ -114,7 +114,7 @@ func (obs *observation) portListUnusable() bool {
 	if obs.actual.PairsOnly {
 		return obs.desired.nodesWithPorts == 0 && len(obs.nodes) > 0 && len(obs.actual.Written) > 0
 	}
-	return obs.desired.nodesWithPorts == 0 && obs.assessment.kept > 0
+	return obs.desired.nodesWithPorts == 0 && obs.assessment.unroutableKept > 0
 }
 
 // observe reads the actual state and compares it with the desired one. It returns nil if there is no router yet, because
@@ -195,17 +195,17 @@ type snapshot struct {
 	pairsOnly bool // if true, attached and router are empty
 	// allowClusterCIDRs is true if the nodes need neither routes nor address pairs for their own pod CIDRs.
 	allowClusterCIDRs bool
-	attached          attachment
+	attached          routerSubnets
 	external          externalNetwork
 	router            Router
 	// routerFresh and portsFresh are true if the router and the ports were read for this snapshot.
 	routerFresh, portsFresh bool
-	hops                    nextHops
+	nextHops                nextHopLookup
 	conflicts               conflictHistory
 }
 
 func (s *snapshot) routerReachesNodes() bool {
-	return slices.ContainsFunc(subnetsOf(s.nodes, s.ports), s.attached.includes)
+	return slices.ContainsFunc(subnetsOf(s.nodes, s.ports), s.attached.includesSubnet)
 }
 
 // toObservation computes the desired state from the snapshot, and compares it with the actual state. It makes no API
@@ -220,7 +220,7 @@ func (s *snapshot) toObservation(ranges []netip.Prefix) *observation {
 	desired := build(s.nodes, ranges, s.region, s.ports, attached)
 	actual := Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.ledger.routes,
-		attached: attached, ports: s.ports, hops: s.hops, earlier: s.conflicts.current(s.router),
+		attached: attached, ports: s.ports, nextHops: s.nextHops, pastConflicts: s.conflicts.withoutExpired(s.router),
 	}
 	desired.keepWorkingRoutes(&actual)
 	desired.withholdConflicting(&actual)
@@ -232,7 +232,7 @@ func (s *snapshot) toObservation(ranges []netip.Prefix) *observation {
 func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snapshot, error) {
 	s := &snapshot{
 		region: c.region, pairsOnly: c.pairsOnly, allowClusterCIDRs: c.allowClusterCIDRs,
-		routerFresh: reread.readRouter, hops: c.hops, conflicts: c.conflicts,
+		routerFresh: reread.readRouter, nextHops: c.nextHops, conflicts: c.conflicts,
 	}
 	var err error
 	if s.features, err = c.routers.Features(ctx); err != nil {
@@ -264,7 +264,7 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 		return nil, err
 	}
 	c.announceRouter(ctx, s.nodes)
-	if s.attached, _, err = c.attachments.read(ctx, id, attachmentCacheTTL); err != nil {
+	if s.attached, _, err = c.routerSubnets.read(ctx, id, routerSubnetCacheTTL); err != nil {
 		return nil, err
 	}
 	if s.external, err = c.readExternal(ctx, s.router); err != nil {
@@ -365,12 +365,12 @@ func (c *Controller) readRouterOnce(ctx context.Context, s *snapshot) (refreshed
 func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
 	mayBeStale := slices.ContainsFunc(obs.desired.Problems, func(p Problem) bool { return !p.Early })
 	for key := range obs.desired.foreignRoutes {
-		mayBeStale = mayBeStale || !s.attached.reaches(key.nextHop)
+		mayBeStale = mayBeStale || !s.attached.reachesNextHop(key.nextHop)
 	}
 	if s.pairsOnly || !mayBeStale {
 		return false, nil
 	}
-	s.attached, refreshed, err = c.attachments.read(ctx, s.router.ID, freshCacheTTL)
+	s.attached, refreshed, err = c.routerSubnets.read(ctx, s.router.ID, freshCacheTTL)
 	return refreshed, err
 }
 

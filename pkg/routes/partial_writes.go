@@ -82,11 +82,11 @@ func (r *routerBatch) backOff(routes []routeKey, err error) {
 
 // checkBlockingRoute returns an error if Neutron rejects every change to the router, because an existing route has a next
 // hop that is no longer on any of the router's subnets. It confirms that with a write that changes nothing.
-func (r *routerBatch) checkBlockingRoute(ctx context.Context, attached attachment) error {
+func (r *routerBatch) checkBlockingRoute(ctx context.Context, attached routerSubnets) error {
 	router, _ := r.writer.cachedRouter(ctx) // after an error, the router has no routes and nil is returned
 	var unreachable []string
 	for _, route := range router.Routes {
-		if key, ok := route.parseKey(); ok && !attached.reaches(key.nextHop) {
+		if key, ok := route.parseKey(); ok && !attached.reachesNextHop(key.nextHop) {
 			unreachable = append(unreachable, route.Destination+" via "+route.NextHop)
 		}
 	}
@@ -108,9 +108,9 @@ func (r *routerBatch) checkBlockingRoute(ctx context.Context, attached attachmen
 
 // dropUnreachable fails the routes whose next hop is no longer on a subnet of the router, which is the usual reason for a
 // rejection. It returns the other routes.
-func (r *routerBatch) dropUnreachable(routes []routeKey, attached attachment, refused error) []routeKey {
+func (r *routerBatch) dropUnreachable(routes []routeKey, attached routerSubnets, refused error) []routeKey {
 	return slices.DeleteFunc(slices.Clone(routes), func(key routeKey) bool {
-		if attached.reaches(key.nextHop) {
+		if attached.reachesNextHop(key.nextHop) {
 			return false
 		}
 		r.failed[key] = fmt.Errorf("next hop %s is not on any subnet of the router, which is attached to %s: %w", key.nextHop, attached, refused)

@@ -22,10 +22,10 @@ type Actual struct {
 	// Written are the routes that this cluster wrote, according to the ledger.
 	Written map[routeKey]bool
 
-	attached attachment
-	ports    *portIndex
-	hops     nextHops
-	earlier  conflictHistory
+	attached      routerSubnets
+	ports         *portIndex
+	nextHops      nextHopLookup
+	pastConflicts conflictHistory
 }
 
 // enforcesPairs reports whether the port drops the packets that its address pairs do not allow. port may be nil.
@@ -59,7 +59,7 @@ func (a *assessment) steps(desired *Desired, actual *Actual) []step.Step {
 		return ports[id]
 	}
 	for _, l := range a.leftovers {
-		remove = append(remove, l.written...)
+		remove = append(remove, l.routes...)
 		for _, id := range l.ports {
 			port(id).Remove = append(port(id).Remove, l.prefix.String())
 		}

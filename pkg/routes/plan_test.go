@@ -162,7 +162,7 @@ func TestPlan_ForeignUntouched(t *testing.T) {
 				if !ok || !withinAny(key.prefix, m.cluster) {
 					t.Fatalf("removes %v, which is outside the cluster CIDRs", r)
 				}
-				if actual.ownerOf(key, &desired) != ours {
+				if actual.ownerOf(key, &desired) != ownedByCluster {
 					t.Fatalf("removes %v, which is not ours", r)
 				}
 			}

@@ -26,7 +26,7 @@ func (c *Controller) updatePortScope(ctx context.Context, s *snapshot) (err erro
 	return err
 }
 
-// portScope returns the ports that ownerOf and inUse look at: those of next hops, and all on a subnet of the router
+// portScope returns the ports that ownerOf and findUserOf look at: those of next hops, and all on a subnet of the router
 // that a pod CIDR is a part of.
 func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope

@@ -37,39 +37,40 @@ func indexPorts(ports []Port) *portIndex {
 	return x
 }
 
-// attachment is what the router can reach directly: the only places where Neutron accepts a next hop (validate_routes
-// in neutron/db/extraroute_db.py). Without a router, or during its discovery, subnets is nil and any subnet counts.
-type attachment struct {
-	subnets  map[string]netip.Prefix
-	own      map[netip.Addr]bool // the router's own addresses, never next hops
-	external externalNetwork
+// routerSubnets describes the subnets that the router is attached to. Neutron accepts a next hop only on these
+// (validate_routes in neutron/db/extraroute_db.py). Without a router, or during its discovery, subnets is nil and every
+// subnet is accepted.
+type routerSubnets struct {
+	subnets         map[string]netip.Prefix
+	routerAddresses map[netip.Addr]bool // the router's own addresses, never next hops
+	external        externalNetwork
 }
 
-func attach(interfaces []Interface) attachment {
-	a := attachment{subnets: map[string]netip.Prefix{}, own: map[netip.Addr]bool{}}
+func newRouterSubnets(interfaces []Interface) routerSubnets {
+	s := routerSubnets{subnets: map[string]netip.Prefix{}, routerAddresses: map[netip.Addr]bool{}}
 	for _, i := range interfaces {
 		if prefix, err := neutron.ParsePrefix(i.CIDR); err == nil {
-			a.subnets[i.SubnetID] = prefix
+			s.subnets[i.SubnetID] = prefix
 		}
 		if addr, err := neutron.ParseAddr(i.Address); err == nil {
-			a.own[addr] = true
+			s.routerAddresses[addr] = true
 		}
 	}
-	return a
+	return s
 }
 
-// includes reports whether next hops may be on the subnet.
-func (a attachment) includes(subnetID string) bool {
-	_, attached := a.subnets[subnetID]
-	return attached || a.subnets == nil
+// includesSubnet reports whether next hops may be on the subnet.
+func (s routerSubnets) includesSubnet(subnetID string) bool {
+	_, attached := s.subnets[subnetID]
+	return attached || s.subnets == nil
 }
 
-// reaches reports whether an address may be a next hop.
-func (a attachment) reaches(hop netip.Addr) bool {
-	if a.own[hop] {
+// reachesNextHop reports whether an address may be a next hop.
+func (s routerSubnets) reachesNextHop(hop netip.Addr) bool {
+	if s.routerAddresses[hop] {
 		return false
 	}
-	for _, prefix := range a.subnets {
+	for _, prefix := range s.subnets {
 		if prefix.Contains(hop) {
 			return true
 		}
@@ -77,13 +78,13 @@ func (a attachment) reaches(hop netip.Addr) bool {
 	return false
 }
 
-// inUse finds what has addresses in the prefix on a subnet of the router: a whole subnet, or a port; "" if there is
-// nothing. Neutron accepts a route for the prefix anyway, which cuts off those addresses
-// (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod CIDR may be an empty part of a larger subnet:
-// the route for it is the more specific one, and both work.
-func (a attachment) inUse(prefix netip.Prefix, ports *portIndex) string {
+// findUserOf returns "subnet ID" or "port ID" for a subnet of the router, or a port on one, whose addresses lie in the
+// prefix. It returns "" if there is none. Neutron would accept a route for such a prefix, and the route would make those
+// addresses unreachable (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod CIDR may be an unused part
+// of a larger subnet, because its route is more specific than the subnet's, and both work.
+func (s routerSubnets) findUserOf(prefix netip.Prefix, ports *portIndex) string {
 	found, within := "", false
-	for id, subnet := range a.subnets {
+	for id, subnet := range s.subnets {
 		switch {
 		case !subnet.Overlaps(prefix):
 		case subnet.Bits() < prefix.Bits():
@@ -95,18 +96,18 @@ func (a attachment) inUse(prefix netip.Prefix, ports *portIndex) string {
 	if found != "" || !within {
 		return found
 	}
-	return a.portWithin(prefix, ports)
+	return s.portWithin(prefix, ports)
 }
 
 // portWithin finds a port with an address in the prefix, on a subnet of the router.
-func (a attachment) portWithin(prefix netip.Prefix, ports *portIndex) string {
+func (s routerSubnets) portWithin(prefix netip.Prefix, ports *portIndex) string {
 	found := ""
 	for addr, there := range ports.byAddress {
 		if !prefix.Contains(addr) {
 			continue
 		}
 		for _, port := range there {
-			if a.holds(port, addr) && (found == "" || "port "+port.ID < found) {
+			if s.portHasAddress(port, addr) && (found == "" || "port "+port.ID < found) {
 				found = "port " + port.ID
 			}
 		}
@@ -114,11 +115,11 @@ func (a attachment) portWithin(prefix netip.Prefix, ports *portIndex) string {
 	return found
 }
 
-// holds reports whether the port has the address on a subnet of the router.
-// Elsewhere the same address is another machine's.
-func (a attachment) holds(p *Port, addr netip.Addr) bool {
+// portHasAddress reports whether the port has the address on a subnet of the router, including its gateway's subnet. On
+// any other subnet, the same address belongs to an unrelated machine.
+func (s routerSubnets) portHasAddress(p *Port, addr netip.Addr) bool {
 	for _, fixed := range p.FixedIPs {
-		if !a.includes(fixed.SubnetID) && !a.external.hasGatewayOn(fixed.SubnetID) {
+		if !s.includesSubnet(fixed.SubnetID) && !s.external.hasGatewayOn(fixed.SubnetID) {
 			continue
 		}
 		if got, err := neutron.ParseAddr(fixed.Address); err == nil && got == addr {
@@ -129,12 +130,12 @@ func (a attachment) holds(p *Port, addr netip.Addr) bool {
 }
 
 // String lists the subnets for a message: "10.0.0.0/24 (subnet-id), …".
-func (a attachment) String() string {
-	if len(a.subnets) == 0 {
+func (s routerSubnets) String() string {
+	if len(s.subnets) == 0 {
 		return "none"
 	}
 	var texts []string
-	for id, prefix := range a.subnets {
+	for id, prefix := range s.subnets {
 		texts = append(texts, prefix.String()+" ("+id+")")
 	}
 	slices.Sort(texts)

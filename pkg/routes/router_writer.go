@@ -62,7 +62,7 @@ type routerHooks struct {
 	// nodeDemands returns the nodes that compete for the router's remaining capacity, by priority.
 	nodeDemands func(present map[routeKey]bool, add []routeKey) nodeDemands
 	// refreshSubnets reads the router's subnets again.
-	refreshSubnets func(ctx context.Context) (attachment, error)
+	refreshSubnets func(ctx context.Context) (routerSubnets, error)
 	// onLimitReached is called with the routes that did not fit within the router's limit.
 	onLimitReached func(ctx context.Context, err *LimitError, refused []routeKey)
 	// countRoutes counts this cluster's routes on the router, and its desired routes.

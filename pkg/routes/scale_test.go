@@ -28,7 +28,7 @@ func settledSight(n int) *snapshot {
 	}
 	return &snapshot{
 		nodes: m.nodes, features: m.features, ledger: ledgerEntries{routes: m.written},
-		ports: indexPorts(m.ports), attached: attach(m.interfaces), router: m.router,
+		ports: indexPorts(m.ports), attached: newRouterSubnets(m.interfaces), router: m.router,
 	}
 }
 
