@@ -50,20 +50,20 @@ type contestedRoute struct {
 	portID string // the port that has the next hop and belongs to no node
 }
 
-// allowance is an allowed address pair of one port.
-type allowance struct {
+// portPrefix identifies an allowed address pair by its port and its prefix.
+type portPrefix struct {
 	portID string
 	prefix netip.Prefix
 }
 
-func (a allowance) compare(b allowance) int {
-	return cmp.Or(a.prefix.Compare(b.prefix), cmp.Compare(a.portID, b.portID))
+func (p portPrefix) compare(other portPrefix) int {
+	return cmp.Or(p.prefix.Compare(other.prefix), cmp.Compare(p.portID, other.portID))
 }
 
 // desiredIndex holds the routes and the address pairs of Desired.Wants as sets.
 type desiredIndex struct {
 	routes map[routeKey]bool
-	pairs  map[allowance]bool
+	pairs  map[portPrefix]bool
 }
 
 // assess compares the desired with the actual state. Its time is proportional to the number of routes, nodes and ledger
@@ -72,11 +72,11 @@ func assess(desired *Desired, actual *Actual) *assessment {
 	a := &assessment{states: make([]routeState, len(desired.Wants)), unwritten: map[routeKey]bool{}}
 	index := desiredIndex{
 		routes: make(map[routeKey]bool, len(desired.Wants)),
-		pairs:  make(map[allowance]bool, len(desired.Wants)),
+		pairs:  make(map[portPrefix]bool, len(desired.Wants)),
 	}
 	for _, route := range desired.Wants {
 		index.routes[route.key()] = true
-		index.pairs[allowance{route.PortID, route.Prefix}] = true
+		index.pairs[portPrefix{route.PortID, route.Prefix}] = true
 	}
 	present := make(map[routeKey]bool, len(actual.Router.Routes))
 	leftovers := map[routeKey]*leftover{}
@@ -143,7 +143,7 @@ func (a *assessment) countOwn(key routeKey, actual *Actual) {
 func (a *assessment) addLeftovers(leftovers map[routeKey]*leftover, index desiredIndex, actual *Actual) {
 	for key, l := range leftovers {
 		for _, port := range actual.listedNextHopPorts(key) {
-			if actual.enforcesPairs(port) && !index.pairs[allowance{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
+			if actual.enforcesPairs(port) && !index.pairs[portPrefix{port.ID, key.prefix}] && hasPair(port.AddressPairs, key.prefix) {
 				l.ports = append(l.ports, port.ID)
 			}
 		}

@@ -65,7 +65,7 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 	if len(ownPorts) == 0 {
 		return errors.New("no Neutron port of the node is visible to these credentials")
 	}
-	pairs := clusterPairs{overlaps: maps.Clone(obs.clusterPairs.overlaps)}
+	pairs := clusterPairPlan{overlaps: maps.Clone(obs.clusterPairs.overlaps)}
 	if err := c.findOverlaps(ctx, node.Name, ownPorts, pairs.overlaps); err != nil {
 		return err
 	}
@@ -75,9 +75,10 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 	return c.addClusterPairs(ctx, obs, pairs)
 }
 
-// observeClusterPairs compares the ports with the nodes and the ledger. It reads only subnets that it has not seen yet.
-func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *observation) (clusterPairs, error) {
-	pairs := clusterPairs{overlaps: map[netip.Prefix]error{}, recorded: s.ledger.clusterPairs}
+// observeClusterPairs compares the ports' address pairs for the cluster CIDRs with the nodes and the ledger. It calls the
+// API only to read subnets that are not cached yet.
+func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *observation) (clusterPairPlan, error) {
+	pairs := clusterPairPlan{overlaps: map[netip.Prefix]error{}, recorded: s.ledger.clusterPairs}
 	if !c.allowClusterCIDRs && len(s.ledger.clusterPairs) == 0 {
 		return pairs, nil
 	}
@@ -93,32 +94,34 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *
 		}
 		pairs.addNode(node, ownPorts, c.ranges, &obs.actual)
 		if err := c.findOverlaps(ctx, node.Name, ownPorts, pairs.overlaps); err != nil {
-			return clusterPairs{}, err
+			return clusterPairPlan{}, err
 		}
 	}
-	if len(nodePorts) > 0 { // otherwise the credentials may be for another project
-		pairs.sortEntries(s.ledger.clusterPairs, nodePorts, allMatched, &obs.actual)
+	if len(nodePorts) > 0 { // without any visible port, the credentials may be for another project
+		pairs.classifyEntries(s.ledger.clusterPairs, nodePorts, allMatched, &obs.actual)
 	}
 	return pairs, nil
 }
 
-// addClusterPairs writes the missing pairs of one node, with one write for each port. The ledger is written first, since
-// nothing else tells these pairs from those of users. The first caller records those of all nodes in the view.
+// addClusterPairs writes the missing address pairs of one node, with one write for each port. It writes the ledger first,
+// because nothing else distinguishes these pairs from those that users added. The first caller records the missing pairs
+// of all nodes in the observation.
 //
-// The pairs that the view shows pass through the port's queue too, because their removal may be in progress.
-func (c *Controller) addClusterPairs(ctx context.Context, obs *observation, pairs clusterPairs) error {
+// Pairs that exist according to the observation go through the port's queue too, because their removal may be in
+// progress.
+func (c *Controller) addClusterPairs(ctx context.Context, obs *observation, pairs clusterPairPlan) error {
 	var errs []error
 	for _, m := range pairs.missing {
-		if err := pairs.refusal(m); err != nil && !slices.Contains(errs, err) {
+		if err := pairs.overlapError(m); err != nil && !slices.Contains(errs, err) {
 			errs = append(errs, err)
 		}
 	}
-	expected := func() []allowance { return obs.clusterPairs.writable(obs.clusterPairs.missing) }
+	expected := func() []portPrefix { return obs.clusterPairs.writable(obs.clusterPairs.missing) }
 	if err := c.ledger.ensureClusterPairs(ctx, pairs.writable(pairs.missing), expected); err != nil {
 		return err
 	}
-	for portID, prefixes := range prefixesByPort(pairs.writable(pairs.needed)) {
-		err := c.pairWriter.queue.Do(ctx, portID, pairChange{node: pairs.needed[0].node, ensure: prefixes})
+	for portID, prefixes := range prefixesByPort(pairs.writable(pairs.desired)) {
+		err := c.pairWriter.queue.Do(ctx, portID, pairChange{node: pairs.desired[0].node, ensure: prefixes})
 		if errors.Is(err, cloud.ErrNotFound) {
 			c.portsStale.Store(true)
 		}
@@ -127,22 +130,23 @@ func (c *Controller) addClusterPairs(ctx context.Context, obs *observation, pair
 	return cloud.Join(errs...)
 }
 
-func prefixesByPort(all []allowance) map[string][]netip.Prefix {
+func prefixesByPort(all []portPrefix) map[string][]netip.Prefix {
 	byPort := map[string][]netip.Prefix{}
-	for _, a := range all {
-		byPort[a.portID] = append(byPort[a.portID], a.prefix)
+	for _, pair := range all {
+		byPort[pair.portID] = append(byPort[pair.portID], pair.prefix)
 	}
 	return byPort
 }
 
-// syncClusterPairs adds the missing pairs of initialized nodes, and removes this cluster's pairs from the ports of
-// deleted Nodes. It returns only the errors of removals, because the others are events.
+// syncClusterPairs adds the missing address pairs of initialized nodes, and removes this cluster's pairs from the ports
+// of deleted Nodes. It returns only the errors of removals, because a failed addition is reported as an event on its
+// node.
 func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) error {
 	byNode := map[string][]clusterPair{}
 	for _, m := range obs.clusterPairs.missing {
 		byNode[m.node] = append(byNode[m.node], m)
 	}
-	// PrepareNode shares the queue of ports, and must not wait for thousands of other nodes.
+	// Limit the queued writes, because PrepareNode uses the same queue and must not wait behind thousands of other nodes.
 	var writes errgroup.Group
 	writes.SetLimit(maxParallelPortWrites)
 	for name, missing := range byNode {
@@ -161,8 +165,9 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 			return c.pairWriter.queue.Do(ctx, portID, pairChange{remove: prefixes})
 		})
 	}
-	for _, p := range obs.clusterPairs.needed {
-		// A node may wait for a route from before allow-cluster-cidr was set. Not every network plugin would open it.
+	for _, p := range obs.clusterPairs.desired {
+		// A node may still be marked as waiting for a route from before allow-cluster-cidr was set. Not every network
+		// plugin would mark its network available.
 		if node := obs.nodes[p.node]; waitsForRoutes(node) && byNode[p.node] == nil {
 			c.markNetworkAvailable(ctx, node)
 		}
@@ -176,15 +181,15 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 
 // restoreClusterPairs adds the missing pairs of one initialized node, or records why it cannot.
 func (c *Controller) restoreClusterPairs(ctx context.Context, obs *observation, missing []clusterPair) {
-	pairs := clusterPairs{needed: missing, missing: missing, overlaps: obs.clusterPairs.overlaps, recorded: obs.clusterPairs.recorded}
+	pairs := clusterPairPlan{desired: missing, missing: missing, overlaps: obs.clusterPairs.overlaps, recorded: obs.clusterPairs.recorded}
 	if err := c.addClusterPairs(ctx, obs, pairs); err != nil && ctx.Err() == nil {
 		c.recordEvent(obs.nodes[missing[0].node], eventClusterCIDRNotAllowed, "",
 			"The node's pods need a tunnel, because its port does not allow the cluster CIDR: "+cloud.Text(err))
 	}
 }
 
-// mayBeNodePort reports whether a node that has registered since the view has the port, or has not been matched with its
-// ports yet.
+// mayBeNodePort reports whether the port may belong to a node that has registered since the observation. That is the case
+// if such a node has the port, or if its ports have not been found yet.
 func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 	return slices.ContainsFunc(c.nodes(), func(node *v1.Node) bool {
 		if seen := obs.nodes[node.Name]; seen != nil && seen.UID == node.UID {
@@ -200,7 +205,7 @@ func (c *Controller) recordClusterPairsOff(obs *observation) {
 	if c.allowClusterCIDRs || len(obs.clusterPairs.kept) == 0 {
 		return
 	}
-	cidrs := sortedUnique(lists.Map(obs.clusterPairs.kept, func(a allowance) netip.Prefix { return a.prefix }), netip.Prefix.Compare)
+	cidrs := sortedUnique(lists.Map(obs.clusterPairs.kept, func(pair portPrefix) netip.Prefix { return pair.prefix }), netip.Prefix.Compare)
 	c.recordEvent(firstByName(slices.Collect(maps.Values(obs.nodes))), eventClusterPairsOff, "", fmt.Sprintf(
 		"allow-cluster-cidr is off, so new nodes get no allowed address pair for %s, and their pods are unreachable without a tunnel. "+
 			"Existing nodes keep their pairs. Set the option again, or return to the tunnel and remove the pairs: docs/how-to/keep-your-cni-plugin.md#return-to-the-tunnel",

@@ -18,15 +18,15 @@ type subnetCache struct {
 	cidrs map[string]netip.Prefix
 }
 
-// cidrOf returns the CIDR of the subnet of one address of a port, with one call for each new subnet. If these
-// credentials cannot read the subnet, it returns only the address.
+// cidrOf returns the CIDR of the subnet that a port's address is on. It makes one API call for each subnet that is not
+// cached. If these credentials cannot read the subnet, it returns a prefix that contains only the address.
 func (s *subnetCache) cidrOf(ctx context.Context, api ExternalAPI, port *Port, ip FixedIP) (netip.Prefix, error) {
 	unlock, err := s.mu.Lock(ctx)
 	if err != nil {
 		return netip.Prefix{}, err
 	}
 	defer unlock()
-	addr, _ := neutron.ParseAddr(ip.Address) // an invalid one overlaps nothing
+	addr, _ := neutron.ParseAddr(ip.Address) // an invalid address overlaps nothing
 	cidr, known := s.cidrs[ip.SubnetID]
 	if !known && api != nil {
 		all, err := api.NetworkCIDRs(ctx, port.NetworkID)

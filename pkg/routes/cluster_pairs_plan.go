@@ -18,21 +18,21 @@ import (
 // clusterPair is an address pair for a whole cluster CIDR that a node needs.
 type clusterPair struct {
 	node string
-	allowance
+	portPrefix
 }
 
-// clusterPairs compares the address pairs for whole cluster CIDRs with what the nodes need.
-type clusterPairs struct {
-	// needed are the pairs of all nodes, and missing those that their ports lack. Both are empty without
-	// allow-cluster-cidr.
-	needed, missing []clusterPair
-	// overlaps says why a cluster CIDR must not be added to any port.
+// clusterPairPlan is the comparison of the desired and the actual address pairs for whole cluster CIDRs.
+type clusterPairPlan struct {
+	// desired are the pairs that all nodes need, and missing are those of them that the ports lack. Both are empty
+	// without allow-cluster-cidr.
+	desired, missing []clusterPair
+	// overlaps has an error for each cluster CIDR that overlaps a subnet of a node, and so must not be added to any port.
 	overlaps map[netip.Prefix]error
 	// recorded are the ledger's entries.
-	recorded map[allowance]bool
-	// The other fields divide the ledger's entries. kept are on the ports of nodes, unused are on ports that have outlived
-	// their Nodes, and obsolete are on no port.
-	kept, unused, obsolete []allowance
+	recorded map[portPrefix]bool
+	// kept, unused and obsolete classify the ledger's entries. A kept pair is on the port of a node, an unused pair is on
+	// a port whose Node was deleted, and an obsolete entry has no pair on any port.
+	kept, unused, obsolete []portPrefix
 }
 
 // buildDesiredWithoutPodCIDRs replaces buildDesired when allow-cluster-cidr is set. No pod CIDR needs a route or an
@@ -58,8 +58,9 @@ func buildDesiredWithoutPodCIDRs(nodes []*v1.Node, clusterCIDRs []netip.Prefix, 
 	return d
 }
 
-// podTrafficPorts returns those ports of a node that have one of its InternalIP addresses, since network plugins route
-// to these. A server with one port leaves no choice, even before the node has addresses.
+// podTrafficPorts returns the ports of a node that carry pod traffic. These are the ports with one of its InternalIP
+// addresses, because network plugins route to those addresses. A server's only port is returned even before the node has
+// addresses, and so are all ports of an initialized node that has no InternalIP.
 func podTrafficPorts(node *v1.Node, ownPorts []*Port) []*Port {
 	if len(ownPorts) < 2 {
 		return ownPorts
@@ -73,83 +74,84 @@ func podTrafficPorts(node *v1.Node, ownPorts []*Port) []*Port {
 	})
 }
 
-// addNode adds the pairs that a node needs. own are the ports of its server.
-func (p *clusterPairs) addNode(node *v1.Node, ownPorts []*Port, clusterCIDRs []netip.Prefix, actual *Actual) {
+// addNode adds the address pairs that a node needs. ownPorts are the ports of its server.
+func (p *clusterPairPlan) addNode(node *v1.Node, ownPorts []*Port, clusterCIDRs []netip.Prefix, actual *Actual) {
 	for _, port := range podTrafficPorts(node, ownPorts) {
 		for _, prefix := range clusterCIDRs {
-			needed := clusterPair{node.Name, allowance{port.ID, prefix}}
-			p.needed = append(p.needed, needed)
+			pair := clusterPair{node.Name, portPrefix{port.ID, prefix}}
+			p.desired = append(p.desired, pair)
 			if !actual.allows(port.ID, prefix) {
-				p.missing = append(p.missing, needed)
+				p.missing = append(p.missing, pair)
 			}
 		}
 	}
 }
 
-// sortEntries divides the ledger's entries. nodePorts are the nodes by the IDs of their ports. If a node has not been matched
-// with its ports yet, any port may be its own, and no pair counts as unused.
-func (p *clusterPairs) sortEntries(entries map[allowance]bool, nodePorts map[string]*v1.Node, allMatched bool, actual *Actual) {
-	pending := make(map[allowance]bool, len(p.missing))
+// classifyEntries fills kept, unused and obsolete from the ledger's entries. nodePorts maps port IDs to their nodes.
+// allMatched is false while the ports of an uninitialized node have not been found. Any port may then belong to that
+// node, so no pair counts as unused.
+func (p *clusterPairPlan) classifyEntries(entries map[portPrefix]bool, nodePorts map[string]*v1.Node, allMatched bool, actual *Actual) {
+	pending := make(map[portPrefix]bool, len(p.missing))
 	for _, m := range p.missing {
-		pending[m.allowance] = true
+		pending[m.portPrefix] = true
 	}
-	for a := range entries {
-		port := actual.ports.byID[a.portID]
-		exists := actual.enforcesPairs(port) && hasPair(port.AddressPairs, a.prefix)
-		switch node := nodePorts[a.portID]; {
+	for pair := range entries {
+		port := actual.ports.byID[pair.portID]
+		exists := actual.enforcesPairs(port) && hasPair(port.AddressPairs, pair.prefix)
+		switch node := nodePorts[pair.portID]; {
 		case exists && node != nil:
-			p.kept = append(p.kept, a)
-		case pending[a], node != nil && Uninitialized(node): // the entry is written before the pair
+			p.kept = append(p.kept, pair)
+		case pending[pair], node != nil && Uninitialized(node): // the entry is written before the pair
 		case port != nil && node == nil && !allMatched:
 		case exists:
-			p.unused = append(p.unused, a)
+			p.unused = append(p.unused, pair)
 		default:
-			p.obsolete = append(p.obsolete, a)
+			p.obsolete = append(p.obsolete, pair)
 		}
 	}
 }
 
-// refusal returns why a pair may not be added, or nil. A pair from before the overlap is still restored, because the
-// node's pods depend on it, and the other nodes have it too.
-func (p *clusterPairs) refusal(pair clusterPair) error {
-	if p.recorded[pair.allowance] {
+// overlapError returns the overlap that forbids adding a pair, or nil. A pair that is already in the ledger predates the
+// overlap and is still restored, because the node's pods depend on it and the other nodes have it too.
+func (p *clusterPairPlan) overlapError(pair clusterPair) error {
+	if p.recorded[pair.portPrefix] {
 		return nil
 	}
 	return p.overlaps[pair.prefix]
 }
 
 // writable returns those of the pairs that may be added.
-func (p *clusterPairs) writable(pairs []clusterPair) []allowance {
-	var all []allowance
+func (p *clusterPairPlan) writable(pairs []clusterPair) []portPrefix {
+	var all []portPrefix
 	for _, m := range pairs {
-		if p.refusal(m) == nil {
-			all = append(all, m.allowance)
+		if p.overlapError(m) == nil {
+			all = append(all, m.portPrefix)
 		}
 	}
 	return all
 }
 
 // steps returns the writes to ports, for a preview.
-func (p *clusterPairs) steps() []step.Step {
+func (p *clusterPairPlan) steps() []step.Step {
 	ports := map[string]*SetPairs{}
 	for _, m := range p.missing {
-		if p.refusal(m) == nil {
+		if p.overlapError(m) == nil {
 			ports[m.portID] = cmp.Or(ports[m.portID], &SetPairs{PortID: m.portID, Node: m.node})
 			ports[m.portID].Add = append(ports[m.portID].Add, m.prefix.String())
 		}
 	}
-	for _, a := range p.unused {
-		ports[a.portID] = cmp.Or(ports[a.portID], &SetPairs{PortID: a.portID})
-		ports[a.portID].Remove = append(ports[a.portID].Remove, a.prefix.String())
+	for _, pair := range p.unused {
+		ports[pair.portID] = cmp.Or(ports[pair.portID], &SetPairs{PortID: pair.portID})
+		ports[pair.portID].Remove = append(ports[pair.portID].Remove, pair.prefix.String())
 	}
 	return portSteps(ports)
 }
 
 // problems returns the missing pairs that may not be added, for a preview.
-func (p *clusterPairs) problems() []Problem {
+func (p *clusterPairPlan) problems() []Problem {
 	var all []Problem
 	for _, m := range p.missing {
-		if err := p.refusal(m); err != nil {
+		if err := p.overlapError(m); err != nil {
 			all = append(all, Problem{Node: m.node, CIDR: m.prefix.String(), Err: fmt.Errorf("allow the cluster CIDR on node %s: %w", m.node, err)})
 		}
 	}

@@ -95,7 +95,7 @@ func (c *Controller) maskPluginCondition(node *v1.Node, obs *observation) *v1.No
 	switch {
 	case c.conditionOverrides.alreadySet(node, routed):
 		return withFrameworkCondition(node, routed)
-	case !c.ledger.stored():
+	case !c.ledger.isPersistent():
 		return node // without a ledger, only the framework's reason tells the next process that routes exist; see HadRoute
 	}
 	return withFrameworkCondition(node, isNetworkAvailable(node))

@@ -18,14 +18,14 @@ import (
 	"underlay/internal/rights"
 )
 
-// Where ConfigMapLedger keeps its entries.
+// These constants say where ConfigMapLedger keeps its entries.
 const (
 	LedgerNamespace = "kube-system"
 	LedgerName      = "underlay-routes"
 	// ledgerKey holds one route per line: "10.244.1.0/24 192.0.2.7". A line for allow-cluster-cidr names a port in
 	// place of the next hop: "10.244.0.0/16 port:ID".
 	ledgerKey = "routes"
-	// routerKey holds the id of the router that carries them.
+	// routerKey holds the ID of the router that has the routes.
 	routerKey = "router"
 )
 
@@ -41,8 +41,8 @@ type ConfigMapLedger struct {
 
 	mu      sync.Mutex
 	exists  bool   // the ConfigMap existed at the last read or write
-	version string // its resourceVersion then
-	routes  string // its routes then
+	version string // the resourceVersion at the last read or write
+	routes  string // the value of ledgerKey at the last read or write
 	router  string // the router that carries the routes, "" if unknown
 	denials backoff.Entry
 	memory  MemoryLedger
@@ -69,7 +69,7 @@ func (l *ConfigMapLedger) Load(ctx context.Context) ([]Route, error) {
 		l.exists, l.version = false, ""
 		return nil, nil
 	case apierrors.IsForbidden(err):
-		l.forbidden(ctx, err)
+		l.noteForbidden(ctx, err)
 		return l.memory.Load(ctx)
 	case err != nil:
 		return nil, fmt.Errorf("get ConfigMap %s/%s: %w", LedgerNamespace, LedgerName, err)
@@ -92,9 +92,9 @@ func (l *ConfigMapLedger) Save(ctx context.Context, routes []Route) error {
 	if l.denials.Wait() > 0 {
 		return l.memory.Save(ctx, routes)
 	}
-	err := l.write(ctx, render(routes), l.router)
+	err := l.write(ctx, formatLedger(routes), l.router)
 	if apierrors.IsForbidden(err) {
-		l.forbidden(ctx, err)
+		l.noteForbidden(ctx, err)
 		return l.memory.Save(ctx, routes)
 	}
 	return err
@@ -107,8 +107,9 @@ func (l *ConfigMapLedger) Router() string {
 	return l.router
 }
 
-// stored reports whether the API server allows the ConfigMap, as far as is known.
-func (l *ConfigMapLedger) stored() bool {
+// isPersistent reports whether the entries are stored in the ConfigMap. It is false from a Forbidden error until the next
+// successful write.
+func (l *ConfigMapLedger) isPersistent() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.denials.Count == 0
@@ -126,7 +127,7 @@ func (l *ConfigMapLedger) SetRouter(ctx context.Context, id string) (before stri
 	}
 	err = l.write(ctx, l.routes, id)
 	if apierrors.IsForbidden(err) {
-		l.forbidden(ctx, err)
+		l.noteForbidden(ctx, err)
 		l.router, err = id, nil
 	}
 	return before, err
@@ -165,7 +166,8 @@ func (l *ConfigMapLedger) write(ctx context.Context, text, router string) error 
 	return nil
 }
 
-func (l *ConfigMapLedger) forbidden(ctx context.Context, err error) {
+// noteForbidden keeps the ledger in memory for forbiddenDelay. Only the first of consecutive denials is logged.
+func (l *ConfigMapLedger) noteForbidden(ctx context.Context, err error) {
 	if l.denials.Fail(err, forbiddenDelay); l.denials.Count > 1 {
 		return
 	}
@@ -174,7 +176,7 @@ func (l *ConfigMapLedger) forbidden(ctx context.Context, err error) {
 		"configMap", klog.KRef(LedgerNamespace, LedgerName), "reason", err.Error())
 }
 
-func render(routes []Route) string {
+func formatLedger(routes []Route) string {
 	var b strings.Builder
 	for _, r := range routes {
 		b.WriteString(r.Destination + " " + r.NextHop + "\n")

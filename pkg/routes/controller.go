@@ -128,7 +128,7 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 			signal(c.tagDue)
 		},
 	})
-	if tags, can := api.(tagAPI); can && o.ClusterID != nil && !o.AddressPairsOnly {
+	if tags, ok := api.(tagAPI); ok && o.ClusterID != nil && !o.AddressPairsOnly {
 		c.tagger = &routerTagger{api: tags, routerWriter: c.routerWriter, clusterID: o.ClusterID}
 	}
 	return c

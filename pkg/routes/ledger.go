@@ -14,9 +14,9 @@ import (
 	"underlay/internal/owner"
 )
 
-// Ledger remembers which routes this cluster wrote, across restarts. It is written ahead: a route is recorded before it
-// is added to the router, and dropped after the route and its address pair are gone. So a route whose node and instance
-// have both disappeared is still known as ours.
+// Ledger records which routes this cluster wrote, across restarts. It is a write-ahead log: a route is recorded before it
+// is added to the router, and its entry is removed after the route and its address pair are gone. So the owner of a route
+// is still known after its node and instance have both disappeared.
 type Ledger interface {
 	// Load reads all entries. An empty ledger is not an error.
 	Load(ctx context.Context) ([]Route, error)
@@ -25,7 +25,8 @@ type Ledger interface {
 	Save(ctx context.Context, routes []Route) error
 }
 
-// ErrLedgerChanged means that another writer changed the ledger: load, merge, save again.
+// ErrLedgerChanged means that another writer changed the ledger. The caller should load it, merge the entries and save
+// again.
 var ErrLedgerChanged = errors.New("the ledger was modified concurrently")
 
 // MemoryLedger is a Ledger that does not survive a restart. It is for tests, and for clusters that do not allow the
@@ -53,18 +54,19 @@ func (l *MemoryLedger) Save(_ context.Context, routes []Route) error {
 // ledgerEntries are the contents of the ledger.
 type ledgerEntries struct {
 	routes map[routeKey]bool
-	// clusterPairs are the address pairs for a whole cluster CIDR that this cluster added. Pairs of users are not listed.
-	clusterPairs map[allowance]bool
+	// clusterPairs are the address pairs for a whole cluster CIDR that this cluster added. Pairs that users added are not
+	// listed.
+	clusterPairs map[portPrefix]bool
 }
 
 func parseEntries(routes []Route) ledgerEntries {
-	entries := ledgerEntries{routes: make(map[routeKey]bool, len(routes)), clusterPairs: map[allowance]bool{}}
+	entries := ledgerEntries{routes: make(map[routeKey]bool, len(routes)), clusterPairs: map[portPrefix]bool{}}
 	for _, r := range routes {
 		portID, namesPort := strings.CutPrefix(r.NextHop, owner.LedgerPortPrefix)
 		if key, ok := r.parseKey(); ok {
 			entries.routes[key] = true
 		} else if prefix, err := neutron.ParsePrefix(r.Destination); err == nil && namesPort {
-			entries.clusterPairs[allowance{portID, prefix}] = true
+			entries.clusterPairs[portPrefix{portID, prefix}] = true
 		}
 	}
 	return entries
@@ -75,14 +77,14 @@ func (e ledgerEntries) list() []Route {
 	for _, key := range slices.SortedFunc(maps.Keys(e.routes), routeKey.compare) {
 		routes = append(routes, key.route())
 	}
-	for _, a := range slices.SortedFunc(maps.Keys(e.clusterPairs), allowance.compare) {
-		routes = append(routes, Route{Destination: a.prefix.String(), NextHop: owner.LedgerPortPrefix + a.portID})
+	for _, pair := range slices.SortedFunc(maps.Keys(e.clusterPairs), portPrefix.compare) {
+		routes = append(routes, Route{Destination: pair.prefix.String(), NextHop: owner.LedgerPortPrefix + pair.portID})
 	}
 	return routes
 }
 
-// changed returns a copy of a set with some keys removed, and then others added.
-func changed[K comparable](set map[K]bool, add, remove []K) map[K]bool {
+// withChanges returns a copy of a set with some keys removed, and then others added.
+func withChanges[K comparable](set map[K]bool, add, remove []K) map[K]bool {
 	next := maps.Clone(set)
 	for _, key := range remove {
 		delete(next, key)
@@ -97,7 +99,8 @@ func changed[K comparable](set map[K]bool, add, remove []K) map[K]bool {
 type ledgerCache struct {
 	ledger Ledger
 	mu     keylock.Mutex // guards entries
-	// The maps of entries are replaced, never changed, so that readers need no copy. They are nil until loaded.
+	// entries are loaded on first use, and their maps are nil until then. The maps are replaced rather than modified, so
+	// that readers need no copy.
 	entries ledgerEntries
 }
 
@@ -105,18 +108,18 @@ func newLedgerCache(ledger Ledger) *ledgerCache {
 	return &ledgerCache{ledger: ledger}
 }
 
-// read returns all entries, from the ledger the first time. The caller must not change them.
+// read returns all entries, and loads them on the first call. The caller must not modify them.
 func (c *ledgerCache) read(ctx context.Context) (ledgerEntries, error) {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return ledgerEntries{}, err
 	}
 	defer unlock()
-	err = c.open(ctx)
+	err = c.loadOnce(ctx)
 	return c.entries, err
 }
 
-func (c *ledgerCache) open(ctx context.Context) (err error) {
+func (c *ledgerCache) loadOnce(ctx context.Context) (err error) {
 	if c.entries.routes == nil {
 		c.entries, err = c.load(ctx)
 	}
@@ -127,51 +130,53 @@ func (c *ledgerCache) open(ctx context.Context) (err error) {
 func (c *ledgerCache) update(ctx context.Context, add, remove []routeKey) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		before := e.routes
-		e.routes = changed(before, add, remove)
+		e.routes = withChanges(before, add, remove)
 		return !maps.Equal(before, e.routes)
 	})
 }
 
-// ensure adds all routes with one save, unless the ledger has the needed one of them.
+// ensure makes sure that the ledger has the route needed. If that route is missing, it adds all the given routes with one
+// save, so that the callers for the other routes need no save of their own.
 func (c *ledgerCache) ensure(ctx context.Context, needed routeKey, all map[routeKey]bool) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		if e.routes[needed] {
 			return false
 		}
-		e.routes = changed(e.routes, slices.Collect(maps.Keys(all)), nil)
+		e.routes = withChanges(e.routes, slices.Collect(maps.Keys(all)), nil)
 		return true
 	})
 }
 
-// ensureClusterPairs adds the needed pairs if one of them is missing. The same save adds those that are expected next.
-func (c *ledgerCache) ensureClusterPairs(ctx context.Context, needed []allowance, expected func() []allowance) error {
+// ensureClusterPairs makes sure that the ledger has the needed address pairs. If one is missing, the same save also adds
+// the pairs that expected returns, which other callers are about to need.
+func (c *ledgerCache) ensureClusterPairs(ctx context.Context, needed []portPrefix, expected func() []portPrefix) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
-		if !slices.ContainsFunc(needed, func(a allowance) bool { return !e.clusterPairs[a] }) {
+		if !slices.ContainsFunc(needed, func(pair portPrefix) bool { return !e.clusterPairs[pair] }) {
 			return false
 		}
-		e.clusterPairs = changed(e.clusterPairs, slices.Concat(needed, expected()), nil)
+		e.clusterPairs = withChanges(e.clusterPairs, slices.Concat(needed, expected()), nil)
 		return true
 	})
 }
 
 // dropClusterPairs removes pairs with one save.
-func (c *ledgerCache) dropClusterPairs(ctx context.Context, remove []allowance) error {
+func (c *ledgerCache) dropClusterPairs(ctx context.Context, remove []portPrefix) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		before := len(e.clusterPairs)
-		e.clusterPairs = changed(e.clusterPairs, nil, remove)
+		e.clusterPairs = withChanges(e.clusterPairs, nil, remove)
 		return len(e.clusterPairs) != before
 	})
 }
 
-// save stores the result of change, which reports whether it has changed anything. After a conflict, change is called
-// again.
+// save applies change to a copy of the entries, and stores the result if change returns true. After a conflict with
+// another writer, it merges that writer's entries and calls change again.
 func (c *ledgerCache) save(ctx context.Context, change func(*ledgerEntries) bool) error {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if err := c.open(ctx); err != nil {
+	if err := c.loadOnce(ctx); err != nil {
 		return err
 	}
 	const attempts = 4
@@ -194,8 +199,8 @@ func (c *ledgerCache) save(ctx context.Context, change func(*ledgerEntries) bool
 	}
 }
 
-// merge adds the entries of another writer, whose routes may be on the router: an extra entry costs one comparison, a
-// missing one leaks a route.
+// merge loads the ledger after a conflict, and keeps the entries of both writers, because the other writer's routes may
+// be on the router. An unnecessary entry only costs a comparison, whereas a missing entry could leak a route.
 func (c *ledgerCache) merge(ctx context.Context) error {
 	merged, err := c.load(ctx)
 	if err != nil {
@@ -209,25 +214,25 @@ func (c *ledgerCache) merge(ctx context.Context) error {
 
 // router returns the router that the ledger names, or "". The ledger must have been read.
 func (c *ledgerCache) router() string {
-	if book, keeps := c.ledger.(interface{ Router() string }); keeps {
-		return book.Router()
+	if ledger, ok := c.ledger.(interface{ Router() string }); ok {
+		return ledger.Router()
 	}
 	return ""
 }
 
-// stored reports whether the ledger is known to survive a restart.
-func (c *ledgerCache) stored() bool {
-	book, is := c.ledger.(*ConfigMapLedger)
-	return is && book.stored()
+// isPersistent reports whether the ledger is known to survive a restart.
+func (c *ledgerCache) isPersistent() bool {
+	ledger, ok := c.ledger.(*ConfigMapLedger)
+	return ok && ledger.isPersistent()
 }
 
 // setRouter records which router carries the routes, if the ledger can store that, and returns the previous one, or ""
 // if none is known.
 func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, err error) {
-	book, keeps := c.ledger.(interface {
+	ledger, ok := c.ledger.(interface {
 		SetRouter(ctx context.Context, id string) (string, error)
 	})
-	if !keeps {
+	if !ok {
 		return "", nil
 	}
 	unlock, err := c.mu.Lock(ctx)
@@ -235,10 +240,10 @@ func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, 
 		return "", err
 	}
 	defer unlock()
-	if err := c.open(ctx); err != nil {
+	if err := c.loadOnce(ctx); err != nil {
 		return "", err
 	}
-	before, err = book.SetRouter(ctx, id)
+	before, err = ledger.SetRouter(ctx, id)
 	if !errors.Is(err, ErrLedgerChanged) {
 		return before, err
 	}
@@ -248,7 +253,7 @@ func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, 
 	if err := c.ledger.Save(ctx, c.entries.list()); err != nil {
 		return "", fmt.Errorf("save the route ledger: %w", err)
 	}
-	return book.SetRouter(ctx, id)
+	return ledger.SetRouter(ctx, id)
 }
 
 func (c *ledgerCache) load(ctx context.Context) (ledgerEntries, error) {

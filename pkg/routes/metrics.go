@@ -36,7 +36,7 @@ var observationGauges = []struct {
 		Name: "underlay_routes_desired", Type: "gauge",
 		Meaning: "Number of required pod routes or, with allow-cluster-cidr, of required address pairs.",
 	}, func(obs *observation) float64 {
-		return float64(len(obs.desired.Wants) + len(obs.desired.Problems) + len(obs.clusterPairs.needed))
+		return float64(len(obs.desired.Wants) + len(obs.desired.Problems) + len(obs.clusterPairs.desired))
 	}},
 	{telemetry.Metric{
 		Name: "underlay_routes_healthy", Type: "gauge",
@@ -107,7 +107,7 @@ func updateGauges(obs *observation) {
 }
 
 func (obs *observation) countHealthy() int {
-	n := len(obs.clusterPairs.needed) - len(obs.clusterPairs.missing)
+	n := len(obs.clusterPairs.desired) - len(obs.clusterPairs.missing)
 	for _, s := range obs.assessment.states {
 		if s.healthy() {
 			n++

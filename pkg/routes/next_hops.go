@@ -70,8 +70,8 @@ func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *obse
 // lookUpPorts returns the ports that have the addresses, by address. If the shared port list has a port that the lookup
 // did not find, it marks that list as stale.
 func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, listed *portIndex) (map[netip.Addr][]*Port, error) {
-	api, can := c.routers.(LookupAPI)
-	if !can {
+	api, ok := c.routers.(LookupAPI)
+	if !ok {
 		return nil, nil
 	}
 	ports, err := api.PortsWithAddresses(ctx, addresses)

@@ -60,7 +60,7 @@ type observation struct {
 	prefixesByPort map[string][]netip.Prefix // all prefixes that a port must allow, by port ID
 	wasAvailable   map[types.UID]bool        // true if this process has ever seen the node's network available
 	// clusterPairs is the state of the address pairs for whole cluster CIDRs.
-	clusterPairs clusterPairs
+	clusterPairs clusterPairPlan
 	// serverDeleted is true for the names of the nodes whose servers are deleted; see findDeletedServers.
 	serverDeleted map[string]bool
 	// routerFresh is true if this observation has read the router.

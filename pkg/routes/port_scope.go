@@ -34,8 +34,8 @@ func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 	for key := range s.ledger.routes {
 		scope.Addresses = append(scope.Addresses, key.nextHop.String())
 	}
-	for a := range s.ledger.clusterPairs { // the port's Node may have been deleted
-		scope.Ports = append(scope.Ports, a.portID)
+	for pair := range s.ledger.clusterPairs { // the port's Node may have been deleted
+		scope.Ports = append(scope.Ports, pair.portID)
 	}
 	for _, node := range s.nodes {
 		for _, cidr := range node.Spec.PodCIDRs {

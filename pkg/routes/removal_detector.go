@@ -82,7 +82,7 @@ func (s *removalDetector) observe(obs *observation) {
 		}
 		keepPair(route.PortID, route.Node, route.Prefix)
 	}
-	for _, p := range obs.clusterPairs.needed {
+	for _, p := range obs.clusterPairs.desired {
 		keepPair(p.portID, p.node, p.prefix)
 	}
 }
