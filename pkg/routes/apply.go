@@ -99,7 +99,7 @@ const (
 // their routes share one write.
 func (c *Controller) awaitInitialized(ctx context.Context) {
 	for range int(initializeWait / initializePoll) {
-		if !c.initializing.any(c.nodes) || poll.Sleep(ctx, initializePoll) != nil {
+		if !c.initializingNodes.anyPending(c.nodes) || poll.Sleep(ctx, initializePoll) != nil {
 			return
 		}
 	}

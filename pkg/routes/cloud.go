@@ -8,15 +8,15 @@ import (
 	"underlay/internal/neutron"
 )
 
-// Route is one static route of a Neutron router, in Neutron's own spelling:
-// a route is removed only by the exact pair of strings that it was added with.
-// Routes written by this package are canonical (netip.Prefix.Masked, netip.Addr).
+// Route is one static route of a Neutron router, spelled as Neutron has it. The spelling matters, because Neutron removes
+// a route only when it gets the exact strings that the route was added with. Routes written by this package are canonical
+// (netip.Prefix.Masked, netip.Addr).
 type Route struct {
 	Destination string // CIDR
 	NextHop     string // IP address
 }
 
-// Router is a Neutron router as far as routes are concerned.
+// Router has the fields of a Neutron router that matter for routes.
 type Router struct {
 	ID, Name string
 	// ProjectID is the project that owns it, "" if Neutron does not report it.
@@ -32,12 +32,12 @@ type Router struct {
 	Tags []string
 }
 
-// Interface is one address of the router on one subnet: next hops may be on that subnet.
+// Interface is one address of the router on one subnet. Neutron accepts next hops on that subnet.
 type Interface struct {
 	SubnetID, NetworkID string
 	// CIDR is the subnet's range, canonical.
 	CIDR string
-	// Address is the router's own address there; never a legal next hop.
+	// Address is the router's own address on the subnet, which is never a valid next hop.
 	Address string
 }
 
@@ -52,12 +52,12 @@ type AddressPair = neutron.AddressPair
 
 // Features are the extensions of Neutron that routes depend on.
 type Features struct {
-	// Routes: "extraroute"; without it a router has no static routes at all.
+	// Routes is true if Neutron has the extension "extraroute". Without it, routers have no static routes.
 	Routes bool
-	// AtomicRoutes: "extraroute-atomic"; add_extraroutes and remove_extraroutes may exist.
-	// Where they do not, the first call returns cloud.ErrUnsupported, and this is false from then on.
+	// AtomicRoutes is true if add_extraroutes and remove_extraroutes (the extension "extraroute-atomic") may exist. If
+	// they do not, the first call returns cloud.ErrUnsupported, and AtomicRoutes is false from then on.
 	AtomicRoutes bool
-	// AddressPairs: "allowed-address-pairs".
+	// AddressPairs is true if Neutron has the extension "allowed-address-pairs".
 	AddressPairs bool
 }
 
@@ -67,29 +67,30 @@ type Cloud interface {
 	PortAPI
 }
 
-// RouterAPI is the cloud API that the route table needs. Errors have the classes of internal/cloud.
+// RouterAPI is the cloud API for managing a router's routes. Its errors have the classes of internal/cloud.
 type RouterAPI interface {
 	OwnerAPI
-	// Features reads the extension list; cached by the implementation for an hour.
+	// Features returns the extensions that Neutron has. The implementation caches them for an hour.
 	Features(ctx context.Context) (Features, error)
 	// Router reads one router. One call.
 	Router(ctx context.Context, id string) (Router, error)
-	// RoutersOn finds the ids of the routers that have an interface on any of
-	// the subnets, sorted. One call for each 50 subnets.
+	// RoutersOn returns the sorted IDs of the routers that have an interface on any of the subnets. It makes one call for
+	// every 50 subnets.
 	RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error)
-	// AddRoutes is PUT …/add_extraroutes: one call; exact duplicates are harmless.
+	// AddRoutes makes one call to PUT …/add_extraroutes. Adding a route that exists with the same spelling is harmless.
 	AddRoutes(ctx context.Context, routerID string, routes []Route) (Router, error)
-	// RemoveRoutes is PUT …/remove_extraroutes: one call; missing ones are harmless.
+	// RemoveRoutes makes one call to PUT …/remove_extraroutes. Removing a route that does not exist is harmless.
 	RemoveRoutes(ctx context.Context, routerID string, routes []Route) (Router, error)
-	// SetRoutes replaces the whole list if the router still has this revision
-	// (If-Match), else cloud.ErrBusy. One call.
+	// SetRoutes replaces all routes of the router with one call. It returns cloud.ErrBusy if the router is no longer at
+	// this revision (If-Match).
 	SetRoutes(ctx context.Context, routerID string, revision int, routes []Route) (Router, error)
 }
 
-// LookupAPI is an optional part of Cloud. Without it, only the shared port list shows the next hops of other routes, and
-// the nodes of deleted servers keep their routes on a full router.
+// LookupAPI is an optional part of Cloud. Without it, the next hops of foreign routes are looked up only in the shared
+// port list, and the nodes of deleted servers keep their routes on a full router.
 type LookupAPI interface {
-	// PortsWithAddresses lists the visible ports of any project that have one of the addresses. One call for each 40.
+	// PortsWithAddresses lists the visible ports of any project that have one of the addresses. It makes one call for
+	// every 40 addresses.
 	PortsWithAddresses(ctx context.Context, addresses []netip.Addr) ([]Port, error)
 	// ServerDeleted reports whether Nova answers that the server does not exist. One call.
 	ServerDeleted(ctx context.Context, id string) (bool, error)
@@ -97,11 +98,12 @@ type LookupAPI interface {
 
 // PortAPI is the cloud API for managing address pairs.
 type PortAPI interface {
-	// Ports lists at least the ports of the nodes and of Controller.PortScope, from a shared list at most maxAge old
-	// (0 = read now). One call when it reads. The caller must not modify it.
+	// Ports lists at least the ports of the nodes and those in Controller.PortScope. It returns a shared list if that is
+	// at most maxAge old, and otherwise makes one call; a maxAge of 0 forces the call. The caller must not modify the
+	// list.
 	Ports(ctx context.Context, maxAge time.Duration) ([]Port, error)
-	// SetAddressPairs replaces the port's pairs if it still has this revision (If-Match), else cloud.ErrBusy. One call.
-	// It updates the shared list with the result.
+	// SetAddressPairs replaces the port's address pairs with one call, and updates the shared list with the result. It
+	// returns cloud.ErrBusy if the port is no longer at this revision (If-Match).
 	SetAddressPairs(ctx context.Context, portID string, revision int, pairs []AddressPair) (Port, error)
 	// Port reads one port. One call.
 	Port(ctx context.Context, id string) (Port, error)

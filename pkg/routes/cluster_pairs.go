@@ -71,7 +71,7 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 	}
 	initialized := *node
 	initialized.Spec.Taints = nil
-	pairs.addNode(&initialized, ownPorts, c.ranges, &obs.actual)
+	pairs.addNode(&initialized, ownPorts, c.clusterCIDRs, &obs.actual)
 	return c.addClusterPairs(ctx, obs, pairs)
 }
 
@@ -92,7 +92,7 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *
 		if !c.allowClusterCIDRs {
 			continue
 		}
-		pairs.addNode(node, ownPorts, c.ranges, &obs.actual)
+		pairs.addNode(node, ownPorts, c.clusterCIDRs, &obs.actual)
 		if err := c.findOverlaps(ctx, node.Name, ownPorts, pairs.overlaps); err != nil {
 			return clusterPairPlan{}, err
 		}

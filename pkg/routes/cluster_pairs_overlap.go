@@ -52,15 +52,15 @@ func (s *subnetCache) cidrOf(ctx context.Context, api ExternalAPI, port *Port, i
 // findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports. With such a
 // pair, every node could send packets in the name of the other servers on that subnet.
 func (c *Controller) findOverlaps(ctx context.Context, node string, ownPorts []*Port, overlaps map[netip.Prefix]error) error {
-	api, _ := c.routers.(ExternalAPI)
+	api, _ := c.routerAPI.(ExternalAPI)
 	for _, port := range ownPorts {
 		for _, ip := range port.FixedIPs {
 			subnet, err := c.nodeSubnets.cidrOf(ctx, api, port, ip)
 			if err != nil {
 				return err
 			}
-			if at := slices.IndexFunc(c.ranges, subnet.Overlaps); at >= 0 && overlaps[c.ranges[at]] == nil {
-				overlaps[c.ranges[at]] = errors.New(advice.DescribeOverlap(c.ranges[at], subnet) + " of node " + node + "; " + advice.NarrowClusterCIDR)
+			if at := slices.IndexFunc(c.clusterCIDRs, subnet.Overlaps); at >= 0 && overlaps[c.clusterCIDRs[at]] == nil {
+				overlaps[c.clusterCIDRs[at]] = errors.New(advice.DescribeOverlap(c.clusterCIDRs[at], subnet) + " of node " + node + "; " + advice.NarrowClusterCIDR)
 			}
 		}
 	}

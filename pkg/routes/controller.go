@@ -21,18 +21,20 @@ import (
 
 // Options are the settings of a Controller.
 type Options struct {
-	// RouterID is [Route] router-id; "" means: find the router on the nodes' subnets.
+	// RouterID is [Route] router-id. If it is empty, the Controller finds the router on the nodes' subnets.
 	RouterID string
 	// AddressPairsOnly is [Route] address-pairs-only: the network plugin routes between the nodes.
 	AddressPairsOnly bool
 	// AllowClusterCIDRs is [Route] allow-cluster-cidr: each node's port allows all of ClusterCIDRs in place of the
 	// node's pod CIDRs. It requires AddressPairsOnly.
 	AllowClusterCIDRs bool
-	// ClusterCIDRs are --cluster-cidr. Outside them, only pod CIDRs like those that work already are routed.
+	// ClusterCIDRs are the ranges of --cluster-cidr. A pod CIDR outside them is routed only if it has the same size as a
+	// nearby pod CIDR whose route already works; see podcidr.Pool.
 	ClusterCIDRs []netip.Prefix
-	// Region is region in [Global]. Nodes whose provider ID names another are left alone.
+	// Region is region in [Global]. Nodes whose provider ID names another region are left alone.
 	Region string
-	// Gate marks a node's network available as soon as its routes exist; nil leaves that to the framework.
+	// Gate marks a node's network available as soon as its routes exist. If it is nil, the framework does so at its next
+	// reconcile.
 	Gate *Gate
 	// ClusterID reads the UID of the kube-system namespace, with which Run tags the router. If it is nil, the router is
 	// not tagged.
@@ -43,13 +45,13 @@ type Options struct {
 // traffic. It is the cloudprovider.Routes of the framework's route controller, which calls ListRoutes every ten seconds
 // and then CreateRoute and DeleteRoute from up to 200 goroutines.
 type Controller struct {
-	routers    RouterAPI
-	portAPI    PortAPI
-	configured string
-	pairsOnly  bool
-	region     string
-	ranges     []netip.Prefix
-	nodes      func() []*v1.Node
+	routerAPI          RouterAPI
+	portAPI            PortAPI
+	configuredRouterID string
+	pairsOnly          bool
+	region             string
+	clusterCIDRs       []netip.Prefix
+	nodes              func() []*v1.Node
 
 	allowClusterCIDRs bool
 	nodeSubnets       subnetCache
@@ -63,55 +65,55 @@ type Controller struct {
 	gate            *Gate
 	tagger          *routerTagger // nil: the router is not tagged
 
-	initializing       initializingNodes
+	initializingNodes  initializingNodes
 	conditionOverrides conditionOverrides
-	triggers           chan struct{} // signaled when nodes have changed
+	reconcileDue       chan struct{} // signaled when nodes have changed or leftovers must be removed
 	messagesDue        chan struct{} // signaled after an observation
 	tagDue             chan struct{} // signaled after an observation, and after a write of routes
-	listed             chan struct{} // closed by the first ListRoutes
-	listedOnce         sync.Once
-	awaitsNodes        sync.Once     // logs that discovery waits
-	observeMu          keylock.Mutex // one observation at a time; guards the fields from found to serverChecks
-	found              string        // the router found on the nodes' subnets
+	firstListed        chan struct{} // closed by the first ListRoutes
+	firstListedOnce    sync.Once
+	logWaitingOnce     sync.Once     // logs once that the router's discovery waits for a node
+	observeMu          keylock.Mutex // serializes observations; guards the fields from discoveredRouterID to serverChecks
+	discoveredRouterID string        // the router found on the nodes' subnets
 	external           externalNetwork
-	announced          string
+	announcedRouterID  string
 	knownMismatches    map[string]bool
 	nextHops           nextHopLookup
 	conflicts          conflictHistory
-	serverChecks       map[string]serverCheck // by nodeFingerprint
+	serverChecks       map[string]serverCheck // keyed by nodeFingerprint
 	recordedRouterID   atomic.Value           // the id of the router that the ledger names, a string
-	portsStale         atomic.Bool            // a port in the cached list no longer exists
-	scope              atomic.Pointer[neutron.Scope]
+	portsStale         atomic.Bool            // true if the cached port list has a port that no longer exists
+	portScope          atomic.Pointer[neutron.Scope]
 	lastObservation    atomic.Pointer[observation]
 }
 
 var _ cloudprovider.Routes = (*Controller)(nil)
 
-// New returns a Controller. It makes no API call: the cloud may be down at startup. nodes lists all nodes from an
-// informer's cache; they are not modified. events is nil for a Controller that only plans.
+// New returns a Controller. It makes no API call, because the cloud may be down at startup. nodes must list all nodes
+// from an informer's cache; the Controller does not modify them. events is nil for a Controller that only plans.
 func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Recorder, o Options) *Controller {
-	ranges := make([]netip.Prefix, len(o.ClusterCIDRs))
+	clusterCIDRs := make([]netip.Prefix, len(o.ClusterCIDRs))
 	for i, prefix := range o.ClusterCIDRs {
-		ranges[i] = neutron.CanonicalPrefix(prefix)
+		clusterCIDRs[i] = neutron.CanonicalPrefix(prefix)
 	}
 	c := &Controller{
-		routers:           api,
-		portAPI:           api,
-		configured:        o.RouterID,
-		pairsOnly:         o.AddressPairsOnly,
-		region:            o.Region,
-		ranges:            ranges,
-		nodes:             nodes,
-		allowClusterCIDRs: o.AllowClusterCIDRs,
-		ledger:            newLedgerCache(ledger),
-		removalDetector:   newRemovalDetector(),
-		routerSubnets:     newRouterSubnetCache(api),
-		events:            telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
-		gate:              o.Gate,
-		triggers:          make(chan struct{}, 1),
-		messagesDue:       make(chan struct{}, 1),
-		tagDue:            make(chan struct{}, 1),
-		listed:            make(chan struct{}),
+		routerAPI:          api,
+		portAPI:            api,
+		configuredRouterID: o.RouterID,
+		pairsOnly:          o.AddressPairsOnly,
+		region:             o.Region,
+		clusterCIDRs:       clusterCIDRs,
+		nodes:              nodes,
+		allowClusterCIDRs:  o.AllowClusterCIDRs,
+		ledger:             newLedgerCache(ledger),
+		removalDetector:    newRemovalDetector(),
+		routerSubnets:      newRouterSubnetCache(api),
+		events:             telemetry.NewDedupRecorder(events, telemetry.EventLifetime),
+		gate:               o.Gate,
+		reconcileDue:       make(chan struct{}, 1),
+		messagesDue:        make(chan struct{}, 1),
+		tagDue:             make(chan struct{}, 1),
+		firstListed:        make(chan struct{}),
 	}
 	c.pairWriter = newPairWriter(api, pairHooks{onLimitReached: c.recordPairLimit, beforeRemove: c.removalDetector.noteOwnRemoval, afterWrite: c.notePairsWritten})
 	c.routerWriter = newRouterWriter(api, c.ledger, routerHooks{
@@ -134,23 +136,23 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 	return c
 }
 
-// ListRoutes lists the routes of this cluster in one read of the router at most. A route is listed with its node only
-// when it is complete: destination, next hop, and the pair on the port. An incomplete route is omitted, so that the
-// framework calls CreateRoute, which corrects only what is wrong. A route that no node needs is listed without a node,
-// so that the framework calls DeleteRoute.
+// ListRoutes lists the routes of this cluster, and reads the router at most once. A route is listed with its node only
+// when it is complete: the router has it, and the node's port has the address pair. An incomplete route is omitted, so
+// that the framework calls CreateRoute, which corrects only what is wrong. A route that no node needs is listed without a
+// node, so that the framework calls DeleteRoute.
 //
-// EnableNodeAddresses stays false: with it the framework would compare all node
-// addresses and replace a route when any of them changes. Here the next hop is
-// computed from the ports, and a stale one is a leftover beside the right one.
+// EnableNodeAddresses stays false. Otherwise the framework would compare all node addresses, and replace a route when any
+// of them changes. This package computes the next hop from the ports instead, and lists a route with an outdated next hop
+// as a leftover.
 func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider.Route, error) {
-	c.listedOnce.Do(func() { close(c.listed) })
+	c.firstListedOnce.Do(func() { close(c.firstListed) })
 	reread := freshRouter
 	if last := c.lastObservation.Load(); last != nil && last.inSync() && c.routerWriter.cachedWithin(routerCacheTTL) {
 		reread = allowCached
 	}
 	obs, err := c.observe(ctx, reread)
 	if err == nil && obs != nil && obs.needsFreshRouter() {
-		obs, err = c.observe(ctx, freshRouter) // writes are based on the router's current state
+		obs, err = c.observe(ctx, freshRouter) // read the router, because writes must be based on its current state
 	}
 	if err != nil {
 		c.recordBlocked(err)
@@ -164,10 +166,10 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	c.noteRouter(ctx, obs)
 	c.recordClusterPairsOff(obs)
 	if len(obs.clusterPairs.unused)+len(obs.clusterPairs.obsolete) > 0 {
-		c.trigger()
+		c.triggerReconcile()
 	}
-	if slices.ContainsFunc(obs.assessment.leftovers, func(l leftover) bool { return !withinAny(l.prefix, c.ranges) }) {
-		c.trigger() // the framework deletes no route outside --cluster-cidr
+	if slices.ContainsFunc(obs.assessment.leftovers, func(l leftover) bool { return !withinAny(l.prefix, c.clusterCIDRs) }) {
+		c.triggerReconcile() // the framework deletes no route outside --cluster-cidr, so reconcileNodes must
 	}
 	if a := obs.assessment; len(a.unrecorded)+len(a.obsolete) > 0 {
 		if err := c.updateLedger(ctx, a.unrecorded, a.obsolete); err != nil {
@@ -177,6 +179,8 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 	return obs.frameworkRoutes(), nil
 }
 
+// updateLedger adds and removes ledger entries. If there is a router, the update goes through the router's write queue,
+// so that it cannot remove the entry of a route that is being added.
 func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) error {
 	if c.pairsOnly {
 		return c.ledger.update(ctx, add, remove)
@@ -184,9 +188,10 @@ func (c *Controller) updateLedger(ctx context.Context, add, remove []routeKey) e
 	return c.routerWriter.queue.Do(ctx, routerChange{ledger: &ledgerChange{add: add, remove: remove}})
 }
 
-// CreateRoute puts a node's route on the router and the pairs of all its pod CIDRs on its port, if they are missing. It
-// needs neither name hint nor cluster name. While nodes are being initialized it waits a little, since the framework
-// asks for all nodes that have a pod CIDR. A foreign node needs nothing.
+// CreateRoute adds a node's route to the router, and the address pairs of all its pod CIDRs to its port, if they are
+// missing. It ignores the name hint and the cluster name, and does nothing for a foreign node. While nodes are being
+// initialized it first waits briefly, because the framework calls it for every node that has a pod CIDR, initialized or
+// not.
 func (c *Controller) CreateRoute(ctx context.Context, _, _ string, route *cloudprovider.Route) error {
 	c.awaitInitialized(ctx)
 	obs, desired, err := c.desiredRoute(ctx, nodeCIDR{string(route.TargetNode), route.DestinationCIDR})
@@ -252,7 +257,7 @@ func (c *Controller) problemOutdated(obs *observation, key nodeCIDR) bool {
 	return current != nil && (obs.nodes[key.node] == nil || nodeFingerprint(current) != nodeFingerprint(obs.nodes[key.node]))
 }
 
-// node asks the informer; nil when there is no such node.
+// node returns a node from the informer's cache, or nil if there is no such node.
 func (c *Controller) node(name string) *v1.Node {
 	for _, node := range c.nodes() {
 		if node.Name == name {

@@ -30,7 +30,7 @@ type serverCheck struct {
 // no port of theirs, and Nova confirms that their server is deleted. It makes no call unless the router has refused a
 // route. Called with observeMu held.
 func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) map[string]bool {
-	api, ok := c.routers.(LookupAPI)
+	api, ok := c.routerAPI.(LookupAPI)
 	if !ok || !c.routerWriter.limit.isReached() {
 		c.serverChecks = nil
 		return nil

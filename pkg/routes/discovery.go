@@ -77,11 +77,11 @@ func (c *Controller) refreshRouterSubnets(ctx context.Context) (routerSubnets, e
 // routerID returns the ID of the router for the pod routes: the configured router, or otherwise one on the nodes'
 // subnets. It returns "" without an error if no node is known to run on a server yet. The caller must hold observeMu.
 func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) {
-	if c.configured != "" {
-		return c.configured, nil
+	if c.configuredRouterID != "" {
+		return c.configuredRouterID, nil
 	}
-	if c.found != "" {
-		return c.found, nil
+	if c.discoveredRouterID != "" {
+		return c.discoveredRouterID, nil
 	}
 	if len(s.nodes) == 0 {
 		return "", nil
@@ -96,7 +96,7 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 	}
 	if len(subnets) == 0 {
 		if !slices.ContainsFunc(s.nodes, func(node *v1.Node) bool { return hasServerProviderID(node, c.region) }) {
-			c.awaitsNodes.Do(func() {
+			c.logWaitingOnce.Do(func() {
 				klog.FromContext(ctx).Info("Waiting for a node on a server of this project, to find the router")
 			})
 			return "", nil
@@ -104,23 +104,23 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		return "", fmt.Errorf("find the router of %s: none of their Neutron ports is visible to these credentials; use credentials "+
 			"of the nodes' project: %w", step.Count(len(s.nodes), "node"), cloud.ErrNotFound)
 	}
-	ids, err := c.routers.RoutersOn(ctx, subnets)
+	ids, err := c.routerAPI.RoutersOn(ctx, subnets)
 	if err != nil {
 		return "", fmt.Errorf("find the router of the nodes' subnets: %w", err)
 	}
 	switch len(ids) {
 	case 0:
-		if cause := DescribeForeignRouter(ctx, c.routers, "", subnets); cause != "" {
+		if cause := DescribeForeignRouter(ctx, c.routerAPI, "", subnets); cause != "" {
 			return "", fmt.Errorf("find the router: %s: %w", cause, cloud.ErrNotFound)
 		}
 		return "", fmt.Errorf("find the router: no router has an interface on the nodes' subnets %s; attach one, or set [Route] router-id=…: %w",
 			strings.Join(subnets, ", "), cloud.ErrNotFound)
 	case 1:
-		c.found = ids[0]
-		return c.found, nil
+		c.discoveredRouterID = ids[0]
+		return c.discoveredRouterID, nil
 	}
-	if c.found, err = c.routerInUse(ctx, ids, s); err != nil || c.found != "" {
-		return c.found, err
+	if c.discoveredRouterID, err = c.routerInUse(ctx, ids, s); err != nil || c.discoveredRouterID != "" {
+		return c.discoveredRouterID, err
 	}
 	return "", fmt.Errorf("find the router: %d routers have an interface on the nodes' subnets %s; set [Route] router-id to one of %s: %w",
 		len(ids), strings.Join(subnets, ", "), strings.Join(ids, ", "), cloud.ErrInvalid)
@@ -132,10 +132,10 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 	if recorded := c.ledger.router(); slices.Contains(ids, recorded) {
 		return recorded, nil
 	}
-	nodes := buildDesired(s.nodes, c.ranges, s.region, s.ports, routerSubnets{})
+	nodes := buildDesired(s.nodes, c.clusterCIDRs, s.region, s.ports, routerSubnets{})
 	best, most := "", 0
 	for _, id := range ids {
-		router, err := c.routers.Router(ctx, id)
+		router, err := c.routerAPI.Router(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) || cloud.Forbidden(err) {
 			continue // it belongs to another project
 		}
@@ -164,25 +164,25 @@ func (d *Desired) countRoutesToNodes(router Router) int {
 	return count
 }
 
-// checkConfigured returns an error if router-id names a router away from the nodes while another one serves them.
-// Going on would close every node.
-func (c *Controller) checkConfigured(ctx context.Context, s *snapshot) error {
-	if c.configured == "" || c.pairsOnly {
+// checkConfiguredRouter returns an error if router-id names a router that is on none of the nodes' subnets, while another
+// router has their routes. Continuing would mark the network of every node unavailable.
+func (c *Controller) checkConfiguredRouter(ctx context.Context, s *snapshot) error {
+	if c.configuredRouterID == "" || c.pairsOnly {
 		return nil
 	}
 	if s.routerReachesNodes() || !slices.ContainsFunc(s.nodes, isNetworkAvailable) {
 		return nil
 	}
-	ids, err := c.routers.RoutersOn(ctx, subnetsOf(s.nodes, s.ports))
+	ids, err := c.routerAPI.RoutersOn(ctx, subnetsOf(s.nodes, s.ports))
 	if err != nil {
 		return fmt.Errorf("find the router of the nodes' subnets: %w", err)
 	}
 	inUse, err := c.routerInUse(ctx, ids, s)
-	if inUse == "" || inUse == c.configured {
+	if inUse == "" || inUse == c.configuredRouterID {
 		return err
 	}
 	return fmt.Errorf("router %s is not attached to any of the nodes' subnets, and their routes are on another router; set [Route] router-id=%s: %w",
-		c.configured, inUse, cloud.ErrInvalid)
+		c.configuredRouterID, inUse, cloud.ErrInvalid)
 }
 
 // subnetsOf returns the subnets of the nodes' ports, sorted.

@@ -61,7 +61,8 @@ var Events = []telemetry.Event{
 	eventPairRestored, eventPairRemoved, eventRouteRestored, eventTurnedOff, eventClusterCIDRNotAllowed, eventClusterPairsOff,
 }
 
-// recordEvent records an event on a node that is known; see telemetry.DedupRecorder.
+// recordEvent records an event on the node, unless the node is nil. Events with the same topic are deduplicated; see
+// telemetry.DedupRecorder.
 func (c *Controller) recordEvent(node *v1.Node, e telemetry.Event, topic, message string) {
 	if node != nil {
 		c.events.Event(node, e, topic, message)
@@ -72,15 +73,16 @@ func firstByName(nodes []*v1.Node) *v1.Node {
 	return slices.MinFunc(nodes, func(a, b *v1.Node) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// announceRouter names a discovered router once, when it has proven readable. Called with observeMu held.
+// announceRouter logs the discovered router and records an event, once for each router. It is called after the router has
+// been read successfully. The caller must hold observeMu.
 func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
-	if c.found == c.announced || c.found == "" || len(nodes) == 0 {
+	if c.discoveredRouterID == c.announcedRouterID || c.discoveredRouterID == "" || len(nodes) == 0 {
 		return
 	}
-	c.announced = c.found
-	klog.FromContext(ctx).Info("Found the router on the nodes' subnets", "router", c.found)
-	c.recordEvent(firstByName(nodes), eventRouterFound, c.found, fmt.Sprintf(
-		"Pod routes are added to router %s, which is attached to the nodes' subnets", c.found))
+	c.announcedRouterID = c.discoveredRouterID
+	klog.FromContext(ctx).Info("Found the router on the nodes' subnets", "router", c.discoveredRouterID)
+	c.recordEvent(firstByName(nodes), eventRouterFound, c.discoveredRouterID, fmt.Sprintf(
+		"Pod routes are added to router %s, which is attached to the nodes' subnets", c.discoveredRouterID))
 }
 
 // noteRouter records which router carries the routes, across restarts, and emits an event if it has changed: the routes
@@ -103,7 +105,8 @@ func (c *Controller) noteRouter(ctx context.Context, obs *observation) {
 	}
 }
 
-// recordBlocked records why routes cannot be listed, unless that may pass. The framework only logs it.
+// recordBlocked records events with the reason why routes cannot be listed, because the framework only logs it. It
+// ignores errors that may be temporary.
 func (c *Controller) recordBlocked(err error) {
 	lasting := []error{cloud.ErrNotFound, cloud.ErrDenied, cloud.ErrInvalid, cloud.ErrUnsupported}
 	class := slices.IndexFunc(lasting, func(class error) bool { return errors.Is(err, class) })
@@ -153,9 +156,10 @@ func (c *Controller) recordWarnings(obs *observation) {
 	}
 }
 
-// recordForeignRoutes waits for nodes that are being initialized: a port that seems to belong to no node may be theirs.
+// recordForeignRoutes records an event on each node whose pod CIDR a foreign route competes for. It records nothing while
+// nodes are being initialized, because a port that seems to belong to no node may belong to one of them.
 func (c *Controller) recordForeignRoutes(obs *observation) {
-	if len(obs.desired.unidentified) > 0 && c.initializing.any(c.nodes) {
+	if len(obs.desired.unidentified) > 0 && c.initializingNodes.anyPending(c.nodes) {
 		return
 	}
 	withheld := map[routeKey]bool{}
@@ -175,7 +179,8 @@ func (c *Controller) recordForeignRoutes(obs *observation) {
 	}
 }
 
-// plannedRoutes are the pairs that the latest plan adds, as far as their next hops are certain.
+// plannedRoutes returns the routes that the last observation found missing, except those whose next hops are not certain
+// yet.
 func (c *Controller) plannedRoutes() []routeKey {
 	obs := c.lastObservation.Load()
 	if obs == nil {

@@ -51,7 +51,7 @@ func (c *Controller) readExternal(ctx context.Context, router Router) (externalN
 		return c.external, nil
 	}
 	network := externalNetwork{id: router.GatewayNetworkID, gateway: router.GatewayIPs, readAt: time.Now()}
-	if api, ok := c.routers.(ExternalAPI); ok && network.id != "" {
+	if api, ok := c.routerAPI.(ExternalAPI); ok && network.id != "" {
 		cidrs, err := api.NetworkCIDRs(ctx, network.id)
 		if err != nil && unchanged {
 			klog.FromContext(ctx).Info("The last known external subnets are used", "router", router.ID, "reason", err)

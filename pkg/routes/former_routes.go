@@ -13,15 +13,15 @@ import (
 	"underlay/internal/step"
 )
 
-// formerRoutesRetry is the time between two attempts to remove the routes that were created before address-pairs-only
+// formerRoutesRetryDelay is the time between two attempts to remove the routes that were created before address-pairs-only
 // was enabled.
-const formerRoutesRetry = 5 * time.Minute
+const formerRoutesRetryDelay = 5 * time.Minute
 
-// removeFormerRoutes removes from the routers what this cluster wrote before address-pairs-only was turned on. It runs
-// once per start, since only the ledger shows whether there are any, and retries until it succeeds.
+// removeFormerRoutes removes the routes that this cluster wrote before address-pairs-only was turned on. It runs once
+// after every start, because only the ledger shows whether there may be such routes, and it retries until it succeeds.
 func (c *Controller) removeFormerRoutes(ctx context.Context) {
 	select {
-	case <-c.listed: // the informer has all nodes
+	case <-c.firstListed: // the informer has all nodes
 	case <-ctx.Done():
 		return
 	}
@@ -30,8 +30,8 @@ func (c *Controller) removeFormerRoutes(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		klog.FromContext(ctx).Error(err, "Cannot remove the routes that were created before address-pairs-only was enabled; will retry", "retryIn", formerRoutesRetry)
-		if poll.Sleep(ctx, formerRoutesRetry) != nil {
+		klog.FromContext(ctx).Error(err, "Cannot remove the routes that were created before address-pairs-only was enabled; will retry", "retryIn", formerRoutesRetryDelay)
+		if poll.Sleep(ctx, formerRoutesRetryDelay) != nil {
 			return
 		}
 	}
@@ -49,7 +49,7 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("reason", "address-pairs-only"))
 	var errs []error
 	for _, id := range ids {
-		err := (&routerWriter{api: c.routers, id: id}).removeDirectly(ctx, written.routes)
+		err := (&routerWriter{api: c.routerAPI, id: id}).removeDirectly(ctx, written.routes)
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
 			errs = append(errs, fmt.Errorf("remove routes from router %s: %w", id, err))
 		}
@@ -60,12 +60,12 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 // formerRouters returns the routers that may have routes of this cluster: the configured one, else those on the nodes'
 // subnets.
 func (c *Controller) formerRouters(ctx context.Context) ([]string, error) {
-	features, err := c.routers.Features(ctx)
+	features, err := c.routerAPI.Features(ctx)
 	if err != nil || !features.Routes {
 		return nil, err
 	}
-	if c.configured != "" {
-		return []string{c.configured}, nil
+	if c.configuredRouterID != "" {
+		return []string{c.configuredRouterID}, nil
 	}
 	ports, err := c.listPorts(ctx, portCacheTTL)
 	if err != nil {
@@ -75,5 +75,5 @@ func (c *Controller) formerRouters(ctx context.Context) ([]string, error) {
 	if len(subnets) == 0 {
 		return nil, fmt.Errorf("find the router of %s: none of their ports is visible", step.Count(len(c.nodes()), "node"))
 	}
-	return c.routers.RoutersOn(ctx, subnets)
+	return c.routerAPI.RoutersOn(ctx, subnets)
 }

@@ -11,21 +11,21 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// initializeTime is how long a node may take to be initialized before other nodes stop waiting for it.
-const initializeTime = 30 * time.Second
+// initializeTimeout is how long a node may take to be initialized before other nodes stop waiting for it.
+const initializeTimeout = 30 * time.Second
 
 // initializingNodes records when each node was first seen uninitialized. Its zero value is ready to use.
 type initializingNodes struct {
 	mu    sync.Mutex
 	since map[types.UID]time.Time
-	// found is the result of the last search, at the time checked.
+	// found is the result of the last search of the nodes, and checked is the time of that search.
 	found   bool
 	checked time.Time
 }
 
-// any reports whether a node that has pod CIDRs is being initialized: it is uninitialized, and has not been for too
-// long. Callers that poll at the same time share one search of the nodes.
-func (n *initializingNodes) any(nodes func() []*v1.Node) bool {
+// anyPending reports whether a node with pod CIDRs is uninitialized, and has been so for less than initializeTimeout.
+// Callers that poll at the same time share one search of the nodes.
+func (n *initializingNodes) anyPending(nodes func() []*v1.Node) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
@@ -43,7 +43,7 @@ func (n *initializingNodes) any(nodes func() []*v1.Node) bool {
 			since = now
 		}
 		seen[node.UID] = since
-		found = found || now.Sub(since) < initializeTime
+		found = found || now.Sub(since) < initializeTimeout
 	}
 	n.since, n.found, n.checked = seen, found, now
 	return found
@@ -52,7 +52,7 @@ func (n *initializingNodes) any(nodes func() []*v1.Node) bool {
 // Uninitialized reports whether the node still has the taint of an external cloud provider.
 func Uninitialized(node *v1.Node) bool { return nodestate.Uninitialized(node) }
 
-// nodeFingerprint covers all fields of a node that its routes depend on.
+// nodeFingerprint returns a string that changes whenever a field of the node changes that its routes depend on.
 func nodeFingerprint(node *v1.Node) string {
 	return fmt.Sprint(node.UID, node.Spec.ProviderID, node.Spec.PodCIDRs, node.Status.NodeInfo.SystemUUID, internalIPs(node), Uninitialized(node))
 }

@@ -70,7 +70,7 @@ func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *obse
 // lookUpPorts returns the ports that have the addresses, by address. If the shared port list has a port that the lookup
 // did not find, it marks that list as stale.
 func (c *Controller) lookUpPorts(ctx context.Context, addresses []netip.Addr, listed *portIndex) (map[netip.Addr][]*Port, error) {
-	api, ok := c.routers.(LookupAPI)
+	api, ok := c.routerAPI.(LookupAPI)
 	if !ok {
 		return nil, nil
 	}
@@ -102,7 +102,7 @@ func (c *Controller) hiddenAddresses(ctx context.Context, addresses []netip.Addr
 		return nil, nil
 	}
 	slices.Sort(ids)
-	owners, err := c.routers.ForeignSubnets(ctx, ids)
+	owners, err := c.routerAPI.ForeignSubnets(ctx, ids)
 	switch {
 	case err == nil:
 		ids = slices.Collect(maps.Keys(owners))

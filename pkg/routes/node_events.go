@@ -16,55 +16,58 @@ import (
 )
 
 const (
-	// nodeDebounce is how long the first change waits for those that were made with it.
+	// nodeDebounce is how long a reconcile waits after the first change of a node, so that it includes simultaneous
+	// changes.
 	nodeDebounce = 20 * time.Millisecond
-	// debouncePerNode makes that wait longer in a large cluster, where each observation takes more CPU time.
+	// debouncePerNode is multiplied by the number of nodes, and replaces nodeDebounce if the result is longer. In a large
+	// cluster, each observation takes more CPU time.
 	debouncePerNode = 200 * time.Microsecond
-	// nodeQuietTime is how long no node has to change until a group of joining nodes counts as complete.
+	// nodeQuietTime is how long no node must have changed before a group of joining nodes is reconciled.
 	nodeQuietTime = 300 * time.Millisecond
-	// nodeGatherLimit bounds how long the nodes of a group wait for further ones.
+	// nodeGatherLimit bounds how long a group of joining nodes waits for further nodes.
 	nodeGatherLimit = 4500 * time.Millisecond
 )
 
-// NodeHandler triggers a reconcile when a node that it serves is added or changed, and when a node is deleted. The
-// framework reconciles only every ten seconds.
+// NodeHandler returns the informer handler that triggers a reconcile when a node is deleted, or when a node that needs
+// routes or address pairs is added or changed. Without it, such a node would wait up to ten seconds for the framework's
+// next reconcile.
 func (c *Controller) NodeHandler() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc: func(added any) {
-			if node, ok := added.(*v1.Node); ok && c.serves(node) {
-				c.trigger()
+			if node, ok := added.(*v1.Node); ok && c.needsReconcile(node) {
+				c.triggerReconcile()
 			}
 		},
 		UpdateFunc: func(before, after any) {
-			was, ok := before.(*v1.Node)
-			is, also := after.(*v1.Node)
+			oldNode, ok := before.(*v1.Node)
+			newNode, also := after.(*v1.Node)
 			if !ok || !also {
 				return
 			}
-			c.conditionOverrides.observe(was, is)
-			if c.serves(is) && nodeFingerprint(was) != nodeFingerprint(is) {
-				c.trigger()
+			c.conditionOverrides.observe(oldNode, newNode)
+			if c.needsReconcile(newNode) && nodeFingerprint(oldNode) != nodeFingerprint(newNode) {
+				c.triggerReconcile()
 			}
 		},
 		DeleteFunc: func(deleted any) {
 			if node, ok := deleted.(*v1.Node); ok {
 				c.conditionOverrides.forget(node)
 			}
-			c.trigger()
+			c.triggerReconcile()
 		},
 	}
 }
 
-// serves reports whether a reconcile may have something to write for the node. With allow-cluster-cidr, PrepareNode
-// serves a node until it is initialized.
-func (c *Controller) serves(node *v1.Node) bool {
+// needsReconcile reports whether a reconcile may have something to write for the node. With allow-cluster-cidr, it is
+// false for an uninitialized node, because PrepareNode writes that node's address pairs.
+func (c *Controller) needsReconcile(node *v1.Node) bool {
 	if c.allowClusterCIDRs {
 		return !Uninitialized(node)
 	}
 	return len(node.Spec.PodCIDRs) > 0
 }
 
-func (c *Controller) trigger() { signal(c.triggers) }
+func (c *Controller) triggerReconcile() { signal(c.reconcileDue) }
 
 func signal(pending chan<- struct{}) {
 	select {
@@ -77,13 +80,13 @@ func signal(pending chan<- struct{}) {
 // the informer has all nodes: before that, the routes of nodes that are not cached yet would look left over.
 func (c *Controller) watchNodes(ctx context.Context) {
 	select {
-	case <-c.listed:
+	case <-c.firstListed:
 	case <-ctx.Done():
 		return
 	}
 	for {
 		select {
-		case <-c.triggers:
+		case <-c.reconcileDue:
 		case <-ctx.Done():
 			return
 		}
@@ -92,14 +95,14 @@ func (c *Controller) watchNodes(ctx context.Context) {
 		}
 		c.takeTrigger()
 		// The first node does not wait for others. Those that follow it closely share one write.
-		for c.reconcileNodes(ctx) && c.gatherNodes(ctx) {
+		for c.reconcileNodes(ctx) && c.awaitNodeChanges(ctx) {
 		}
 	}
 }
 
-// gatherNodes waits until nodes have stopped changing, and reports whether any has changed. It returns false when ctx
+// awaitNodeChanges waits until nodes have stopped changing, and reports whether any has changed. It returns false when ctx
 // ends.
-func (c *Controller) gatherNodes(ctx context.Context) (changed bool) {
+func (c *Controller) awaitNodeChanges(ctx context.Context) (changed bool) {
 	for range int(nodeGatherLimit / nodeQuietTime) {
 		if poll.Sleep(ctx, nodeQuietTime) != nil {
 			return false
@@ -115,16 +118,17 @@ func (c *Controller) gatherNodes(ctx context.Context) (changed bool) {
 // takeTrigger reports whether a trigger was pending.
 func (c *Controller) takeTrigger() bool {
 	select {
-	case <-c.triggers:
+	case <-c.reconcileDue:
 		return true
 	default:
 		return false
 	}
 }
 
-// reconcileNodes applies the plan for all nodes whose next hops are certain, against the router as last seen, and marks
-// the network available on nodes whose routes all exist. It reports whether there was anything to write. Failures are
-// left to the framework's reconcile, which reports them in an event.
+// reconcileNodes removes the leftovers, and writes the missing routes of all nodes whose next hops are certain, using the
+// cached router where it can. It marks the network available on nodes whose routes all exist, and reports whether there
+// was anything to write. Failures are only logged, because the framework's reconcile retries and reports them in an
+// event.
 func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 	log := klog.FromContext(ctx)
 	obs, err := c.observe(ctx, allowCached)
@@ -138,14 +142,14 @@ func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 	var wg sync.WaitGroup
 	if len(obs.assessment.leftovers) > 0 {
 		wrote = true
-		wg.Go(func() { c.report(ctx, c.removeLeftovers(ctx, obs.assessment.leftovers)) })
+		wg.Go(func() { c.logReconcileError(ctx, c.removeLeftovers(ctx, obs.assessment.leftovers)) })
 	}
-	wg.Go(func() { c.report(ctx, c.syncClusterPairs(ctx, obs)) })
+	wg.Go(func() { c.logReconcileError(ctx, c.syncClusterPairs(ctx, obs)) })
 	for name, missing := range obs.waitingNodes() {
 		wrote = wrote || len(missing) > 0
 		wg.Go(func() {
 			if err := cloud.Join(c.createRoutes(ctx, obs, missing)...); err != nil {
-				c.report(ctx, err)
+				c.logReconcileError(ctx, err)
 				return
 			}
 			c.markNetworkAvailable(ctx, obs.nodes[name])
@@ -155,7 +159,7 @@ func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 	return wrote
 }
 
-func (c *Controller) report(ctx context.Context, err error) {
+func (c *Controller) logReconcileError(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		klog.FromContext(ctx).V(2).Info("Cannot update routes; the next reconcile retries", "reason", err)
 	}
@@ -181,8 +185,9 @@ func (obs *observation) waitingNodes() map[string][]DesiredRoute {
 	return waiting
 }
 
-// nextHopsCertain reports whether the initialization of a node can no longer change its next hops: it shows its
-// addresses already, or there is only one to choose from. So most nodes get their routes without waiting for Nova.
+// nextHopsCertain reports whether the node's initialization can no longer change its next hops. That is the case if the
+// node is initialized and has an InternalIP, or if each pod CIDR has only one possible next hop. The second case lets
+// most nodes get their routes without waiting for Nova.
 func (obs *observation) nextHopsCertain(name string) bool {
 	node := obs.nodes[name]
 	if !Uninitialized(node) && len(internalIPs(node)) > 0 {

@@ -153,7 +153,7 @@ func (c *Controller) observeUnless(ctx context.Context, reread freshness, suffic
 		return nil, fmt.Errorf("read the ports of %s: none is visible, but there are routes to them; check that the credentials are "+
 			"for the nodes' project. Nothing is changed in the meantime: %w", step.Count(len(s.nodes), "node"), cloud.ErrUnavailable)
 	}
-	if err := c.checkConfigured(ctx, s); err != nil {
+	if err := c.checkConfiguredRouter(ctx, s); err != nil {
 		return nil, err
 	}
 	if obs.clusterPairs, err = c.observeClusterPairs(ctx, s, obs); err != nil {
@@ -177,11 +177,11 @@ func (c *Controller) resetStaleState(s *snapshot, obs *observation) {
 	if !slices.ContainsFunc(obs.assessment.states, func(s routeState) bool { return !s.onRouter }) {
 		c.routerWriter.limit.clear()
 	}
-	if c.pairsOnly || c.configured != "" || obs.desired.nodesWithPorts == 0 {
+	if c.pairsOnly || c.configuredRouterID != "" || obs.desired.nodesWithPorts == 0 {
 		return
 	}
 	if !s.routerReachesNodes() {
-		c.found = "" // discovered again next time
+		c.discoveredRouterID = "" // discovered again next time
 	}
 }
 
@@ -210,14 +210,14 @@ func (s *snapshot) routerReachesNodes() bool {
 
 // toObservation computes the desired state from the snapshot, and compares it with the actual state. It makes no API
 // call.
-func (s *snapshot) toObservation(ranges []netip.Prefix) *observation {
+func (s *snapshot) toObservation(clusterCIDRs []netip.Prefix) *observation {
 	attached := s.attached
 	attached.external = s.external
 	build := buildDesired
 	if s.allowClusterCIDRs {
 		build = buildDesiredWithoutPodCIDRs
 	}
-	desired := build(s.nodes, ranges, s.region, s.ports, attached)
+	desired := build(s.nodes, clusterCIDRs, s.region, s.ports, attached)
 	actual := Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.ledger.routes,
 		attached: attached, ports: s.ports, nextHops: s.nextHops, pastConflicts: s.conflicts.withoutExpired(s.router),
@@ -235,7 +235,7 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 		routerFresh: reread.readRouter, nextHops: c.nextHops, conflicts: c.conflicts,
 	}
 	var err error
-	if s.features, err = c.routers.Features(ctx); err != nil {
+	if s.features, err = c.routerAPI.Features(ctx); err != nil {
 		return nil, fmt.Errorf("list Neutron extensions: %w", err)
 	}
 	if !s.features.Routes && !c.pairsOnly {
@@ -258,7 +258,7 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 	c.routerWriter.setRouter(id)
 	s.router, err = c.readRouter(ctx, id, s, reread)
 	if errors.Is(err, cloud.ErrNotFound) {
-		updateGauges(s.toObservation(c.ranges)) // a router that is gone has no routes
+		updateGauges(s.toObservation(c.clusterCIDRs)) // a router that is gone has no routes
 	}
 	if err != nil {
 		return nil, err
@@ -281,12 +281,12 @@ func (c *Controller) readRouter(ctx context.Context, id string, s *snapshot, rer
 	router, err := read(ctx)
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
-		c.found = "" // discovered again next time
+		c.discoveredRouterID = "" // discovered again next time
 		origin := "which was found on the nodes' subnets"
-		if c.configured != "" {
+		if c.configuredRouterID != "" {
 			origin = "which [Route] router-id names"
 		}
-		cause := cmp.Or(DescribeForeignRouter(ctx, c.routers, id, subnetsOf(s.nodes, s.ports)), "this project has no such router")
+		cause := cmp.Or(DescribeForeignRouter(ctx, c.routerAPI, id, subnetsOf(s.nodes, s.ports)), "this project has no such router")
 		return Router{}, fmt.Errorf("read router %s, %s: %s: %w", id, origin, cause, err)
 	case err != nil:
 		return Router{}, fmt.Errorf("read router %s: %w", id, err)
@@ -309,14 +309,14 @@ func (c *Controller) listPorts(ctx context.Context, maxAge time.Duration) (*port
 // refresh returns the observation for the snapshot, after reading again any cached data that appears to be outdated. The
 // observation is recomputed after each read, because new data can show that another read is needed.
 func (c *Controller) refresh(ctx context.Context, s *snapshot) (*observation, error) {
-	obs := s.toObservation(c.ranges)
+	obs := s.toObservation(c.clusterCIDRs)
 	for _, read := range []func(context.Context, *snapshot, *observation) (bool, error){
 		c.refreshPorts, c.refreshRouter, c.refreshSubnets, c.refreshPorts, c.refreshNextHops,
 	} {
 		refreshed, err := read(ctx, s, obs)
 		if err == nil && refreshed {
 			err = c.updatePortScope(ctx, s)
-			obs = s.toObservation(c.ranges)
+			obs = s.toObservation(c.clusterCIDRs)
 		}
 		if err != nil {
 			return nil, err

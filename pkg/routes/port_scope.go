@@ -9,7 +9,7 @@ import (
 
 // PortScope returns the ports that the Controller needs beside those of the nodes, as of its last observation.
 func (c *Controller) PortScope() neutron.Scope {
-	if scope := c.scope.Load(); scope != nil {
+	if scope := c.portScope.Load(); scope != nil {
 		return *scope
 	}
 	return neutron.Scope{}
@@ -18,17 +18,17 @@ func (c *Controller) PortScope() neutron.Scope {
 // updatePortScope stores the port scope that the snapshot needs, and gets the port list again if the scope has grown.
 // That makes an API call only if the shared list is restricted to the cluster's ports.
 func (c *Controller) updatePortScope(ctx context.Context, s *snapshot) (err error) {
-	before, scope := c.PortScope(), s.portScope(c.ranges)
-	c.scope.Store(&scope)
+	before, scope := c.PortScope(), s.portScope(c.clusterCIDRs)
+	c.portScope.Store(&scope)
 	if !before.Covers(scope) {
 		s.ports, err = c.listPorts(ctx, portCacheTTL)
 	}
 	return err
 }
 
-// portScope returns the ports that ownerOf and findUserOf look at: those of next hops, and all on a subnet of the router
-// that a pod CIDR is a part of.
-func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
+// portScope returns the ports that ownerOf and findUserOf need to see: the ports of next hops, and all ports on each
+// subnet of the router that contains a pod CIDR. It also includes the ports that the ledger names.
+func (s *snapshot) portScope(clusterCIDRs []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope
 	podCIDRs := map[netip.Prefix]bool{}
 	for key := range s.ledger.routes {
@@ -49,7 +49,7 @@ func (s *snapshot) portScope(ranges []netip.Prefix) neutron.Scope {
 		}
 	}
 	for key := range routeKeysOf(s.router) {
-		if podCIDRs[key.prefix] || withinAny(key.prefix, ranges) {
+		if podCIDRs[key.prefix] || withinAny(key.prefix, clusterCIDRs) {
 			scope.Addresses = append(scope.Addresses, key.nextHop.String())
 		}
 	}

@@ -42,8 +42,8 @@ type routerTagger struct {
 	routerWriter *routerWriter
 	clusterID    func(context.Context) (string, error)
 
-	cluster string // the result of clusterID
-	// routerID and server are those of the tag that was last found or added.
+	cachedClusterID string // the result of clusterID, or "" before the first call
+	// routerID and server identify the router and the server of the tag that was last found or added.
 	routerID, server string
 }
 
@@ -74,8 +74,8 @@ func (c *Controller) watchTag(ctx context.Context, tagger *routerTagger) {
 	}
 }
 
-// isTagRefused reports whether Neutron or Kubernetes would refuse another attempt too. A denial by access rules does
-// not count: it costs no request, and ends when the credential is rotated.
+// isTagRefused reports whether Neutron or Kubernetes would refuse another attempt too. A denial by the credential's
+// access rules does not count, because a retry then sends no request, and the denial ends when the credential is rotated.
 func isTagRefused(err error) bool {
 	if denial, ok := errors.AsType[*cloud.Error](err); ok && denial.Barred {
 		return false
@@ -83,7 +83,8 @@ func isTagRefused(err error) bool {
 	return isPermanent(err) || errors.Is(err, cloud.ErrNotFound) || apierrors.IsForbidden(err)
 }
 
-// sync makes no call if the tag is known to be current.
+// sync makes sure that the router has a tag with this cluster's ID and the server of a current node. It makes no API call
+// if the tag is known to be current.
 func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 	router, err := t.routerWriter.cachedRouter(ctx)
 	if err != nil {
@@ -93,19 +94,20 @@ func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 	if current := t.routerID == router.ID && nodes[t.server] != nil; current || newest == "" {
 		return nil
 	}
-	if t.cluster == "" {
-		if t.cluster, err = t.clusterID(ctx); err != nil || t.cluster == "" {
+	if t.cachedClusterID == "" {
+		if t.cachedClusterID, err = t.clusterID(ctx); err != nil || t.cachedClusterID == "" {
 			return err
 		}
 	}
 	tags := owner.RouterTags(router.Tags)
-	desired := owner.RouterTag{Cluster: t.cluster, Server: newest}
-	if valid := lists.First(tags, func(tag owner.RouterTag) bool { return tag.Cluster == t.cluster && nodes[tag.Server] != nil }); valid != nil {
+	desired := owner.RouterTag{Cluster: t.cachedClusterID, Server: newest}
+	if valid := lists.First(tags, func(tag owner.RouterTag) bool { return tag.Cluster == t.cachedClusterID && nodes[tag.Server] != nil }); valid != nil {
 		desired = *valid
 	}
-	// Another cluster's tag that names one of these nodes is from before the server was reused, or the ID changed.
+	// A tag with another cluster ID that names the server of one of these nodes is outdated too: either the server was
+	// reused, or this cluster's ID has changed.
 	outdated := lists.Filter(tags, func(tag owner.RouterTag) bool {
-		return tag != desired && (tag.Cluster == t.cluster || nodes[tag.Server] != nil)
+		return tag != desired && (tag.Cluster == t.cachedClusterID || nodes[tag.Server] != nil)
 	})
 	if err := t.write(ctx, router, desired, outdated); err != nil {
 		return err
@@ -114,7 +116,8 @@ func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 	return nil
 }
 
-// write removes tags first, which makes room on a router that has as many tags as Neutron allows.
+// write removes the outdated tags, and adds the desired tag if it is missing. It removes first, because the router may
+// already have as many tags as Neutron allows.
 func (t *routerTagger) write(ctx context.Context, router Router, desired owner.RouterTag, outdated []owner.RouterTag) error {
 	missing := !slices.Contains(router.Tags, desired.String())
 	if !missing && len(outdated) == 0 {
@@ -136,10 +139,11 @@ func (t *routerTagger) write(ctx context.Context, router Router, desired owner.R
 	return nil
 }
 
-// prune removes the tags that name a deleted server, if the router has many. Such a tag identifies no route. Failures
-// are left to the next cluster that tags the router.
+// prune removes the tags of other clusters that name a deleted server, if there are more than maxOtherTags tags of other
+// clusters. Such a tag no longer identifies any route. Errors are ignored, because the next cluster that tags the router
+// tries again.
 func (t *routerTagger) prune(ctx context.Context, router Router) {
-	others := lists.Filter(owner.RouterTags(router.Tags), func(tag owner.RouterTag) bool { return tag.Cluster != t.cluster })
+	others := lists.Filter(owner.RouterTags(router.Tags), func(tag owner.RouterTag) bool { return tag.Cluster != t.cachedClusterID })
 	if len(others) <= maxOtherTags {
 		return
 	}
@@ -150,8 +154,9 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 	}
 }
 
-// nodeServers returns the nodes that need routes, by the IDs of their servers, and the server of the newest node that
-// has a route on the router, or "". A rolling replacement of nodes removes the newest one last.
+// nodeServers returns the nodes that need routes, by the IDs of their servers. newest is the server of the newest node
+// that has a route on the router, or "". The tag names that server because a rolling replacement of the nodes removes it
+// last.
 func (obs *observation) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
 	nodes = make(map[string]*v1.Node, len(obs.nodes))
 	present := routeKeysOf(router)

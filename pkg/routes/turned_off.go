@@ -21,16 +21,16 @@ var eventTurnedOff = telemetry.Event{
 	Advice:  "Restore the setting. If you no longer use pod routes, set `--configure-cloud-routes=false`.",
 }
 
-// turnedOffPeriod is how often WarnIfTurnedOff looks for new nodes.
-const turnedOffPeriod = 10 * time.Second
+// turnedOffCheckPeriod is how often WarnIfTurnedOff looks for new nodes.
+const turnedOffCheckPeriod = 10 * time.Second
 
-// WarnIfTurnedOff is for a process that manages no routes because a setting is missing, which reason explains. It
-// records Warning events for as long as the ledger has routes, or until the context ends.
+// WarnIfTurnedOff warns that a cluster with pod routes is no longer configured to manage them. reason says which setting
+// is missing. It records Warning events for as long as the ledger has routes, or until the context ends.
 func WarnIfTurnedOff(ctx context.Context, ledger Ledger, nodes func() []*v1.Node, recorder telemetry.Recorder, reason string) {
 	events := telemetry.NewDedupRecorder(recorder, telemetry.EventLifetime)
 	// A cluster with an overlay network needs no RBAC permission for the ledger, so a denial is not logged.
 	quiet := klog.NewContext(ctx, logr.Discard())
-	for poll.Sleep(ctx, turnedOffPeriod) == nil {
+	for poll.Sleep(ctx, turnedOffCheckPeriod) == nil {
 		written, err := ledger.Load(quiet)
 		if err != nil {
 			continue
