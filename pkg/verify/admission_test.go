@@ -172,7 +172,7 @@ func TestAdmission_WaitsForQuota(t *testing.T) {
 func TestOptions_ReachEveryObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, o := newCluster(t, 2), everything()
-		o.Labels, o.Annotations = map[string]string{"team": "net", managedBy: "me"}, map[string]string{"owner": "me"}
+		o.Labels, o.Annotations = map[string]string{"team": "net", managedByLabel: "me"}, map[string]string{"owner": "me"}
 		o.Requests, o.Limits = amounts("memory=256Mi"), amounts("cpu=1")
 		o.Overrides = []byte(`{"metadata":{"name":"mine","labels":null},"spec":{"tolerations":null,"containers":[{"name":"probe","workingDir":"/"}]}}`)
 		c.refuse("*", func(created runtime.Object) error {
@@ -237,7 +237,7 @@ func (c *cluster) accounts() []string {
 func TestSharedNamespace_RemovesOnlyKilledRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		of := func(id, name string) metav1.ObjectMeta {
-			return metav1.ObjectMeta{Namespace: team, Name: name, Labels: map[string]string{managedBy: manager, instanceLabel: id}}
+			return metav1.ObjectMeta{Namespace: team, Name: name, Labels: map[string]string{managedByLabel: managerName, instanceLabel: id}}
 		}
 		const dead, alive = "underlay-verify-dead", "underlay-verify-alive"
 		started := v1.PodStatus{ContainerStatuses: []v1.ContainerStatus{{}}}
@@ -245,8 +245,8 @@ func TestSharedNamespace_RemovesOnlyKilledRuns(t *testing.T) {
 			&v1.Pod{ObjectMeta: of(dead, dead+"-server"), Status: started}, &v1.Pod{ObjectMeta: of(alive, alive+"-server"), Status: started},
 			&v1.Service{ObjectMeta: of(dead, dead+"-probe")}), options()
 		o.Namespace = team
-		other := &run{Verifier: c.verifier(), home: home{id: alive, namespace: team}}
-		go other.keepAlive(t.Context())
+		other := &run{Verifier: c.verifier(), scope: runScope{id: alive, namespace: team}}
+		go other.sendHeartbeats(t.Context())
 		report := c.run(t.Context(), c.verifier(), o)
 		if got, want := fmt.Sprint(c.accounts(), c.left()), "[underlay-verify-alive] [underlay-verify-alive-server]"; got != want {
 			t.Errorf("got %s, want %s\n%s", got, want, checksOf(report))

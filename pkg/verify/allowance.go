@@ -22,13 +22,13 @@ func (r *run) listQuotas(ctx context.Context, namespace string) []v1.ResourceQuo
 // one were read before the first probe.
 func (r *run) readAllowance(ctx context.Context) allowance {
 	a := allowance{quotas: r.quotasBefore}
-	if !r.home.shared() {
-		a.quotas = r.listQuotas(ctx, r.home.namespace)
+	if !r.scope.shared() {
+		a.quotas = r.listQuotas(ctx, r.scope.namespace)
 		for i := range a.quotas {
 			a.quotas[i].Status.Used = nil
 		}
 	}
-	if list, err := r.Kubernetes.CoreV1().LimitRanges(r.home.namespace).List(ctx, metav1.ListOptions{}); err == nil {
+	if list, err := r.Kubernetes.CoreV1().LimitRanges(r.scope.namespace).List(ctx, metav1.ListOptions{}); err == nil {
 		a.ranges = list.Items
 	}
 	return a

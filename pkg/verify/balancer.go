@@ -51,14 +51,14 @@ func (r *run) checkBalancer(ctx context.Context) {
 func (r *run) expose(ctx context.Context) (address string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout+requestTimeout)
 	defer cancel()
-	services := r.Kubernetes.CoreV1().Services(r.home.namespace)
-	meta := r.meta(r.home.service())
+	services := r.Kubernetes.CoreV1().Services(r.scope.namespace)
+	meta := r.objectMeta(r.scope.serviceName())
 	meta.Annotations = labels.Merge(meta.Annotations, r.BalancerAnnotations)
 	_, err = create(ctx, services.Create, &v1.Service{
 		ObjectMeta: meta,
 		Spec: v1.ServiceSpec{
 			Type:     v1.ServiceTypeLoadBalancer,
-			Selector: r.home.podsOf(roleServer),
+			Selector: r.scope.podLabels(roleServer),
 			Ports:    []v1.ServicePort{{Port: 80, Protocol: v1.ProtocolTCP, TargetPort: intstr.FromInt32(serverPort)}},
 		},
 	})
@@ -88,7 +88,7 @@ func (r *run) request(ctx context.Context, address string, times int) error {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		greeting, err := r.greet(ctx, net.JoinHostPort(address, "80"))
-		if err == nil && greeting.Run != r.home.id {
+		if err == nil && greeting.Run != r.scope.id {
 			return errors.New("the answer is not from a probe of this run")
 		}
 		return err

@@ -25,8 +25,8 @@ const (
 
 // cleanUp removes the objects of this run and of the abandoned ones, and reports whether nothing is left in the cloud or
 // on the nodes.
-func (r *run) cleanUp(ctx context.Context, abandoned []home) bool {
-	r.set(CheckCleanup, Running, "deleting %s", r.home.anchor())
+func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
+	r.set(CheckCleanup, Running, "deleting %s", r.scope.describeRoot())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -37,10 +37,10 @@ func (r *run) cleanUp(ctx context.Context, abandoned []home) bool {
 		}
 	}()
 	var removals []*removal
-	for _, h := range append([]home{r.home}, abandoned...) {
-		removals = append(removals, &removal{run: r, of: h, began: time.Now()})
+	for _, s := range append([]runScope{r.scope}, abandoned...) {
+		removals = append(removals, &removal{run: r, of: s, began: time.Now()})
 	}
-	left := []string{r.home.anchor()}
+	left := []string{r.scope.describeRoot()}
 	clean := r.until(ctx, r.cleanupTimeout(), func(ctx context.Context) bool {
 		var now []string
 		for _, one := range removals {
@@ -81,22 +81,22 @@ func (r *run) cleanupTimeout() time.Duration {
 }
 
 func (r *run) noteWhatIsLeft() {
-	if r.home.shared() {
+	if r.scope.shared() {
 		kinds := "pod,service,pvc"
 		if r.SnapshotClass != "" {
 			kinds += ",volumesnapshot"
 		}
-		r.note("See what is left with `kubectl -n %s get %s -l %s=%s`. The next run in this namespace removes it.", r.home.namespace, kinds, instanceLabel, r.home.id)
+		r.note("See what is left with `kubectl -n %s get %s -l %s=%s`. The next run in this namespace removes it.", r.scope.namespace, kinds, instanceLabel, r.scope.id)
 		return
 	}
-	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.home.namespace)
+	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.scope.namespace)
 }
 
 // removal is the removal of one run's objects. They are deleted directly, since the namespace controller waits five
 // seconds first.
 type removal struct {
 	*run
-	of           home
+	of           runScope
 	began, empty time.Time
 	// deleting: the deletion has begun. stuck: the run's namespace is empty, and stays.
 	deleting, stuck bool
@@ -115,7 +115,7 @@ func (m *removal) advance(ctx context.Context) []string {
 	if !m.deleting && !m.of.shared() {
 		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.of.namespace, metav1.DeleteOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
-			return []string{fmt.Sprintf("%s (%v)", m.of.anchor(), err)}
+			return []string{fmt.Sprintf("%s (%v)", m.of.describeRoot(), err)}
 		}
 	}
 	m.deleting = true
@@ -145,20 +145,20 @@ func (m *removal) namespace(ctx context.Context) []string {
 // The anchor owns the copies of secrets, so Kubernetes deletes those that are not known here.
 func (m *removal) account(ctx context.Context) []string {
 	core := m.Kubernetes.CoreV1()
-	if m.of == m.home {
+	if m.of == m.scope {
 		for _, name := range m.copiedSecrets {
 			_ = core.Secrets(m.of.namespace).Delete(ctx, name, metav1.DeleteOptions{})
 		}
 	}
 	err := core.ServiceAccounts(m.of.namespace).Delete(ctx, m.of.id, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return []string{fmt.Sprintf("%s (%v)", m.of.anchor(), err)}
+		return []string{fmt.Sprintf("%s (%v)", m.of.describeRoot(), err)}
 	}
 	return nil
 }
 
 // mayHave reports whether there may be what an option of this run asks for. Another run may have had any.
-func (m *removal) mayHave(asked bool) bool { return asked || m.of != m.home }
+func (m *removal) mayHave(asked bool) bool { return asked || m.of != m.scope }
 
 // provisioning reports whether Cinder may be creating the volume. Its PersistentVolume would appear after the claim is
 // gone, and nobody would see it deleted.
@@ -167,7 +167,7 @@ func (m *removal) provisioning(ctx context.Context) bool {
 	if !m.mayHave(m.Volume) || m.deleting || !worthWaiting {
 		return false
 	}
-	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace).Get(ctx, m.of.claim(), metav1.GetOptions{})
+	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace).Get(ctx, m.of.claimName(), metav1.GetOptions{})
 	return err == nil && claim.Spec.VolumeName == "" && claim.Annotations[provisionerAnnotation] != ""
 }
 
@@ -182,12 +182,12 @@ func (m *removal) balancer(ctx context.Context) []string {
 		return nil
 	}
 	services := m.Kubernetes.CoreV1().Services(m.of.namespace)
-	service, err := services.Get(ctx, m.of.service(), metav1.GetOptions{})
+	service, err := services.Get(ctx, m.of.serviceName(), metav1.GetOptions{})
 	if absent(err) {
 		return nil
 	}
 	if err == nil && service.DeletionTimestamp == nil {
-		_ = services.Delete(ctx, m.of.service(), metav1.DeleteOptions{})
+		_ = services.Delete(ctx, m.of.serviceName(), metav1.DeleteOptions{})
 	}
 	return []string{"the load balancer"}
 }
@@ -199,7 +199,7 @@ func (m *removal) volume(ctx context.Context) []string {
 	}
 	left := []string{"the volume"}
 	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace)
-	names, claimed := []string{m.of.claim()}, false
+	names, claimed := []string{m.of.claimName()}, false
 	if m.mayHave(m.SnapshotClass != "") {
 		names = append(names, m.of.restoredClaim())
 	}
@@ -231,7 +231,7 @@ func (m *removal) pods(ctx context.Context) []string {
 	pods := m.Kubernetes.CoreV1().Pods(m.of.namespace)
 	var ofRun metav1.ListOptions
 	if m.of.shared() {
-		ofRun.LabelSelector = labels.Set{managedBy: manager, instanceLabel: m.of.id}.String()
+		ofRun.LabelSelector = labels.Set{managedByLabel: managerName, instanceLabel: m.of.id}.String()
 	}
 	list, err := pods.List(ctx, ofRun)
 	if err != nil && !absent(err) {

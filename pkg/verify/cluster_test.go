@@ -73,7 +73,7 @@ func (c *cluster) verifier() Verifier {
 			if c.requests++; c.lossy && c.requests%3 == 0 {
 				return probe.Greeting{}, errors.New("connection reset")
 			}
-			services, err := c.CoreV1().Services("").List(ctx, metav1.ListOptions{LabelSelector: managedBy})
+			services, err := c.CoreV1().Services("").List(ctx, metav1.ListOptions{LabelSelector: managedByLabel})
 			return probe.Greeting{Run: services.Items[0].Labels[instanceLabel]}, err
 		},
 	}
@@ -118,7 +118,7 @@ func (c *cluster) runPods() {
 		switch {
 		case pod.DeletionTimestamp != nil:
 			_ = pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))
-		case len(pod.Status.ContainerStatuses) > 0, pod.Labels[managedBy] != manager:
+		case len(pod.Status.ContainerStatuses) > 0, pod.Labels[managedByLabel] != managerName:
 		case pod.Spec.NodeName == "":
 			if claim, err := c.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName, metav1.GetOptions{}); err == nil && claim.Spec.VolumeName != "" {
 				pod.Spec.NodeName = pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0].MatchFields[0].Values[0]
@@ -250,7 +250,7 @@ func (c *cluster) left() []string {
 	services, _ := c.CoreV1().Services("").List(ctx, all)
 	claims, _ := c.CoreV1().PersistentVolumeClaims("").List(ctx, all)
 	volumes, _ := c.CoreV1().PersistentVolumes().List(ctx, all)
-	classes, _ := c.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{LabelSelector: managedBy})
+	classes, _ := c.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{LabelSelector: managedByLabel})
 	left := slices.Concat(names(namespaces.Items), names(pods.Items), names(services.Items), names(claims.Items), names(volumes.Items), names(classes.Items))
 	if c.snapshots != nil {
 		return append(left, c.snapshots.left()...)

@@ -62,7 +62,7 @@ func fromHop(hop *explain.Hop) Finding {
 func (d *diagnosis) fromOwnHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
 	f = fromHop(hop)
 	f.Fix = lists.Filter(f.Fix, func(line text.Command) bool {
-		return !strings.HasPrefix(string(line), "kubectl -n "+d.home.namespace+" ")
+		return !strings.HasPrefix(string(line), "kubectl -n "+d.scope.namespace+" ")
 	})
 	if what, why, cut := strings.Cut(failure, ": "); cut && strings.Contains(f.Cause, why) {
 		return f, what

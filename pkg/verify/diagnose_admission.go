@@ -107,8 +107,8 @@ func (d *diagnosis) allowanceCause(refused *refusal, object string) Finding {
 		f.Fix = []text.Command{text.Commandf("# ask for a higher %s,", string(refused.gate))}
 	}
 	f.Fix = append(f.Fix, anotherNamespace)
-	if d.home.shared() {
-		f.Fix = append(f.Fix, text.Commandf("kubectl -n %s describe resourcequota,limitrange", d.home.namespace))
+	if d.scope.shared() {
+		f.Fix = append(f.Fix, text.Commandf("kubectl -n %s describe resourcequota,limitrange", d.scope.namespace))
 	}
 	return f
 }

@@ -341,7 +341,7 @@ func TestDiagnose_OwnObjectsAreGone(t *testing.T) {
 	refused := &explain.Chain{Hops: []explain.Hop{{
 		State: explain.Broken, Cause: "Failed: over quota", Fix: []string{"openstack quota show", "kubectl -n run describe it", "kubectl -n kube-system get pods"},
 	}}}
-	o := &observation{home: home{id: "run", namespace: "run"}, balancer: outcome{failure: "no address: over quota"}, volume: outcome{failure: "no file: a timeout"}}
+	o := &observation{scope: runScope{id: "run", namespace: "run"}, balancer: outcome{failure: "no address: over quota"}, volume: outcome{failure: "no file: a timeout"}}
 	var got []string
 	for _, f := range diagnose(o, &facts{service: refused, claim: refused}) {
 		got = append(got, fmt.Sprint(f.Evidence, f.Fix))

@@ -50,7 +50,7 @@ func (r *run) readFacts(ctx context.Context) *facts {
 		all.Go(func() { f.allowance = r.readAllowance(ctx) })
 	}
 	if r.seen.lostPackets() {
-		all.Go(func() { f.underPolicy = r.noteNetworkPolicies(from.Policies(ctx, r.home.namespace).Value) })
+		all.Go(func() { f.underPolicy = r.noteNetworkPolicies(from.Policies(ctx, r.scope.namespace).Value) })
 	}
 	if explainer != nil {
 		all.Go(func() { f.readChains(ctx, explainer, &r.seen) })
@@ -69,10 +69,10 @@ func (r *run) readFacts(ctx context.Context) *facts {
 func (f *facts) readChains(ctx context.Context, explainer Explainer, seen *observation) {
 	var all sync.WaitGroup
 	if seen.balancer.failure != "" {
-		all.Go(func() { f.service, _ = explainer.Service(ctx, seen.home.namespace, seen.home.service()) })
+		all.Go(func() { f.service, _ = explainer.Service(ctx, seen.scope.namespace, seen.scope.serviceName()) })
 	}
 	if seen.volume.failure != "" {
-		all.Go(func() { f.claim, _ = explainer.Claim(ctx, seen.home.namespace, seen.home.claim()) })
+		all.Go(func() { f.claim, _ = explainer.Claim(ctx, seen.scope.namespace, seen.scope.claimName()) })
 	}
 	var mu sync.Mutex
 	f.chains = map[string]*explain.Chain{}

@@ -45,7 +45,7 @@ func (p *path) String() string {
 
 // observation is all that the probes saw.
 type observation struct {
-	home  home
+	scope runScope
 	nodes []*node
 	// pods, hosts and outside are the paths to pods, to nodes and to the egress address.
 	pods, hosts, outside []*path

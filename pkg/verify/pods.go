@@ -60,7 +60,7 @@ func (r *run) lifetime() time.Duration {
 // newPod returns a pod that passes the Pod Security Standard "restricted". It bypasses the scheduler, so that
 // it also runs on a node that is cordoned or tainted.
 func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod {
-	task.Run, task.Node, task.Timeout = cmp.Or(task.Run, r.home.id), on.Name, cmp.Or(task.Timeout, probeTimeout)
+	task.Run, task.Node, task.Timeout = cmp.Or(task.Run, r.scope.id), on.Name, cmp.Or(task.Timeout, probeTimeout)
 	argument, _ := json.Marshal(task) // a Task has nothing that fails
 	image := r.Images[on.image]
 	return &v1.Pod{
@@ -71,7 +71,7 @@ func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod 
 			RestartPolicy:                 v1.RestartPolicyNever,
 			ActiveDeadlineSeconds:         new(int64(r.lifetime().Seconds())),
 			TerminationGracePeriodSeconds: new(int64(1)),
-			ServiceAccountName:            r.home.account(),
+			ServiceAccountName:            r.scope.accountName(),
 			AutomountServiceAccountToken:  new(false),
 			EnableServiceLinks:            new(false),
 			ImagePullSecrets:              r.pullSecrets,
@@ -95,7 +95,7 @@ func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod 
 }
 
 func (r *run) podMeta(as role, suffix string) metav1.ObjectMeta {
-	meta := r.meta(r.home.name(string(as) + suffix))
+	meta := r.objectMeta(r.scope.objectName(string(as) + suffix))
 	meta.Labels[roleLabel] = string(as)
 	return meta
 }
@@ -134,13 +134,13 @@ func (r *run) createPod(ctx context.Context, pod *v1.Pod) error {
 	if err != nil {
 		return err
 	}
-	_, err = create(ctx, r.Kubernetes.CoreV1().Pods(r.home.namespace).Create, pod)
+	_, err = create(ctx, r.Kubernetes.CoreV1().Pods(r.scope.namespace).Create, pod)
 	return err
 }
 
 // listPods returns the pods of a role by their names; none after an error, which the next call may not have.
 func (r *run) listPods(ctx context.Context, as role) map[string]*v1.Pod {
-	list, err := r.Kubernetes.CoreV1().Pods(r.home.namespace).List(ctx, metav1.ListOptions{LabelSelector: r.home.podsOf(as).String()})
+	list, err := r.Kubernetes.CoreV1().Pods(r.scope.namespace).List(ctx, metav1.ListOptions{LabelSelector: r.scope.podLabels(as).String()})
 	if err != nil {
 		return nil
 	}
@@ -198,7 +198,7 @@ func describe(pod *v1.Pod) string {
 // warnings returns the latest warning about each object of the namespace, by its name; none if they cannot be read.
 func (r *run) warnings(ctx context.Context) map[string]string {
 	// A kubelet without a cluster DNS says so of every pod, and starts it.
-	return r.warningsIn(ctx, r.home.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
+	return r.warningsIn(ctx, r.scope.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
 }
 
 // warningsIn is warnings for any namespace, and for some reasons.

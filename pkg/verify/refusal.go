@@ -96,8 +96,9 @@ func create[T any](ctx context.Context, call func(context.Context, T, metav1.Cre
 	}
 }
 
-// adviceForAnchor ends the error of a run that could not begin; "" if nothing was refused.
-func adviceForAnchor(err error) string {
+// adviceForRootObject returns the advice to append to the error if the root object was refused, and "" for any other
+// error.
+func adviceForRootObject(err error) string {
 	switch refused := refusalOf(err); {
 	case refused == nil:
 		return ""

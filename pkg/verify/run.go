@@ -92,8 +92,8 @@ type Verifier struct {
 type run struct {
 	Verifier
 	Options
-	home      home
-	anchorUID types.UID
+	scope   runScope
+	rootUID types.UID
 	// quotasBefore are those of a shared namespace, before the run has taken anything of them.
 	quotasBefore []v1.ResourceQuota
 	// class is the StorageClass of the volume, if there is to be one.
@@ -121,14 +121,14 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	r.report.Namespace = r.home.namespace
-	r.seen.home = r.home
+	r.report.Namespace = r.scope.namespace
+	r.seen.scope = r.scope
 
 	var background sync.WaitGroup
 	alive, stop := context.WithCancel(ctx)
 	defer stop()
-	background.Go(func() { r.keepAlive(alive) })
-	var abandoned []home
+	background.Go(func() { r.sendHeartbeats(alive) })
+	var abandoned []runScope
 	var search sync.WaitGroup
 	search.Go(func() { abandoned = r.findAbandoned(ctx) })
 
@@ -215,7 +215,7 @@ func (r *run) prepare(ctx context.Context) error {
 	if r.Namespace != "" {
 		r.quotasBefore = r.listQuotas(ctx, r.Namespace)
 	}
-	return r.settle(ctx)
+	return r.createRootObject(ctx)
 }
 
 // check runs all checks, those that do not depend on each other at the same time.

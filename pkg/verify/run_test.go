@@ -153,7 +153,7 @@ func TestRun_HarmlessWarningIsNoCause(t *testing.T) {
 		}
 	}
 	c := newCluster(t, 1, warning("FailedCreatePodSandBox", 1), warning("MissingClusterDNS", 2))
-	r := &run{Verifier: c.verifier(), home: home{id: "run", namespace: "run"}}
+	r := &run{Verifier: c.verifier(), scope: runScope{id: "run", namespace: "run"}}
 	if got := r.warnings(t.Context())["server"]; got != "FailedCreatePodSandBox" {
 		t.Errorf("got %q", got)
 	}
@@ -181,12 +181,12 @@ func TestRun_RemovesOnlyKilledRuns(t *testing.T) {
 		namespace := func(name string, labels map[string]string) *v1.Namespace {
 			return &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
 		}
-		ours := map[string]string{managedBy: manager}
+		ours := map[string]string{managedByLabel: managerName}
 		c := newCluster(t, 2, namespace("underlay-verify-dead", ours), namespace("underlay-verify-alive", ours),
 			namespace("underlay-verify-notes", nil), namespace("copied-labels", ours),
 			&v1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "underlay-verify-dead", Name: serviceName, Finalizers: []string{"example.org/x"}}})
-		other := &run{Verifier: c.verifier(), home: home{id: "underlay-verify-alive", namespace: "underlay-verify-alive"}}
-		go other.keepAlive(t.Context())
+		other := &run{Verifier: c.verifier(), scope: runScope{id: "underlay-verify-alive", namespace: "underlay-verify-alive"}}
+		go other.sendHeartbeats(t.Context())
 		report := c.run(t.Context(), c.verifier(), options())
 		if got, want := fmt.Sprint(c.left()), "[copied-labels underlay-verify-alive underlay-verify-notes]"; got != want || !strings.HasSuffix(checksOf(report), "also of 1 killed run") {
 			t.Errorf("got %s, want %s\n%s", got, want, checksOf(report))

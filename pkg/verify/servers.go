@@ -87,7 +87,7 @@ func (r *run) startServers(ctx context.Context) {
 	total := step.Count(len(r.seen.nodes), "node")
 	r.set(CheckProbes, Running, "starting on %s", total)
 	var pending []*starting
-	err := r.furnish(ctx)
+	err := r.createPodPrerequisites(ctx)
 	for i, n := range r.seen.nodes {
 		switch {
 		case err != nil:
@@ -155,7 +155,7 @@ func (r *run) advanceServer(ctx context.Context, s *starting, impatient bool) {
 		}
 	case unusable && next < len(r.Images):
 		s.firstFailure = cmp.Or(s.firstFailure, failure)
-		_ = r.Kubernetes.CoreV1().Pods(r.home.namespace).Delete(ctx, s.pod.Name, metav1.DeleteOptions{}) // else the cleanup does
+		_ = r.Kubernetes.CoreV1().Pods(r.scope.namespace).Delete(ctx, s.pod.Name, metav1.DeleteOptions{}) // else the cleanup does
 		s.image = next
 		r.createServer(ctx, s)
 	case ended(s.pod) || unusable && impatient:

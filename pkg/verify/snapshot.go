@@ -109,14 +109,14 @@ func (c *snapshotCheck) steps() []snapshotStep {
 	}
 	if c.snapshotClass.isIncremental() {
 		steps = append(steps, []snapshotStep{
-			{"restore the second snapshot", theClaim, c.claimRestored(c.home.secondSnapshot())},
+			{"restore the second snapshot", theClaim, c.claimRestored(c.scope.secondSnapshot())},
 			{"restore the second snapshot", theProbes, c.compareSecond},
 			{"delete the restored volume", theClaim, c.deleteRestored},
 		}...)
 	}
 	return append(steps, []snapshotStep{
 		{"delete the second snapshot", theSnapshot, c.deleteSecond},
-		{"restore the first snapshot", theClaim, c.claimRestored(c.home.firstSnapshot())},
+		{"restore the first snapshot", theClaim, c.claimRestored(c.scope.firstSnapshot())},
 		{"restore the first snapshot", theProbes, c.compareFirst},
 	}...)
 }
@@ -157,27 +157,27 @@ func (c *snapshotCheck) change(ctx context.Context) error {
 	return err
 }
 
-func (c *snapshotCheck) changedRun() string { return c.home.id + "-changed" }
+func (c *snapshotCheck) changedRun() string { return c.scope.id + "-changed" }
 
 func (c *snapshotCheck) takeFirst(ctx context.Context) error {
-	return c.take(ctx, c.home.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
+	return c.take(ctx, c.scope.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
 }
 
 func (c *snapshotCheck) finishFirst(ctx context.Context) error {
-	return c.awaitSnapshot(ctx, c.home.firstSnapshot(), isReady)
+	return c.awaitSnapshot(ctx, c.scope.firstSnapshot(), isReady)
 }
 
 func (c *snapshotCheck) takeSecond(ctx context.Context) error {
-	return c.take(ctx, c.home.secondSnapshot(), isReady)
+	return c.take(ctx, c.scope.secondSnapshot(), isReady)
 }
 
 func isReady(s *snapshotStatus) bool { return s.ReadyToUse }
 
 func (c *snapshotCheck) take(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
-	snapshot := &volumeSnapshot{ObjectMeta: c.meta(name)}
+	snapshot := &volumeSnapshot{ObjectMeta: c.objectMeta(name)}
 	snapshot.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshot"))
-	snapshot.Spec.Class, snapshot.Spec.Source.Claim = c.home.id, c.home.claim()
-	if err := c.volumeSnapshots(c.home.namespace).create(ctx, snapshot); err != nil {
+	snapshot.Spec.Class, snapshot.Spec.Source.Claim = c.scope.id, c.scope.claimName()
+	if err := c.volumeSnapshots(c.scope.namespace).create(ctx, snapshot); err != nil {
 		return err
 	}
 	return c.awaitSnapshot(ctx, name, reached)
@@ -186,7 +186,7 @@ func (c *snapshotCheck) take(ctx context.Context, name string, reached func(*sna
 func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
 	began := time.Now()
 	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
-		switch snapshot, err := c.volumeSnapshots(c.home.namespace).get(ctx, name); {
+		switch snapshot, err := c.volumeSnapshots(c.scope.namespace).get(ctx, name); {
 		case apierrors.IsForbidden(err):
 			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
 		case apierrors.IsNotFound(err):
@@ -203,9 +203,9 @@ func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached 
 }
 
 func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
-	name := c.home.secondSnapshot()
+	name := c.scope.secondSnapshot()
 	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
-		switch gone, err := c.deleteSnapshots(ctx, c.home.namespace, name); {
+		switch gone, err := c.deleteSnapshots(ctx, c.scope.namespace, name); {
 		case apierrors.IsForbidden(err):
 			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
 		case err != nil:
@@ -213,21 +213,21 @@ func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
 		case gone:
 			return true, delay{}, nil
 		}
-		return false, delay{message: c.warningsIn(ctx, c.home.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
+		return false, delay{message: c.warningsIn(ctx, c.scope.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
 	})
 }
 
 func (c *snapshotCheck) claimRestored(snapshot string) func(context.Context) error {
 	source := &v1.TypedLocalObjectReference{APIGroup: &snapshotVersion.Group, Kind: "VolumeSnapshot", Name: snapshot}
-	return func(ctx context.Context) error { return c.claimVolume(ctx, c.home.restoredClaim(), source) }
+	return func(ctx context.Context) error { return c.claimVolume(ctx, c.scope.restoredClaim(), source) }
 }
 
 // deleteRestored frees the names and the quota of a restore for the next one.
 func (c *snapshotCheck) deleteRestored(ctx context.Context) error {
 	core := c.Kubernetes.CoreV1()
 	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
-		podErr := core.Pods(c.home.namespace).Delete(ctx, c.comparer, metav1.DeleteOptions{})
-		claimErr := core.PersistentVolumeClaims(c.home.namespace).Delete(ctx, c.home.restoredClaim(), metav1.DeleteOptions{})
+		podErr := core.Pods(c.scope.namespace).Delete(ctx, c.comparer, metav1.DeleteOptions{})
+		claimErr := core.PersistentVolumeClaims(c.scope.namespace).Delete(ctx, c.scope.restoredClaim(), metav1.DeleteOptions{})
 		if apierrors.IsForbidden(podErr) || apierrors.IsForbidden(claimErr) {
 			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, errors.Join(podErr, claimErr))
 		}
@@ -251,17 +251,17 @@ func (c *snapshotCheck) compareSecond(ctx context.Context) error {
 // compare creates its pod first, because the class may wait for a consumer.
 func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
 	nodes := c.restoreNodes(ctx)
-	j := &job{pod: c.newVolumePod(roleComparer, c.home.restoredClaim(), task, nodes)}
+	j := &job{pod: c.newVolumePod(roleComparer, c.scope.restoredClaim(), task, nodes)}
 	c.comparer = j.pod.Name
 	if err := c.createPod(ctx, j.pod); err != nil {
 		return err
 	}
 	err := c.await(ctx, func(ctx context.Context) (bool, delay, error) {
-		claim, err := c.Kubernetes.CoreV1().PersistentVolumeClaims(c.home.namespace).Get(ctx, c.home.restoredClaim(), metav1.GetOptions{})
+		claim, err := c.Kubernetes.CoreV1().PersistentVolumeClaims(c.scope.namespace).Get(ctx, c.scope.restoredClaim(), metav1.GetOptions{})
 		if err != nil {
 			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		}
-		why := c.restoreDelay(ctx, c.home)
+		why := c.restoreDelay(ctx, c.scope)
 		if why.message == "" && claim.Annotations[provisionerAnnotation] == "" {
 			why.message = c.warnings(ctx)[j.pod.Name] // the scheduler's
 		}
@@ -272,7 +272,7 @@ func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
 		return err
 	}
 	c.progress = "compare the restored data"
-	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) { c.show(c.warningsIn(ctx, c.home.namespace, reasonIs("FailedMount"))[j.pod.Name]) })
+	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) { c.show(c.warningsIn(ctx, c.scope.namespace, reasonIs("FailedMount"))[j.pod.Name]) })
 	switch {
 	case j.err != nil:
 		return fmt.Errorf("%w: %w", errNotMounted, j.err)

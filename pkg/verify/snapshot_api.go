@@ -141,7 +141,9 @@ func (r *run) unknownSnapshotClass(ctx context.Context) error {
 	if apierrors.IsNotFound(err) {
 		return fmt.Errorf("the cluster has no API %s: install the CRDs and the snapshot controller of external-snapshotter", snapshotVersion)
 	}
-	all = lists.Filter(all, func(c snapshotClass) bool { return c.Driver == block.DriverName && c.Labels[managedBy] != manager })
+	all = lists.Filter(all, func(c snapshotClass) bool {
+		return c.Driver == block.DriverName && c.Labels[managedByLabel] != managerName
+	})
 	if len(all) == 0 {
 		return fmt.Errorf("found no VolumeSnapshotClass %s", r.SnapshotClass)
 	}

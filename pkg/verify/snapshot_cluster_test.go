@@ -256,6 +256,6 @@ func (s *snapshotter) runProbe(pod *v1.Pod, task probe.Task) string {
 
 // left returns what there is of runs, in Kubernetes and in Cinder.
 func (s *snapshotter) left() []string {
-	copies := slices.DeleteFunc(s.classes(), func(c snapshotClass) bool { return c.Labels[managedBy] == "" })
+	copies := slices.DeleteFunc(s.classes(), func(c snapshotClass) bool { return c.Labels[managedByLabel] == "" })
 	return slices.Concat(names(copies), names(s.snapshots()), slices.Sorted(maps.Keys(s.backups)), slices.Sorted(maps.Keys(s.restores)))
 }

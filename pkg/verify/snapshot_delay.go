@@ -50,8 +50,8 @@ func (s *snapshotStatus) delay() delay {
 }
 
 // restoreDelay returns the provisioner's latest error for a run's restored claim.
-func (r *run) restoreDelay(ctx context.Context, of home) delay {
-	return delayOf(r.warningsIn(ctx, of.namespace, reasonIs("ProvisioningFailed"))[of.restoredClaim()])
+func (r *run) restoreDelay(ctx context.Context, scope runScope) delay {
+	return delayOf(r.warningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaim()])
 }
 
 func reasonIs(wanted string) func(string) bool {

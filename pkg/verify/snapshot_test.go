@@ -324,7 +324,7 @@ func withoutCRDs(s *snapshotter) {
 func TestSnapshot_KilledRunNeedsNoSnapshotAPI(t *testing.T) {
 	for _, change := range []func(*snapshotter){withoutCRDs, forbidding("*", "*")} {
 		synctest.Test(t, func(t *testing.T) {
-			c, s := newSnapshotCluster(t, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "underlay-verify-dead", Labels: map[string]string{managedBy: manager}}})
+			c, s := newSnapshotCluster(t, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "underlay-verify-dead", Labels: map[string]string{managedByLabel: managerName}}})
 			change(s)
 			c.want(c.run(t.Context(), c.verifier(), options()), Passed, "")
 		})

@@ -141,17 +141,17 @@ func (r *run) createClaim(ctx context.Context) error {
 	if _, err := r.Kubernetes.StorageV1().StorageClasses().Create(ctx, class, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("copy StorageClass %s: %w", r.class.Name, err)
 	}
-	return r.claimVolume(ctx, r.home.claim(), nil)
+	return r.claimVolume(ctx, r.scope.claimName(), nil)
 }
 
 // claimVolume creates a claim of the run's class. source may be nil.
 func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLocalObjectReference) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := create(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.home.namespace).Create, &v1.PersistentVolumeClaim{
-		ObjectMeta: r.meta(name),
+	_, err := create(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.scope.namespace).Create, &v1.PersistentVolumeClaim{
+		ObjectMeta: r.objectMeta(name),
 		Spec: v1.PersistentVolumeClaimSpec{
-			StorageClassName: &r.home.id,
+			StorageClassName: &r.scope.id,
 			DataSource:       source,
 			AccessModes:      []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce},
 			Resources:        v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse("1Gi")}},
@@ -185,12 +185,12 @@ func (r *run) newVolumePod(as role, claim string, task probe.Task, nodes []*node
 
 // useVolume runs a probe with the run's volume on one of the nodes. The job that it returns has the node and the result.
 func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline time.Time, nodes []*node) (*job, error) {
-	j := &job{pod: r.newVolumePod(as, r.home.claim(), task, nodes)}
+	j := &job{pod: r.newVolumePod(as, r.scope.claimName(), task, nodes)}
 	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
 		if as != roleWriter || j.pod.Spec.NodeName != "" {
 			return
 		}
-		if warning := r.warnings(ctx)[r.home.claim()]; warning != "" {
+		if warning := r.warnings(ctx)[r.scope.claimName()]; warning != "" {
 			r.set(CheckVolume, Running, "creating it: %s", warning)
 		}
 	})
@@ -198,7 +198,7 @@ func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline 
 		return nil, j.err
 	}
 	if j.err != nil {
-		if warning := r.warnings(ctx)[r.home.claim()]; warning != "" && j.pod.Spec.NodeName == "" {
+		if warning := r.warnings(ctx)[r.scope.claimName()]; warning != "" && j.pod.Spec.NodeName == "" {
 			return nil, errors.New(warning)
 		}
 		return nil, j.err

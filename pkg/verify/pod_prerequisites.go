@@ -13,22 +13,22 @@ import (
 	"underlay/internal/lists"
 )
 
-// furnish creates what the pods need: their account, and copies of the images' pull secrets.
-func (r *run) furnish(ctx context.Context) error {
+// createPodPrerequisites creates what the pods need: their ServiceAccount, and copies of the images' pull secrets.
+func (r *run) createPodPrerequisites(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if !r.home.shared() {
-		account := &v1.ServiceAccount{ObjectMeta: r.meta(r.home.account())}
-		if _, err := create(ctx, r.Kubernetes.CoreV1().ServiceAccounts(r.home.namespace).Create, account); err != nil {
+	if !r.scope.shared() {
+		account := &v1.ServiceAccount{ObjectMeta: r.objectMeta(r.scope.accountName())}
+		if _, err := create(ctx, r.Kubernetes.CoreV1().ServiceAccounts(r.scope.namespace).Create, account); err != nil {
 			return fmt.Errorf("create a ServiceAccount: %w", err)
 		}
 	}
-	for i, name := range r.wantedSecrets(ctx) {
-		if name.Namespace == r.home.namespace {
+	for i, name := range r.neededPullSecrets(ctx) {
+		if name.Namespace == r.scope.namespace {
 			r.pullSecrets = append(r.pullSecrets, v1.LocalObjectReference{Name: name.Name})
 			continue
 		}
-		copyName := r.home.name("pull-" + strconv.Itoa(i))
+		copyName := r.scope.objectName("pull-" + strconv.Itoa(i))
 		switch err := r.copySecret(ctx, name, copyName); {
 		case err == nil:
 			r.pullSecrets = append(r.pullSecrets, v1.LocalObjectReference{Name: copyName})
@@ -40,24 +40,25 @@ func (r *run) furnish(ctx context.Context) error {
 	return nil
 }
 
-// wantedSecrets returns the pull secrets of the options and of the images. Others can read a shared namespace, so it
-// gets no copy that the user has not asked for; the secrets of its default account take their place.
-func (r *run) wantedSecrets(ctx context.Context) []types.NamespacedName {
+// neededPullSecrets returns the pull secrets of the options and of the images. Other users can read a shared namespace,
+// so a secret is copied there only if the user has named it. The pull secrets of that namespace's default ServiceAccount
+// are used in place of the others.
+func (r *run) neededPullSecrets(ctx context.Context) []types.NamespacedName {
 	var found []types.NamespacedName
 	for _, image := range r.Images {
 		found = appendNew(found, image.PullSecrets...)
-		found = appendNew(found, r.secretsOf(ctx, image.Account)...)
+		found = appendNew(found, r.pullSecretsOf(ctx, image.Account)...)
 	}
-	if r.home.shared() {
-		found = lists.Filter(found, func(name types.NamespacedName) bool { return name.Namespace == r.home.namespace })
-		found = appendNew(found, r.secretsOf(ctx, types.NamespacedName{Namespace: r.home.namespace, Name: "default"})...)
+	if r.scope.shared() {
+		found = lists.Filter(found, func(name types.NamespacedName) bool { return name.Namespace == r.scope.namespace })
+		found = appendNew(found, r.pullSecretsOf(ctx, types.NamespacedName{Namespace: r.scope.namespace, Name: "default"})...)
 	}
 	return appendNew(slices.Clone(r.PullSecrets), found...)
 }
 
-// secretsOf returns the pull secrets of an account, which may be empty. Where the account cannot be read and has a
-// secret, the failed pull says so.
-func (r *run) secretsOf(ctx context.Context, account types.NamespacedName) []types.NamespacedName {
+// pullSecretsOf returns the pull secrets of a ServiceAccount, whose name may be empty. It ignores errors, because a
+// secret that is missing as a result is reported when the image pull fails.
+func (r *run) pullSecretsOf(ctx context.Context, account types.NamespacedName) []types.NamespacedName {
 	if account.Name == "" {
 		return nil
 	}
@@ -78,6 +79,6 @@ func (r *run) copySecret(ctx context.Context, from types.NamespacedName, to stri
 	if secret.Type != v1.SecretTypeDockerConfigJson && secret.Type != v1.SecretTypeDockercfg {
 		return fmt.Errorf("its type is %s", secret.Type)
 	}
-	_, err = create(ctx, r.Kubernetes.CoreV1().Secrets(r.home.namespace).Create, &v1.Secret{ObjectMeta: r.meta(to), Type: secret.Type, Data: secret.Data})
+	_, err = create(ctx, r.Kubernetes.CoreV1().Secrets(r.scope.namespace).Create, &v1.Secret{ObjectMeta: r.objectMeta(to), Type: secret.Type, Data: secret.Data})
 	return err
 }
