@@ -16,11 +16,12 @@ import (
 )
 
 const (
-	// podGrace is how long a kubelet has to confirm the end of a pod without a volume.
-	podGrace = 20 * time.Second
-	// namespaceGrace is how long an empty namespace may take. Kubernetes keeps it for as long as an aggregated API does
-	// not answer, which is common while pods have no network.
-	namespaceGrace = 30 * time.Second
+	// podDeleteTimeout is how long the cleanup waits for a kubelet to confirm the end of a pod without a volume. After
+	// that, the pod is force-deleted.
+	podDeleteTimeout = 20 * time.Second
+	// namespaceDeleteTimeout is how long the cleanup waits for an empty namespace to disappear. Kubernetes keeps a
+	// namespace for as long as an aggregated API does not answer, which is common while pods have no network.
+	namespaceDeleteTimeout = 30 * time.Second
 )
 
 // cleanUp removes the objects of this run and of the abandoned ones, and reports whether nothing is left in the cloud or
@@ -38,7 +39,7 @@ func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 	}()
 	var removals []*removal
 	for _, s := range append([]runScope{r.scope}, abandoned...) {
-		removals = append(removals, &removal{run: r, of: s, began: time.Now()})
+		removals = append(removals, &removal{run: r, target: s, began: time.Now()})
 	}
 	left := []string{r.scope.describeRoot()}
 	clean := r.until(ctx, r.cleanupTimeout(), func(ctx context.Context) bool {
@@ -61,7 +62,7 @@ func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 	case slices.ContainsFunc(removals, func(one *removal) bool { return one.unfinishedRestore }):
 		r.set(CheckCleanup, Failed, "Cinder may keep the volume of an unfinished restore")
 		return false
-	case slices.ContainsFunc(removals, func(one *removal) bool { return one.stuck }):
+	case slices.ContainsFunc(removals, func(one *removal) bool { return one.namespaceStuck }):
 		r.set(CheckCleanup, Passed, "only the empty namespace is still terminating")
 	case len(abandoned) > 0:
 		r.set(CheckCleanup, Passed, "nothing is left, also of %s", step.Count(len(abandoned), "killed run"))
@@ -71,9 +72,10 @@ func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 	return clean
 }
 
-// cleanupTimeout allows for a backup that is in progress, which cannot be deleted before it ends.
+// cleanupTimeout returns how long the cleanup may take. With the snapshot check it is longer, because a backup in
+// progress cannot be deleted before it ends.
 func (r *run) cleanupTimeout() time.Duration {
-	timeout := max(r.Timeout, podGrace+namespaceGrace)
+	timeout := max(r.Timeout, podDeleteTimeout+namespaceDeleteTimeout)
 	if r.SnapshotClass != "" {
 		return max(timeout, r.SnapshotTimeout)
 	}
@@ -92,149 +94,157 @@ func (r *run) noteWhatIsLeft() {
 	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.scope.namespace)
 }
 
-// removal is the removal of one run's objects. They are deleted directly, since the namespace controller waits five
-// seconds first.
+// removal tracks the deletion of one run's objects. It deletes them directly, because the namespace controller would
+// first wait five seconds.
 type removal struct {
 	*run
-	of           runScope
-	began, empty time.Time
-	// deleting: the deletion has begun. stuck: the run's namespace is empty, and stays.
-	deleting, stuck bool
-	// unfinishedRestore: the deletion began while Cinder was restoring a snapshot.
+	target            runScope
+	began, emptySince time.Time
+	// deleting is true once the deletion has begun. namespaceStuck is true if the run's namespace is empty but still
+	// exists after namespaceDeleteTimeout.
+	deleting, namespaceStuck bool
+	// snapshotsGone is true once the snapshots and the copy of their class are deleted. unfinishedRestore is true if the
+	// deletion began while Cinder was restoring a snapshot.
 	snapshotsGone, unfinishedRestore bool
 }
 
 // advance deletes what is not being deleted yet, and returns what is still there.
 func (m *removal) advance(ctx context.Context) []string {
-	if m.provisioning(ctx) {
+	if m.waitsForProvisioning(ctx) {
 		return []string{"the volume, once it exists"}
 	}
-	if m.restoring(ctx) {
+	if m.waitsForRestore(ctx) {
 		return []string{"the restored volume, once it exists"}
 	}
-	if !m.deleting && !m.of.shared() {
-		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.of.namespace, metav1.DeleteOptions{})
+	if !m.deleting && !m.target.shared() {
+		err := m.Kubernetes.CoreV1().Namespaces().Delete(ctx, m.target.namespace, metav1.DeleteOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
-			return []string{fmt.Sprintf("%s (%v)", m.of.describeRoot(), err)}
+			return []string{fmt.Sprintf("%s (%v)", m.target.describeRoot(), err)}
 		}
 	}
 	m.deleting = true
-	if left := slices.Concat(m.balancer(ctx), m.snapshots(ctx), m.volume(ctx), m.pods(ctx)); len(left) > 0 {
+	if left := slices.Concat(m.deleteBalancer(ctx), m.deleteSnapshotsAndClass(ctx), m.deleteVolume(ctx), m.deletePods(ctx)); len(left) > 0 {
 		return left
 	}
-	if m.of.shared() {
-		return m.account(ctx)
+	if m.target.shared() {
+		return m.deleteAccount(ctx)
 	}
-	return m.namespace(ctx)
+	return m.awaitNamespace(ctx)
 }
 
-func (m *removal) namespace(ctx context.Context) []string {
-	if m.empty.IsZero() {
-		m.empty = time.Now()
+func (m *removal) awaitNamespace(ctx context.Context) []string {
+	if m.emptySince.IsZero() {
+		m.emptySince = time.Now()
 	}
-	_, err := m.Kubernetes.CoreV1().Namespaces().Get(ctx, m.of.namespace, metav1.GetOptions{})
+	_, err := m.Kubernetes.CoreV1().Namespaces().Get(ctx, m.target.namespace, metav1.GetOptions{})
 	gone := apierrors.IsNotFound(err)
-	m.stuck = !gone && time.Since(m.empty) > namespaceGrace
-	if gone || m.stuck {
+	m.namespaceStuck = !gone && time.Since(m.emptySince) > namespaceDeleteTimeout
+	if gone || m.namespaceStuck {
 		return nil
 	}
 	return []string{"the namespace"}
 }
 
-// account deletes the anchor in a shared namespace, last, so that the next run finds what a killed cleanup has left.
-// The anchor owns the copies of secrets, so Kubernetes deletes those that are not known here.
-func (m *removal) account(ctx context.Context) []string {
+// deleteAccount deletes the root object in a shared namespace. It comes last, so that the next run can find what remains
+// if this cleanup is killed. The root object owns the copied Secrets, so Kubernetes deletes those of another run, whose
+// names are not known here.
+func (m *removal) deleteAccount(ctx context.Context) []string {
 	core := m.Kubernetes.CoreV1()
-	if m.of == m.scope {
+	if m.target == m.scope {
 		for _, name := range m.copiedSecrets {
-			_ = core.Secrets(m.of.namespace).Delete(ctx, name, metav1.DeleteOptions{})
+			_ = core.Secrets(m.target.namespace).Delete(ctx, name, metav1.DeleteOptions{})
 		}
 	}
-	err := core.ServiceAccounts(m.of.namespace).Delete(ctx, m.of.id, metav1.DeleteOptions{})
+	err := core.ServiceAccounts(m.target.namespace).Delete(ctx, m.target.id, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
-		return []string{fmt.Sprintf("%s (%v)", m.of.describeRoot(), err)}
+		return []string{fmt.Sprintf("%s (%v)", m.target.describeRoot(), err)}
 	}
 	return nil
 }
 
-// mayHave reports whether there may be what an option of this run asks for. Another run may have had any.
-func (m *removal) mayHave(asked bool) bool { return asked || m.of != m.scope }
+// mayHave reports whether the run that is being removed may have the objects of an optional check. For this run, that
+// depends on whether the check was requested. An abandoned run may have had any check.
+func (m *removal) mayHave(requested bool) bool { return requested || m.target != m.scope }
 
-// provisioning reports whether Cinder may be creating the volume. Its PersistentVolume would appear after the claim is
-// gone, and nobody would see it deleted.
-func (m *removal) provisioning(ctx context.Context) bool {
-	worthWaiting := m.seen.volume.failure == "" && time.Since(m.began) <= podGrace
+// waitsForProvisioning reports whether the removal should wait because Cinder may be creating the volume. Otherwise the
+// PersistentVolume would appear after its claim is gone, and the cleanup could not confirm its deletion.
+func (m *removal) waitsForProvisioning(ctx context.Context) bool {
+	worthWaiting := m.seen.volume.failure == "" && time.Since(m.began) <= podDeleteTimeout
 	if !m.mayHave(m.Volume) || m.deleting || !worthWaiting {
 		return false
 	}
-	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace).Get(ctx, m.of.claimName(), metav1.GetOptions{})
+	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace).Get(ctx, m.target.claimName(), metav1.GetOptions{})
 	return err == nil && claim.Spec.VolumeName == "" && claim.Annotations[provisionerAnnotation] != ""
 }
 
-// absent reports whether a read proves that there is nothing. What this user may not read, it has not created.
-func absent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
+// isAbsent reports whether an error proves that the object does not exist. Forbidden counts too, on the assumption that a
+// user who may not read an object has not created it.
+func isAbsent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
 
-// In what follows a failed deletion is repeated at the next call, and by Kubernetes once the anchor is deleted.
+// The following methods return the names of what still exists. They ignore a failed deletion, because the next call
+// repeats it, and so does Kubernetes once the root object is deleted.
 
-// balancer relies on the finalizer: the Service stays until its load balancer and floating IP are gone.
-func (m *removal) balancer(ctx context.Context) []string {
+// deleteBalancer deletes the Service. Its finalizer keeps the Service until its load balancer and floating IP are gone,
+// so only the Service has to be watched.
+func (m *removal) deleteBalancer(ctx context.Context) []string {
 	if !m.mayHave(m.Balancer) {
 		return nil
 	}
-	services := m.Kubernetes.CoreV1().Services(m.of.namespace)
-	service, err := services.Get(ctx, m.of.serviceName(), metav1.GetOptions{})
-	if absent(err) {
+	services := m.Kubernetes.CoreV1().Services(m.target.namespace)
+	service, err := services.Get(ctx, m.target.serviceName(), metav1.GetOptions{})
+	if isAbsent(err) {
 		return nil
 	}
 	if err == nil && service.DeletionTimestamp == nil {
-		_ = services.Delete(ctx, m.of.serviceName(), metav1.DeleteOptions{})
+		_ = services.Delete(ctx, m.target.serviceName(), metav1.DeleteOptions{})
 	}
 	return []string{"the load balancer"}
 }
 
-// volume relies on the provisioner: the PersistentVolume stays until the volume is gone.
-func (m *removal) volume(ctx context.Context) []string {
+// deleteVolume deletes the claims, waits for their PersistentVolumes to disappear, and then deletes the copy of the
+// StorageClass. The provisioner keeps a PersistentVolume until its Cinder volume is gone.
+func (m *removal) deleteVolume(ctx context.Context) []string {
 	if !m.mayHave(m.Volume) {
 		return nil
 	}
 	left := []string{"the volume"}
-	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace)
-	names, claimed := []string{m.of.claimName()}, false
+	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace)
+	names, claimed := []string{m.target.claimName()}, false
 	if m.mayHave(m.SnapshotClass != "") {
-		names = append(names, m.of.restoredClaim())
+		names = append(names, m.target.restoredClaim())
 	}
 	for _, name := range names {
 		claim, err := claims.Get(ctx, name, metav1.GetOptions{})
 		if err == nil && claim.DeletionTimestamp == nil {
 			_ = claims.Delete(ctx, name, metav1.DeleteOptions{})
 		}
-		claimed = claimed || !absent(err)
+		claimed = claimed || !isAbsent(err)
 	}
 	if claimed {
 		return left
 	}
 	volumes, err := m.Kubernetes.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
-	if err != nil && !absent(err) {
+	if err != nil && !isAbsent(err) {
 		return left
 	}
 	if err == nil && slices.ContainsFunc(volumes.Items, func(pv v1.PersistentVolume) bool {
 		claim := pv.Spec.ClaimRef
-		return claim != nil && claim.Namespace == m.of.namespace && slices.Contains(names, claim.Name)
+		return claim != nil && claim.Namespace == m.target.namespace && slices.Contains(names, claim.Name)
 	}) {
 		return left
 	}
-	_ = m.Kubernetes.StorageV1().StorageClasses().Delete(ctx, m.of.id, metav1.DeleteOptions{})
+	_ = m.Kubernetes.StorageV1().StorageClasses().Delete(ctx, m.target.id, metav1.DeleteOptions{})
 	return nil
 }
 
-func (m *removal) pods(ctx context.Context) []string {
-	pods := m.Kubernetes.CoreV1().Pods(m.of.namespace)
+func (m *removal) deletePods(ctx context.Context) []string {
+	pods := m.Kubernetes.CoreV1().Pods(m.target.namespace)
 	var ofRun metav1.ListOptions
-	if m.of.shared() {
-		ofRun.LabelSelector = labels.Set{managedByLabel: managerName, instanceLabel: m.of.id}.String()
+	if m.target.shared() {
+		ofRun.LabelSelector = labels.Set{managedByLabel: managerName, instanceLabel: m.target.id}.String()
 	}
 	list, err := pods.List(ctx, ofRun)
-	if err != nil && !absent(err) {
+	if err != nil && !isAbsent(err) {
 		return []string{"the pods"}
 	}
 	if err != nil || len(list.Items) == 0 {
@@ -244,7 +254,7 @@ func (m *removal) pods(ctx context.Context) []string {
 		switch {
 		case pod.DeletionTimestamp == nil:
 			_ = pods.Delete(ctx, pod.Name, metav1.DeleteOptions{})
-		case time.Since(m.began) > podGrace && len(pod.Spec.Volumes) == 0:
+		case time.Since(m.began) > podDeleteTimeout && len(pod.Spec.Volumes) == 0:
 			_ = pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))
 		}
 	})

@@ -7,43 +7,45 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// restoring reports whether Cinder may be restoring a snapshot, and the removal should wait for that. Once the snapshot
-// is deleted the provisioner no longer calls the driver, so the volume would get no PersistentVolume, and stay.
-func (m *removal) restoring(ctx context.Context) bool {
+// waitsForRestore reports whether the removal should wait because Cinder may be restoring a snapshot. Once the snapshot
+// is deleted, the provisioner no longer calls the driver, so the restored volume would get no PersistentVolume and would
+// never be deleted.
+func (m *removal) waitsForRestore(ctx context.Context) bool {
 	if !m.mayHave(m.SnapshotClass != "") || m.deleting {
 		return false
 	}
-	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.of.namespace).Get(ctx, m.of.restoredClaim(), metav1.GetOptions{})
-	patient := time.Since(m.began) < m.cleanupTimeout()/2
+	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace).Get(ctx, m.target.restoredClaim(), metav1.GetOptions{})
+	withinTimeout := time.Since(m.began) < m.cleanupTimeout()/2
 	if err != nil {
-		return !absent(err) && patient
+		return !isAbsent(err) && withinTimeout
 	}
 	if claim.Spec.VolumeName != "" {
 		return false
 	}
 	if claim.Annotations[provisionerAnnotation] == "" {
 		// The scheduler may be about to start the restore.
-		return time.Since(m.began) < podGrace
+		return time.Since(m.began) < podDeleteTimeout
 	}
-	if m.restoreDelay(ctx, m.of).refused {
+	if m.restoreDelay(ctx, m.target).refused {
 		return false
 	}
-	if !patient {
+	if !withinTimeout {
 		m.note("The restore into PVC %s/%s has not finished, so Cinder may keep its volume. Look for pvc-%s in `openstack volume list`.", claim.Namespace, claim.Name, claim.UID)
 		m.unfinishedRestore = true
 	}
-	return patient
+	return withinTimeout
 }
 
-// snapshots deletes the copy of the class last: the sidecar needs it to finish a snapshot that is being taken.
-func (m *removal) snapshots(ctx context.Context) []string {
+// deleteSnapshotsAndClass deletes the VolumeSnapshots, and then the copy of their class, and returns what still exists.
+// The class goes last, because the sidecar needs it to finish a snapshot that is being taken.
+func (m *removal) deleteSnapshotsAndClass(ctx context.Context) []string {
 	if !m.mayHave(m.SnapshotClass != "") || m.Dynamic == nil || m.snapshotsGone {
 		return nil
 	}
-	if gone, _ := m.deleteSnapshots(ctx, m.of.namespace, m.of.firstSnapshot(), m.of.secondSnapshot()); !gone {
+	if gone, _ := m.deleteSnapshots(ctx, m.target.namespace, m.target.firstSnapshot(), m.target.secondSnapshot()); !gone {
 		return []string{"the snapshots"}
 	}
-	if err := m.snapshotClasses().Delete(ctx, m.of.id, metav1.DeleteOptions{}); err != nil && !absent(err) {
+	if err := m.snapshotClasses().Delete(ctx, m.target.id, metav1.DeleteOptions{}); err != nil && !isAbsent(err) {
 		return []string{"the copy of the VolumeSnapshotClass"}
 	}
 	m.snapshotsGone = true

@@ -232,7 +232,7 @@ func (c *snapshotCheck) deleteRestored(ctx context.Context) error {
 			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, errors.Join(podErr, claimErr))
 		}
 		_, volumeErr := core.PersistentVolumes().Get(ctx, c.restoredVolume, metav1.GetOptions{})
-		return absent(podErr) && absent(claimErr) && absent(volumeErr), delay{}, nil
+		return isAbsent(podErr) && isAbsent(claimErr) && isAbsent(volumeErr), delay{}, nil
 	})
 }
 

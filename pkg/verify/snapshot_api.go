@@ -162,7 +162,7 @@ func (v *Verifier) deleteSnapshots(ctx context.Context, namespace string, names 
 		if exists && snapshot.DeletionTimestamp == nil || apierrors.IsForbidden(failure) {
 			failure = snapshots.Delete(ctx, name, metav1.DeleteOptions{})
 		}
-		if !exists && absent(failure) {
+		if !exists && isAbsent(failure) {
 			continue
 		}
 		gone, err = false, errors.Join(err, failure)
@@ -171,7 +171,7 @@ func (v *Verifier) deleteSnapshots(ctx context.Context, namespace string, names 
 		return false, err
 	}
 	contents, err := v.snapshotContents().list(ctx)
-	if err != nil && !absent(err) {
+	if err != nil && !isAbsent(err) {
 		return false, err
 	}
 	return !slices.ContainsFunc(contents, func(c snapshotContent) bool {
