@@ -39,13 +39,13 @@ func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) (applies 
 	var names []string
 	for i := range policies {
 		selector, err := metav1.LabelSelectorAsSelector(&policies[i].Spec.PodSelector)
-		selects := func(as role) bool { return selector.Matches(labels.Set(r.podMeta(as, "").Labels)) }
+		selects := func(podRole role) bool { return selector.Matches(labels.Set(r.podMeta(podRole, "").Labels)) }
 		if err == nil && (selects(roleServer) || selects(roleSender)) {
 			names = append(names, policies[i].Name)
 		}
 	}
 	if len(names) > 0 {
-		r.note("NetworkPolicy %s applies to the probes, and may be what drops their packets. Before any other fix, run them in a namespace without it: --namespace NAME.", Names(names))
+		r.addNote("NetworkPolicy %s applies to the probes, and may be what drops their packets. Before any other fix, run them in a namespace without it: --namespace NAME.", Names(names))
 	}
 	return len(names) > 0
 }

@@ -16,39 +16,39 @@ import (
 
 const (
 	serviceName = "probe"
-	// servingTimeout is how long a load balancer with an address may take to answer reliably. Members and security
-	// groups may follow the address.
+	// servingTimeout is how long a load balancer may take to answer reliably after it got its address. Its members and
+	// security groups may be set up later than the address.
 	servingTimeout = time.Minute
-	// addressAnnotation has the address of a load balancer whose Service shows a host name.
+	// addressAnnotation holds the IP address of a load balancer whose Service has a host name in its status.
 	addressAnnotation = "loadbalancer.openstack.org/load-balancer-address"
 )
 
-// checkBalancer requests the servers through a load balancer, from this machine. Requests from a pod would prove
-// nothing: kube-proxy takes them to the servers directly.
+// checkBalancer sends requests from this machine through a load balancer to the server pods. Requests from a pod would
+// prove nothing, because kube-proxy would deliver them without the load balancer.
 func (r *run) checkBalancer(ctx context.Context) {
-	r.set(CheckBalancer, Running, "waiting for an address")
-	address, err := r.expose(ctx)
-	// In a row, so that one node that fails every time is noticed.
-	requests := max(6, 2*len(r.seen.nodes))
+	r.setState(CheckBalancer, Running, "waiting for an address")
+	address, err := r.createService(ctx)
+	// Require several successes in a row, so that a single node that always fails is noticed.
+	requests := max(6, 2*len(r.observed.nodes))
 	if err == nil {
-		r.set(CheckBalancer, Running, "sending requests to %s", address)
-		err = r.request(ctx, address, requests)
+		r.setState(CheckBalancer, Running, "sending requests to %s", address)
+		err = r.requestRepeatedly(ctx, address, requests)
 	}
 	switch {
 	case ctx.Err() != nil:
 	case address == "":
-		r.seen.balancer.failedBy(err, theService)
-		r.set(CheckBalancer, Failed, "it has no address")
+		r.observed.balancer.failedBy(err, theService)
+		r.setState(CheckBalancer, Failed, "it has no address")
 	case err != nil:
-		r.seen.balancer = outcome{failure: err.Error(), reached: true}
-		r.set(CheckBalancer, Failed, "%s does not answer every request", address)
+		r.observed.balancer = outcome{failure: err.Error(), reached: true}
+		r.setState(CheckBalancer, Failed, "%s does not answer every request", address)
 	default:
-		r.set(CheckBalancer, Passed, "%s answered %d requests in a row", address, requests)
+		r.setState(CheckBalancer, Passed, "%s answered %d requests in a row", address, requests)
 	}
 }
 
-// expose creates the Service and returns its address.
-func (r *run) expose(ctx context.Context) (address string, err error) {
+// createService creates the Service and returns its address.
+func (r *run) createService(ctx context.Context) (address string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout+requestTimeout)
 	defer cancel()
 	services := r.Kubernetes.CoreV1().Services(r.scope.namespace)
@@ -66,13 +66,13 @@ func (r *run) expose(ctx context.Context) (address string, err error) {
 		return "", fmt.Errorf("create the Service: %w", err)
 	}
 	var warning string
-	if r.until(ctx, r.Timeout, func(ctx context.Context) bool {
+	if r.pollUntil(ctx, r.Timeout, func(ctx context.Context) bool {
 		if service, err := services.Get(ctx, meta.Name, metav1.GetOptions{}); err == nil && len(service.Status.LoadBalancer.Ingress) > 0 {
 			ingress := service.Status.LoadBalancer.Ingress[0]
 			address = cmp.Or(ingress.IP, service.Annotations[addressAnnotation], ingress.Hostname)
 		}
-		if warning = cmp.Or(r.warnings(ctx)[meta.Name], warning); warning != "" {
-			r.set(CheckBalancer, Running, "waiting for an address: %s", warning)
+		if warning = cmp.Or(r.latestWarnings(ctx)[meta.Name], warning); warning != "" {
+			r.setState(CheckBalancer, Running, "waiting for an address: %s", warning)
 		}
 		return address != ""
 	}) {
@@ -81,7 +81,7 @@ func (r *run) expose(ctx context.Context) (address string, err error) {
 	return "", fmt.Errorf("no address after %s: %s", r.Timeout, cmp.Or(warning, "the Service has no warning"))
 }
 
-func (r *run) request(ctx context.Context, address string, times int) error {
+func (r *run) requestRepeatedly(ctx context.Context, address string, times int) error {
 	answered, sent := 0, 0
 	var last error
 	once := func(ctx context.Context) error {
@@ -93,8 +93,8 @@ func (r *run) request(ctx context.Context, address string, times int) error {
 		}
 		return err
 	}
-	// A second for each request leaves time for many nodes that are far away.
-	if r.until(ctx, min(r.Timeout, servingTimeout)+time.Duration(times)*time.Second, func(ctx context.Context) bool {
+	// Allow one more second for each request, because a large cluster needs many requests and may be far away.
+	if r.pollUntil(ctx, min(r.Timeout, servingTimeout)+time.Duration(times)*time.Second, func(ctx context.Context) bool {
 		for range times {
 			sent++
 			if err := once(ctx); err != nil {

@@ -27,7 +27,7 @@ const (
 // cleanUp removes the objects of this run and of the abandoned ones, and reports whether nothing is left in the cloud or
 // on the nodes.
 func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
-	r.set(CheckCleanup, Running, "deleting %s", r.scope.describeRoot())
+	r.setState(CheckCleanup, Running, "deleting %s", r.scope.describeRoot())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -42,7 +42,7 @@ func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 		removals = append(removals, &removal{run: r, target: s, began: time.Now()})
 	}
 	left := []string{r.scope.describeRoot()}
-	clean := r.until(ctx, r.cleanupTimeout(), func(ctx context.Context) bool {
+	clean := r.pollUntil(ctx, r.cleanupTimeout(), func(ctx context.Context) bool {
 		var now []string
 		for _, one := range removals {
 			now = appendNew(now, one.advance(ctx)...)
@@ -51,23 +51,23 @@ func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 			return false
 		}
 		if left = now; len(left) > 0 {
-			r.set(CheckCleanup, Running, "deleting %s", strings.Join(left, ", "))
+			r.setState(CheckCleanup, Running, "deleting %s", strings.Join(left, ", "))
 		}
 		return len(left) == 0
 	})
 	switch {
 	case !clean:
-		r.set(CheckCleanup, Failed, "not gone yet: %s", strings.Join(left, ", "))
+		r.setState(CheckCleanup, Failed, "not gone yet: %s", strings.Join(left, ", "))
 		r.noteWhatIsLeft()
 	case slices.ContainsFunc(removals, func(one *removal) bool { return one.unfinishedRestore }):
-		r.set(CheckCleanup, Failed, "Cinder may keep the volume of an unfinished restore")
+		r.setState(CheckCleanup, Failed, "Cinder may keep the volume of an unfinished restore")
 		return false
 	case slices.ContainsFunc(removals, func(one *removal) bool { return one.namespaceStuck }):
-		r.set(CheckCleanup, Passed, "only the empty namespace is still terminating")
+		r.setState(CheckCleanup, Passed, "only the empty namespace is still terminating")
 	case len(abandoned) > 0:
-		r.set(CheckCleanup, Passed, "nothing is left, also of %s", step.Count(len(abandoned), "killed run"))
+		r.setState(CheckCleanup, Passed, "nothing is left, also of %s", step.Count(len(abandoned), "killed run"))
 	default:
-		r.set(CheckCleanup, Passed, "nothing is left")
+		r.setState(CheckCleanup, Passed, "nothing is left")
 	}
 	return clean
 }
@@ -88,10 +88,10 @@ func (r *run) noteWhatIsLeft() {
 		if r.SnapshotClass != "" {
 			kinds += ",volumesnapshot"
 		}
-		r.note("See what is left with `kubectl -n %s get %s -l %s=%s`. The next run in this namespace removes it.", r.scope.namespace, kinds, instanceLabel, r.scope.id)
+		r.addNote("See what is left with `kubectl -n %s get %s -l %s=%s`. The next run in this namespace removes it.", r.scope.namespace, kinds, instanceLabel, r.scope.id)
 		return
 	}
-	r.note("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.scope.namespace)
+	r.addNote("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.scope.namespace)
 }
 
 // removal tracks the deletion of one run's objects. It deletes them directly, because the namespace controller would
@@ -169,7 +169,7 @@ func (m *removal) mayHave(requested bool) bool { return requested || m.target !=
 // waitsForProvisioning reports whether the removal should wait because Cinder may be creating the volume. Otherwise the
 // PersistentVolume would appear after its claim is gone, and the cleanup could not confirm its deletion.
 func (m *removal) waitsForProvisioning(ctx context.Context) bool {
-	worthWaiting := m.seen.volume.failure == "" && time.Since(m.began) <= podDeleteTimeout
+	worthWaiting := m.observed.volume.failure == "" && time.Since(m.began) <= podDeleteTimeout
 	if !m.mayHave(m.Volume) || m.deleting || !worthWaiting {
 		return false
 	}
@@ -250,7 +250,7 @@ func (m *removal) deletePods(ctx context.Context) []string {
 	if err != nil || len(list.Items) == 0 {
 		return nil
 	}
-	each(list.Items, func(pod v1.Pod) {
+	forEachParallel(list.Items, func(pod v1.Pod) {
 		switch {
 		case pod.DeletionTimestamp == nil:
 			_ = pods.Delete(ctx, pod.Name, metav1.DeleteOptions{})

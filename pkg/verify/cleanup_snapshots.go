@@ -30,7 +30,7 @@ func (m *removal) waitsForRestore(ctx context.Context) bool {
 		return false
 	}
 	if !withinTimeout {
-		m.note("The restore into PVC %s/%s has not finished, so Cinder may keep its volume. Look for pvc-%s in `openstack volume list`.", claim.Namespace, claim.Name, claim.UID)
+		m.addNote("The restore into PVC %s/%s has not finished, so Cinder may keep its volume. Look for pvc-%s in `openstack volume list`.", claim.Namespace, claim.Name, claim.UID)
 		m.unfinishedRestore = true
 	}
 	return withinTimeout

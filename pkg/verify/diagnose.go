@@ -34,7 +34,7 @@ func diagnose(o *observation, f *facts) []Finding {
 	d.loadBalancer()
 	d.movedVolume()
 	d.restoredSnapshot()
-	return lists.Map(d.found.All(), viewOf)
+	return lists.Map(d.found.All(), toReportFinding)
 }
 
 // add records a cause for a check. n may be nil.

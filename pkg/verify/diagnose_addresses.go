@@ -33,7 +33,7 @@ func (d *diagnosis) blameStrayPods(c culprit) bool {
 	for _, n := range strays {
 		d.blamed[n] = true
 		cidrs := strings.Join(appendNew([]string{n.Spec.PodCIDR}, n.Spec.PodCIDRs...), ", ")
-		d.add(CheckPods, n, fmt.Sprintf("%s: %s is outside %s", n.Name, inFamily(n.server, ipv6), cidrs), Finding{Reason: DroppedOnTheWay,
+		d.add(CheckPods, n, fmt.Sprintf("%s: %s is outside %s", n.Name, firstInFamily(n.serverIPs, ipv6), cidrs), Finding{Reason: DroppedOnTheWay,
 			Cause: "The node's pods have addresses outside its pod CIDR, which routes and address pairs do not carry. Without a tunnel or allow-cluster-cidr, Cilium needs " +
 				"ipam.mode=kubernetes and Calico the IPAM HostLocal. With the CNI template, /etc/cni/net.d has the file of an earlier pod CIDR, or of another package.",
 			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}})
@@ -45,7 +45,7 @@ func (d *diagnosis) hasStrayPods(n *node, ipv6 bool) bool {
 	if d.routesOff || n.Spec.PodCIDR == "" {
 		return false
 	}
-	address := inFamily(n.server, ipv6)
+	address := firstInFamily(n.serverIPs, ipv6)
 	return address.IsValid() && !n.podCIDR(address).IsValid()
 }
 
@@ -71,9 +71,9 @@ func (d *diagnosis) blameMissingPairs() (explained map[*path]bool) {
 	}
 	for _, p := range lists.Filter(d.pods, func(p *path) bool { return p.dead() && !p.local() }) {
 		for _, n := range []*node{p.from, p.to} {
-			address := inFamily(n.server, p.ipv6())
+			address := firstInFamily(n.serverIPs, p.ipv6())
 			port, _ := d.port(n, p.ipv6())
-			if port == nil || !address.IsValid() || port.Carries(only(address)) || n.podCIDR(address).IsValid() {
+			if port == nil || !address.IsValid() || port.Carries(hostPrefix(address)) || n.podCIDR(address).IsValid() {
 				continue
 			}
 			explained[p], d.blamed[n] = true, true
@@ -85,9 +85,9 @@ func (d *diagnosis) blameMissingPairs() (explained map[*path]bool) {
 
 // hasPairForOwnIPAM reports whether the node's port allows an address of its pods outside its pod CIDRs.
 func (d *diagnosis) hasPairForOwnIPAM(n *node) bool {
-	return slices.ContainsFunc(n.server, func(address netip.Addr) bool {
+	return slices.ContainsFunc(n.serverIPs, func(address netip.Addr) bool {
 		port, _ := d.port(n, address.Is6())
-		return port != nil && !n.podCIDR(address).IsValid() && neutron.PairsCover(port.AddressPairs, only(address))
+		return port != nil && !n.podCIDR(address).IsValid() && neutron.PairsCover(port.AddressPairs, hostPrefix(address))
 	})
 }
 

@@ -40,7 +40,7 @@ func (d *diagnosis) lostOn(w way) {
 func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
 	n := p.from
 	target, _ := netip.ParseAddrPort(w.address) // invalid for a name
-	ipv6 := target.Addr().Is6() || !inFamily(n.server, false).IsValid()
+	ipv6 := target.Addr().Is6() || !firstInFamily(n.serverIPs, false).IsValid()
 	r := d.router(n, ipv6)
 	mayBeTheRouter := r != nil && !someConnect
 	translates := r.is(legacy, highlyAvailable) || r.is(distributed) && len(p.Trace.Hops) > 2
@@ -112,7 +112,7 @@ func (d *diagnosis) noSNAT(w way, p *path, r *router, ipv6, someConnect bool) Fi
 // masquerade returns the commands for the rules of manifests/node/masquerade.nft: pods keep their addresses towards pods
 // and, unless the routes are on-link, towards all in the nodes' subnets but name servers.
 func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
-	cidr := rangeWith(d.clusterCIDRs, inFamily(n.server, ipv6))
+	cidr := rangeWith(d.clusterCIDRs, firstInFamily(n.serverIPs, ipv6))
 	if !cidr.IsValid() {
 		return []text.Command{askForClusterCIDR}
 	}

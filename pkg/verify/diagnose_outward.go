@@ -61,7 +61,7 @@ func (d *diagnosis) wayToKeystone() {
 
 // outsideNameCause is for a cluster DNS that resolves Services. It forwards other names to the name servers of its node.
 func (d *diagnosis) outsideNameCause(w outward) Finding {
-	ipv6 := !inFamily(w.from.server, false).IsValid()
+	ipv6 := !firstInFamily(w.from.serverIPs, false).IsValid()
 	_, subnetID := d.port(w.from, ipv6)
 	switch {
 	case w.KeystoneName != probe.Timeout:

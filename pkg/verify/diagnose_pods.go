@@ -140,7 +140,7 @@ func (d *diagnosis) hopAtFault(c culprit) *explain.Hop { return d.faultyHop(c.no
 // routed reports whether packets for the node's pods take a route of the router. Without the cloud, the node's condition
 // tells.
 func (d *diagnosis) routed(n *node, ipv6 bool) bool {
-	cidr := n.podCIDR(inFamily(n.server, ipv6))
+	cidr := n.podCIDR(firstInFamily(n.serverIPs, ipv6))
 	if d.routesOff || !cidr.IsValid() {
 		return false
 	}
@@ -155,7 +155,7 @@ func (d *diagnosis) routed(n *node, ipv6 bool) bool {
 // paired reports whether the sender's port lets its pods' own addresses out, which a tunnel would not need.
 func (d *diagnosis) paired(p *path) bool {
 	port, _ := d.port(p.from, p.ipv6())
-	return port != nil && neutron.PairsCover(port.AddressPairs, only(p.source()))
+	return port != nil && neutron.PairsCover(port.AddressPairs, hostPrefix(p.source()))
 }
 
 func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {

@@ -99,7 +99,7 @@ func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
 			Fix: []text.Command{"# have your OpenStack administrator check that the agents are alive:", agents}}
 		if t.wrongNode != nil {
 			f.Fix = append(f.Fix, "# and remove the route on the hosts of those agents:", text.Commandf("sudo ip netns exec qrouter-%s ip route flush %s via %s",
-				r.ID, n.podCIDR(inFamily(n.server, ipv6)), inFamily(t.wrongNode.internalIPs(), ipv6)), "# or else")
+				r.ID, n.podCIDR(firstInFamily(n.serverIPs, ipv6)), firstInFamily(t.wrongNode.internalIPs(), ipv6)), "# or else")
 		} else {
 			f.Fix = append(f.Fix, "# if they are,")
 		}

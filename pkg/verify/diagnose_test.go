@@ -103,7 +103,7 @@ func routedNode(i int) *v1.Node {
 func (w *network) observe(nodes int) *observation {
 	o, number := &observation{}, map[*node]int{}
 	for i := range nodes {
-		o.nodes = append(o.nodes, &node{Node: routedNode(i), server: []netip.Addr{podAddress(i)}})
+		o.nodes = append(o.nodes, &node{Node: routedNode(i), serverIPs: []netip.Addr{podAddress(i)}})
 		number[o.nodes[i]] = i
 	}
 	egress := ""
@@ -312,7 +312,7 @@ func TestPlan_EveryNodeSendsAndReceives(t *testing.T) {
 func TestPlan_DualStack(t *testing.T) {
 	o := (&network{}).observe(2)
 	for i, n := range o.nodes {
-		n.server = append(n.server, netip.MustParseAddr(fmt.Sprintf("fd00:%d::2", i+1)))
+		n.serverIPs = append(n.serverIPs, netip.MustParseAddr(fmt.Sprintf("fd00:%d::2", i+1)))
 	}
 	o.nodes[1].Status.Addresses = append(o.nodes[1].Status.Addresses, v1.NodeAddress{Type: v1.NodeInternalIP, Address: "fd01::1"})
 	toPods, toNodes := plan(o.nodes, 0)

@@ -83,7 +83,7 @@ var plainKinds = map[neutron.Backend]routerKind{neutron.UnknownBackend: ovnOrLeg
 
 // port returns the port with the node's address, or nil, and the subnet of that address.
 func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
-	address := inFamily(n.internalIPs(), ipv6)
+	address := firstInFamily(n.internalIPs(), ipv6)
 	if port = f.ports[address]; port != nil {
 		for _, ip := range port.FixedIPs {
 			if fixed, _ := netip.ParseAddr(ip.Address); fixed == address {
@@ -97,7 +97,7 @@ func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
 // router returns the router of a node, or nil. Of several it is one that has routes.
 func (f *facts) router(n *node, ipv6 bool) *router {
 	_, subnetID := f.port(n, ipv6)
-	if all := preferred(f.routers[subnetID], func(r *router) bool { return len(r.Routes) > 0 }); len(all) > 0 {
+	if all := filterOrAll(f.routers[subnetID], func(r *router) bool { return len(r.Routes) > 0 }); len(all) > 0 {
 		return all[0]
 	}
 	return nil

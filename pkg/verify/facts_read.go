@@ -46,19 +46,19 @@ func (r *run) readFacts(ctx context.Context) *facts {
 	f := &facts{routesOff: r.RoutesOff, onLink: r.OnLink, clusterCIDRs: r.ClusterCIDRs, options: r.Options}
 	from, explainer := r.newSnapshot()
 	var all sync.WaitGroup
-	if r.seen.hasRefusal() {
+	if r.observed.hasRefusal() {
 		all.Go(func() { f.allowance = r.readAllowance(ctx) })
 	}
-	if r.seen.lostPackets() {
+	if r.observed.lostPackets() {
 		all.Go(func() { f.underPolicy = r.noteNetworkPolicies(from.Policies(ctx, r.scope.namespace).Value) })
 	}
 	if explainer != nil {
-		all.Go(func() { f.readChains(ctx, explainer, &r.seen) })
+		all.Go(func() { f.readChains(ctx, explainer, &r.observed) })
 	}
 	if r.Cloud != nil {
-		err := f.readCloud(ctx, from, r.Cloud, r.seen.nodes)
+		err := f.readCloud(ctx, from, r.Cloud, r.observed.nodes)
 		if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-			r.note("The causes may be incomplete, because the cloud could not be read: %s", cloud.Text(err))
+			r.addNote("The causes may be incomplete, because the cloud could not be read: %s", cloud.Text(err))
 		}
 	}
 	all.Wait()
@@ -66,25 +66,25 @@ func (r *run) readFacts(ctx context.Context) *facts {
 }
 
 // readChains leaves out a chain that cannot be read. The reason is that of readCloud.
-func (f *facts) readChains(ctx context.Context, explainer Explainer, seen *observation) {
+func (f *facts) readChains(ctx context.Context, explainer Explainer, observed *observation) {
 	var all sync.WaitGroup
-	if seen.balancer.failure != "" {
-		all.Go(func() { f.service, _ = explainer.Service(ctx, seen.scope.namespace, seen.scope.serviceName()) })
+	if observed.balancer.failure != "" {
+		all.Go(func() { f.service, _ = explainer.Service(ctx, observed.scope.namespace, observed.scope.serviceName()) })
 	}
-	if seen.volume.failure != "" {
-		all.Go(func() { f.claim, _ = explainer.Claim(ctx, seen.scope.namespace, seen.scope.claimName()) })
+	if observed.volume.failure != "" {
+		all.Go(func() { f.claim, _ = explainer.Claim(ctx, observed.scope.namespace, observed.scope.claimName()) })
 	}
 	var mu sync.Mutex
 	f.chains = map[string]*explain.Chain{}
 	explainNodes := func(nodes []*node) {
-		each(nodes[:min(len(nodes), maxExplained-len(f.chains))], func(n *node) {
+		forEachParallel(nodes[:min(len(nodes), maxExplained-len(f.chains))], func(n *node) {
 			chain, _ := explainer.Node(ctx, n.Name)
 			mu.Lock()
 			defer mu.Unlock()
 			f.chains[n.Name] = chain
 		})
 	}
-	suspects, bystanders := seen.suspects()
+	suspects, bystanders := observed.suspects()
 	explainNodes(suspects)
 	explainNodes(bystanders)
 	all.Wait()
@@ -138,7 +138,7 @@ func (f *facts) findPorts(ports *neutron.PortIndex, nodes []*node) {
 	for _, n := range nodes {
 		for _, address := range n.internalIPs() {
 			ofServers := lists.Filter(ports.WithAddress(address.String()), (*neutron.Port).OfServer)
-			own := preferred(ofServers, func(p *neutron.Port) bool { return strings.HasSuffix(n.Spec.ProviderID, "/"+p.DeviceID) })
+			own := filterOrAll(ofServers, func(p *neutron.Port) bool { return strings.HasSuffix(n.Spec.ProviderID, "/"+p.DeviceID) })
 			if len(own) == 1 {
 				f.ports[address] = own[0]
 			}

@@ -71,15 +71,15 @@ type leg struct {
 	reply    bool
 }
 
-func only(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, address.BitLen()) }
+func hostPrefix(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, address.BitLen()) }
 
 // arrival returns the request at the receiver's port.
 func (f *facts) arrival(p *path, protocol string) leg {
 	source := p.source()
 	if f.onLink && p.toNode() { // such packets are masqueraded
-		source = inFamily(p.from.internalIPs(), p.ipv6())
+		source = firstInFamily(p.from.internalIPs(), p.ipv6())
 	}
-	return leg{at: p.to, peer: p.from, flow: neutron.FlowTo(protocol, int(p.address.Port()), only(source))}
+	return leg{at: p.to, peer: p.from, flow: neutron.FlowTo(protocol, int(p.address.Port()), hostPrefix(source))}
 }
 
 // legs returns those at which a path may have been cut, in the order in which packets pass them.
@@ -87,7 +87,7 @@ func (f *facts) legs(p *path, protocol string) []leg {
 	in := f.arrival(p, protocol)
 	out := leg{at: p.from, peer: p.to, flow: in.flow}
 	out.flow.Direction = neutron.Egress
-	out.flow.Remote = only(p.address.Addr())
+	out.flow.Remote = hostPrefix(p.address.Addr())
 	replies := []leg{
 		{at: p.to, peer: p.from, flow: in.flow.Replies(), reply: true},
 		{at: p.from, peer: p.to, flow: out.flow.Replies(), reply: true},

@@ -12,21 +12,22 @@ import (
 	"underlay/pkg/migration"
 )
 
-// Image is an image with the probe.
+// Image is a container image that contains the probe.
 type Image struct {
 	Name string
-	// Program is the path of the controller manager or of the CSI driver in it.
+	// Program is the path, in the image, of the controller manager or the CSI driver. Both can run as the probe.
 	Program    string
 	PullPolicy v1.PullPolicy
-	// PullSecrets are copied into the namespace of the run, and so are those of Account, which may be empty.
+	// PullSecrets are copied into the run's namespace. So are the pull secrets of the ServiceAccount Account, if that is
+	// set.
 	PullSecrets []types.NamespacedName
 	Account     types.NamespacedName
 }
 
-func pathOf(p migration.Program) string { return "/bin/" + string(p) }
+func programPath(p migration.Program) string { return "/bin/" + string(p) }
 
-// ImagesOf returns the images of workloads, which may be nil. Those that look like Underlay's come first, and otherwise
-// the order stays.
+// ImagesOf returns the images of the workloads, and skips nil workloads. Images that look like Underlay's come first, and
+// otherwise the order is kept.
 func ImagesOf(workloads ...*migration.Running) []Image {
 	workloads = lists.Filter(workloads, func(w *migration.Running) bool { return w != nil })
 	var images []Image
@@ -36,7 +37,7 @@ func ImagesOf(workloads ...*migration.Running) []Image {
 			continue
 		}
 		image := Image{
-			Name: c.Image, Program: pathOf(w.Program), PullPolicy: c.ImagePullPolicy,
+			Name: c.Image, Program: programPath(w.Program), PullPolicy: c.ImagePullPolicy,
 			Account: types.NamespacedName{Namespace: w.Meta.Namespace, Name: w.Workload.Account()},
 		}
 		for _, secret := range w.Pod.ImagePullSecrets {
@@ -47,8 +48,8 @@ func ImagesOf(workloads ...*migration.Running) []Image {
 	return images
 }
 
-// ImagesNamed returns an image with each of the programs that it may have, the likelier first. It is pulled as the first
-// of the cluster's images is, if there is one.
+// ImagesNamed returns one Image for each program that the named image may contain, the more likely program first. They
+// use the pull policy and the pull secrets of the first image in cluster, if there is one.
 func ImagesNamed(name string, cluster []Image) []Image {
 	var like Image
 	if len(cluster) > 0 {
@@ -60,7 +61,7 @@ func ImagesNamed(name string, cluster []Image) []Image {
 	}
 	var images []Image
 	for _, program := range programs {
-		like.Name, like.Program, like.PullPolicy = name, pathOf(program), cmp.Or(like.PullPolicy, v1.PullIfNotPresent)
+		like.Name, like.Program, like.PullPolicy = name, programPath(program), cmp.Or(like.PullPolicy, v1.PullIfNotPresent)
 		images = append(images, like)
 	}
 	return images

@@ -12,16 +12,18 @@ import (
 	"underlay/pkg/migration"
 )
 
-// Keystone is the one address outside that every cluster on OpenStack knows.
+// Keystone is the target of the Keystone check. Its address is the only one outside the cluster that every cluster on
+// OpenStack is configured with.
 type Keystone struct {
-	// Address is a HOST:PORT. If it is "", Unchecked says why.
+	// Address is Keystone's HOST:PORT. If it is empty, the check is skipped, and Unchecked says why.
 	Address, Unchecked string
-	// Needed: the CSI controller takes the same way to the address as any pod.
+	// Needed is true if the CSI controller reaches Keystone in the same way as any other pod, so that it fails if the
+	// probes do.
 	Needed bool
 }
 
-// KeystoneOf returns the Keystone of an auth-url, which is "" if it is unknown. The workloads may be nil; driver has to
-// be one that logs in at this URL.
+// KeystoneOf returns the Keystone for an auth-url, which is "" if it is unknown. manager and driver may be nil. If driver
+// is given, it must authenticate at this URL.
 func KeystoneOf(authURL string, manager, driver *migration.Running) *Keystone {
 	parsed, err := url.Parse(authURL)
 	switch {
@@ -35,12 +37,12 @@ func KeystoneOf(authURL string, manager, driver *migration.Running) *Keystone {
 	defaultPort := map[string]string{"http": "80", "https": "443"}[parsed.Scheme]
 	return &Keystone{
 		Address: net.JoinHostPort(parsed.Hostname(), cmp.Or(parsed.Port(), defaultPort)),
-		Needed:  driver != nil && isOrdinary(&driver.Pod),
+		Needed:  driver != nil && usesPodNetworkDefaults(&driver.Pod),
 	}
 }
 
 func isLoopback(host string) bool {
-	address, _ := netip.ParseAddr(host) // invalid for a name
+	address, _ := netip.ParseAddr(host) // the zero value if host is a name
 	return host == "localhost" || address.IsLoopback()
 }
 
@@ -49,8 +51,8 @@ func usesProxy(w *migration.Running) bool {
 	return w != nil && slices.ContainsFunc([]string{"HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"}, isSet)
 }
 
-// isOrdinary reports whether a pod resolves names and sends packets as the probes do.
-func isOrdinary(pod *v1.PodSpec) bool {
+// usesPodNetworkDefaults reports whether a pod resolves names and sends packets in the same way as the probes.
+func usesPodNetworkDefaults(pod *v1.PodSpec) bool {
 	asksClusterDNS := cmp.Or(pod.DNSPolicy, v1.DNSClusterFirst) == v1.DNSClusterFirst && pod.DNSConfig == nil
 	return asksClusterDNS && len(pod.HostAliases) == 0 && !pod.HostNetwork
 }

@@ -27,11 +27,11 @@ func plan(nodes []*node, i int) (toPods, toNodes []*path) {
 	from := nodes[i]
 	for _, at := range receiversOf(i, len(nodes)) {
 		to := nodes[at]
-		for _, own := range from.server {
-			if address := inFamily(to.server, own.Is6()); address.IsValid() {
+		for _, own := range from.serverIPs {
+			if address := firstInFamily(to.serverIPs, own.Is6()); address.IsValid() {
 				toPods = append(toPods, &path{from: from, to: to, address: netip.AddrPortFrom(address, serverPort)})
 			}
-			if address := inFamily(to.internalIPs(), own.Is6()); address.IsValid() {
+			if address := firstInFamily(to.internalIPs(), own.Is6()); address.IsValid() {
 				toNodes = append(toNodes, &path{from: from, to: to, address: netip.AddrPortFrom(address, kubeletPort(to))})
 			}
 		}
@@ -49,16 +49,16 @@ func addressesOf(paths []*path) []netip.AddrPort {
 
 // checkNetwork runs a sender on each node that has a server.
 func (r *run) checkNetwork(ctx context.Context) {
-	nodes := r.seen.serving()
+	nodes := r.observed.nodesWithServer()
 	jobs, toPods, toNodes := make([]*job, len(nodes)), make([][]*path, len(nodes)), make([][]*path, len(nodes))
 	for i, n := range nodes {
 		toPods[i], toNodes[i] = plan(nodes, i)
 		task := probe.Task{Pods: addressesOf(toPods[i]), Nodes: addressesOf(toNodes[i]), Egress: r.Egress}
 		r.addOutward(&task)
-		jobs[i] = &job{on: n, pod: r.newPod(roleSender, fmt.Sprintf("-%d", i), n, task)}
+		jobs[i] = &job{node: n, pod: r.newPod(roleSender, fmt.Sprintf("-%d", i), n, task)}
 	}
-	r.runJobs(ctx, roleSender, jobs, r.PodTimeout+probeTime, func(done int) {
-		r.set(CheckPods, Running, "results from %d of %s", done, step.Count(len(jobs), "node"))
+	r.runJobs(ctx, roleSender, jobs, r.PodTimeout+maxProbeDuration, func(done int) {
+		r.setState(CheckPods, Running, "results from %d of %s", done, step.Count(len(jobs), "node"))
 	})
 	if ctx.Err() != nil {
 		return
@@ -66,25 +66,25 @@ func (r *run) checkNetwork(ctx context.Context) {
 	for i, j := range jobs {
 		switch {
 		case j.err != nil:
-			j.on.fail(j.err)
+			j.node.fail(j.err)
 		case len(j.result.Pods) != len(toPods[i]) || len(j.result.Nodes) != len(toNodes[i]):
-			j.on.problem = "the probe's result is incomplete"
+			j.node.problem = "the probe's result is incomplete"
 		default:
-			r.seen.record(j.on, toPods[i], toNodes[i], j.result, r.Egress)
+			r.observed.record(j.node, toPods[i], toNodes[i], j.result, r.Egress)
 		}
 	}
-	for _, c := range r.seen.networkChecks() {
+	for _, c := range r.observed.networkChecks() {
 		r.setCheck(c)
 	}
-	if len(r.seen.pods) > 0 {
+	if len(r.observed.pods) > 0 {
 		r.setClearChecks()
 	}
 	r.askReceivers(ctx)
-	if slices.ContainsFunc(r.seen.outside, func(p *path) bool { return vanished(p.TCP) }) {
-		r.seen.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
+	if slices.ContainsFunc(r.observed.outside, func(p *path) bool { return vanished(p.TCP) }) {
+		r.observed.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
 	}
-	if slices.ContainsFunc(r.seen.outward, func(w outward) bool { return vanished(w.Keystone.TCP) }) {
-		r.seen.keystoneFromHere, _ = r.connect(ctx, r.Keystone.Address, probeTimeout)
+	if slices.ContainsFunc(r.observed.outward, func(w outward) bool { return vanished(w.Keystone.TCP) }) {
+		r.observed.keystoneFromHere, _ = r.connect(ctx, r.Keystone.Address, probeTimeout)
 	}
 }
 
@@ -98,26 +98,26 @@ func vanished(failure probe.Failure) bool {
 func (r *run) askReceivers(ctx context.Context) {
 	inbound := map[*node][]*path{}
 	var jobs []*job
-	for _, p := range r.seen.pods {
+	for _, p := range r.observed.pods {
 		if !p.dead() || p.local() {
 			continue
 		}
 		if inbound[p.to] == nil {
-			task := probe.Task{Ask: netip.AddrPortFrom(p.to.server[0], serverPort)}
-			jobs = append(jobs, &job{on: p.to, pod: r.newPod(roleAsker, fmt.Sprintf("-%d", len(jobs)), p.to, task)})
+			task := probe.Task{Ask: netip.AddrPortFrom(p.to.serverIPs[0], serverPort)}
+			jobs = append(jobs, &job{node: p.to, pod: r.newPod(roleAsker, fmt.Sprintf("-%d", len(jobs)), p.to, task)})
 		}
 		inbound[p.to] = append(inbound[p.to], p)
 	}
 	if len(jobs) == 0 {
 		return
 	}
-	r.set(CheckCleanup, Waiting, "after the search for the causes")
+	r.setState(CheckCleanup, Waiting, "after the search for the causes")
 	r.runJobs(ctx, roleAsker, jobs, r.PodTimeout+probeTimeout, func(int) {})
 	for _, j := range jobs {
 		if refused := refusalOf(j.err); refused != nil {
-			r.note("The causes are less exact, because the probes that tell lost requests from lost replies were refused by %s.", refused.by())
+			r.addNote("The causes are less exact, because the probes that tell lost requests from lost replies were refused by %s.", refused.by())
 		}
-		for _, p := range inbound[j.on] {
+		for _, p := range inbound[j.node] {
 			p.arrived = j.result != nil && slices.Contains(j.result.Arrivals, probe.Arrival{Node: p.from.Name, IPv6: p.ipv6()})
 		}
 	}

@@ -37,7 +37,7 @@ func (p *path) short() bool       { return p.UDP == "" && p.Largest < p.MTU }
 func (p *path) silent() bool { return p.TCP != "" && p.TCP != probe.Refused }
 
 // source is an address of the sender's pods.
-func (p *path) source() netip.Addr { return inFamily(p.from.server, p.ipv6()) }
+func (p *path) source() netip.Addr { return firstInFamily(p.from.serverIPs, p.ipv6()) }
 
 func (p *path) String() string {
 	return fmt.Sprintf("%s to %s (%s)", p.from.Name, p.to.Name, p.address.Addr())
@@ -100,9 +100,9 @@ func (o *observation) lostPackets() bool {
 	return lostOutward || o.balancer.reached || slices.ContainsFunc(slices.Concat(o.pods, o.hosts, o.outside), (*path).failed)
 }
 
-// serving returns the nodes whose server is ready.
-func (o *observation) serving() []*node {
-	return lists.Filter(o.nodes, func(n *node) bool { return n.server != nil })
+// nodesWithServer returns the nodes whose server pod is ready.
+func (o *observation) nodesWithServer() []*node {
+	return lists.Filter(o.nodes, func(n *node) bool { return n.serverIPs != nil })
 }
 
 func (o *observation) record(from *node, toPods, toNodes []*path, result *probe.Result, egress string) {
@@ -149,7 +149,7 @@ func (o *observation) networkChecks() []Check {
 		size = fmt.Sprintf("%d to %d", smallest, largest)
 	}
 	pods := "TCP and UDP on " + step.Count(len(o.pods), "path")
-	if len(o.serving()) == 1 {
+	if len(o.nodesWithServer()) == 1 {
 		pods += ", within the only node"
 	}
 	return []Check{
@@ -166,7 +166,7 @@ func (o *observation) networkChecks() []Check {
 // say nothing about the network between the nodes.
 func (o *observation) answered(usable func(*path) bool) []*path {
 	paths := lists.Filter(o.pods, usable)
-	if len(o.serving()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.local() }) {
+	if len(o.nodesWithServer()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.local() }) {
 		return nil
 	}
 	return paths

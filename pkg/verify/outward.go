@@ -73,13 +73,13 @@ func (o *Options) addOutward(task *probe.Task) {
 
 // awaitDNS gives the DNS of a cluster that was just installed as much time to start as the probes have.
 func (r *run) awaitDNS(ctx context.Context) {
-	r.until(ctx, r.PodTimeout, func(ctx context.Context) bool {
+	r.pollUntil(ctx, r.PodTimeout, func(ctx context.Context) bool {
 		state := r.readDNS(ctx)
 		if ctx.Err() == nil {
-			r.seen.dns = state
+			r.observed.dns = state
 		}
 		if state == dnsStarting {
-			r.set(CheckDNS, Running, "waiting for the pods of the cluster's DNS")
+			r.setState(CheckDNS, Running, "waiting for the pods of the cluster's DNS")
 		}
 		return state != dnsStarting
 	})
@@ -111,7 +111,7 @@ func (r *run) readDNS(ctx context.Context) clusterDNS {
 
 // setClearChecks ends those of the two checks whose result needs no facts.
 func (r *run) setClearChecks() {
-	for _, c := range r.seen.outwardChecks(&facts{options: r.Options}) {
+	for _, c := range r.observed.outwardChecks(&facts{options: r.Options}) {
 		if c.State == Failed || c.State == Warning {
 			c.State = Running
 		}

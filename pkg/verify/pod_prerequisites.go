@@ -34,7 +34,7 @@ func (r *run) createPodPrerequisites(ctx context.Context) error {
 			r.pullSecrets = append(r.pullSecrets, v1.LocalObjectReference{Name: copyName})
 			r.copiedSecrets = append(r.copiedSecrets, copyName)
 		case ctx.Err() == nil:
-			r.note("The probes run without the pull secret %s: %v.", name, err)
+			r.addNote("The probes run without the pull secret %s: %v.", name, err)
 		}
 	}
 	return nil

@@ -18,36 +18,41 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// role is what a pod is for. It is a label, and begins the pod's name.
+// role is the purpose of a probe pod. It is the value of roleLabel, and a part of the pod's name.
 type role string
 
 const (
 	roleLabel = "app.kubernetes.io/component"
 
+	// roleServer answers the requests of roleSender. roleAsker asks a server pod which requests have arrived. roleWriter
+	// and roleReader write and read the file of the volume check.
 	roleServer role = "server"
 	roleSender role = "sender"
 	roleAsker  role = "asker"
 	roleWriter role = "writer"
 	roleReader role = "reader"
 
+	// roleFiller writes the data of the snapshot check, roleChanger overwrites it after the first snapshot, and
+	// roleComparer compares a restored volume with the expected data.
 	roleFiller   role = "filler"
 	roleChanger  role = "changer"
 	roleComparer role = "comparer"
 )
 
 const (
-	// serverPort is where servers answer.
+	// serverPort is the TCP and UDP port of the server pods.
 	serverPort = 8080
-	// probeTimeout is how long a probe tries to get an answer, and probeTime more than it can take in all.
-	probeTimeout = 5 * time.Second
-	probeTime    = 20 * time.Second
+	// probeTimeout is how long a probe tries to get one answer. maxProbeDuration is an upper bound for a probe's whole
+	// task.
+	probeTimeout     = 5 * time.Second
+	maxProbeDuration = 20 * time.Second
 	// probeUser is the user of the controller manager's image.
 	probeUser int64 = 65532
 )
 
-// lifetime is longer than a run needs its pods. They end by themselves after it.
-func (r *run) lifetime() time.Duration {
-	lifetime := 3*(r.PodTimeout+probeTime) + time.Minute
+// podLifetime returns the time after which the pods end by themselves. It is longer than a run needs them.
+func (r *run) podLifetime() time.Duration {
+	lifetime := 3*(r.PodTimeout+maxProbeDuration) + time.Minute
 	if r.DNS {
 		lifetime += r.PodTimeout
 	}
@@ -59,17 +64,17 @@ func (r *run) lifetime() time.Duration {
 
 // newPod returns a pod that passes the Pod Security Standard "restricted". It bypasses the scheduler, so that
 // it also runs on a node that is cordoned or tainted.
-func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod {
-	task.Run, task.Node, task.Timeout = cmp.Or(task.Run, r.scope.id), on.Name, cmp.Or(task.Timeout, probeTimeout)
-	argument, _ := json.Marshal(task) // a Task has nothing that fails
-	image := r.Images[on.image]
+func (r *run) newPod(podRole role, suffix string, target *node, task probe.Task) *v1.Pod {
+	task.Run, task.Node, task.Timeout = cmp.Or(task.Run, r.scope.id), target.Name, cmp.Or(task.Timeout, probeTimeout)
+	argument, _ := json.Marshal(task) // encoding a Task cannot fail
+	image := r.Images[target.imageIndex]
 	return &v1.Pod{
-		ObjectMeta: r.podMeta(as, suffix),
+		ObjectMeta: r.podMeta(podRole, suffix),
 		Spec: v1.PodSpec{
-			NodeName:                      on.Name,
+			NodeName:                      target.Name,
 			Tolerations:                   []v1.Toleration{{Operator: v1.TolerationOpExists}},
 			RestartPolicy:                 v1.RestartPolicyNever,
-			ActiveDeadlineSeconds:         new(int64(r.lifetime().Seconds())),
+			ActiveDeadlineSeconds:         new(int64(r.podLifetime().Seconds())),
 			TerminationGracePeriodSeconds: new(int64(1)),
 			ServiceAccountName:            r.scope.accountName(),
 			AutomountServiceAccountToken:  new(false),
@@ -94,24 +99,25 @@ func (r *run) newPod(as role, suffix string, on *node, task probe.Task) *v1.Pod 
 	}
 }
 
-func (r *run) podMeta(as role, suffix string) metav1.ObjectMeta {
-	meta := r.objectMeta(r.scope.objectName(string(as) + suffix))
-	meta.Labels[roleLabel] = string(as)
+func (r *run) podMeta(podRole role, suffix string) metav1.ObjectMeta {
+	meta := r.objectMeta(r.scope.objectName(string(podRole) + suffix))
+	meta.Labels[roleLabel] = string(podRole)
 	return meta
 }
 
-// CheckOverrides returns an error if Overrides is no patch for a pod.
+// CheckOverrides returns an error if Overrides is not a valid patch for a pod.
 func (o *Options) CheckOverrides() error {
-	_, err := o.overridden(&v1.Pod{})
+	_, err := o.applyOverrides(&v1.Pod{})
 	return err
 }
 
-// overridden returns the pod with the overrides. They cannot change the name and the labels by which the run finds it.
-func (o *Options) overridden(pod *v1.Pod) (*v1.Pod, error) {
+// applyOverrides returns the pod with Overrides applied. Overrides cannot change the name and the labels by which the run
+// finds the pod.
+func (o *Options) applyOverrides(pod *v1.Pod) (*v1.Pod, error) {
 	if len(o.Overrides) == 0 {
 		return pod, nil
 	}
-	original, _ := json.Marshal(pod) // a Pod has nothing that fails
+	original, _ := json.Marshal(pod) // encoding a Pod cannot fail
 	patched, err := strategicpatch.StrategicMergePatch(original, o.Overrides, &v1.Pod{})
 	if err != nil {
 		return nil, fmt.Errorf("apply --overrides: %w", err)
@@ -130,7 +136,7 @@ func (o *Options) overridden(pod *v1.Pod) (*v1.Pod, error) {
 func (r *run) createPod(ctx context.Context, pod *v1.Pod) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	pod, err := r.overridden(pod)
+	pod, err := r.applyOverrides(pod)
 	if err != nil {
 		return err
 	}
@@ -138,9 +144,10 @@ func (r *run) createPod(ctx context.Context, pod *v1.Pod) error {
 	return err
 }
 
-// listPods returns the pods of a role by their names; none after an error, which the next call may not have.
-func (r *run) listPods(ctx context.Context, as role) map[string]*v1.Pod {
-	list, err := r.Kubernetes.CoreV1().Pods(r.scope.namespace).List(ctx, metav1.ListOptions{LabelSelector: r.scope.podLabels(as).String()})
+// listPods returns the run's pods of a role, by name. It returns nil after an error, because its callers poll and the
+// next call may succeed.
+func (r *run) listPods(ctx context.Context, podRole role) map[string]*v1.Pod {
+	list, err := r.Kubernetes.CoreV1().Pods(r.scope.namespace).List(ctx, metav1.ListOptions{LabelSelector: r.scope.podLabels(podRole).String()})
 	if err != nil {
 		return nil
 	}
@@ -151,8 +158,8 @@ func (r *run) listPods(ctx context.Context, as role) map[string]*v1.Pod {
 	return pods
 }
 
-// containerOf returns the state of the probe, whatever containers a webhook has added.
-func containerOf(pod *v1.Pod) v1.ContainerStatus {
+// probeContainerStatus returns the status of the probe's container, and ignores any containers that a webhook has added.
+func probeContainerStatus(pod *v1.Pod) v1.ContainerStatus {
 	for _, status := range pod.Status.ContainerStatuses {
 		if status.Name == "probe" {
 			return status
@@ -161,16 +168,16 @@ func containerOf(pod *v1.Pod) v1.ContainerStatus {
 	return v1.ContainerStatus{}
 }
 
-// ended reports whether the probe has ended, or will never start.
-func ended(pod *v1.Pod) bool {
-	return pod.Status.Phase == v1.PodFailed || containerOf(pod).State.Terminated != nil
+// probeEnded reports whether the probe has ended, or will never start.
+func probeEnded(pod *v1.Pod) bool {
+	return pod.Status.Phase == v1.PodFailed || probeContainerStatus(pod).State.Terminated != nil
 }
 
 // resultOf returns the result of a probe that has ended.
 func resultOf(pod *v1.Pod) (*probe.Result, error) {
-	end := containerOf(pod).State.Terminated
+	end := probeContainerStatus(pod).State.Terminated
 	if end == nil || end.ExitCode != 0 {
-		return nil, fmt.Errorf("the probe failed: %s", describe(pod))
+		return nil, fmt.Errorf("the probe failed: %s", describePodState(pod))
 	}
 	result := &probe.Result{}
 	if err := json.Unmarshal([]byte(end.Message), result); err != nil {
@@ -179,9 +186,9 @@ func resultOf(pod *v1.Pod) (*probe.Result, error) {
 	return result, nil
 }
 
-// describe says why a pod is not where it should be.
-func describe(pod *v1.Pod) string {
-	switch state := containerOf(pod).State; {
+// describePodState explains, for a message, why a pod has not started or has not succeeded.
+func describePodState(pod *v1.Pod) string {
+	switch state := probeContainerStatus(pod).State; {
 	case pod.Status.Message != "":
 		return pod.Status.Message
 	case state.Terminated != nil:
@@ -195,14 +202,15 @@ func describe(pod *v1.Pod) string {
 	return "no kubelet has started it"
 }
 
-// warnings returns the latest warning about each object of the namespace, by its name; none if they cannot be read.
-func (r *run) warnings(ctx context.Context) map[string]string {
-	// A kubelet without a cluster DNS says so of every pod, and starts it.
-	return r.warningsIn(ctx, r.scope.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
+// latestWarnings returns the message of the latest Warning event for each object in the run's namespace, by the object's
+// name. It returns nil if the events cannot be read.
+func (r *run) latestWarnings(ctx context.Context) map[string]string {
+	// A kubelet without a cluster DNS reports MissingClusterDNS for every pod, but starts the pod anyway.
+	return r.latestWarningsIn(ctx, r.scope.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
 }
 
-// warningsIn is warnings for any namespace, and for some reasons.
-func (r *run) warningsIn(ctx context.Context, namespace string, wanted func(reason string) bool) map[string]string {
+// latestWarningsIn is like latestWarnings for any namespace, and considers only the events whose reason include accepts.
+func (r *run) latestWarningsIn(ctx context.Context, namespace string, include func(reason string) bool) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := r.Kubernetes.CoreV1().Events(namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
@@ -212,7 +220,7 @@ func (r *run) warningsIn(ctx context.Context, namespace string, wanted func(reas
 	slices.SortStableFunc(list.Items, func(a, b v1.Event) int { return a.LastTimestamp.Compare(b.LastTimestamp.Time) })
 	latest := map[string]string{}
 	for i := range list.Items {
-		if event := &list.Items[i]; wanted(event.Reason) {
+		if event := &list.Items[i]; include(event.Reason) {
 			latest[event.InvolvedObject.Name] = event.Message
 		}
 	}

@@ -28,16 +28,16 @@ const (
 // State is the state of a check, or the result of a run.
 type State string
 
-// The states. A finished run has no check that is Waiting or Running, and only a run is Incomplete.
+// These are the states. A finished run has no check that is Waiting or Running. Incomplete applies only to a whole run.
 const (
 	Waiting State = "waiting"
 	Running State = "running"
 	Passed  State = "ok"
 	Failed  State = "failed"
 	Skipped State = "skipped"
-	// Warning: the check did not pass, which may be on purpose. It does not change the result of the run.
+	// Warning means that the check did not pass, but that this may be intended. It does not change the result of the run.
 	Warning State = "warning"
-	// Incomplete: the run was interrupted, could start no probe, or could not remove what it had created.
+	// Incomplete means that the run was interrupted, could start no probe, or could not remove what it had created.
 	Incomplete State = "incomplete"
 )
 
@@ -48,10 +48,10 @@ type Check struct {
 	Detail string `json:"detail"`
 }
 
-// Reason identifies a cause, for programs.
+// Reason is the machine-readable identifier of a cause.
 type Reason string
 
-// The reasons. VisibleInAPI stands for all that `underlay explain` finds.
+// These are the reasons. VisibleInAPI stands for every cause that `underlay explain` finds.
 const (
 	VisibleInAPI     Reason = "VisibleInAPI"
 	ImageUnusable    Reason = "ImageUnusable"
@@ -71,11 +71,12 @@ const (
 	BalancerUnusable Reason = "BalancerUnusable"
 	VolumeUnusable   Reason = "VolumeUnusable"
 
-	// SnapshotUnusable: a step of the snapshot check has failed. RestoredDataDiffers: all succeeded, with the wrong data.
+	// SnapshotUnusable means that a step of the snapshot check has failed. RestoredDataDiffers means that all steps
+	// succeeded, but the restored data is wrong.
 	SnapshotUnusable    Reason = "SnapshotUnusable"
 	RestoredDataDiffers Reason = "RestoredDataDiffers"
 
-	// The API server has not admitted an object of the run. RefusedByQuota is also for a LimitRange.
+	// These reasons mean that the API server has refused an object of the run. RefusedByQuota covers a LimitRange too.
 	RefusedByQuota  Reason = "RefusedByQuota"
 	RefusedByPolicy Reason = "RefusedByPolicy"
 	RefusedByRights Reason = "RefusedByRights"
@@ -86,7 +87,7 @@ const (
 	OnLinkRoutesMissing Reason = "OnLinkRoutesMissing"
 )
 
-// Finding is one cause, with all nodes that it concerns.
+// Finding is one cause of a failure, with all nodes that it affects.
 type Finding struct {
 	Check    string   `json:"check"`
 	Reason   Reason   `json:"reason"`
@@ -110,8 +111,8 @@ type Report struct {
 	Notes []string `json:"notes"`
 }
 
-// viewOf returns a finding as the report has it.
-func viewOf(f finding.Finding) Finding {
+// toReportFinding converts a finding to the type that the report uses, with its nodes sorted.
+func toReportFinding(f finding.Finding) Finding {
 	slices.Sort(f.Affects)
 	return Finding{Check: f.Check, Reason: Reason(f.Reason), Nodes: f.Affects, Evidence: f.Evidence, Cause: f.Cause, Fix: f.Fix}
 }
@@ -125,7 +126,7 @@ func appendNew[T comparable](all []T, more ...T) []T {
 	return all
 }
 
-// Names returns a list for a sentence: "a, b, c and 4 more".
+// Names joins names for use in a sentence, and shortens a long list: "a, b, c and 4 more".
 func Names(all []string) string {
 	const shown = 3
 	if len(all) <= shown+1 {

@@ -22,36 +22,37 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// Options say what to verify.
+// Options select the checks of a run and configure its pods.
 type Options struct {
 	// Images are tried on each node in this order, until one starts the probe.
 	Images []Image
-	// PullSecrets are used beside those of the images.
+	// PullSecrets are used in addition to the pull secrets of the images.
 	PullSecrets []types.NamespacedName
-	// Selector chooses the nodes by their labels; "" for all.
+	// Selector is a label selector for the nodes to verify. If it is empty, all nodes are verified.
 	Selector string
-	// DNS has the pods resolve a Service. Keystone, unless it is nil, is where they connect to.
+	// DNS makes the pods resolve the name of a Service. Keystone, unless it is nil, makes them connect to Keystone.
 	DNS      bool
 	Keystone *Keystone
-	// Egress is a HOST:PORT that the pods connect to; "" for none.
+	// Egress is a HOST:PORT that the pods connect to. If it is empty, egress is not checked.
 	Egress string
-	// Balancer adds a Service of type LoadBalancer, with these annotations.
+	// Balancer enables the check of a Service of type LoadBalancer. BalancerAnnotations are put on that Service.
 	Balancer            bool
 	BalancerAnnotations map[string]string
-	// Volume adds a volume of StorageClass, or of a class of the Cinder driver if that is "".
+	// Volume enables the check of a volume. It uses StorageClass, or a class of the Cinder driver if that is empty.
 	Volume       bool
 	StorageClass string
-	// SnapshotClass, unless it is "", adds snapshots of the volume and a restore, and implies Volume. SnapshotTimeout is
-	// how long it may take to create, delete or restore one; 0 means DefaultSnapshotTimeout.
+	// SnapshotClass, unless it is empty, enables the check that takes and restores snapshots of the volume, and implies
+	// Volume. SnapshotTimeout is how long it may take to create, delete or restore one snapshot; 0 means
+	// DefaultSnapshotTimeout.
 	SnapshotClass   string
 	SnapshotTimeout time.Duration
 	// PodTimeout is how long a probe may take to start; Timeout how long the load balancer or the volume may take to
 	// work, and to be deleted.
 	PodTimeout, Timeout time.Duration
-	// ClusterCIDRs are used in fixes. They may be unknown.
+	// ClusterCIDRs are used in the commands that a finding suggests. They are empty if they are unknown.
 	ClusterCIDRs []netip.Prefix
 
-	// Namespace is an existing one for the run's objects; with "" the run creates its own.
+	// Namespace is an existing namespace for the run's objects. If it is empty, the run creates its own.
 	Namespace string
 	// Labels and Annotations are put on every object that the run creates.
 	Labels, Annotations map[string]string
@@ -67,20 +68,21 @@ const DefaultSnapshotTimeout = 15 * time.Minute
 // Verifier runs the checks. Only Kubernetes is required.
 type Verifier struct {
 	Kubernetes kubernetes.Interface
-	// Dynamic is required for Options.SnapshotClass, and removes the snapshots of killed runs.
+	// Dynamic is required for Options.SnapshotClass. If it is set, the cleanup also removes the snapshots of killed runs.
 	Dynamic dynamic.Interface
-	// Cloud and Explainer are read only after a failure. Without them the diagnosis rests on the packets alone.
+	// Cloud and Explainer are read only after a failure. Without them, the diagnosis uses only the probes' results.
 	Cloud     Cloud
 	Explainer Explainer
-	// RoutesOff is true if it is known that the router does not carry the pods' packets by routes.
+	// RoutesOff is true if the cluster is known not to use routes on the router for pod traffic.
 	RoutesOff bool
-	// OnLink is true if the routes of `underlay node-config --on-link` carry them.
+	// OnLink is true if pod traffic uses the routes of `underlay node-config --on-link`.
 	OnLink bool
 	// AllowClusterCIDR is [Route] allow-cluster-cidr.
 	AllowClusterCIDR bool
-	// Progress gets all checks after each change, one call at a time.
+	// Progress is called with all checks after each change. The calls do not overlap.
 	Progress func([]Check)
-	// GiveUp ends the wait for what is being deleted. Kubernetes goes on with it.
+	// GiveUp, when it is closed, ends the cleanup's wait for deleted objects to disappear. Kubernetes continues to delete
+	// them.
 	GiveUp <-chan struct{}
 
 	// greet and connect are how this machine contacts the load balancer and the egress address.
@@ -88,22 +90,23 @@ type Verifier struct {
 	connect func(ctx context.Context, address string, timeout time.Duration) (probe.Failure, netip.AddrPort)
 }
 
-// run is one run, in its namespace.
+// run holds the state of one call of Verifier.Run.
 type run struct {
 	Verifier
 	Options
 	scope   runScope
 	rootUID types.UID
-	// quotasBefore are those of a shared namespace, before the run has taken anything of them.
+	// quotasBefore are the ResourceQuotas of a shared namespace, as they were before the run created anything.
 	quotasBefore []v1.ResourceQuota
-	// class is the StorageClass of the volume, if there is to be one.
+	// class is the StorageClass for the volume check, or nil without that check.
 	class         *storagev1.StorageClass
 	snapshotClass *snapshotClass
-	// pullSecrets are those that the probes use, and copiedSecrets those of them that the run has created.
+	// pullSecrets are the Secrets that the probes use to pull their images. copiedSecrets names those of them that the
+	// run has created.
 	pullSecrets   []v1.LocalObjectReference
 	copiedSecrets []string
-	// seen is written by the checks, each in its own fields.
-	seen observation
+	// observed holds the results. Checks that run in parallel write different fields, so it needs no lock.
+	observed observation
 
 	mu     sync.Mutex
 	report Report
@@ -117,12 +120,12 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	}
 	o.Volume = o.Volume || o.SnapshotClass != ""
 	o.SnapshotTimeout = cmp.Or(o.SnapshotTimeout, DefaultSnapshotTimeout)
-	r := &run{Verifier: v, Options: o, report: Report{Checks: o.checks(), Findings: []Finding{}, Warnings: []Finding{}, Notes: []string{}}}
+	r := &run{Verifier: v, Options: o, report: Report{Checks: o.initialChecks(), Findings: []Finding{}, Warnings: []Finding{}, Notes: []string{}}}
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
 	r.report.Namespace = r.scope.namespace
-	r.seen.scope = r.scope
+	r.observed.scope = r.scope
 
 	var background sync.WaitGroup
 	alive, stop := context.WithCancel(ctx)
@@ -132,11 +135,11 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	var search sync.WaitGroup
 	search.Go(func() { abandoned = r.findAbandoned(ctx) })
 
-	r.check(ctx)
+	r.runChecks(ctx)
 	r.diagnose(ctx)
 	interrupted := ctx.Err() != nil
 	r.skipRest(interrupted)
-	r.set(CheckCleanup, Running, "looking for what earlier runs have left")
+	r.setState(CheckCleanup, Running, "looking for what earlier runs have left")
 	search.Wait()
 	stop()
 	background.Wait()
@@ -144,7 +147,7 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 
 	failed := slices.ContainsFunc(r.report.Checks, func(c Check) bool { return c.State == Failed && c.Name != CheckCleanup })
 	switch {
-	case interrupted || len(r.seen.serving()) == 0 || !clean && !failed:
+	case interrupted || len(r.observed.nodesWithServer()) == 0 || !clean && !failed:
 		r.report.Result = Incomplete
 	case failed:
 		r.report.Result = Failed
@@ -154,8 +157,8 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	return &r.report, nil
 }
 
-func (o *Options) checks() []Check {
-	unwanted := map[string]bool{
+func (o *Options) initialChecks() []Check {
+	disabled := map[string]bool{
 		CheckDNS: !o.DNS, CheckKeystone: o.Keystone == nil, CheckEgress: o.Egress == "", CheckBalancer: !o.Balancer, CheckVolume: !o.Volume,
 		CheckSnapshot: o.SnapshotClass == "",
 	}
@@ -163,17 +166,18 @@ func (o *Options) checks() []Check {
 	for _, name := range []string{
 		CheckProbes, CheckPods, CheckSource, CheckMTU, CheckNodes, CheckDNS, CheckKeystone, CheckEgress, CheckBalancer, CheckVolume, CheckSnapshot, CheckCleanup,
 	} {
-		if !unwanted[name] {
+		if !disabled[name] {
 			all = append(all, Check{Name: name, State: Waiting})
 		}
 	}
 	return all
 }
 
-// requestTimeout is how long a step that waits for nothing but the API server may take.
+// requestTimeout bounds a step that waits only for the API server.
 const requestTimeout = 30 * time.Second
 
-// prepare reads what the run needs, and creates the anchor last.
+// prepare reads what the run needs, and then creates the root object. That comes last, so that an error leaves nothing to
+// clean up.
 func (r *run) prepare(ctx context.Context) error {
 	if err := r.CheckOverrides(); err != nil {
 		return err
@@ -184,24 +188,24 @@ func (r *run) prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
 	}
-	var foreign []string
+	var nonLinux []string
 	for i := range list.Items {
 		if n := &list.Items[i]; cmp.Or(n.Labels[v1.LabelOSStable], "linux") == "linux" {
-			r.seen.nodes = append(r.seen.nodes, &node{Node: n})
+			r.observed.nodes = append(r.observed.nodes, &node{Node: n})
 		} else {
-			foreign = append(foreign, n.Name)
+			nonLinux = append(nonLinux, n.Name)
 		}
 	}
-	if len(r.seen.nodes) == 0 {
+	if len(r.observed.nodes) == 0 {
 		return errors.New("found no Linux node to verify")
 	}
 	if len(r.Images) == 0 {
 		return errors.New("found neither a controller manager nor a CSI driver whose image has the probe: name one with --image")
 	}
-	if len(foreign) > 0 {
-		r.note("Left out because they do not run Linux: %s.", Names(foreign))
+	if len(nonLinux) > 0 {
+		r.addNote("Left out because they do not run Linux: %s.", Names(nonLinux))
 	}
-	slices.SortFunc(r.seen.nodes, func(a, b *node) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(r.observed.nodes, func(a, b *node) int { return strings.Compare(a.Name, b.Name) })
 	if r.Volume {
 		if r.class, err = r.chooseClass(ctx); err != nil {
 			return err
@@ -218,10 +222,10 @@ func (r *run) prepare(ctx context.Context) error {
 	return r.createRootObject(ctx)
 }
 
-// check runs all checks, those that do not depend on each other at the same time.
-func (r *run) check(ctx context.Context) {
+// runChecks starts the server pods and runs all checks. Checks that do not depend on each other run in parallel.
+func (r *run) runChecks(ctx context.Context) {
 	r.startServers(ctx)
-	if ctx.Err() != nil || len(r.seen.serving()) == 0 {
+	if ctx.Err() != nil || len(r.observed.nodesWithServer()) == 0 {
 		return
 	}
 	var all sync.WaitGroup
@@ -236,7 +240,7 @@ func (r *run) check(ctx context.Context) {
 	}
 	r.checkNetwork(ctx)
 	if r.AllowClusterCIDR {
-		r.note("Pod traffic passes inside a tunnel too, so this does not show that you can turn the tunnel off. For that, run `underlay status`.")
+		r.addNote("Pod traffic passes inside a tunnel too, so this does not show that you can turn the tunnel off. For that, run `underlay status`.")
 	}
 	all.Wait()
 	if r.SnapshotClass != "" {
@@ -244,7 +248,8 @@ func (r *run) check(ctx context.Context) {
 	}
 }
 
-// diagnose names no cause after an interruption: it would be a guess from a part of the facts.
+// diagnose adds the causes of the failed checks to the report. It does nothing after an interruption, because a cause
+// would then be a guess from incomplete results.
 func (r *run) diagnose(ctx context.Context) {
 	needsCause := func(c Check) bool {
 		return c.State == Failed || c.State == Running || c.Name == CheckSnapshot && c.State == Warning
@@ -252,19 +257,19 @@ func (r *run) diagnose(ctx context.Context) {
 	if ctx.Err() != nil || !slices.ContainsFunc(r.report.Checks, needsCause) {
 		return
 	}
-	r.set(CheckCleanup, Waiting, "after the search for the causes")
+	r.setState(CheckCleanup, Waiting, "after the search for the causes")
 	f := r.readFacts(ctx)
 	if ctx.Err() != nil {
 		return
 	}
-	warns := map[string]bool{CheckSnapshot: r.seen.snapshot.oldImage != ""}
-	if len(r.seen.outward) > 0 {
-		for _, c := range r.seen.outwardChecks(f) {
+	warns := map[string]bool{CheckSnapshot: r.observed.snapshot.oldImage != ""}
+	if len(r.observed.outward) > 0 {
+		for _, c := range r.observed.outwardChecks(f) {
 			r.setCheck(c)
 			warns[c.Name] = c.State == Warning
 		}
 	}
-	for _, found := range diagnose(&r.seen, f) {
+	for _, found := range diagnose(&r.observed, f) {
 		if warns[found.Check] {
 			r.report.Warnings = append(r.report.Warnings, found)
 		} else {
@@ -272,11 +277,11 @@ func (r *run) diagnose(ctx context.Context) {
 		}
 	}
 	if warns[CheckKeystone] {
-		r.note("Access from pods to Keystone may be blocked on purpose, so this is only a warning. To require it, add --egress %s.", r.Keystone.Address)
+		r.addNote("Access from pods to Keystone may be blocked on purpose, so this is only a warning. To require it, add --egress %s.", r.Keystone.Address)
 	}
 }
 
-// skipRest ends the checks that have no result.
+// skipRest marks the checks that have no result as skipped, except for the cleanup.
 func (r *run) skipRest(interrupted bool) {
 	why := "no probe runs"
 	if interrupted {
@@ -284,13 +289,14 @@ func (r *run) skipRest(interrupted bool) {
 	}
 	for _, c := range slices.Clone(r.report.Checks) {
 		if (c.State == Waiting || c.State == Running) && c.Name != CheckCleanup {
-			r.set(c.Name, Skipped, "%s", why)
+			r.setState(c.Name, Skipped, "%s", why)
 		}
 	}
 }
 
-// set changes a check, if the run has it.
-func (r *run) set(name string, state State, format string, args ...any) {
+// setState updates the state and the detail of a check, and reports the progress. It ignores a check that is not part of
+// the run.
+func (r *run) setState(name string, state State, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := Check{Name: name, State: state, Detail: text.Message(fmt.Sprintf(format, args...))}
@@ -304,22 +310,22 @@ func (r *run) set(name string, state State, format string, args ...any) {
 	}
 }
 
-func (r *run) note(format string, args ...any) {
+func (r *run) addNote(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.report.Notes = appendNew(r.report.Notes, text.Message(fmt.Sprintf(format, args...)))
 }
 
-// until calls done until it returns true, and reports whether it did in time. Lists grow with the nodes, and so does
-// the pause between two calls.
-func (r *run) until(ctx context.Context, timeout time.Duration, done func(context.Context) bool) bool {
+// pollUntil calls done until it returns true, and reports whether that happened within the timeout. The pause between two
+// calls grows with the number of nodes, because the lists that done reads grow too.
+func (r *run) pollUntil(ctx context.Context, timeout time.Duration, done func(context.Context) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		if done(ctx) {
 			return true
 		}
-		sleep(ctx, 400*time.Millisecond+time.Duration(len(r.seen.nodes))*5*time.Millisecond)
+		sleep(ctx, 400*time.Millisecond+time.Duration(len(r.observed.nodes))*5*time.Millisecond)
 	}
 	return false
 }
@@ -331,13 +337,13 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// atOnce bounds the requests that are in flight.
-const atOnce = 16
+// maxParallelRequests bounds the concurrent calls of forEachParallel.
+const maxParallelRequests = 16
 
-// each calls do for all items, several at a time.
-func each[T any](all []T, do func(T)) {
+// forEachParallel calls do for all items, several at a time.
+func forEachParallel[T any](all []T, do func(T)) {
 	var running sync.WaitGroup
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxParallelRequests)
 	for _, one := range all {
 		slots <- struct{}{}
 		running.Go(func() {

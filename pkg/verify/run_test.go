@@ -154,7 +154,7 @@ func TestRun_HarmlessWarningIsNoCause(t *testing.T) {
 	}
 	c := newCluster(t, 1, warning("FailedCreatePodSandBox", 1), warning("MissingClusterDNS", 2))
 	r := &run{Verifier: c.verifier(), scope: runScope{id: "run", namespace: "run"}}
-	if got := r.warnings(t.Context())["server"]; got != "FailedCreatePodSandBox" {
+	if got := r.latestWarnings(t.Context())["server"]; got != "FailedCreatePodSandBox" {
 		t.Errorf("got %q", got)
 	}
 }

@@ -69,8 +69,8 @@ func (s runScope) secondSnapshot() string { return s.objectName("second") }
 func (s runScope) restoredClaim() string  { return s.objectName("restored") }
 
 // podLabels returns the labels that select the run's pods of a role, and no others.
-func (s runScope) podLabels(as role) labels.Set {
-	return labels.Set{instanceLabel: s.id, roleLabel: string(as)}
+func (s runScope) podLabels(podRole role) labels.Set {
+	return labels.Set{instanceLabel: s.id, roleLabel: string(podRole)}
 }
 
 // describeRoot returns the kind and the name of the root object, for messages.
@@ -175,7 +175,7 @@ func (r *run) findAbandoned(ctx context.Context) []runScope {
 func (r *run) otherHeartbeats(ctx context.Context) map[string]string {
 	roots, err := r.listRootObjects(ctx)
 	if err != nil && ctx.Err() == nil {
-		r.note("Could not look for what earlier runs have left: %v.", err)
+		r.addNote("Could not look for what earlier runs have left: %v.", err)
 	}
 	beats := map[string]string{}
 	for _, a := range roots {

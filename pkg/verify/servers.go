@@ -17,14 +17,15 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// node is a node, and its server.
+// node is a Node under test, with the state of its server pod.
 type node struct {
 	*v1.Node
-	// image is the index of the image that its probes run.
-	image int
-	// server has the addresses of the server, once that is ready.
-	server []netip.Addr
-	// problem is why the node has no server, or why its sender has no result. imageAtFault: no image would start.
+	// imageIndex is the index in Options.Images of the image that the node's probes use.
+	imageIndex int
+	// serverIPs are the addresses of the node's server pod. They are set once the pod is ready.
+	serverIPs []netip.Addr
+	// problem says why the node has no server pod, or why its sender has no result. imageAtFault is true if the reason is
+	// that no image could be pulled or started.
 	problem      string
 	imageAtFault bool
 	// refusal is set if the problem is that the API server has not admitted a probe.
@@ -50,7 +51,8 @@ func (n *node) internalIPs() []netip.Addr {
 	return all
 }
 
-// podCIDR returns the pod CIDR that has the address; an invalid one if the network plugin has its own.
+// podCIDR returns the node's pod CIDR that contains the address. The result is invalid if there is none, as when the
+// network plugin assigns its own addresses.
 func (n *node) podCIDR(address netip.Addr) netip.Prefix {
 	for _, cidr := range append([]string{n.Spec.PodCIDR}, n.Spec.PodCIDRs...) {
 		if prefix, err := netip.ParsePrefix(cidr); err == nil && prefix.Contains(address) {
@@ -60,8 +62,8 @@ func (n *node) podCIDR(address netip.Addr) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// inFamily returns the first address of a family, or an invalid one.
-func inFamily(all []netip.Addr, ipv6 bool) netip.Addr {
+// firstInFamily returns the first address of the family, or an invalid address if there is none.
+func firstInFamily(all []netip.Addr, ipv6 bool) netip.Addr {
 	for _, address := range all {
 		if address.Is6() == ipv6 {
 			return address
@@ -70,61 +72,63 @@ func inFamily(all []netip.Addr, ipv6 bool) netip.Addr {
 	return netip.Addr{}
 }
 
-// pullPatience is how long the last image may fail to be pulled. The kubelet tries again after ten seconds.
-const pullPatience = 20 * time.Second
+// pullFailureTimeout is how long pulls of the last image may fail before the node is given up. The kubelet retries a pull
+// after ten seconds.
+const pullFailureTimeout = 20 * time.Second
 
-// starting is a server that is not ready yet.
-type starting struct {
+// pendingServer is a server pod that is not ready yet.
+type pendingServer struct {
 	*node
 	index int
 	pod   *v1.Pod
-	// firstFailure is that of the likeliest image.
+	// firstFailure is the failure of the first image, which was the most likely to work and so is the one to report.
 	firstFailure string
 }
 
-// startServers gives each node a server or a problem.
+// startServers starts a server pod on each node and waits for them. Afterwards each node has either serverIPs or a
+// problem, unless ctx has ended.
 func (r *run) startServers(ctx context.Context) {
-	total := step.Count(len(r.seen.nodes), "node")
-	r.set(CheckProbes, Running, "starting on %s", total)
-	var pending []*starting
+	total := step.Count(len(r.observed.nodes), "node")
+	r.setState(CheckProbes, Running, "starting on %s", total)
+	var pending []*pendingServer
 	err := r.createPodPrerequisites(ctx)
-	for i, n := range r.seen.nodes {
+	for i, n := range r.observed.nodes {
 		switch {
 		case err != nil:
 			n.fail(err)
 		case !n.ready():
 			n.problem = "the node is not Ready"
 		default:
-			pending = append(pending, &starting{node: n, index: i})
+			pending = append(pending, &pendingServer{node: n, index: i})
 		}
 	}
-	each(pending, func(s *starting) { r.createServer(ctx, s) })
+	forEachParallel(pending, func(s *pendingServer) { r.createServer(ctx, s) })
 	began := time.Now()
-	r.until(ctx, r.PodTimeout, func(ctx context.Context) bool {
+	r.pollUntil(ctx, r.PodTimeout, func(ctx context.Context) bool {
 		pods := r.listPods(ctx, roleServer)
-		each(pending, func(s *starting) {
+		forEachParallel(pending, func(s *pendingServer) {
 			s.pod = cmp.Or(pods[s.pod.Name], s.pod)
-			r.advanceServer(ctx, s, time.Since(began) > pullPatience)
+			r.advanceServer(ctx, s, time.Since(began) > pullFailureTimeout)
 		})
-		pending = slices.DeleteFunc(pending, func(s *starting) bool { return s.server != nil || s.problem != "" })
-		r.set(CheckProbes, Running, "started on %d of %s", len(r.seen.serving()), total)
+		pending = slices.DeleteFunc(pending, func(s *pendingServer) bool { return s.serverIPs != nil || s.problem != "" })
+		r.setState(CheckProbes, Running, "started on %d of %s", len(r.observed.nodesWithServer()), total)
 		return len(pending) == 0
 	})
 	if ctx.Err() != nil {
 		return
 	}
 	if len(pending) > 0 {
-		warnings := r.warnings(ctx)
+		warnings := r.latestWarnings(ctx)
 		for _, s := range pending {
-			s.problem = fmt.Sprintf("not ready after %s: %s", r.PodTimeout, cmp.Or(warnings[s.pod.Name], describe(s.pod)))
+			s.problem = fmt.Sprintf("not ready after %s: %s", r.PodTimeout, cmp.Or(warnings[s.pod.Name], describePodState(s.pod)))
 			s.imageAtFault = pullFailed(s.pod)
 		}
 	}
-	r.setCheck(r.seen.probesCheck())
+	r.setCheck(r.observed.probesCheck())
 }
 
-func (r *run) createServer(ctx context.Context, s *starting) {
-	s.pod = r.newPod(roleServer, fmt.Sprintf("-%d-%d", s.index, s.image), s.node, probe.Task{Serve: serverPort, Timeout: r.lifetime()})
+func (r *run) createServer(ctx context.Context, s *pendingServer) {
+	s.pod = r.newPod(roleServer, fmt.Sprintf("-%d-%d", s.index, s.imageIndex), s.node, probe.Task{Serve: serverPort, Timeout: r.podLifetime()})
 	c := &s.pod.Spec.Containers[0]
 	c.Ports = []v1.ContainerPort{{ContainerPort: serverPort}}
 	c.ReadinessProbe = &v1.Probe{
@@ -136,13 +140,14 @@ func (r *run) createServer(ctx context.Context, s *starting) {
 	}
 }
 
-// advanceServer takes note of a server that is ready or has failed, or replaces it by one of the next image.
-func (r *run) advanceServer(ctx context.Context, s *starting, impatient bool) {
-	status := containerOf(s.pod)
-	// A program without the probe refuses its flag, and one that is not in the image does not start.
+// advanceServer checks a pending server pod. It records the pod's addresses if it is ready, replaces it if its image is
+// unusable and there is another image to try, and otherwise records any failure.
+func (r *run) advanceServer(ctx context.Context, s *pendingServer, pullTimedOut bool) {
+	status := probeContainerStatus(s.pod)
+	// The container also terminates if its program has no probe and rejects the flag, or if the image lacks the program.
 	unusable := pullFailed(s.pod) || status.State.Terminated != nil && s.pod.Status.Message == ""
-	failure, next := r.Images[s.image].Name+": "+describe(s.pod), s.image+1
-	for pullFailed(s.pod) && next < len(r.Images) && r.Images[next].Name == r.Images[s.image].Name {
+	failure, next := r.Images[s.imageIndex].Name+": "+describePodState(s.pod), s.imageIndex+1
+	for pullFailed(s.pod) && next < len(r.Images) && r.Images[next].Name == r.Images[s.imageIndex].Name {
 		next++
 	}
 	switch {
@@ -150,15 +155,15 @@ func (r *run) advanceServer(ctx context.Context, s *starting, impatient bool) {
 	case status.Ready:
 		for _, ip := range s.pod.Status.PodIPs {
 			if address, err := netip.ParseAddr(ip.IP); err == nil {
-				s.server = append(s.server, address)
+				s.serverIPs = append(s.serverIPs, address)
 			}
 		}
 	case unusable && next < len(r.Images):
 		s.firstFailure = cmp.Or(s.firstFailure, failure)
-		_ = r.Kubernetes.CoreV1().Pods(r.scope.namespace).Delete(ctx, s.pod.Name, metav1.DeleteOptions{}) // else the cleanup does
-		s.image = next
+		_ = r.Kubernetes.CoreV1().Pods(r.scope.namespace).Delete(ctx, s.pod.Name, metav1.DeleteOptions{}) // after an error, the cleanup deletes the pod
+		s.imageIndex = next
 		r.createServer(ctx, s)
-	case ended(s.pod) || unusable && impatient:
+	case probeEnded(s.pod) || unusable && pullTimedOut:
 		if s.problem, s.imageAtFault = failure, unusable; unusable {
 			s.problem = cmp.Or(s.firstFailure, failure)
 		}
@@ -166,8 +171,8 @@ func (r *run) advanceServer(ctx context.Context, s *starting, impatient bool) {
 }
 
 func pullFailed(pod *v1.Pod) bool {
-	waiting := containerOf(pod).State.Waiting
+	waiting := probeContainerStatus(pod).State.Waiting
 	return waiting != nil && slices.Contains([]string{"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName"}, waiting.Reason)
 }
 
-func (r *run) setCheck(c Check) { r.set(c.Name, c.State, "%s", c.Detail) }
+func (r *run) setCheck(c Check) { r.setState(c.Name, c.State, "%s", c.Detail) }

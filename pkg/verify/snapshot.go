@@ -59,8 +59,8 @@ func (r *run) checkSnapshots(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 		return
-	case r.seen.volume.failure != "":
-		r.set(CheckSnapshot, Skipped, "the volume does not work")
+	case r.observed.volume.failure != "":
+		r.setState(CheckSnapshot, Skipped, "the volume does not work")
 		return
 	}
 	c := &snapshotCheck{run: r}
@@ -72,22 +72,22 @@ func (r *run) checkSnapshots(ctx context.Context) {
 			return
 		}
 		if err != nil {
-			r.seen.snapshot = snapshotOutcome{err: fmt.Errorf("%s: %w", c.progress, err), object: s.object}
-			r.set(CheckSnapshot, Failed, "could not %s", c.progress)
+			r.observed.snapshot = snapshotOutcome{err: fmt.Errorf("%s: %w", c.progress, err), object: s.object}
+			r.setState(CheckSnapshot, Failed, "could not %s", c.progress)
 			return
 		}
 	}
 	switch {
 	case len(c.blocks) == 0:
-		r.seen.snapshot.oldImage = r.Images[c.writer.image].Name
-		r.set(CheckSnapshot, Warning, "restored 1 MiB, but could not test data with gaps")
+		r.observed.snapshot.oldImage = r.Images[c.writer.imageIndex].Name
+		r.setState(CheckSnapshot, Warning, "restored 1 MiB, but could not test data with gaps")
 	case !c.snapshotClass.isIncremental():
-		r.set(CheckSnapshot, Passed, "restored the first of two; all %d MiB match", len(c.blocks))
+		r.setState(CheckSnapshot, Passed, "restored the first of two; all %d MiB match", len(c.blocks))
 	case !c.zeroed:
-		r.seen.snapshot.imageWithoutZeros = r.Images[c.writer.image].Name
-		r.set(CheckSnapshot, Warning, "restored both backups, but could not test zeroed blocks")
+		r.observed.snapshot.imageWithoutZeros = r.Images[c.writer.imageIndex].Name
+		r.setState(CheckSnapshot, Warning, "restored both backups, but could not test zeroed blocks")
 	default:
-		r.set(CheckSnapshot, Passed, "restored both backups, one with zeroed blocks; all %d MiB match", len(c.blocks))
+		r.setState(CheckSnapshot, Passed, "restored both backups, one with zeroed blocks; all %d MiB match", len(c.blocks))
 	}
 }
 
@@ -126,7 +126,7 @@ func (c *snapshotCheck) show(delay string) {
 	if delay != "" {
 		delay = ": " + delay
 	}
-	c.set(CheckSnapshot, Running, "%s%s", c.progress, delay)
+	c.setState(CheckSnapshot, Running, "%s%s", c.progress, delay)
 }
 
 // copyClass creates a copy of the class that deletes its snapshots. The class itself might retain them.
@@ -141,9 +141,9 @@ func (c *snapshotCheck) copyClass(ctx context.Context) error {
 
 func (c *snapshotCheck) write(ctx context.Context) error {
 	task := probe.Task{Write: sparsePath, Sparse: true}
-	j, err := c.useVolume(ctx, roleFiller, task, time.Now().Add(c.Timeout), []*node{c.seen.volumeNode})
+	j, err := c.useVolume(ctx, roleFiller, task, time.Now().Add(c.Timeout), []*node{c.observed.volumeNode})
 	if err == nil {
-		c.writer, c.blocks = j.on, j.result.Blocks
+		c.writer, c.blocks = j.node, j.result.Blocks
 	}
 	return err
 }
@@ -213,7 +213,7 @@ func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
 		case gone:
 			return true, delay{}, nil
 		}
-		return false, delay{message: c.warningsIn(ctx, c.scope.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
+		return false, delay{message: c.latestWarningsIn(ctx, c.scope.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
 	})
 }
 
@@ -263,7 +263,7 @@ func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
 		}
 		why := c.restoreDelay(ctx, c.scope)
 		if why.message == "" && claim.Annotations[provisionerAnnotation] == "" {
-			why.message = c.warnings(ctx)[j.pod.Name] // the scheduler's
+			why.message = c.latestWarnings(ctx)[j.pod.Name] // the scheduler's
 		}
 		c.restoredVolume = claim.Spec.VolumeName
 		return c.restoredVolume != "", why, nil
@@ -272,7 +272,7 @@ func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
 		return err
 	}
 	c.progress = "compare the restored data"
-	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) { c.show(c.warningsIn(ctx, c.scope.namespace, reasonIs("FailedMount"))[j.pod.Name]) })
+	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) { c.show(c.latestWarningsIn(ctx, c.scope.namespace, reasonIs("FailedMount"))[j.pod.Name]) })
 	switch {
 	case j.err != nil:
 		return fmt.Errorf("%w: %w", errNotMounted, j.err)
@@ -297,7 +297,7 @@ func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (d
 	var latest delay
 	var failure error
 	notRefused := time.Now()
-	if c.until(ctx, c.SnapshotTimeout, func(ctx context.Context) bool {
+	if c.pollUntil(ctx, c.SnapshotTimeout, func(ctx context.Context) bool {
 		done, why, err := poll(ctx)
 		if ctx.Err() != nil {
 			return false

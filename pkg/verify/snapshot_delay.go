@@ -51,9 +51,9 @@ func (s *snapshotStatus) delay() delay {
 
 // restoreDelay returns the provisioner's latest error for a run's restored claim.
 func (r *run) restoreDelay(ctx context.Context, scope runScope) delay {
-	return delayOf(r.warningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaim()])
+	return delayOf(r.latestWarningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaim()])
 }
 
-func reasonIs(wanted string) func(string) bool {
-	return func(reason string) bool { return reason == wanted }
+func reasonIs(expected string) func(string) bool {
+	return func(reason string) bool { return reason == expected }
 }

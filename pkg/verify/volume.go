@@ -49,7 +49,7 @@ func (r *run) chooseClass(ctx context.Context) (*storagev1.StorageClass, error) 
 	if len(classes) == 0 {
 		return nil, fmt.Errorf("found no StorageClass %s", cmp.Or(r.StorageClass, "of "+block.DriverName))
 	}
-	classes = preferred(classes, func(c *storagev1.StorageClass) bool {
+	classes = filterOrAll(classes, func(c *storagev1.StorageClass) bool {
 		return c.Annotations["storageclass.kubernetes.io/is-default-class"] == "true"
 	})
 	return slices.MinFunc(classes, func(a, b *storagev1.StorageClass) int { return strings.Compare(a.Name, b.Name) }), nil
@@ -57,7 +57,7 @@ func (r *run) chooseClass(ctx context.Context) (*storagev1.StorageClass, error) 
 
 // checkVolume writes a file on one node and reads it on another.
 func (r *run) checkVolume(ctx context.Context) {
-	r.set(CheckVolume, Running, "creating one of class %s", r.class.Name)
+	r.setState(CheckVolume, Running, "creating one of class %s", r.class.Name)
 	var writer, reader string
 	deadline := time.Now().Add(r.Timeout)
 	object, err := theClaim, r.createClaim(ctx)
@@ -68,15 +68,15 @@ func (r *run) checkVolume(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case writer == "":
-		r.seen.volume.failedBy(err, object)
-		r.set(CheckVolume, Failed, "not written")
+		r.observed.volume.failedBy(err, object)
+		r.setState(CheckVolume, Failed, "not written")
 	case err != nil:
-		r.seen.volume.failedBy(err, object)
-		r.set(CheckVolume, Failed, "written on %s, and not read back", writer)
+		r.observed.volume.failedBy(err, object)
+		r.setState(CheckVolume, Failed, "written on %s, and not read back", writer)
 	case writer == reader:
-		r.set(CheckVolume, Passed, "written and read on %s, the only node in its zone", writer)
+		r.setState(CheckVolume, Passed, "written and read on %s, the only node in its zone", writer)
 	default:
-		r.set(CheckVolume, Passed, "written on %s, read on %s", writer, reader)
+		r.setState(CheckVolume, Passed, "written on %s, read on %s", writer, reader)
 	}
 }
 
@@ -87,12 +87,12 @@ func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reade
 	for _, n := range nodes {
 		inZone[zoneOf(n)]++
 	}
-	writing, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, preferred(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
+	writing, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, filterOrAll(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
 	if err != nil {
 		return "", "", fmt.Errorf("no file was written: %w", err)
 	}
-	first := writing.on
-	r.set(CheckVolume, Running, "written on %s, moving it", first.Name)
+	first := writing.node
+	r.setState(CheckVolume, Running, "written on %s, moving it", first.Name)
 	others := lists.Filter(nodes, func(n *node) bool { return n != first && zoneOf(n) == zoneOf(first) })
 	if len(others) == 0 {
 		others = []*node{first}
@@ -101,12 +101,12 @@ func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reade
 	if err != nil {
 		return first.Name, "", fmt.Errorf("the file of %s was not read back: %w", first.Name, err)
 	}
-	r.seen.volumeNode = reading.on
-	return first.Name, reading.on.Name, nil
+	r.observed.volumeNode = reading.node
+	return first.Name, reading.node.Name, nil
 }
 
-// preferred returns those with a property, or all if none has it.
-func preferred[T any](all []T, has func(T) bool) []T {
+// filterOrAll returns the items for which has is true, or all items if there is no such item.
+func filterOrAll[T any](all []T, has func(T) bool) []T {
 	if some := lists.Filter(all, has); len(some) > 0 {
 		return some
 	}
@@ -127,7 +127,7 @@ func (r *run) withDriver(ctx context.Context) []*node {
 			registered[list.Items[i].Name] = slices.ContainsFunc(list.Items[i].Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Name == block.DriverName })
 		}
 	}
-	return preferred(r.seen.serving(), func(n *node) bool { return registered[n.Name] })
+	return filterOrAll(r.observed.nodesWithServer(), func(n *node) bool { return registered[n.Name] })
 }
 
 // createClaim claims a volume of a copy of the class. The class itself might keep the volume, or bind the claim to a
@@ -165,8 +165,8 @@ func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLoca
 
 // newVolumePod returns a probe with a claim, for one of the nodes that have the image of the first. The scheduler
 // chooses, since it knows where the class may have volumes.
-func (r *run) newVolumePod(as role, claim string, task probe.Task, nodes []*node) *v1.Pod {
-	nodes = lists.Filter(nodes, func(n *node) bool { return n.image == nodes[0].image })
+func (r *run) newVolumePod(podRole role, claim string, task probe.Task, nodes []*node) *v1.Pod {
+	nodes = lists.Filter(nodes, func(n *node) bool { return n.imageIndex == nodes[0].imageIndex })
 	nodes = nodes[:min(len(nodes), maxCandidates)]
 	var terms []v1.NodeSelectorTerm
 	for _, n := range nodes {
@@ -174,7 +174,7 @@ func (r *run) newVolumePod(as role, claim string, task probe.Task, nodes []*node
 			{Key: metav1.ObjectNameField, Operator: v1.NodeSelectorOpIn, Values: []string{n.Name}},
 		}})
 	}
-	pod := r.newPod(as, "", nodes[0], task)
+	pod := r.newPod(podRole, "", nodes[0], task)
 	spec := &pod.Spec
 	spec.NodeName = ""
 	spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{NodeSelectorTerms: terms}}}
@@ -184,21 +184,21 @@ func (r *run) newVolumePod(as role, claim string, task probe.Task, nodes []*node
 }
 
 // useVolume runs a probe with the run's volume on one of the nodes. The job that it returns has the node and the result.
-func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline time.Time, nodes []*node) (*job, error) {
-	j := &job{pod: r.newVolumePod(as, r.scope.claimName(), task, nodes)}
-	r.runJobs(ctx, as, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
-		if as != roleWriter || j.pod.Spec.NodeName != "" {
+func (r *run) useVolume(ctx context.Context, podRole role, task probe.Task, deadline time.Time, nodes []*node) (*job, error) {
+	j := &job{pod: r.newVolumePod(podRole, r.scope.claimName(), task, nodes)}
+	r.runJobs(ctx, podRole, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
+		if podRole != roleWriter || j.pod.Spec.NodeName != "" {
 			return
 		}
-		if warning := r.warnings(ctx)[r.scope.claimName()]; warning != "" {
-			r.set(CheckVolume, Running, "creating it: %s", warning)
+		if warning := r.latestWarnings(ctx)[r.scope.claimName()]; warning != "" {
+			r.setState(CheckVolume, Running, "creating it: %s", warning)
 		}
 	})
 	if refusalOf(j.err) != nil {
 		return nil, j.err
 	}
 	if j.err != nil {
-		if warning := r.warnings(ctx)[r.scope.claimName()]; warning != "" && j.pod.Spec.NodeName == "" {
+		if warning := r.latestWarnings(ctx)[r.scope.claimName()]; warning != "" && j.pod.Spec.NodeName == "" {
 			return nil, errors.New(warning)
 		}
 		return nil, j.err
@@ -208,9 +208,9 @@ func (r *run) useVolume(ctx context.Context, as role, task probe.Task, deadline 
 		return nil, fmt.Errorf("the pod ran on %s, against its affinity", j.pod.Spec.NodeName)
 	}
 	if j.result.FileError != "" {
-		r.seen.volume.reached = true
+		r.observed.volume.reached = true
 		return nil, fmt.Errorf("on %s: %s", nodes[at].Name, j.result.FileError)
 	}
-	j.on = nodes[at]
+	j.node = nodes[at]
 	return j, nil
 }
