@@ -37,10 +37,10 @@ func (r *run) checkBalancer(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case address == "":
-		r.observed.balancer.failedBy(err, theService)
+		r.observed.balancer.recordFailure(err, theService)
 		r.setState(CheckBalancer, Failed, "it has no address")
 	case err != nil:
-		r.observed.balancer = outcome{failure: err.Error(), reached: true}
+		r.observed.balancer = checkOutcome{failure: err.Error(), provisioned: true}
 		r.setState(CheckBalancer, Failed, "%s does not answer every request", address)
 	default:
 		r.setState(CheckBalancer, Passed, "%s answered %d requests in a row", address, requests)

@@ -30,7 +30,7 @@ func diagnose(o *observation, f *facts) []Finding {
 	d.podToNode()
 	d.serviceNames()
 	d.wayToKeystone()
-	d.lostOn(way{CheckEgress, o.egress, o.outside, o.egressFromHere})
+	d.lostOn(way{CheckEgress, o.egress, o.egressPaths, o.egressFromHere})
 	d.loadBalancer()
 	d.movedVolume()
 	d.restoredSnapshot()
@@ -100,7 +100,7 @@ func (d *diagnosis) missingProbes() {
 }
 
 func (d *diagnosis) sourceAddresses() {
-	for _, p := range lists.Filter(d.pods, (*path).masqueraded) {
+	for _, p := range lists.Filter(d.podPaths, (*path).masqueraded) {
 		pods := text.Command("the cluster CIDR")
 		if cidr := rangeWith(d.clusterCIDRs, p.source()); cidr.IsValid() {
 			pods = text.Commandf("%s", cidr)
@@ -117,10 +117,10 @@ func (d *diagnosis) sourceAddresses() {
 // packetSizes blames the senders whose large packets arrive at no other node, and for the rest the receivers.
 func (d *diagnosis) packetSizes() {
 	sendsFull := map[*node]bool{}
-	for _, p := range d.pods {
-		sendsFull[p.from] = sendsFull[p.from] || !p.local() && p.UDP == "" && !p.short()
+	for _, p := range d.podPaths {
+		sendsFull[p.from] = sendsFull[p.from] || !p.sameNode() && p.UDP == "" && !p.belowMTU()
 	}
-	short := lists.Filter(d.pods, (*path).short)
+	short := lists.Filter(d.podPaths, (*path).belowMTU)
 	passes := 0
 	if len(short) > 0 {
 		passes = slices.MinFunc(short, func(a, b *path) int { return a.Largest - b.Largest }).Largest
@@ -154,12 +154,12 @@ func (d *diagnosis) packetSizes() {
 }
 
 func (d *diagnosis) podToNode() {
-	for _, p := range lists.Filter(d.hosts, (*path).silent) {
+	for _, p := range lists.Filter(d.nodePaths, (*path).nodeUnreachable) {
 		if d.blamed[p.from] || d.blamed[p.to] || d.blameVisible(CheckNodes, p, "tcp") {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "tcp")
-		if !blocked || p.local() {
+		if !blocked || p.sameNode() {
 			f = Finding{Reason: DroppedOnNode,
 				Cause: "Pods get no answer from the kubelet's port. A firewall on the node, a security group or a cluster-wide network policy drops the packets, which may be intended.",
 				Fix:   []text.Command{text.Commandf("ssh %s sudo nft list ruleset", p.to.Name)}}
@@ -175,12 +175,12 @@ func (d *diagnosis) loadBalancer() {
 	f, evidence := Finding{Reason: BalancerUnusable}, d.balancer.failure
 	switch hop := brokenHop(d.service); {
 	case d.balancer.refusal != nil:
-		f, evidence = d.refusalCause(d.balancer.refusal, d.balancer.refused), d.balancer.refusal.demand
-	case d.balancer.reached && len(d.blamed) > 0:
+		f, evidence = d.refusalCause(d.balancer.refusal, d.balancer.refusedObject), d.balancer.refusal.demand
+	case d.balancer.provisioned && len(d.blamed) > 0:
 		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
 	case hop != nil:
 		f, evidence = d.fromOwnHop(hop, evidence)
-	case d.balancer.reached:
+	case d.balancer.provisioned:
 		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no route to that address. " +
 			"If it has: the nodes' security groups or firewalls drop what the load balancer sends to the NodePorts, or kube-proxy does not run."
 		f.Fix = []text.Command{"# run this command on a machine that reaches the load balancers"}
@@ -198,8 +198,8 @@ func (d *diagnosis) movedVolume() {
 	f, evidence := Finding{Reason: VolumeUnusable}, d.volume.failure
 	switch hop := brokenHop(d.claim); {
 	case d.volume.refusal != nil:
-		f, evidence = d.refusalCause(d.volume.refusal, d.volume.refused), d.volume.refusal.demand
-	case d.volume.reached:
+		f, evidence = d.refusalCause(d.volume.refusal, d.volume.refusedObject), d.volume.refusal.demand
+	case d.volume.provisioned:
 		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
 			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."
 	case hop != nil:

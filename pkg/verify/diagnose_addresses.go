@@ -14,21 +14,21 @@ import (
 
 // blameStrayPods records the nodes whose pods are outside their pod CIDRs, and reports whether that explains all paths
 // of a culprit. The culprit may be another node: a sound one looks deaf if only stray pods send to it.
-func (d *diagnosis) blameStrayPods(c culprit) bool {
-	ipv6 := c.paths[0].ipv6()
+func (d *diagnosis) blameStrayPods(fault nodeFault) bool {
+	ipv6 := fault.paths[0].ipv6()
 	var strays []*node
-	for _, p := range c.paths {
+	for _, p := range fault.paths {
 		ends := lists.Filter([]*node{p.from, p.to}, func(n *node) bool { return d.hasStrayPods(n, ipv6) })
 		if len(ends) == 0 {
 			return false
 		}
 		strays = appendNew(strays, ends...)
 	}
-	if d.hasProvenCause(c) {
+	if d.hasProvenCause(fault) {
 		return false
 	}
-	if slices.Contains(strays, c.node) {
-		strays = []*node{c.node} // the others may have a tunnel that works
+	if slices.Contains(strays, fault.node) {
+		strays = []*node{fault.node} // the others may have a tunnel that works
 	}
 	for _, n := range strays {
 		d.blamed[n] = true
@@ -50,16 +50,16 @@ func (d *diagnosis) hasStrayPods(n *node, ipv6 bool) bool {
 }
 
 // hasProvenCause reports whether the API or a trace shows a fault. Stray pods are only a likely cause: a plugin may carry them.
-func (d *diagnosis) hasProvenCause(c culprit) bool {
-	if d.hopAtFault(c) != nil {
+func (d *diagnosis) hasProvenCause(fault nodeFault) bool {
+	if d.hopAtFault(fault) != nil {
 		return true
 	}
-	requests := c.lostRequests()
+	requests := fault.lostRequests()
 	if d.follow(requests).arrives {
 		return true
 	}
-	_, blocked := d.blockedByGroups(c.paths[0], "udp")
-	return blocked && len(requests) == len(c.paths) && d.paired(requests[0])
+	_, blocked := d.blockedByGroups(fault.paths[0], "udp")
+	return blocked && len(requests) == len(fault.paths) && d.paired(requests[0])
 }
 
 // blameMissingPairs records the ends of dead paths whose ports drop addresses from a network plugin's own IPAM, and returns
@@ -69,7 +69,7 @@ func (d *diagnosis) blameMissingPairs() (explained map[*path]bool) {
 	if d.onLink || !d.routesOff && !slices.ContainsFunc(d.nodes, d.hasPairForOwnIPAM) {
 		return explained
 	}
-	for _, p := range lists.Filter(d.pods, func(p *path) bool { return p.dead() && !p.local() }) {
+	for _, p := range lists.Filter(d.podPaths, func(p *path) bool { return p.allProtocolsFailed() && !p.sameNode() }) {
 		for _, n := range []*node{p.from, p.to} {
 			address := firstInFamily(n.serverIPs, p.ipv6())
 			port, _ := d.port(n, p.ipv6())

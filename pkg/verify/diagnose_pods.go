@@ -13,18 +13,18 @@ import (
 )
 
 func (d *diagnosis) podToPod() {
-	for _, p := range d.pods {
-		if p.local() && p.dead() {
+	for _, p := range d.podPaths {
+		if p.sameNode() && p.allProtocolsFailed() {
 			d.blamed[p.from] = true
 			d.add(CheckPods, p.from, p.from.Name+": two of its own pods do not reach each other", droppedOnNode(p.from))
 		}
 	}
 	lacksPair := d.blameMissingPairs()
 	hasOtherCause := func(p *path) bool { return !lacksPair[p] }
-	culprits, unexplained := d.culprits()
-	for _, c := range culprits {
-		if c.paths = lists.Filter(c.paths, hasOtherCause); len(c.paths) > 0 && !d.blameStrayPods(c) {
-			d.blameCulprit(c)
+	faults, unexplained := d.nodeFaults()
+	for _, fault := range faults {
+		if fault.paths = lists.Filter(fault.paths, hasOtherCause); len(fault.paths) > 0 && !d.blameStrayPods(fault) {
+			d.diagnoseNodeFault(fault)
 		}
 	}
 	for _, p := range lists.Filter(unexplained, hasOtherCause) {
@@ -32,14 +32,14 @@ func (d *diagnosis) podToPod() {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "udp")
-		if !blocked || p.arrived {
+		if !blocked || p.requestArrived {
 			f = Finding{Reason: DroppedOnTheWay,
 				Cause: "Both nodes reach others, and not each other. The fault is between them: their subnets' routers, or the link between their hypervisors.",
 				Fix:   []text.Command{"# give your OpenStack administrator these pairs of servers"}}
 		}
 		d.add(CheckPods, p.to, p.String()+": no answer", f)
 	}
-	for _, p := range lists.Filter(d.pods, func(p *path) bool { return p.failed() && !p.dead() }) {
+	for _, p := range lists.Filter(d.podPaths, func(p *path) bool { return p.anyProtocolFailed() && !p.allProtocolsFailed() }) {
 		protocol, evidence := "tcp", "UDP passes, and TCP does not"
 		if p.UDP != "" {
 			protocol, evidence = "udp", "TCP passes, and UDP does not"
@@ -48,7 +48,7 @@ func (d *diagnosis) podToPod() {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, protocol)
-		if !blocked || p.local() {
+		if !blocked || p.sameNode() {
 			f = Finding{Reason: DroppedOnTheWay,
 				Cause: "One protocol is dropped: by a firewall on a node, a cluster-wide network policy or a stateless security group. With a tunnel, checksum offloading can do the same.",
 				Fix:   []text.Command{text.Commandf("ssh %s sudo nft list ruleset", p.to.Name)}}
@@ -63,79 +63,81 @@ func droppedOnNode(n *node) Finding {
 		Fix:   []text.Command{text.Commandf("ssh %s 'sysctl net.ipv4.ip_forward; sudo nft list ruleset'", n.Name)}}
 }
 
-var symptoms = map[side]string{
-	refuses:  "its pods get replies, and no requests",
-	deaf:     "nothing from other nodes arrives at its pods",
-	mute:     "nothing from its pods arrives at other nodes",
-	confined: "its pods' replies arrive, and their requests do not",
+var symptoms = map[faultKind]string{
+	dropsInboundRequests:  "its pods get replies, and no requests",
+	dropsAllInbound:       "nothing from other nodes arrives at its pods",
+	dropsAllOutbound:      "nothing from its pods arrives at other nodes",
+	dropsOutboundRequests: "its pods' replies arrive, and their requests do not",
 }
 
-// blameCulprit takes first what is shown of the culprit, then what the APIs show of the other ends of its paths, and
-// only for the remaining paths a guess.
-func (d *diagnosis) blameCulprit(c culprit) {
-	f, evidence, shown := d.shownCause(c)
+// diagnoseNodeFault records the cause of a node's fault. It prefers a cause that is proven at the node itself, then the
+// faults that the APIs show at the other ends of its paths, and guesses a likely cause only for the remaining paths.
+func (d *diagnosis) diagnoseNodeFault(fault nodeFault) {
+	f, evidence, shown := d.shownCause(fault)
 	if !shown {
-		c.paths = lists.Filter(c.paths, func(p *path) bool { return !d.blameVisible(CheckPods, p, "udp") })
-		if len(c.paths) == 0 {
+		fault.paths = lists.Filter(fault.paths, func(p *path) bool { return !d.blameVisible(CheckPods, p, "udp") })
+		if len(fault.paths) == 0 {
 			return
 		}
-		f = d.likelyCause(c)
+		f = d.likelyCause(fault)
 	}
-	d.blamed[c.node] = true
-	d.add(CheckPods, c.node, c.node.Name+": "+evidence, f)
+	d.blamed[fault.node] = true
+	d.add(CheckPods, fault.node, fault.node.Name+": "+evidence, f)
 }
 
 // lostRequests returns the culprit's paths whose requests have not arrived at its pods.
-func (c culprit) lostRequests() []*path {
-	return lists.Filter(c.paths, func(p *path) bool { return p.to == c.node && !p.arrived })
+func (fault nodeFault) lostRequests() []*path {
+	return lists.Filter(fault.paths, func(p *path) bool { return p.to == fault.node && !p.requestArrived })
 }
 
 // shownCause returns the cause that the API or a trace shows at the culprit. The evidence is set also without one.
-func (d *diagnosis) shownCause(c culprit) (f Finding, evidence string, shown bool) {
-	n, ipv6 := c.node, c.paths[0].ipv6()
-	evidence = symptoms[c.side]
-	if hop := d.hopAtFault(c); hop != nil {
+func (d *diagnosis) shownCause(fault nodeFault) (f Finding, evidence string, shown bool) {
+	n, ipv6 := fault.node, fault.paths[0].ipv6()
+	evidence = symptoms[fault.kind]
+	if hop := d.hopAtFault(fault); hop != nil {
 		return fromHop(hop), fmt.Sprintf("%s; %s: %s", evidence, hop.Hop, hop.Evidence), true
 	}
-	if c.side == mute || c.side == confined {
+	if fault.kind == dropsAllOutbound || fault.kind == dropsOutboundRequests {
 		return Finding{}, evidence, false
 	}
-	requests, routed := c.lostRequests(), d.routed(n, ipv6)
+	requests, routed := fault.lostRequests(), d.routed(n, ipv6)
 	switch t := d.follow(requests); {
 	case t.arrives:
 		return droppedOnNode(n), "packets for its pods get as far as the node", true
-	case routed && t.astray != "" && c.side == deaf:
+	case routed && t.astray != "" && fault.kind == dropsAllInbound:
 		return d.routeCause(n, ipv6, t), t.astray, true
 	}
 	// A missing rule for requests is not why a reply was lost. Nor do security groups see into a tunnel.
-	if len(requests) == len(c.paths) && (routed || d.paired(requests[0])) {
+	if len(requests) == len(fault.paths) && (routed || d.paired(requests[0])) {
 		f, shown = d.blockedByGroups(requests[0], "udp")
 	}
 	return f, evidence, shown
 }
 
-func (d *diagnosis) likelyCause(c culprit) Finding {
-	n, ipv6 := c.node, c.paths[0].ipv6()
-	requests, routed := c.lostRequests(), d.routed(n, ipv6)
-	repliesLost := len(requests) < len(c.paths)
+func (d *diagnosis) likelyCause(fault nodeFault) Finding {
+	n, ipv6 := fault.node, fault.paths[0].ipv6()
+	requests, routed := fault.lostRequests(), d.routed(n, ipv6)
+	repliesLost := len(requests) < len(fault.paths)
 	routerSuspected := repliesLost || d.router(n, ipv6) != nil
 	switch {
-	case c.side == mute || c.side == confined:
-		return d.lostOnTheWayOut(c, routed)
-	case routed && c.side == deaf && routerSuspected:
+	case fault.kind == dropsAllOutbound || fault.kind == dropsOutboundRequests:
+		return d.lostOnTheWayOut(fault, routed)
+	case routed && fault.kind == dropsAllInbound && routerSuspected:
 		return d.routeCause(n, ipv6, d.follow(requests))
 	}
-	return d.lostOnTheWayIn(c, routed)
+	return d.lostOnTheWayIn(fault, routed)
 }
 
 // hopsOf are the hops of a node's chain that can cause each fault, by their names in explain.
-var hopsOf = map[side][]string{
-	deaf: {"server", "port", "router", "route", "quota", "address pairs"},
-	mute: {"server", "port", "address pairs", "quota"},
+var hopsOf = map[faultKind][]string{
+	dropsAllInbound:  {"server", "port", "router", "route", "quota", "address pairs"},
+	dropsAllOutbound: {"server", "port", "address pairs", "quota"},
 }
 
 // hopAtFault returns the first hop that is broken according to the API and fits what the packets did, or nil.
-func (d *diagnosis) hopAtFault(c culprit) *explain.Hop { return d.faultyHop(c.node, hopsOf[c.side]) }
+func (d *diagnosis) hopAtFault(fault nodeFault) *explain.Hop {
+	return d.faultyHop(fault.node, hopsOf[fault.kind])
+}
 
 // routed reports whether packets for the node's pods take a route of the router. Without the cloud, the node's condition
 // tells.
@@ -158,10 +160,10 @@ func (d *diagnosis) paired(p *path) bool {
 	return port != nil && neutron.PairsCover(port.AddressPairs, hostPrefix(p.source()))
 }
 
-func (d *diagnosis) lostOnTheWayIn(c culprit, routed bool) Finding {
-	n, p := c.node, c.paths[0]
+func (d *diagnosis) lostOnTheWayIn(fault nodeFault, routed bool) Finding {
+	n, p := fault.node, fault.paths[0]
 	switch port, _ := d.port(n, p.ipv6()); {
-	case d.onLink && c.side == deaf:
+	case d.onLink && fault.kind == dropsAllInbound:
 		return unreachedOnLink(n)
 	case !routed && !d.onLink:
 		return d.pluginCause(n)
@@ -184,16 +186,16 @@ func (d *diagnosis) pluginCause(n *node) Finding {
 		Fix: []text.Command{text.Commandf("kubectl get pods -A --field-selector spec.nodeName=%s", n.Name)}}
 }
 
-func (d *diagnosis) lostOnTheWayOut(c culprit, routed bool) Finding {
-	n := c.node
+func (d *diagnosis) lostOnTheWayOut(fault nodeFault, routed bool) Finding {
+	n := fault.node
 	firewall := text.Commandf("ssh %s sudo nft list ruleset", n.Name)
-	port, _ := d.port(n, c.paths[0].ipv6())
+	port, _ := d.port(n, fault.paths[0].ipv6())
 	switch {
-	case d.onLink && c.side == mute:
+	case d.onLink && fault.kind == dropsAllOutbound:
 		return unroutedOnLink(n)
 	case !routed && !d.onLink:
 		return d.pluginCause(n)
-	case c.side == confined:
+	case fault.kind == dropsOutboundRequests:
 		return Finding{Reason: DroppedOnTheWay, Fix: []text.Command{"openstack security group rule list --egress --long", firewall},
 			Cause: "The egress rules of the node's security groups, or a firewall on the node, do not let its pods open connections."}
 	case port == nil:

@@ -111,10 +111,10 @@ func (w *network) observe(nodes int) *observation {
 		egress = "198.51.100.2:80"
 	}
 	for i, n := range o.nodes {
-		toPods, toNodes := plan(o.nodes, i)
+		toPods, toNodes := pathsFrom(o.nodes, i)
 		result := &probe.Result{Egress: w.egress[i]}
 		for _, p := range toPods {
-			result.Pods, p.arrived = append(result.Pods, w.toPod(i, number[p.to])), w.delivers(i, number[p.to], true)
+			result.Pods, p.requestArrived = append(result.Pods, w.toPod(i, number[p.to])), w.delivers(i, number[p.to], true)
 		}
 		for _, p := range toNodes {
 			result.Nodes = append(result.Nodes, w.toNode(i, number[p.to]))
@@ -278,16 +278,16 @@ func TestDiagnose_PodsOutsidePodCIDR(t *testing.T) {
 func TestBlame_NamesTheCulprits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(2, 40).Draw(t, "nodes")
-		w, want := &network{}, map[string]side{}
+		w, want := &network{}, map[string]faultKind{}
 		for _, i := range rapid.SliceOfNDistinct(rapid.IntRange(0, nodes-1), 1, min(2, 1+nodes/7), rapid.ID).Draw(t, "culprits") {
-			fault := rapid.SampledFrom([]side{refuses, deaf, mute}).Draw(t, "fault")
-			list := map[side]*[]int{refuses: &w.noRule, deaf: &w.noRoute, mute: &w.noPair}[fault]
+			fault := rapid.SampledFrom([]faultKind{dropsInboundRequests, dropsAllInbound, dropsAllOutbound}).Draw(t, "fault")
+			list := map[faultKind]*[]int{dropsInboundRequests: &w.noRule, dropsAllInbound: &w.noRoute, dropsAllOutbound: &w.noPair}[fault]
 			*list, want[nodeName(i)] = append(*list, i), fault
 		}
-		culprits, unexplained := w.observe(nodes).culprits()
-		got := map[string]side{}
-		for _, c := range culprits {
-			got[c.node.Name] = c.side
+		faults, unexplained := w.observe(nodes).nodeFaults()
+		got := map[string]faultKind{}
+		for _, fault := range faults {
+			got[fault.node.Name] = fault.kind
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) || len(unexplained) > 0 {
 			t.Fatalf("got %v and the unexplained paths %v, want %v", got, unexplained, want)
@@ -315,7 +315,7 @@ func TestPlan_DualStack(t *testing.T) {
 		n.serverIPs = append(n.serverIPs, netip.MustParseAddr(fmt.Sprintf("fd00:%d::2", i+1)))
 	}
 	o.nodes[1].Status.Addresses = append(o.nodes[1].Status.Addresses, v1.NodeAddress{Type: v1.NodeInternalIP, Address: "fd01::1"})
-	toPods, toNodes := plan(o.nodes, 0)
+	toPods, toNodes := pathsFrom(o.nodes, 0)
 	got := fmt.Sprint(addressesOf(toPods), addressesOf(toNodes))
 	if want := "[10.0.0.2:8080 [fd00:1::2]:8080 10.0.1.2:8080 [fd00:2::2]:8080] [192.168.1.0:10250 192.168.1.1:10250 [fd01::1]:10250]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -331,7 +331,7 @@ func TestChecks_NothingIsProvenWithinNodes(t *testing.T) {
 
 func TestChecks_WorstMTU(t *testing.T) {
 	o := (&network{}).observe(3)
-	o.pods[1].MTU = 9000
+	o.podPaths[1].MTU = 9000
 	if got, want := o.networkChecks()[3].Detail, "only 1500 of 9000 bytes pass on 1 of 9 paths"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -341,7 +341,7 @@ func TestDiagnose_OwnObjectsAreGone(t *testing.T) {
 	refused := &explain.Chain{Hops: []explain.Hop{{
 		State: explain.Broken, Cause: "Failed: over quota", Fix: []string{"openstack quota show", "kubectl -n run describe it", "kubectl -n kube-system get pods"},
 	}}}
-	o := &observation{scope: runScope{id: "run", namespace: "run"}, balancer: outcome{failure: "no address: over quota"}, volume: outcome{failure: "no file: a timeout"}}
+	o := &observation{scope: runScope{id: "run", namespace: "run"}, balancer: checkOutcome{failure: "no address: over quota"}, volume: checkOutcome{failure: "no file: a timeout"}}
 	var got []string
 	for _, f := range diagnose(o, &facts{service: refused, claim: refused}) {
 		got = append(got, fmt.Sprint(f.Evidence, f.Fix))

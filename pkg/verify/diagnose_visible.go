@@ -44,7 +44,7 @@ func (d *diagnosis) blameVisible(check string, p *path, protocol string) bool {
 
 func (d *diagnosis) blameHop(check string, p *path, n *node, names []string) bool {
 	hop := d.faultyHop(n, names)
-	if hop == nil || p.local() {
+	if hop == nil || p.sameNode() {
 		return false
 	}
 	d.blamed[n] = true
@@ -56,7 +56,7 @@ func (d *diagnosis) blameHop(check string, p *path, n *node, names []string) boo
 // do not see into a tunnel, nor what stays within a node.
 func (d *diagnosis) blameGroups(check string, p *path, protocol, symptom string) bool {
 	bare := d.routed(p.to, p.ipv6()) || d.paired(p)
-	if p.local() || !bare {
+	if p.sameNode() || !bare {
 		return false
 	}
 	for _, l := range d.legs(p, protocol) {
@@ -65,7 +65,7 @@ func (d *diagnosis) blameGroups(check string, p *path, protocol, symptom string)
 			if dropped.ofPeer {
 				atFault = l.peer
 			}
-			d.blamed[atFault] = d.blamed[atFault] || p.dead()
+			d.blamed[atFault] = d.blamed[atFault] || p.allProtocolsFailed()
 			d.add(check, atFault, p.String()+": "+symptom, dropped.Finding)
 			return true
 		}

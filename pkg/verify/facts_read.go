@@ -84,9 +84,9 @@ func (f *facts) readChains(ctx context.Context, explainer Explainer, observed *o
 			f.chains[n.Name] = chain
 		})
 	}
-	suspects, bystanders := observed.suspects()
+	suspects, peers := observed.nodesToExplain()
 	explainNodes(suspects)
-	explainNodes(bystanders)
+	explainNodes(peers)
 	all.Wait()
 }
 

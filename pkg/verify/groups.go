@@ -92,7 +92,7 @@ func (f *facts) legs(p *path, protocol string) []leg {
 		{at: p.to, peer: p.from, flow: in.flow.Replies(), reply: true},
 		{at: p.from, peer: p.to, flow: out.flow.Replies(), reply: true},
 	}
-	if p.arrived {
+	if p.requestArrived {
 		return replies
 	}
 	return append([]leg{out, in}, replies...)

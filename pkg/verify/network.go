@@ -11,19 +11,20 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// receiversOf returns to whom the i-th of n nodes sends: itself, the next one, and one across the ring. Names that are
-// close often share a zone or a subnet.
+// receiversOf returns the indexes of the nodes that the i-th of n nodes sends to: itself, the next node, and one about
+// halfway through the list. The distant node is included because nodes with adjacent names often share a zone or a
+// subnet.
 func receiversOf(i, n int) []int {
 	return appendNew(nil, i, (i+1)%n, (i+max(2, (n-1)/2))%n)
 }
 
-// kubeletPort is open on every node.
+// kubeletPort returns the port of the node's kubelet, which the probes use because every node listens on it.
 func kubeletPort(n *node) uint16 {
 	return uint16(cmp.Or(n.Status.DaemonEndpoints.KubeletEndpoint.Port, 10250))
 }
 
-// plan returns the paths from the i-th node, in each address family that both ends have.
-func plan(nodes []*node, i int) (toPods, toNodes []*path) {
+// pathsFrom returns the paths from the i-th node, in each address family that both ends have.
+func pathsFrom(nodes []*node, i int) (toPods, toNodes []*path) {
 	from := nodes[i]
 	for _, at := range receiversOf(i, len(nodes)) {
 		to := nodes[at]
@@ -47,12 +48,12 @@ func addressesOf(paths []*path) []netip.AddrPort {
 	return all
 }
 
-// checkNetwork runs a sender on each node that has a server.
+// checkNetwork runs a sender pod on each node that has a server pod, and sets the network checks from the results.
 func (r *run) checkNetwork(ctx context.Context) {
 	nodes := r.observed.nodesWithServer()
 	jobs, toPods, toNodes := make([]*job, len(nodes)), make([][]*path, len(nodes)), make([][]*path, len(nodes))
 	for i, n := range nodes {
-		toPods[i], toNodes[i] = plan(nodes, i)
+		toPods[i], toNodes[i] = pathsFrom(nodes, i)
 		task := probe.Task{Pods: addressesOf(toPods[i]), Nodes: addressesOf(toNodes[i]), Egress: r.Egress}
 		r.addOutward(&task)
 		jobs[i] = &job{node: n, pod: r.newPod(roleSender, fmt.Sprintf("-%d", i), n, task)}
@@ -76,30 +77,30 @@ func (r *run) checkNetwork(ctx context.Context) {
 	for _, c := range r.observed.networkChecks() {
 		r.setCheck(c)
 	}
-	if len(r.observed.pods) > 0 {
+	if len(r.observed.podPaths) > 0 {
 		r.setClearChecks()
 	}
 	r.askReceivers(ctx)
-	if slices.ContainsFunc(r.observed.outside, func(p *path) bool { return vanished(p.TCP) }) {
+	if slices.ContainsFunc(r.observed.egressPaths, func(p *path) bool { return gotNoReply(p.TCP) }) {
 		r.observed.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
 	}
-	if slices.ContainsFunc(r.observed.outward, func(w outward) bool { return vanished(w.Keystone.TCP) }) {
+	if slices.ContainsFunc(r.observed.outward, func(w outward) bool { return gotNoReply(w.Keystone.TCP) }) {
 		r.observed.keystoneFromHere, _ = r.connect(ctx, r.Keystone.Address, probeTimeout)
 	}
 }
 
-// vanished reports whether a connection has failed without a reply from its address.
-func vanished(failure probe.Failure) bool {
+// gotNoReply reports whether a connection has failed without any reply from its destination.
+func gotNoReply(failure probe.Failure) bool {
 	return failure == probe.Timeout || failure == probe.Unreachable
 }
 
-// askReceivers finds out, for the paths without an answer, whether the request or the reply was lost. A server is asked
-// from its own node.
+// askReceivers finds out, for each path between nodes that got no answer, whether the request or the reply was lost. It
+// starts a pod on the receiving node, which asks the server pod there which requests have arrived.
 func (r *run) askReceivers(ctx context.Context) {
 	inbound := map[*node][]*path{}
 	var jobs []*job
-	for _, p := range r.observed.pods {
-		if !p.dead() || p.local() {
+	for _, p := range r.observed.podPaths {
+		if !p.allProtocolsFailed() || p.sameNode() {
 			continue
 		}
 		if inbound[p.to] == nil {
@@ -118,7 +119,7 @@ func (r *run) askReceivers(ctx context.Context) {
 			r.addNote("The causes are less exact, because the probes that tell lost requests from lost replies were refused by %s.", refused.by())
 		}
 		for _, p := range inbound[j.node] {
-			p.arrived = j.result != nil && slices.Contains(j.result.Arrivals, probe.Arrival{Node: p.from.Name, IPv6: p.ipv6()})
+			p.requestArrived = j.result != nil && slices.Contains(j.result.Arrivals, probe.Arrival{Node: p.from.Name, IPv6: p.ipv6()})
 		}
 	}
 }

@@ -11,67 +11,73 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// path is what a pod on one node saw on the way to an address: of a pod, of a node, or outside, where to is nil.
+// path is the result of probing one address from a pod on the node from. The address belongs to the node to, or to a pod
+// on it. For an address outside the cluster, to is nil.
 type path struct {
 	from, to *node
 	address  netip.AddrPort
 	probe.Path
-	// arrived is true for a dead path whose request is known to have arrived, so that the reply was lost.
-	arrived bool
+	// requestArrived is true if no answer came but the request is known to have arrived, which means that the reply was
+	// lost.
+	requestArrived bool
 }
 
-func (p *path) ipv6() bool  { return p.address.Addr().Is6() }
-func (p *path) local() bool { return p.from == p.to }
+func (p *path) ipv6() bool     { return p.address.Addr().Is6() }
+func (p *path) sameNode() bool { return p.from == p.to }
 
 // toNode reports whether the address is the receiving node's own.
 func (p *path) toNode() bool { return slices.Contains(p.to.internalIPs(), p.address.Addr()) }
 
-// For a path to a pod: failed means that a protocol got no answer, and dead that none did.
-func (p *path) failed() bool { return p.TCP != "" || p.UDP != "" }
-func (p *path) dead() bool   { return p.TCP != "" && p.UDP != "" }
+// anyProtocolFailed reports whether TCP or UDP got no answer on a path to a pod. allProtocolsFailed reports whether
+// neither got one.
+func (p *path) anyProtocolFailed() bool  { return p.TCP != "" || p.UDP != "" }
+func (p *path) allProtocolsFailed() bool { return p.TCP != "" && p.UDP != "" }
 
 func (p *path) masqueraded() bool { return p.TCP == "" && p.Seen != p.Local }
-func (p *path) short() bool       { return p.UDP == "" && p.Largest < p.MTU }
+func (p *path) belowMTU() bool    { return p.UDP == "" && p.Largest < p.MTU }
 
-// silent is for a path to a node. A refusal comes from the node, and so proves the way there and back.
-func (p *path) silent() bool { return p.TCP != "" && p.TCP != probe.Refused }
+// nodeUnreachable reports whether a path to a node got no reply. A refused connection counts as a reply, because it comes
+// from the node and so proves that packets pass in both directions.
+func (p *path) nodeUnreachable() bool { return p.TCP != "" && p.TCP != probe.Refused }
 
-// source is an address of the sender's pods.
+// source returns the address of a pod on the sending node, in the path's address family.
 func (p *path) source() netip.Addr { return firstInFamily(p.from.serverIPs, p.ipv6()) }
 
 func (p *path) String() string {
 	return fmt.Sprintf("%s to %s (%s)", p.from.Name, p.to.Name, p.address.Addr())
 }
 
-// observation is all that the probes saw.
+// observation holds the results of all probes of a run.
 type observation struct {
 	scope runScope
 	nodes []*node
-	// pods, hosts and outside are the paths to pods, to nodes and to the egress address.
-	pods, hosts, outside []*path
-	egress               string
+	// podPaths, nodePaths and egressPaths are the paths to pods, to nodes and to the egress address.
+	podPaths, nodePaths, egressPaths []*path
+	egress                           string
 	// outward has an entry for each sender that knows the checks DNS and Keystone.
 	outward []outward
 	dns     clusterDNS
-	// egressFromHere and keystoneFromHere are the tool's own attempts, made only if a pod got no answer.
+	// egressFromHere and keystoneFromHere are the results of connecting from the machine that runs this command. That is
+	// tried only if a pod got no answer.
 	egressFromHere, keystoneFromHere probe.Failure
-	balancer, volume                 outcome
+	balancer, volume                 checkOutcome
 	// volumeNode is the node that has read the volume.
 	volumeNode *node
 	snapshot   snapshotOutcome
 }
 
-// outcome is how the check of the load balancer or of the volume has failed, if it has.
-type outcome struct {
+// checkOutcome describes how the load balancer check or the volume check has failed. It is the zero value after a
+// success.
+type checkOutcome struct {
 	failure string
-	// reached: the load balancer has an address, or the volume was mounted.
-	reached bool
-	// refusal is set if the API server has not admitted the object that is named by refused.
-	refusal *refusal
-	refused string
+	// provisioned is true if the check failed although the load balancer got an address, or the volume was mounted.
+	provisioned bool
+	// refusal is set if the API server has refused to create an object, and refusedObject names that object.
+	refusal       *refusal
+	refusedObject string
 }
 
-// The objects of a run, as causes name them.
+// These are the names for a run's objects in the text of a finding.
 const (
 	theProbes  = "the probes"
 	theService = "the Service"
@@ -81,11 +87,11 @@ const (
 	theSnapshotClass = "the copy of the VolumeSnapshotClass"
 )
 
-// failedBy records a failure in which an object may have been refused.
-func (o *outcome) failedBy(err error, object string) {
+// recordFailure records the error. If the API server has refused the object, it also records the refusal.
+func (o *checkOutcome) recordFailure(err error, object string) {
 	o.failure = err.Error()
 	o.refusal = refusalOf(err)
-	o.refused = object
+	o.refusedObject = object
 }
 
 // hasRefusal reports whether the API server has not admitted an object.
@@ -97,7 +103,7 @@ func (o *observation) hasRefusal() bool {
 // lostPackets reports whether a packet from or to a probe got no answer.
 func (o *observation) lostPackets() bool {
 	lostOutward := slices.ContainsFunc(o.outward, func(w outward) bool { return w.lacksService() || w.lacksKeystone() })
-	return lostOutward || o.balancer.reached || slices.ContainsFunc(slices.Concat(o.pods, o.hosts, o.outside), (*path).failed)
+	return lostOutward || o.balancer.provisioned || slices.ContainsFunc(slices.Concat(o.podPaths, o.nodePaths, o.egressPaths), (*path).anyProtocolFailed)
 }
 
 // nodesWithServer returns the nodes whose server pod is ready.
@@ -112,12 +118,12 @@ func (o *observation) record(from *node, toPods, toNodes []*path, result *probe.
 	for i, p := range toNodes {
 		p.Path = result.Nodes[i]
 	}
-	o.pods, o.hosts = append(o.pods, toPods...), append(o.hosts, toNodes...)
+	o.podPaths, o.nodePaths = append(o.podPaths, toPods...), append(o.nodePaths, toNodes...)
 	if result.Outward != nil {
 		o.outward = append(o.outward, outward{from, *result.Outward})
 	}
 	if o.egress = egress; egress != "" {
-		o.outside = append(o.outside, &path{from: from, Path: result.Egress})
+		o.egressPaths = append(o.egressPaths, &path{from: from, Path: result.Egress})
 	}
 }
 
@@ -135,8 +141,8 @@ func (o *observation) probesCheck() Check {
 }
 
 func (o *observation) networkChecks() []Check {
-	greeted := o.answered(func(p *path) bool { return p.TCP == "" })
-	measured := o.answered(func(p *path) bool { return p.UDP == "" })
+	greeted := o.usablePodPaths(func(p *path) bool { return p.TCP == "" })
+	measured := o.usablePodPaths(func(p *path) bool { return p.UDP == "" })
 	smallest, largest, worst := 0, 0, &path{}
 	for _, p := range measured {
 		smallest, largest = min(cmp.Or(smallest, p.MTU), p.MTU), max(largest, p.MTU)
@@ -148,31 +154,31 @@ func (o *observation) networkChecks() []Check {
 	if smallest != largest {
 		size = fmt.Sprintf("%d to %d", smallest, largest)
 	}
-	pods := "TCP and UDP on " + step.Count(len(o.pods), "path")
+	pods := "TCP and UDP on " + step.Count(len(o.podPaths), "path")
 	if len(o.nodesWithServer()) == 1 {
 		pods += ", within the only node"
 	}
 	return []Check{
 		o.probesCheck(),
-		judge(CheckPods, o.pods, (*path).failed, pods, "no answer"),
-		judge(CheckSource, greeted, (*path).masqueraded, "pods see the sender's own address", "replaced"),
-		judge(CheckMTU, measured, (*path).short, size+" bytes, unfragmented", fmt.Sprintf("only %d of %d bytes pass", worst.Largest, worst.MTU)),
-		judge(CheckNodes, o.hosts, (*path).silent, "the kubelet's port on "+step.Count(len(o.hosts), "path"), "no answer"),
-		judge(CheckEgress, o.outside, func(p *path) bool { return p.TCP != "" }, o.egress+" from every node", "no connection"),
+		checkPaths(CheckPods, o.podPaths, (*path).anyProtocolFailed, pods, "no answer"),
+		checkPaths(CheckSource, greeted, (*path).masqueraded, "pods see the sender's own address", "replaced"),
+		checkPaths(CheckMTU, measured, (*path).belowMTU, size+" bytes, unfragmented", fmt.Sprintf("only %d of %d bytes pass", worst.Largest, worst.MTU)),
+		checkPaths(CheckNodes, o.nodePaths, (*path).nodeUnreachable, "the kubelet's port on "+step.Count(len(o.nodePaths), "path"), "no answer"),
+		checkPaths(CheckEgress, o.egressPaths, func(p *path) bool { return p.TCP != "" }, o.egress+" from every node", "no connection"),
 	}
 }
 
-// answered returns the paths to pods that a further check can use. None, if they all stay within a node: that would
-// say nothing about the network between the nodes.
-func (o *observation) answered(usable func(*path) bool) []*path {
-	paths := lists.Filter(o.pods, usable)
-	if len(o.nodesWithServer()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.local() }) {
+// usablePodPaths returns the paths to pods on which a further check can be based. If there are several nodes but no
+// usable path leaves its node, it returns nil, because such paths say nothing about the network between the nodes.
+func (o *observation) usablePodPaths(usable func(*path) bool) []*path {
+	paths := lists.Filter(o.podPaths, usable)
+	if len(o.nodesWithServer()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.sameNode() }) {
 		return nil
 	}
 	return paths
 }
 
-func judge(name string, paths []*path, bad func(*path) bool, passed, failed string) Check {
+func checkPaths(name string, paths []*path, bad func(*path) bool, passed, failed string) Check {
 	switch n := len(lists.Filter(paths, bad)); {
 	case len(paths) == 0:
 		return Check{name, Skipped, "no path to check"}

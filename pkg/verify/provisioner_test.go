@@ -25,7 +25,7 @@ func TestStrayPods_OnlyCause(t *testing.T) {
 		strays []int
 	}{"first of two": {2, []int{0}}, "second of two": {2, []int{1}}, "two of three": {3, []int{1, 2}}, "all": {3, []int{0, 1, 2}}} {
 		seen := (&network{noRoute: c.strays, noPair: c.strays}).observe(c.nodes)
-		for _, p := range seen.hosts {
+		for _, p := range seen.nodePaths {
 			p.Path = probe.Path{}
 		}
 		for _, i := range c.strays {

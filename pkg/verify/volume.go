@@ -68,10 +68,10 @@ func (r *run) checkVolume(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case writer == "":
-		r.observed.volume.failedBy(err, object)
+		r.observed.volume.recordFailure(err, object)
 		r.setState(CheckVolume, Failed, "not written")
 	case err != nil:
-		r.observed.volume.failedBy(err, object)
+		r.observed.volume.recordFailure(err, object)
 		r.setState(CheckVolume, Failed, "written on %s, and not read back", writer)
 	case writer == reader:
 		r.setState(CheckVolume, Passed, "written and read on %s, the only node in its zone", writer)
@@ -208,7 +208,7 @@ func (r *run) useVolume(ctx context.Context, podRole role, task probe.Task, dead
 		return nil, fmt.Errorf("the pod ran on %s, against its affinity", j.pod.Spec.NodeName)
 	}
 	if j.result.FileError != "" {
-		r.observed.volume.reached = true
+		r.observed.volume.provisioned = true
 		return nil, fmt.Errorf("on %s: %s", nodes[at].Name, j.result.FileError)
 	}
 	j.node = nodes[at]
