@@ -11,30 +11,31 @@ import (
 	"underlay/pkg/explain"
 )
 
-// diagnosis is the search for causes.
+// diagnosis holds the inputs and the findings of one call of diagnose.
 type diagnosis struct {
 	*observation
 	*facts
-	found finding.Set
-	// blamed are the nodes that have a cause for lost packets. What else fails there follows from it.
-	blamed map[*node]bool
+	findings finding.Set
+	// faultyNodes are the nodes for which a cause of lost packets has been found. Further failures on these nodes are
+	// taken to follow from that cause.
+	faultyNodes map[*node]bool
 }
 
-// diagnose names the causes of all that failed, each once. It is a pure function.
+// diagnose returns the causes of all failures, each cause once. It is a pure function.
 func diagnose(o *observation, f *facts) []Finding {
-	d := &diagnosis{observation: o, facts: f, blamed: map[*node]bool{}}
-	d.missingProbes()
-	d.podToPod()
-	d.sourceAddresses()
-	d.packetSizes()
-	d.podToNode()
-	d.serviceNames()
-	d.wayToKeystone()
-	d.lostOn(way{CheckEgress, o.egress, o.egressPaths, o.egressFromHere})
-	d.loadBalancer()
-	d.movedVolume()
-	d.restoredSnapshot()
-	return lists.Map(d.found.All(), toReportFinding)
+	d := &diagnosis{observation: o, facts: f, faultyNodes: map[*node]bool{}}
+	d.diagnoseProbes()
+	d.diagnosePodToPod()
+	d.diagnoseMasquerading()
+	d.diagnoseMTU()
+	d.diagnosePodToNode()
+	d.diagnoseDNS()
+	d.diagnoseKeystone()
+	d.diagnoseEgress(egressAttempts{CheckEgress, o.egress, o.egressPaths, o.egressFromHere})
+	d.diagnoseLoadBalancer()
+	d.diagnoseVolume()
+	d.diagnoseSnapshot()
+	return lists.Map(d.findings.All(), toReportFinding)
 }
 
 // add records a cause for a check. n may be nil.
@@ -43,24 +44,26 @@ func (d *diagnosis) add(check string, n *node, evidence string, f Finding) {
 	if n != nil {
 		found.Affects = []string{n.Name}
 	}
-	d.found.Add(check+": "+f.Cause, found)
+	d.findings.Add(check+": "+f.Cause, found)
 }
 
-// fromHop returns the cause that explain has found at a hop.
-func fromHop(hop *explain.Hop) Finding {
+// findingFromHop converts the cause that package explain has found at a hop of its chain into a Finding. It drops the
+// advice to run underlay verify.
+func findingFromHop(hop *explain.Hop) Finding {
 	f := Finding{Reason: VisibleInAPI, Cause: hop.Cause}
 	for _, line := range hop.Fix {
 		if !strings.HasPrefix(line, "underlay verify") {
-			f.Fix = append(f.Fix, text.Command(line)) // explain has quoted it
+			f.Fix = append(f.Fix, text.Command(line)) // package explain has already quoted the command for the shell
 		}
 	}
 	return f
 }
 
-// fromOwnHop is fromHop for the run's Service or claim, which is deleted before anybody reads the fix. The evidence is
-// the failure, without a warning that the cause repeats.
-func (d *diagnosis) fromOwnHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
-	f = fromHop(hop)
+// findingFromRunObjectHop is like findingFromHop for the run's own Service or claim. It drops the kubectl commands for
+// the run's namespace, because these objects are deleted before anybody reads the fix. The evidence is the text of the
+// failure, without its details if the cause already contains them.
+func (d *diagnosis) findingFromRunObjectHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
+	f = findingFromHop(hop)
 	f.Fix = lists.Filter(f.Fix, func(line text.Command) bool {
 		return !strings.HasPrefix(string(line), "kubectl -n "+d.scope.namespace+" ")
 	})
@@ -70,7 +73,7 @@ func (d *diagnosis) fromOwnHop(hop *explain.Hop, failure string) (f Finding, evi
 	return f, failure
 }
 
-// brokenHop returns the hop to repair, or nil. The chain may be nil.
+// brokenHop returns the broken hop of a chain, or nil. The chain may be nil.
 func brokenHop(chain *explain.Chain) *explain.Hop {
 	if chain == nil {
 		return nil
@@ -78,7 +81,7 @@ func brokenHop(chain *explain.Chain) *explain.Hop {
 	return chain.BrokenHop()
 }
 
-func (d *diagnosis) missingProbes() {
+func (d *diagnosis) diagnoseProbes() {
 	for _, n := range d.nodes {
 		evidence := n.Name + ": " + n.problem
 		switch hop := brokenHop(d.chains[n.Name]); {
@@ -90,7 +93,7 @@ func (d *diagnosis) missingProbes() {
 				Cause: "The image cannot be pulled, or has no probe. The images of Underlay's controller manager and CSI driver have one, in the releases that have this command.",
 				Fix:   []text.Command{"# name an image with --image IMAGE, or its pull secret with --image-pull-secret NAMESPACE/NAME"}})
 		case !n.ready() && hop != nil:
-			d.add(CheckProbes, n, evidence, fromHop(hop))
+			d.add(CheckProbes, n, evidence, findingFromHop(hop))
 		default:
 			d.add(CheckProbes, n, evidence, Finding{Reason: ProbeNotStarted,
 				Cause: "A probe did not run on the node, so the node is not verified.",
@@ -99,10 +102,10 @@ func (d *diagnosis) missingProbes() {
 	}
 }
 
-func (d *diagnosis) sourceAddresses() {
+func (d *diagnosis) diagnoseMasquerading() {
 	for _, p := range lists.Filter(d.podPaths, (*path).masqueraded) {
 		pods := text.Command("the cluster CIDR")
-		if cidr := rangeWith(d.clusterCIDRs, p.source()); cidr.IsValid() {
+		if cidr := rangeContaining(d.clusterCIDRs, p.source()); cidr.IsValid() {
 			pods = text.Commandf("%s", cidr)
 		}
 		d.add(CheckSource, p.from, fmt.Sprintf("%s: sent from %s, seen as %s", p, p.Local, p.Seen), Finding{Reason: Masqueraded,
@@ -114,8 +117,9 @@ func (d *diagnosis) sourceAddresses() {
 	}
 }
 
-// packetSizes blames the senders whose large packets arrive at no other node, and for the rest the receivers.
-func (d *diagnosis) packetSizes() {
+// diagnoseMTU reports the paths on which packets of the full MTU are lost. It attributes a path to its sender if the
+// sender's large packets arrive at no other node, and otherwise to its receiver.
+func (d *diagnosis) diagnoseMTU() {
 	sendsFull := map[*node]bool{}
 	for _, p := range d.podPaths {
 		sendsFull[p.from] = sendsFull[p.from] || !p.sameNode() && p.UDP == "" && !p.belowMTU()
@@ -153,9 +157,9 @@ func (d *diagnosis) packetSizes() {
 	}
 }
 
-func (d *diagnosis) podToNode() {
+func (d *diagnosis) diagnosePodToNode() {
 	for _, p := range lists.Filter(d.nodePaths, (*path).nodeUnreachable) {
-		if d.blamed[p.from] || d.blamed[p.to] || d.blameVisible(CheckNodes, p, "tcp") {
+		if d.faultyNodes[p.from] || d.faultyNodes[p.to] || d.reportVisibleFault(CheckNodes, p, "tcp") {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "tcp")
@@ -168,7 +172,7 @@ func (d *diagnosis) podToNode() {
 	}
 }
 
-func (d *diagnosis) loadBalancer() {
+func (d *diagnosis) diagnoseLoadBalancer() {
 	if d.balancer.failure == "" {
 		return
 	}
@@ -176,10 +180,10 @@ func (d *diagnosis) loadBalancer() {
 	switch hop := brokenHop(d.service); {
 	case d.balancer.refusal != nil:
 		f, evidence = d.refusalCause(d.balancer.refusal, d.balancer.refusedObject), d.balancer.refusal.demand
-	case d.balancer.provisioned && len(d.blamed) > 0:
+	case d.balancer.provisioned && len(d.faultyNodes) > 0:
 		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
 	case hop != nil:
-		f, evidence = d.fromOwnHop(hop, evidence)
+		f, evidence = d.findingFromRunObjectHop(hop, evidence)
 	case d.balancer.provisioned:
 		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no route to that address. " +
 			"If it has: the nodes' security groups or firewalls drop what the load balancer sends to the NodePorts, or kube-proxy does not run."
@@ -191,7 +195,7 @@ func (d *diagnosis) loadBalancer() {
 	d.add(CheckBalancer, nil, evidence, f)
 }
 
-func (d *diagnosis) movedVolume() {
+func (d *diagnosis) diagnoseVolume() {
 	if d.volume.failure == "" {
 		return
 	}
@@ -203,7 +207,7 @@ func (d *diagnosis) movedVolume() {
 		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
 			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."
 	case hop != nil:
-		f, evidence = d.fromOwnHop(hop, evidence)
+		f, evidence = d.findingFromRunObjectHop(hop, evidence)
 	default:
 		f.Cause = "The volume was not created, attached or mounted in time: the CSI driver does not run, or Cinder or Nova refuses or is slow."
 		f.Fix = []text.Command{"underlay status", "underlay verify --volume --timeout 15m"}

@@ -12,26 +12,27 @@ import (
 	"underlay/internal/text"
 )
 
-// blameStrayPods records the nodes whose pods are outside their pod CIDRs, and reports whether that explains all paths
-// of a culprit. The culprit may be another node: a sound one looks deaf if only stray pods send to it.
-func (d *diagnosis) blameStrayPods(fault nodeFault) bool {
+// reportPodsOutsideCIDR checks whether each path of a fault has a node at one end whose pods have addresses outside its
+// pod CIDRs. If so, and no other cause is proven, it records these nodes and returns true. They need not include the
+// fault's node, because a healthy node seems to receive nothing if only such pods send to it.
+func (d *diagnosis) reportPodsOutsideCIDR(fault nodeFault) bool {
 	ipv6 := fault.paths[0].ipv6()
-	var strays []*node
+	var outsideCIDR []*node
 	for _, p := range fault.paths {
-		ends := lists.Filter([]*node{p.from, p.to}, func(n *node) bool { return d.hasStrayPods(n, ipv6) })
+		ends := lists.Filter([]*node{p.from, p.to}, func(n *node) bool { return d.hasPodsOutsideCIDR(n, ipv6) })
 		if len(ends) == 0 {
 			return false
 		}
-		strays = appendNew(strays, ends...)
+		outsideCIDR = appendNew(outsideCIDR, ends...)
 	}
 	if d.hasProvenCause(fault) {
 		return false
 	}
-	if slices.Contains(strays, fault.node) {
-		strays = []*node{fault.node} // the others may have a tunnel that works
+	if slices.Contains(outsideCIDR, fault.node) {
+		outsideCIDR = []*node{fault.node} // the others may have a tunnel that works
 	}
-	for _, n := range strays {
-		d.blamed[n] = true
+	for _, n := range outsideCIDR {
+		d.faultyNodes[n] = true
 		cidrs := strings.Join(appendNew([]string{n.Spec.PodCIDR}, n.Spec.PodCIDRs...), ", ")
 		d.add(CheckPods, n, fmt.Sprintf("%s: %s is outside %s", n.Name, firstInFamily(n.serverIPs, ipv6), cidrs), Finding{Reason: DroppedOnTheWay,
 			Cause: "The node's pods have addresses outside its pod CIDR, which routes and address pairs do not carry. Without a tunnel or allow-cluster-cidr, Cilium needs " +
@@ -41,7 +42,7 @@ func (d *diagnosis) blameStrayPods(fault nodeFault) bool {
 	return true
 }
 
-func (d *diagnosis) hasStrayPods(n *node, ipv6 bool) bool {
+func (d *diagnosis) hasPodsOutsideCIDR(n *node, ipv6 bool) bool {
 	if d.routesOff || n.Spec.PodCIDR == "" {
 		return false
 	}
@@ -49,22 +50,24 @@ func (d *diagnosis) hasStrayPods(n *node, ipv6 bool) bool {
 	return address.IsValid() && !n.podCIDR(address).IsValid()
 }
 
-// hasProvenCause reports whether the API or a trace shows a fault. Stray pods are only a likely cause: a plugin may carry them.
+// hasProvenCause reports whether the API or a trace shows the cause of a fault. Pod addresses outside the pod CIDRs are
+// only a likely cause, because the network plugin may be able to deliver their packets.
 func (d *diagnosis) hasProvenCause(fault nodeFault) bool {
 	if d.hopAtFault(fault) != nil {
 		return true
 	}
 	requests := fault.lostRequests()
-	if d.follow(requests).arrives {
+	if d.summarizeTraces(requests).reachesNode {
 		return true
 	}
 	_, blocked := d.blockedByGroups(fault.paths[0], "udp")
-	return blocked && len(requests) == len(fault.paths) && d.paired(requests[0])
+	return blocked && len(requests) == len(fault.paths) && d.senderHasPair(requests[0])
 }
 
-// blameMissingPairs records the ends of dead paths whose ports drop addresses from a network plugin's own IPAM, and returns
-// the paths that this explains. It does so only where address pairs are meant to carry such addresses.
-func (d *diagnosis) blameMissingPairs() (explained map[*path]bool) {
+// reportMissingPairs records the nodes at either end of a failed path whose ports drop the pod addresses from a network
+// plugin's own IPAM, and returns the paths that this explains. It does so only in clusters that rely on address pairs for
+// such addresses.
+func (d *diagnosis) reportMissingPairs() (explained map[*path]bool) {
 	explained = map[*path]bool{}
 	if d.onLink || !d.routesOff && !slices.ContainsFunc(d.nodes, d.hasPairForOwnIPAM) {
 		return explained
@@ -76,8 +79,8 @@ func (d *diagnosis) blameMissingPairs() (explained map[*path]bool) {
 			if port == nil || !address.IsValid() || port.Carries(hostPrefix(address)) || n.podCIDR(address).IsValid() {
 				continue
 			}
-			explained[p], d.blamed[n] = true, true
-			d.add(CheckPods, n, fmt.Sprintf("%s: port %s does not allow %s", n.Name, port.ID, address), d.missingPair(n, port, address))
+			explained[p], d.faultyNodes[n] = true, true
+			d.add(CheckPods, n, fmt.Sprintf("%s: port %s does not allow %s", n.Name, port.ID, address), d.missingPairCause(n, port, address))
 		}
 	}
 	return explained
@@ -91,11 +94,11 @@ func (d *diagnosis) hasPairForOwnIPAM(n *node) bool {
 	})
 }
 
-func (d *diagnosis) missingPair(n *node, port *neutron.Port, address netip.Addr) Finding {
+func (d *diagnosis) missingPairCause(n *node, port *neutron.Port, address netip.Addr) Finding {
 	f := Finding{Reason: VisibleInAPI,
 		Cause: "The node's port has no allowed address pair for the addresses of its pods, so Neutron drops their packets unless they use a tunnel.",
 		Fix:   []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
-	if cidr := rangeWith(d.clusterCIDRs, address); cidr.IsValid() && !slices.ContainsFunc(d.subnets, cidr.Overlaps) {
+	if cidr := rangeContaining(d.clusterCIDRs, address); cidr.IsValid() && !slices.ContainsFunc(d.subnets, cidr.Overlaps) {
 		f.Fix = []text.Command{advice.AllowAddresses(port.ID, cidr)}
 	}
 	return f

@@ -11,19 +11,20 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// way is the attempts of the pods to connect to one address outside. fromHere is that of the tool.
-type way struct {
+// egressAttempts are the pods' attempts to connect to one address outside the cluster. fromHere is the result of the same
+// attempt from the machine that runs this command.
+type egressAttempts struct {
 	check, address string
 	paths          []*path
 	fromHere       probe.Failure
 }
 
-// lostOn names the causes of the attempts that have failed.
-func (d *diagnosis) lostOn(w way) {
+// diagnoseEgress records the causes of the attempts that have failed.
+func (d *diagnosis) diagnoseEgress(w egressAttempts) {
 	failed := lists.Filter(w.paths, func(p *path) bool { return p.TCP != "" })
 	someConnect := len(failed) < len(w.paths)
 	for _, p := range failed {
-		if d.blamed[p.from] && someConnect {
+		if d.faultyNodes[p.from] && someConnect {
 			continue
 		}
 		evidence := fmt.Sprintf("%s to %s: %s", p.from.Name, w.address, p.TCP)
@@ -36,10 +37,11 @@ func (d *diagnosis) lostOn(w way) {
 	}
 }
 
-// egressCause explains one node's failure. someConnect: the pods of another node have reached the address.
-func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
+// egressCause explains why the pods of one node cannot reach the address. someConnect is true if the pods of another node
+// have reached it.
+func (d *diagnosis) egressCause(w egressAttempts, p *path, someConnect bool) Finding {
 	n := p.from
-	target, _ := netip.ParseAddrPort(w.address) // invalid for a name
+	target, _ := netip.ParseAddrPort(w.address) // the zero value if the address has a host name
 	ipv6 := target.Addr().Is6() || !firstInFamily(n.serverIPs, false).IsValid()
 	r := d.router(n, ipv6)
 	mayBeTheRouter := r != nil && !someConnect
@@ -62,12 +64,12 @@ func (d *diagnosis) egressCause(w way, p *path, someConnect bool) Finding {
 		return Finding{Reason: TargetSilent, Fix: []text.Command{"openstack security group rule list --egress --long"},
 			Cause: "The router translates the addresses of these packets. So the address does not answer, or egress rules or a firewall drop them."}
 	}
-	return d.noSNAT(w, p, r, ipv6, someConnect)
+	return d.missingSNATCause(w, p, r, ipv6, someConnect)
 }
 
-// repliedFromOutside reports whether somebody beyond the router has replied, and so was given an address to reply to.
-// The first hop is the sender's node and the second the router. A distributed router passes packets on to the host
-// with its SNAT, which is a third.
+// repliedFromOutside reports whether the trace has a reply from beyond the router, which shows that the packets had a
+// source address that can be replied to. The first hop is the sender's node, and the second is the router. A distributed
+// router adds a third hop, the host that does its SNAT.
 func (d *diagnosis) repliedFromOutside(t probe.Trace, r *router) bool {
 	inside := 2
 	if r.is(distributed) {
@@ -76,9 +78,10 @@ func (d *diagnosis) repliedFromOutside(t probe.Trace, r *router) bool {
 	return slices.ContainsFunc(t.Hops[min(inside, len(t.Hops)):], netip.Addr.IsValid)
 }
 
-// noSNAT is for packets that vanish at the router or behind it. A probe cannot send from its node's address, which would
-// prove the cause. So it takes a router that refuses the packets, or somebody else whom the address answers.
-func (d *diagnosis) noSNAT(w way, p *path, r *router, ipv6, someConnect bool) Finding {
+// missingSNATCause returns the cause for packets that are lost at the router or beyond it, most likely because nothing
+// translates the pods' addresses. A probe cannot prove that, because it cannot send from its node's address. So NoSNAT is
+// reported only if the router refuses the packets, or if the address answers another node or this machine.
+func (d *diagnosis) missingSNATCause(w egressAttempts, p *path, r *router, ipv6, someConnect bool) Finding {
 	var why string
 	switch {
 	case ipv6:
@@ -90,7 +93,7 @@ func (d *diagnosis) noSNAT(w way, p *path, r *router, ipv6, someConnect bool) Fi
 	default:
 		why = "OVN by default, and a distributed router always, translate only the addresses of their own subnets"
 	}
-	f := Finding{Reason: NoSNAT, Fix: d.masquerade(p.from, ipv6),
+	f := Finding{Reason: NoSNAT, Fix: d.masqueradeFix(p.from, ipv6),
 		Cause: "nobody translates the addresses of the pods. The nodes have to masquerade them, because " + why + "."}
 	switch {
 	case r.is(distributed) && p.TCP == probe.Unreachable:
@@ -109,10 +112,11 @@ func (d *diagnosis) noSNAT(w way, p *path, r *router, ipv6, someConnect bool) Fi
 	return f
 }
 
-// masquerade returns the commands for the rules of manifests/node/masquerade.nft: pods keep their addresses towards pods
-// and, unless the routes are on-link, towards all in the nodes' subnets but name servers.
-func (d *diagnosis) masquerade(n *node, ipv6 bool) []text.Command {
-	cidr := rangeWith(d.clusterCIDRs, firstInFamily(n.serverIPs, ipv6))
+// masqueradeFix returns the commands that create the rules of manifests/node/masquerade.nft. These masquerade all pod
+// traffic except that to other pods and, unless the routes are on-link, that to the nodes' subnets. DNS queries to the
+// nodes' subnets are masqueraded too.
+func (d *diagnosis) masqueradeFix(n *node, ipv6 bool) []text.Command {
+	cidr := rangeContaining(d.clusterCIDRs, firstInFamily(n.serverIPs, ipv6))
 	if !cidr.IsValid() {
 		return []text.Command{askForClusterCIDR}
 	}

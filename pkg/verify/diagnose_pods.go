@@ -12,23 +12,23 @@ import (
 	"underlay/pkg/explain"
 )
 
-func (d *diagnosis) podToPod() {
+func (d *diagnosis) diagnosePodToPod() {
 	for _, p := range d.podPaths {
 		if p.sameNode() && p.allProtocolsFailed() {
-			d.blamed[p.from] = true
-			d.add(CheckPods, p.from, p.from.Name+": two of its own pods do not reach each other", droppedOnNode(p.from))
+			d.faultyNodes[p.from] = true
+			d.add(CheckPods, p.from, p.from.Name+": two of its own pods do not reach each other", droppedOnNodeCause(p.from))
 		}
 	}
-	lacksPair := d.blameMissingPairs()
+	lacksPair := d.reportMissingPairs()
 	hasOtherCause := func(p *path) bool { return !lacksPair[p] }
 	faults, unexplained := d.nodeFaults()
 	for _, fault := range faults {
-		if fault.paths = lists.Filter(fault.paths, hasOtherCause); len(fault.paths) > 0 && !d.blameStrayPods(fault) {
+		if fault.paths = lists.Filter(fault.paths, hasOtherCause); len(fault.paths) > 0 && !d.reportPodsOutsideCIDR(fault) {
 			d.diagnoseNodeFault(fault)
 		}
 	}
 	for _, p := range lists.Filter(unexplained, hasOtherCause) {
-		if d.blameVisible(CheckPods, p, "udp") {
+		if d.reportVisibleFault(CheckPods, p, "udp") {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "udp")
@@ -44,7 +44,7 @@ func (d *diagnosis) podToPod() {
 		if p.UDP != "" {
 			protocol, evidence = "udp", "TCP passes, and UDP does not"
 		}
-		if d.blameGroups(CheckPods, p, protocol, evidence) {
+		if d.reportBlockingGroups(CheckPods, p, protocol, evidence) {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, protocol)
@@ -57,7 +57,7 @@ func (d *diagnosis) podToPod() {
 	}
 }
 
-func droppedOnNode(n *node) Finding {
+func droppedOnNodeCause(n *node) Finding {
 	return Finding{Reason: DroppedOnNode,
 		Cause: "The node does not forward the packets of its pods: IP forwarding is off, or its firewall, the network plugin or a cluster-wide network policy drops them.",
 		Fix:   []text.Command{text.Commandf("ssh %s 'sysctl net.ipv4.ip_forward; sudo nft list ruleset'", n.Name)}}
@@ -73,75 +73,78 @@ var symptoms = map[faultKind]string{
 // diagnoseNodeFault records the cause of a node's fault. It prefers a cause that is proven at the node itself, then the
 // faults that the APIs show at the other ends of its paths, and guesses a likely cause only for the remaining paths.
 func (d *diagnosis) diagnoseNodeFault(fault nodeFault) {
-	f, evidence, shown := d.shownCause(fault)
-	if !shown {
-		fault.paths = lists.Filter(fault.paths, func(p *path) bool { return !d.blameVisible(CheckPods, p, "udp") })
+	f, evidence, proven := d.provenCause(fault)
+	if !proven {
+		fault.paths = lists.Filter(fault.paths, func(p *path) bool { return !d.reportVisibleFault(CheckPods, p, "udp") })
 		if len(fault.paths) == 0 {
 			return
 		}
 		f = d.likelyCause(fault)
 	}
-	d.blamed[fault.node] = true
+	d.faultyNodes[fault.node] = true
 	d.add(CheckPods, fault.node, fault.node.Name+": "+evidence, f)
 }
 
-// lostRequests returns the culprit's paths whose requests have not arrived at its pods.
+// lostRequests returns the fault's paths whose requests did not arrive at the node's pods.
 func (fault nodeFault) lostRequests() []*path {
 	return lists.Filter(fault.paths, func(p *path) bool { return p.to == fault.node && !p.requestArrived })
 }
 
-// shownCause returns the cause that the API or a trace shows at the culprit. The evidence is set also without one.
-func (d *diagnosis) shownCause(fault nodeFault) (f Finding, evidence string, shown bool) {
+// provenCause returns the cause that the API or a trace shows at the fault's node. proven is false if there is none, but
+// evidence is always set.
+func (d *diagnosis) provenCause(fault nodeFault) (f Finding, evidence string, proven bool) {
 	n, ipv6 := fault.node, fault.paths[0].ipv6()
 	evidence = symptoms[fault.kind]
 	if hop := d.hopAtFault(fault); hop != nil {
-		return fromHop(hop), fmt.Sprintf("%s; %s: %s", evidence, hop.Hop, hop.Evidence), true
+		return findingFromHop(hop), fmt.Sprintf("%s; %s: %s", evidence, hop.Hop, hop.Evidence), true
 	}
 	if fault.kind == dropsAllOutbound || fault.kind == dropsOutboundRequests {
 		return Finding{}, evidence, false
 	}
-	requests, routed := fault.lostRequests(), d.routed(n, ipv6)
-	switch t := d.follow(requests); {
-	case t.arrives:
-		return droppedOnNode(n), "packets for its pods get as far as the node", true
-	case routed && t.astray != "" && fault.kind == dropsAllInbound:
-		return d.routeCause(n, ipv6, t), t.astray, true
+	requests, routed := fault.lostRequests(), d.usesRouterRoute(n, ipv6)
+	switch t := d.summarizeTraces(requests); {
+	case t.reachesNode:
+		return droppedOnNodeCause(n), "packets for its pods get as far as the node", true
+	case routed && t.misrouted != "" && fault.kind == dropsAllInbound:
+		return d.routeCause(n, ipv6, t), t.misrouted, true
 	}
-	// A missing rule for requests is not why a reply was lost. Nor do security groups see into a tunnel.
-	if len(requests) == len(fault.paths) && (routed || d.paired(requests[0])) {
-		f, shown = d.blockedByGroups(requests[0], "udp")
+	// Check the security groups only if all lost packets are requests, since a missing rule for requests cannot explain a
+	// lost reply, and only if there is no tunnel, which hides the packets from them.
+	if len(requests) == len(fault.paths) && (routed || d.senderHasPair(requests[0])) {
+		f, proven = d.blockedByGroups(requests[0], "udp")
 	}
-	return f, evidence, shown
+	return f, evidence, proven
 }
 
 func (d *diagnosis) likelyCause(fault nodeFault) Finding {
 	n, ipv6 := fault.node, fault.paths[0].ipv6()
-	requests, routed := fault.lostRequests(), d.routed(n, ipv6)
+	requests, routed := fault.lostRequests(), d.usesRouterRoute(n, ipv6)
 	repliesLost := len(requests) < len(fault.paths)
 	routerSuspected := repliesLost || d.router(n, ipv6) != nil
 	switch {
 	case fault.kind == dropsAllOutbound || fault.kind == dropsOutboundRequests:
-		return d.lostOnTheWayOut(fault, routed)
+		return d.outboundLossCause(fault, routed)
 	case routed && fault.kind == dropsAllInbound && routerSuspected:
-		return d.routeCause(n, ipv6, d.follow(requests))
+		return d.routeCause(n, ipv6, d.summarizeTraces(requests))
 	}
-	return d.lostOnTheWayIn(fault, routed)
+	return d.inboundLossCause(fault, routed)
 }
 
-// hopsOf are the hops of a node's chain that can cause each fault, by their names in explain.
-var hopsOf = map[faultKind][]string{
+// hopsByFaultKind lists the hops of a node that can cause each kind of fault, as package explain names them.
+var hopsByFaultKind = map[faultKind][]string{
 	dropsAllInbound:  {"server", "port", "router", "route", "quota", "address pairs"},
 	dropsAllOutbound: {"server", "port", "address pairs", "quota"},
 }
 
-// hopAtFault returns the first hop that is broken according to the API and fits what the packets did, or nil.
+// hopAtFault returns the first hop of the node that is faulty according to the API and that can cause this kind of fault,
+// or nil.
 func (d *diagnosis) hopAtFault(fault nodeFault) *explain.Hop {
-	return d.faultyHop(fault.node, hopsOf[fault.kind])
+	return d.faultyHop(fault.node, hopsByFaultKind[fault.kind])
 }
 
-// routed reports whether packets for the node's pods take a route of the router. Without the cloud, the node's condition
-// tells.
-func (d *diagnosis) routed(n *node, ipv6 bool) bool {
+// usesRouterRoute reports whether packets for the node's pods follow a static route of the router. If the router is not
+// known, it goes by the node's NetworkUnavailable condition.
+func (d *diagnosis) usesRouterRoute(n *node, ipv6 bool) bool {
 	cidr := n.podCIDR(firstInFamily(n.serverIPs, ipv6))
 	if d.routesOff || !cidr.IsValid() {
 		return false
@@ -154,17 +157,18 @@ func (d *diagnosis) routed(n *node, ipv6 bool) bool {
 	})
 }
 
-// paired reports whether the sender's port lets its pods' own addresses out, which a tunnel would not need.
-func (d *diagnosis) paired(p *path) bool {
+// senderHasPair reports whether the sender's port has an address pair for its pods' addresses. That suggests that there
+// is no tunnel, which would need no such pair.
+func (d *diagnosis) senderHasPair(p *path) bool {
 	port, _ := d.port(p.from, p.ipv6())
 	return port != nil && neutron.PairsCover(port.AddressPairs, hostPrefix(p.source()))
 }
 
-func (d *diagnosis) lostOnTheWayIn(fault nodeFault, routed bool) Finding {
+func (d *diagnosis) inboundLossCause(fault nodeFault, routed bool) Finding {
 	n, p := fault.node, fault.paths[0]
 	switch port, _ := d.port(n, p.ipv6()); {
 	case d.onLink && fault.kind == dropsAllInbound:
-		return unreachedOnLink(n)
+		return onLinkUnreachableCause(n)
 	case !routed && !d.onLink:
 		return d.pluginCause(n)
 	case port == nil:
@@ -186,13 +190,13 @@ func (d *diagnosis) pluginCause(n *node) Finding {
 		Fix: []text.Command{text.Commandf("kubectl get pods -A --field-selector spec.nodeName=%s", n.Name)}}
 }
 
-func (d *diagnosis) lostOnTheWayOut(fault nodeFault, routed bool) Finding {
+func (d *diagnosis) outboundLossCause(fault nodeFault, routed bool) Finding {
 	n := fault.node
 	firewall := text.Commandf("ssh %s sudo nft list ruleset", n.Name)
 	port, _ := d.port(n, fault.paths[0].ipv6())
 	switch {
 	case d.onLink && fault.kind == dropsAllOutbound:
-		return unroutedOnLink(n)
+		return onLinkRoutesMissingCause(n)
 	case !routed && !d.onLink:
 		return d.pluginCause(n)
 	case fault.kind == dropsOutboundRequests:

@@ -9,59 +9,61 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// trail is what the traces of lost requests to one node show.
-type trail struct {
-	// passesRouter: the router has reported an expired packet, so it has some route. arrives: so has the node itself.
-	passesRouter, arrives bool
-	// astray says where else the router has sent them, or "". stale: by a route, and not for lack of one.
-	astray string
-	stale  bool
-	// wrongNode is the node that gets them, or nil.
+// traceSummary is what the traceroutes of the lost requests to one node show.
+type traceSummary struct {
+	// passesRouter is true if the router has reported an expired packet, so it has some route for it. reachesNode is true
+	// if the destination node has reported one too.
+	passesRouter, reachesNode bool
+	// misrouted describes where the router has sent the packets instead, or is "". staleRoute is true if a wrong route is
+	// the reason, rather than a missing one.
+	misrouted  string
+	staleRoute bool
+	// wrongNode is the node that receives the packets instead, or nil.
 	wrongNode *node
 }
 
-func (d *diagnosis) follow(requests []*path) trail {
-	var all trail
+func (d *diagnosis) summarizeTraces(requests []*path) traceSummary {
+	var all traceSummary
 	for _, p := range requests {
-		switch t := d.trailOf(p); {
-		case t.arrives:
+		switch t := d.summarizeTrace(p); {
+		case t.reachesNode:
 			return t
-		case t.stale && !all.stale, all.astray == "" && (t.astray != "" || t.passesRouter):
+		case t.staleRoute && !all.staleRoute, all.misrouted == "" && (t.misrouted != "" || t.passesRouter):
 			all = t
 		}
 	}
 	return all
 }
 
-func (d *diagnosis) trailOf(p *path) trail {
+func (d *diagnosis) summarizeTrace(p *path) traceSummary {
 	// The first hop is the sender's node, and the second the router.
 	hops := p.Trace.Hops
-	t := trail{passesRouter: len(hops) > 1}
+	t := traceSummary{passesRouter: len(hops) > 1}
 	for _, hop := range hops[min(2, len(hops)):] {
-		switch at := d.nodeWith(hop); {
+		switch at := d.nodeWithAddress(hop); {
 		case at == p.to:
-			return trail{arrives: true}
-		case at != nil && !t.stale:
-			t.astray, t.stale, t.wrongNode = "the router sends its pods' packets to "+at.Name, true, at
-		case hop.IsValid() && t.astray == "":
-			t.astray = fmt.Sprintf("the router sends its pods' packets to %s, which is not a node", hop)
+			return traceSummary{reachesNode: true}
+		case at != nil && !t.staleRoute:
+			t.misrouted, t.staleRoute, t.wrongNode = "the router sends its pods' packets to "+at.Name, true, at
+		case hop.IsValid() && t.misrouted == "":
+			t.misrouted = fmt.Sprintf("the router sends its pods' packets to %s, which is not a node", hop)
 		}
 	}
 	switch noHost, noRoute := p.Trace.NoHost, p.Trace.NoRoute; {
-	case d.nodeWith(noHost) == p.to:
-		return trail{arrives: true}
-	case t.astray != "":
-	case noRoute.IsValid() && d.nodeWith(noRoute) == nil:
-		t.astray = fmt.Sprintf("the router (%s) reports that it has no route to its pods", noRoute)
+	case d.nodeWithAddress(noHost) == p.to:
+		return traceSummary{reachesNode: true}
+	case t.misrouted != "":
+	case noRoute.IsValid() && d.nodeWithAddress(noRoute) == nil:
+		t.misrouted = fmt.Sprintf("the router (%s) reports that it has no route to its pods", noRoute)
 	// Linux limits its ICMP errors, and the attempts to connect may have used them up before the trace.
-	case noHost.IsValid() && d.nodeWith(noHost) == nil, t.passesRouter && p.TCP == probe.Unreachable:
-		t.astray, t.stale = "the router sends its pods' packets to a next hop that does not answer", true
+	case noHost.IsValid() && d.nodeWithAddress(noHost) == nil, t.passesRouter && p.TCP == probe.Unreachable:
+		t.misrouted, t.staleRoute = "the router sends its pods' packets to a next hop that does not answer", true
 	}
 	return t
 }
 
-// nodeWith returns the node that has an address, as its own or in its pod CIDR, or nil.
-func (d *diagnosis) nodeWith(address netip.Addr) *node {
+// nodeWithAddress returns the node that has an address, as its own or in its pod CIDR, or nil.
+func (d *diagnosis) nodeWithAddress(address netip.Addr) *node {
 	for _, n := range d.nodes {
 		if address.IsValid() && (slices.Contains(n.internalIPs(), address) || n.podCIDR(address).IsValid()) {
 			return n
@@ -70,29 +72,30 @@ func (d *diagnosis) nodeWith(address netip.Addr) *node {
 	return nil
 }
 
-// routeCause is for a router that does not forward as a route says.
-func (d *diagnosis) routeCause(n *node, ipv6 bool, t trail) Finding {
+// routeCause returns the cause for a router that does not forward packets according to the node's route.
+func (d *diagnosis) routeCause(n *node, ipv6 bool, t traceSummary) Finding {
 	r := d.router(n, ipv6)
 	if r == nil {
 		f := Finding{Reason: RouteNotApplied,
 			Cause: "The router does not deliver to the node, and the cloud's side could not be read. If the API shows the right route, " +
 				"the router's L3 agent has stopped, or it is an HA router that keeps a stale route.",
 			Fix: []text.Command{text.Commandf("underlay explain node %s", n.Name)}}
-		if t.stale {
+		if t.staleRoute {
 			f.Reason = StaleRoute
 		}
 		return f
 	}
 	agents := text.Commandf("openstack network agent list --long --router %s", r.ID)
-	if r.is(distributed) { // it runs on every hypervisor, and --router lists only the host with its SNAT
+	if r.is(distributed) { // a distributed router runs on every hypervisor, but --router lists only its SNAT host
 		agents = "openstack network agent list --agent-type l3"
 	}
 	rebuild := []text.Command{
 		"# rebuild the router. That stops all its traffic: do not log in through it.",
 		text.Commandf("openstack router set --disable %s", r.ID), "sleep 20", text.Commandf("openstack router set --enable %s", r.ID),
 	}
-	// Without a route, packets take the default one and vanish there. A stale next hop is a node or gone, and shows.
-	if r.is(highlyAvailable) && (t.stale || !t.passesRouter && t.astray == "") {
+	// Without a route, packets take the default route and are lost beyond the router. A stale route is visible in the
+	// trace, because its next hop is either another node or does not answer.
+	if r.is(highlyAvailable) && (t.staleRoute || !t.passesRouter && t.misrouted == "") {
 		f := Finding{Reason: StaleRoute,
 			Cause: "The HA router keeps a stale route, although the API shows the right one. With keepalived 2.3, HA routers never remove a route, " +
 				"so writing it again does not help. A stopped L3 agent has the same effect.",

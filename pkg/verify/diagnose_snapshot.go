@@ -6,11 +6,11 @@ import (
 	"underlay/internal/text"
 )
 
-const distrustSnapshots text.Command = "# do not rely on this class; upgrade the CSI driver, verify again, and take new snapshots"
+const untrustedClassFix text.Command = "# do not rely on this class; upgrade the CSI driver, verify again, and take new snapshots"
 
 const useCurrentImage text.Command = "# name an image of this command's release with --image IMAGE"
 
-func (d *diagnosis) restoredSnapshot() {
+func (d *diagnosis) diagnoseSnapshot() {
 	if image := d.snapshot.oldImage; image != "" {
 		d.add(CheckSnapshot, nil, image+" wrote one file of 1 MiB", Finding{Reason: ImageUnusable,
 			Cause: "The probes' image is of an older release, which cannot write data with gaps. A restore that moves blocks may have gone unnoticed.",
@@ -39,10 +39,10 @@ func (d *diagnosis) restoredSnapshot() {
 	case errors.Is(err, errDiffers):
 		f.Reason = RestoredDataDiffers
 		f.Cause = "The snapshot was ready, and did not restore the data that the volume had when it was taken."
-		f.Fix = []text.Command{distrustSnapshots}
+		f.Fix = []text.Command{untrustedClassFix}
 	case errors.Is(err, errNotMounted):
 		f.Cause = "The snapshot was restored, and its volume was not attached or mounted. If the filesystem is damaged, the restore has corrupted it."
-		f.Fix = []text.Command{"underlay status", "# if the filesystem is damaged:", distrustSnapshots}
+		f.Fix = []text.Command{"underlay status", "# if the filesystem is damaged:", untrustedClassFix}
 	case errors.Is(err, errNoController):
 		f.Cause = "No snapshot controller handles VolumeSnapshots. It is a part of external-snapshotter, and is installed separately from the CSI driver."
 		f.Fix = []text.Command{"kubectl get deployments -A | grep snapshot-controller"}

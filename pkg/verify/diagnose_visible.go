@@ -7,11 +7,11 @@ import (
 	"underlay/pkg/explain"
 )
 
-// The pattern of losses points at one node, and several faults together can make it point at a sound one. So before a
-// cause is named that no API shows, such as a stopped agent, each lost path is held against what the APIs show of both
-// its ends.
+// The pattern of failed paths points at one node, but several faults together can make it point at a healthy node. So
+// before the diagnosis names a cause that no API shows, such as a stopped agent, it checks each failed path for faults
+// that the APIs show at either end.
 
-// The hops of a node's chain that packets pass, by their names in explain.
+// These are the hops that packets pass on their way to a node or to its pods, as package explain names them.
 var (
 	hopsToNode = []string{"server", "port"}
 	hopsToPods = []string{"server", "port", "router", "route", "address pairs"}
@@ -33,30 +33,32 @@ func (f *facts) faultyHop(n *node, names []string) *explain.Hop {
 	return nil
 }
 
-// blameVisible records a fault that the APIs show on a path without any answer, and reports whether there is one.
-func (d *diagnosis) blameVisible(check string, p *path, protocol string) bool {
+// reportVisibleFault looks for a fault that the APIs show on a path that got no answer. If there is one, it records the
+// fault and returns true.
+func (d *diagnosis) reportVisibleFault(check string, p *path, protocol string) bool {
 	atReceiver := hopsToPods
 	if p.toNode() {
 		atReceiver = hopsToNode
 	}
-	return d.blameHop(check, p, p.to, atReceiver) || d.blameHop(check, p, p.from, hopsToPods) || d.blameGroups(check, p, protocol, "no answer")
+	return d.reportFaultyHop(check, p, p.to, atReceiver) || d.reportFaultyHop(check, p, p.from, hopsToPods) || d.reportBlockingGroups(check, p, protocol, "no answer")
 }
 
-func (d *diagnosis) blameHop(check string, p *path, n *node, names []string) bool {
+func (d *diagnosis) reportFaultyHop(check string, p *path, n *node, names []string) bool {
 	hop := d.faultyHop(n, names)
 	if hop == nil || p.sameNode() {
 		return false
 	}
-	d.blamed[n] = true
-	d.add(check, n, fmt.Sprintf("%s: no answer; %s: %s", p, hop.Hop, hop.Evidence), fromHop(hop))
+	d.faultyNodes[n] = true
+	d.add(check, n, fmt.Sprintf("%s: no answer; %s: %s", p, hop.Hop, hop.Evidence), findingFromHop(hop))
 	return true
 }
 
-// blameGroups records the first security groups that certainly drop a path's packets, and reports whether any do. Groups
-// do not see into a tunnel, nor what stays within a node.
-func (d *diagnosis) blameGroups(check string, p *path, protocol, symptom string) bool {
-	bare := d.routed(p.to, p.ipv6()) || d.paired(p)
-	if p.sameNode() || !bare {
+// reportBlockingGroups records the first port whose security groups certainly drop a path's packets, and reports whether
+// there is one. It skips paths that may use a tunnel or that stay within a node, because security groups do not see their
+// packets.
+func (d *diagnosis) reportBlockingGroups(check string, p *path, protocol, symptom string) bool {
+	untunneled := d.usesRouterRoute(p.to, p.ipv6()) || d.senderHasPair(p)
+	if p.sameNode() || !untunneled {
 		return false
 	}
 	for _, l := range d.legs(p, protocol) {
@@ -65,7 +67,7 @@ func (d *diagnosis) blameGroups(check string, p *path, protocol, symptom string)
 			if dropped.ofPeer {
 				atFault = l.peer
 			}
-			d.blamed[atFault] = d.blamed[atFault] || p.allProtocolsFailed()
+			d.faultyNodes[atFault] = d.faultyNodes[atFault] || p.allProtocolsFailed()
 			d.add(check, atFault, p.String()+": "+symptom, dropped.Finding)
 			return true
 		}

@@ -45,8 +45,8 @@ func (f *facts) noRuleFix(l leg, port, peer *neutron.Port) []text.Command {
 // askForClusterCIDR stands in for the commands that would name an unknown cluster CIDR.
 const askForClusterCIDR text.Command = "# for the commands, run this again with the range of all pods: --cluster-cidr CIDR"
 
-// rangeWith returns the first range that has an address. Without any, the result is not valid.
-func rangeWith(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
+// rangeContaining returns the first range that contains the address, or an invalid prefix if none does.
+func rangeContaining(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
 	if found := lists.First(ranges, func(r netip.Prefix) bool { return r.Contains(address) }); found != nil {
 		return *found
 	}
@@ -56,7 +56,7 @@ func rangeWith(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
 // admitFix returns the command that admits the nodes' subnet or the cluster CIDR, whichever has the remote end of a flow,
 // and what makes the rule last in a group of Cluster API.
 func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
-	remote := rangeWith(slices.Concat(f.subnets, f.clusterCIDRs), dropped.Remote.Addr())
+	remote := rangeContaining(slices.Concat(f.subnets, f.clusterCIDRs), dropped.Remote.Addr())
 	if !remote.IsValid() {
 		return []text.Command{askForClusterCIDR}
 	}

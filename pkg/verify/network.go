@@ -55,7 +55,7 @@ func (r *run) checkNetwork(ctx context.Context) {
 	for i, n := range nodes {
 		toPods[i], toNodes[i] = pathsFrom(nodes, i)
 		task := probe.Task{Pods: addressesOf(toPods[i]), Nodes: addressesOf(toNodes[i]), Egress: r.Egress}
-		r.addOutward(&task)
+		r.addDNSAndKeystone(&task)
 		jobs[i] = &job{node: n, pod: r.newPod(roleSender, fmt.Sprintf("-%d", i), n, task)}
 	}
 	r.runJobs(ctx, roleSender, jobs, r.PodTimeout+maxProbeDuration, func(done int) {
@@ -78,13 +78,13 @@ func (r *run) checkNetwork(ctx context.Context) {
 		r.setCheck(c)
 	}
 	if len(r.observed.podPaths) > 0 {
-		r.setClearChecks()
+		r.setConclusiveChecks()
 	}
 	r.askReceivers(ctx)
 	if slices.ContainsFunc(r.observed.egressPaths, func(p *path) bool { return gotNoReply(p.TCP) }) {
 		r.observed.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
 	}
-	if slices.ContainsFunc(r.observed.outward, func(w outward) bool { return gotNoReply(w.Keystone.TCP) }) {
+	if slices.ContainsFunc(r.observed.lookups, func(result lookupResult) bool { return gotNoReply(result.Keystone.TCP) }) {
 		r.observed.keystoneFromHere, _ = r.connect(ctx, r.Keystone.Address, probeTimeout)
 	}
 }

@@ -54,8 +54,8 @@ type observation struct {
 	// podPaths, nodePaths and egressPaths are the paths to pods, to nodes and to the egress address.
 	podPaths, nodePaths, egressPaths []*path
 	egress                           string
-	// outward has an entry for each sender that knows the checks DNS and Keystone.
-	outward []outward
+	// lookups has the DNS and Keystone results of each sender whose image supports these checks.
+	lookups []lookupResult
 	dns     clusterDNS
 	// egressFromHere and keystoneFromHere are the results of connecting from the machine that runs this command. That is
 	// tried only if a pod got no answer.
@@ -102,8 +102,8 @@ func (o *observation) hasRefusal() bool {
 
 // lostPackets reports whether a packet from or to a probe got no answer.
 func (o *observation) lostPackets() bool {
-	lostOutward := slices.ContainsFunc(o.outward, func(w outward) bool { return w.lacksService() || w.lacksKeystone() })
-	return lostOutward || o.balancer.provisioned || slices.ContainsFunc(slices.Concat(o.podPaths, o.nodePaths, o.egressPaths), (*path).anyProtocolFailed)
+	lookupFailed := slices.ContainsFunc(o.lookups, func(result lookupResult) bool { return result.serviceLookupFailed() || result.keystoneFailed() })
+	return lookupFailed || o.balancer.provisioned || slices.ContainsFunc(slices.Concat(o.podPaths, o.nodePaths, o.egressPaths), (*path).anyProtocolFailed)
 }
 
 // nodesWithServer returns the nodes whose server pod is ready.
@@ -120,7 +120,7 @@ func (o *observation) record(from *node, toPods, toNodes []*path, result *probe.
 	}
 	o.podPaths, o.nodePaths = append(o.podPaths, toPods...), append(o.nodePaths, toNodes...)
 	if result.Outward != nil {
-		o.outward = append(o.outward, outward{from, *result.Outward})
+		o.lookups = append(o.lookups, lookupResult{from, *result.Outward})
 	}
 	if o.egress = egress; egress != "" {
 		o.egressPaths = append(o.egressPaths, &path{from: from, Path: result.Egress})

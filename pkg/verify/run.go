@@ -263,8 +263,8 @@ func (r *run) diagnose(ctx context.Context) {
 		return
 	}
 	warns := map[string]bool{CheckSnapshot: r.observed.snapshot.oldImage != ""}
-	if len(r.observed.outward) > 0 {
-		for _, c := range r.observed.outwardChecks(f) {
+	if len(r.observed.lookups) > 0 {
+		for _, c := range r.observed.dnsAndKeystoneChecks(f) {
 			r.setCheck(c)
 			warns[c.Name] = c.State == Warning
 		}

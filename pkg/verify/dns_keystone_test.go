@@ -136,7 +136,7 @@ func TestOutward_NamesTheDHCPAgent(t *testing.T) {
 	agent := []neutron.Port{{DeviceOwner: "network:dhcp", FixedIPs: []neutron.FixedIP{{SubnetID: "subnet", Address: "192.168.0.2"}}}}
 	for nameServers, want := range map[string]Reason{"": NameServerIgnoresPods, "192.168.0.2": NameServerIgnoresPods, "198.51.100.53": NameNotResolved} {
 		seen, f := (&network{}).observe(2), rightFacts(2)
-		seen.outward = []outward{{seen.nodes[0], probe.Outward{KeystoneName: probe.Timeout, Keystone: probe.Path{TCP: probe.NoSuchName}}}}
+		seen.lookups = []lookupResult{{seen.nodes[0], probe.Outward{KeystoneName: probe.Timeout, Keystone: probe.Path{TCP: probe.NoSuchName}}}}
 		f.options.Keystone = &Keystone{Address: keystoneAddress}
 		f.askDHCPAgent = map[string]bool{"subnet": usesDHCPAgent(&tree.Subnet{ID: "subnet", NameServers: strings.Fields(nameServers)}, agent)}
 		found := diagnose(seen, f)

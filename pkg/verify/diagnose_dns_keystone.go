@@ -14,26 +14,27 @@ import (
 
 var showDNSPods = text.Commandf("kubectl -n kube-system get pods -l %s -o wide", dnsLabel)
 
-// serviceNames is silent if packets between pods are lost, since the cluster's DNS runs in pods.
-func (d *diagnosis) serviceNames() {
-	if d.dnsCheck(d.facts).State == Skipped || len(d.blamed) > 0 {
+// diagnoseDNS records why pods cannot resolve a Service. It records nothing if packets between pods are lost, because
+// that already explains why the cluster's DNS pods do not answer.
+func (d *diagnosis) diagnoseDNS() {
+	if d.dnsCheck(d.facts).State == Skipped || len(d.faultyNodes) > 0 {
 		return
 	}
-	failed := lists.Filter(d.outward, outward.lacksService)
-	for _, w := range failed {
+	failed := lists.Filter(d.lookups, lookupResult.serviceLookupFailed)
+	for _, result := range failed {
 		f := Finding{Reason: NameNotResolved}
 		switch {
-		case w.Service == probe.NoSuchName:
+		case result.Service == probe.NoSuchName:
 			f.Cause = "The name server of the pods does not know the cluster's Services. The kubelet's clusterDNS or clusterDomain does not match the cluster's DNS."
 			f.Fix = []text.Command{"kubectl -n kube-system get service kube-dns", "# compare it with clusterDNS in the kubelet's configuration"}
-		case len(failed) < len(d.outward):
+		case len(failed) < len(d.lookups):
 			f.Cause = "The pods of other nodes get answers from the cluster's DNS. So kube-proxy or a local DNS cache does not run on these nodes, or a firewall drops port 53."
 			f.Fix = []text.Command{"kubectl -n kube-system get pods -o wide"}
 		default:
 			f.Cause = "The cluster's DNS does not answer. Its pods are not ready, or kube-proxy does not forward its address."
 			f.Fix = []text.Command{showDNSPods, text.Commandf("kubectl -n kube-system logs -l %s", dnsLabel)}
 		}
-		d.add(CheckDNS, w.from, lookupEvidence(w.from, knownService, w.Service), f)
+		d.add(CheckDNS, result.from, lookupEvidence(result.from, knownService, result.Service), f)
 	}
 }
 
@@ -42,43 +43,45 @@ func lookupEvidence(from *node, name string, failure probe.Failure) string {
 	return fmt.Sprintf("%s: lookup of %s: %s", from.Name, name, answers[failure])
 }
 
-func (d *diagnosis) wayToKeystone() {
+func (d *diagnosis) diagnoseKeystone() {
 	keystone := d.options.Keystone
 	if keystone == nil || keystone.Address == "" {
 		return
 	}
-	host, _, _ := net.SplitHostPort(keystone.Address) // KeystoneOf has joined them
-	connections := way{check: CheckKeystone, address: keystone.Address, fromHere: d.keystoneFromHere}
-	for _, w := range lists.Filter(d.outward, outward.triedKeystone) {
-		if w.KeystoneName == "" {
-			connections.paths = append(connections.paths, &path{from: w.from, Path: w.Keystone})
+	host, _, _ := net.SplitHostPort(keystone.Address) // cannot fail, because KeystoneOf built the address
+	connections := egressAttempts{check: CheckKeystone, address: keystone.Address, fromHere: d.keystoneFromHere}
+	for _, result := range lists.Filter(d.lookups, lookupResult.triedKeystone) {
+		if result.KeystoneName == "" {
+			connections.paths = append(connections.paths, &path{from: result.from, Path: result.Keystone})
 		} else {
-			d.add(CheckKeystone, w.from, lookupEvidence(w.from, host, w.KeystoneName), d.outsideNameCause(w))
+			d.add(CheckKeystone, result.from, lookupEvidence(result.from, host, result.KeystoneName), d.outsideNameCause(result))
 		}
 	}
-	d.lostOn(connections)
+	d.diagnoseEgress(connections)
 }
 
-// outsideNameCause is for a cluster DNS that resolves Services. It forwards other names to the name servers of its node.
-func (d *diagnosis) outsideNameCause(w outward) Finding {
-	ipv6 := !firstInFamily(w.from.serverIPs, false).IsValid()
-	_, subnetID := d.port(w.from, ipv6)
+// outsideNameCause explains why Keystone's name is not resolved although the cluster's DNS resolves Services. The
+// cluster's DNS forwards such names to the name servers of its node.
+func (d *diagnosis) outsideNameCause(result lookupResult) Finding {
+	ipv6 := !firstInFamily(result.from.serverIPs, false).IsValid()
+	_, subnetID := d.port(result.from, ipv6)
 	switch {
-	case w.KeystoneName != probe.Timeout:
+	case result.KeystoneName != probe.Timeout:
 		return Finding{Reason: NameNotResolved,
 			Cause: "The cluster's DNS resolves Services, and the name servers behind it do not resolve this name. Pods do not see /etc/hosts of their node.",
 			Fix:   []text.Command{"# forward to a name server that knows the name, or add it under hosts:", "kubectl -n kube-system edit configmap coredns"}}
 	case d.askDHCPAgent[subnetID] && !d.onLink:
-		return Finding{Reason: NameServerIgnoresPods, Fix: d.masquerade(w.from, ipv6),
+		return Finding{Reason: NameServerIgnoresPods, Fix: d.masqueradeFix(result.from, ipv6),
 			Cause: "Pods resolve no outside names. The nodes' name server is Neutron's DHCP agent, which answers only addresses of its own subnet. " +
 				"So the nodes have to masquerade what pods send to port 53."}
 	}
-	return Finding{Reason: NameNotResolved, Fix: append([]text.Command{"# only if a node resolves the name:"}, d.masquerade(w.from, ipv6)...),
+	return Finding{Reason: NameNotResolved, Fix: append([]text.Command{"# only if a node resolves the name:"}, d.masqueradeFix(result.from, ipv6)...),
 		Cause: "The cluster's DNS resolves Services, and gets no answer for outside names. The nodes' name servers are down, or pods cannot reach them."}
 }
 
-// usesDHCPAgent reports whether the servers of a subnet ask one of the agent's ports for names. The agent names its own
-// ports unless the subnet has name servers (_generate_opts_per_subnet in Neutron's agent/linux/dhcp.py).
+// usesDHCPAgent reports whether the servers on a subnet use a port of Neutron's DHCP agent as their name server. The
+// agent advertises its own ports unless the subnet has name servers (_generate_opts_per_subnet in Neutron's
+// agent/linux/dhcp.py).
 func usesDHCPAgent(subnet *tree.Subnet, ports []neutron.Port) bool {
 	isNameServer := func(ip neutron.FixedIP) bool {
 		return ip.SubnetID == subnet.ID && (len(subnet.NameServers) == 0 || slices.Contains(subnet.NameServers, ip.Address))

@@ -15,54 +15,57 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// The checks DNS and Keystone run unasked. A cluster may lack either on purpose, so they fail only where that is ruled
-// out, and otherwise warn.
+// The DNS and Keystone checks run by default. A cluster may deliberately have no DNS, or block access to Keystone. So
+// these checks fail only if that can be ruled out, and otherwise give a warning.
 
 const (
-	// knownService is in every cluster. The pod's search domains add the cluster's domain.
+	// knownService is the name of a Service that every cluster has. The pod's search domains add the cluster's domain.
 	knownService = "kubernetes.default.svc"
 	// dnsLabel is on the Service and the pods of the cluster's DNS, whichever program that is.
 	dnsLabel = "k8s-app=kube-dns"
 )
 
-// clusterDNS is what the API server says of the cluster's DNS.
+// clusterDNS is the state of the cluster's DNS according to the API server.
 type clusterDNS int
 
 const (
 	dnsUnknown clusterDNS = iota
-	// dnsAbsent: there is no Service, or the Deployment is scaled to zero.
+	// dnsAbsent means that there is no DNS Service, or that its Deployment is scaled to zero.
 	dnsAbsent
-	// dnsStarting: no pod of the Deployment is available.
+	// dnsStarting means that no pod of the Deployment is available.
 	dnsStarting
 	dnsPresent
 )
 
-// outward is what the pod on one node saw of names and of Keystone.
-type outward struct {
+// lookupResult holds the results of the DNS and Keystone checks on one node.
+type lookupResult struct {
 	from *node
 	probe.Outward
 }
 
-func (w outward) lacksService() bool  { return w.Service != "" }
-func (w outward) lacksKeystone() bool { return w.Keystone.TCP != "" }
+func (result lookupResult) serviceLookupFailed() bool { return result.Service != "" }
+func (result lookupResult) keystoneFailed() bool      { return result.Keystone.TCP != "" }
 
-// triedKeystone is false if the pod has got no further than to a cluster DNS that does not work.
-func (w outward) triedKeystone() bool { return !w.lacksService() || w.KeystoneName == "" }
+// triedKeystone reports whether the result says anything about Keystone. It does not if Keystone's name was not resolved
+// while the cluster's DNS does not work at all.
+func (result lookupResult) triedKeystone() bool {
+	return !result.serviceLookupFailed() || result.KeystoneName == ""
+}
 
-// cutOffBeyondNode reports whether the pod fails to reach Keystone for a cause that no policy on its node can be: such a
-// policy drops packets before the router, or refuses a lookup.
-func (w outward) cutOffBeyondNode() bool {
-	if w.KeystoneName != "" {
-		return w.KeystoneName != probe.Refused
+// cutOffBeyondNode reports whether the pod's failure to reach Keystone has a cause outside its node. That rules out a
+// network policy, which would drop packets before they reach the router, or refuse the lookup.
+func (result lookupResult) cutOffBeyondNode() bool {
+	if result.KeystoneName != "" {
+		return result.KeystoneName != probe.Refused
 	}
-	trace := w.Keystone.Trace
+	trace := result.Keystone.Trace
 	beyondNode := trace.Hops[min(1, len(trace.Hops)):]
 	routerRefuses := trace.NoRoute.IsValid() && len(trace.Hops) > 0 && trace.NoRoute != trace.Hops[0]
 	return routerRefuses || slices.ContainsFunc(beyondNode, netip.Addr.IsValid)
 }
 
-// addOutward asks a sender for the checks that the run has.
-func (o *Options) addOutward(task *probe.Task) {
+// addDNSAndKeystone adds the DNS and Keystone checks to a sender's task, if they are enabled.
+func (o *Options) addDNSAndKeystone(task *probe.Task) {
 	if o.DNS {
 		task.Service = knownService
 	}
@@ -71,7 +74,8 @@ func (o *Options) addOutward(task *probe.Task) {
 	}
 }
 
-// awaitDNS gives the DNS of a cluster that was just installed as much time to start as the probes have.
+// awaitDNS waits up to PodTimeout for the cluster's DNS to become available, because it may still be starting in a new
+// cluster.
 func (r *run) awaitDNS(ctx context.Context) {
 	r.pollUntil(ctx, r.PodTimeout, func(ctx context.Context) bool {
 		state := r.readDNS(ctx)
@@ -98,10 +102,10 @@ func (r *run) readDNS(ctx context.Context) clusterDNS {
 	if err != nil || len(deployments.Items) == 0 {
 		return dnsPresent
 	}
-	wanted := func(d appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) > 0 }
+	scaledUp := func(d appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) > 0 }
 	available := func(d appsv1.Deployment) bool { return d.Status.AvailableReplicas > 0 }
 	switch {
-	case !slices.ContainsFunc(deployments.Items, wanted):
+	case !slices.ContainsFunc(deployments.Items, scaledUp):
 		return dnsAbsent
 	case !slices.ContainsFunc(deployments.Items, available):
 		return dnsStarting
@@ -109,9 +113,10 @@ func (r *run) readDNS(ctx context.Context) clusterDNS {
 	return dnsPresent
 }
 
-// setClearChecks ends those of the two checks whose result needs no facts.
-func (r *run) setClearChecks() {
-	for _, c := range r.observed.outwardChecks(&facts{options: r.Options}) {
+// setConclusiveChecks reports the DNS and Keystone checks that have passed or are skipped. The others stay Running,
+// because the facts of the diagnosis decide between a failure and a warning.
+func (r *run) setConclusiveChecks() {
+	for _, c := range r.observed.dnsAndKeystoneChecks(&facts{options: r.Options}) {
 		if c.State == Failed || c.State == Warning {
 			c.State = Running
 		}
@@ -119,8 +124,8 @@ func (r *run) setClearChecks() {
 	}
 }
 
-// outwardChecks judges DNS and Keystone. It is pure.
-func (o *observation) outwardChecks(f *facts) []Check {
+// dnsAndKeystoneChecks returns the results of the DNS and Keystone checks. It is pure.
+func (o *observation) dnsAndKeystoneChecks(f *facts) []Check {
 	checks := []Check{o.dnsCheck(f)}
 	if keystone := f.options.Keystone; keystone != nil {
 		checks = append(checks, o.keystoneCheck(f, keystone))
@@ -128,17 +133,17 @@ func (o *observation) outwardChecks(f *facts) []Check {
 	return checks
 }
 
-const olderProbe = "the image of the probes is older than this check"
+const probeTooOld = "the image of the probes is older than this check"
 
 func (o *observation) dnsCheck(f *facts) Check {
-	failed := len(lists.Filter(o.outward, outward.lacksService))
-	detail := fmt.Sprintf("no Service is resolved on %d of %s", failed, step.Count(len(o.outward), "node"))
+	failed := len(lists.Filter(o.lookups, lookupResult.serviceLookupFailed))
+	detail := fmt.Sprintf("no Service is resolved on %d of %s", failed, step.Count(len(o.lookups), "node"))
 	switch {
-	case len(o.outward) == 0:
-		return Check{CheckDNS, Skipped, olderProbe}
+	case len(o.lookups) == 0:
+		return Check{CheckDNS, Skipped, probeTooOld}
 	case failed == 0:
 		return Check{CheckDNS, Passed, "pods resolve " + knownService}
-	case o.dns == dnsAbsent && failed == len(o.outward):
+	case o.dns == dnsAbsent && failed == len(o.lookups):
 		return Check{CheckDNS, Skipped, "the cluster runs no DNS"}
 	case o.dns == dnsUnknown || f.underPolicy:
 		return Check{CheckDNS, Warning, detail}
@@ -147,20 +152,20 @@ func (o *observation) dnsCheck(f *facts) Check {
 }
 
 func (o *observation) keystoneCheck(f *facts, keystone *Keystone) Check {
-	tried := lists.Filter(o.outward, outward.triedKeystone)
-	failed := lists.Filter(tried, outward.lacksKeystone)
+	tried := lists.Filter(o.lookups, lookupResult.triedKeystone)
+	failed := lists.Filter(tried, lookupResult.keystoneFailed)
 	switch {
 	case keystone.Address == "":
 		return Check{CheckKeystone, Skipped, keystone.Unchecked}
-	case len(o.outward) == 0:
-		return Check{CheckKeystone, Skipped, olderProbe}
+	case len(o.lookups) == 0:
+		return Check{CheckKeystone, Skipped, probeTooOld}
 	case len(tried) == 0:
 		return Check{CheckKeystone, Skipped, "its name needs the cluster's DNS"}
 	case len(failed) == 0:
 		return Check{CheckKeystone, Passed, "pods reach " + keystone.Address}
 	}
 	detail := fmt.Sprintf("no connection from %d of %s", len(failed), step.Count(len(tried), "node"))
-	wholeCluster := f.options.Selector == "" && len(lists.Filter(failed, outward.cutOffBeyondNode)) == len(o.nodes)
+	wholeCluster := f.options.Selector == "" && len(lists.Filter(failed, lookupResult.cutOffBeyondNode)) == len(o.nodes)
 	if keystone.Needed && wholeCluster {
 		return Check{CheckKeystone, Failed, detail}
 	}
