@@ -70,7 +70,7 @@ func (d *diagnosis) outsideNameCause(result lookupResult) Finding {
 		return Finding{Reason: NameNotResolved,
 			Cause: "The cluster's DNS resolves Services, and the name servers behind it do not resolve this name. Pods do not see /etc/hosts of their node.",
 			Fix:   []text.Command{"# forward to a name server that knows the name, or add it under hosts:", "kubectl -n kube-system edit configmap coredns"}}
-	case d.askDHCPAgent[subnetID] && !d.onLink:
+	case d.dnsByDHCPAgent[subnetID] && !d.onLink:
 		return Finding{Reason: NameServerIgnoresPods, Fix: d.masqueradeFix(result.from, ipv6),
 			Cause: "Pods resolve no outside names. The nodes' name server is Neutron's DHCP agent, which answers only addresses of its own subnet. " +
 				"So the nodes have to masquerade what pods send to port 53."}

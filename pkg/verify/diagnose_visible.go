@@ -61,11 +61,11 @@ func (d *diagnosis) reportBlockingGroups(check string, p *path, protocol, sympto
 	if p.sameNode() || !untunneled {
 		return false
 	}
-	for _, l := range d.legs(p, protocol) {
-		if dropped := d.dropAt(l); dropped != nil && dropped.certain {
-			atFault := l.at
-			if dropped.ofPeer {
-				atFault = l.peer
+	for _, packet := range d.packetsAtPorts(p, protocol) {
+		if dropped := d.dropAt(packet); dropped != nil && dropped.certain {
+			atFault := packet.at
+			if dropped.peerAtFault {
+				atFault = packet.peer
 			}
 			d.faultyNodes[atFault] = d.faultyNodes[atFault] || p.allProtocolsFailed()
 			d.add(check, atFault, p.String()+": "+symptom, dropped.Finding)

@@ -145,7 +145,7 @@ func (o *observation) dnsCheck(f *facts) Check {
 		return Check{CheckDNS, Passed, "pods resolve " + knownService}
 	case o.dns == dnsAbsent && failed == len(o.lookups):
 		return Check{CheckDNS, Skipped, "the cluster runs no DNS"}
-	case o.dns == dnsUnknown || f.underPolicy:
+	case o.dns == dnsUnknown || f.hasNetworkPolicy:
 		return Check{CheckDNS, Warning, detail}
 	}
 	return Check{CheckDNS, Failed, detail}

@@ -138,7 +138,7 @@ func TestOutward_NamesTheDHCPAgent(t *testing.T) {
 		seen, f := (&network{}).observe(2), rightFacts(2)
 		seen.lookups = []lookupResult{{seen.nodes[0], probe.Outward{KeystoneName: probe.Timeout, Keystone: probe.Path{TCP: probe.NoSuchName}}}}
 		f.options.Keystone = &Keystone{Address: keystoneAddress}
-		f.askDHCPAgent = map[string]bool{"subnet": usesDHCPAgent(&tree.Subnet{ID: "subnet", NameServers: strings.Fields(nameServers)}, agent)}
+		f.dnsByDHCPAgent = map[string]bool{"subnet": usesDHCPAgent(&tree.Subnet{ID: "subnet", NameServers: strings.Fields(nameServers)}, agent)}
 		found := diagnose(seen, f)
 		if len(found) != 1 || found[0].Reason != want || !strings.Contains(fmt.Sprint(found[0].Fix), "th dport 53 masquerade") {
 			t.Errorf("name servers %q: got %+v, want %s and the rule for port 53", nameServers, found, want)

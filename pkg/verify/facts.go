@@ -24,33 +24,36 @@ type Cloud interface {
 	NetworkMTU(ctx context.Context, networkID string) (int, error)
 }
 
-// Explainer finds what the APIs show to be broken. *explain.Reader is one.
+// Explainer finds the faults that are visible in the Kubernetes and OpenStack APIs. *explain.Reader implements it.
 type Explainer interface {
 	Node(ctx context.Context, name string) (*explain.Chain, error)
 	Service(ctx context.Context, namespace, name string) (*explain.Chain, error)
 	Claim(ctx context.Context, namespace, name string) (*explain.Chain, error)
 }
 
-// facts are what the APIs say. What could not be read is missing.
+// facts holds what the diagnosis knows from the Kubernetes and OpenStack APIs. Anything that could not be read is left
+// empty.
 type facts struct {
 	routesOff    bool
 	onLink       bool
 	clusterCIDRs []netip.Prefix
-	// options are those of the run, which a fix may change. allowance is read only after a refusal.
+	// options are the run's options, from which a fix derives new flags. limits is read only if an object was refused.
 	options   Options
 	allowance allowance
-	// ports are the servers' ports by their addresses, routers those on each subnet, and mtus and backends those of the networks.
+	// ports has the nodes' ports by address, and routers has the routers by subnet ID. mtus and backends are keyed by
+	// network ID, and groups by security group ID.
 	ports    map[netip.Addr]*neutron.Port
 	routers  map[string][]*router
 	mtus     map[string]int
 	backends map[string]neutron.Backend
 	groups   map[string]tree.SecurityGroup
-	// subnets are the ranges of the nodes' subnets. askDHCPAgent has the IDs of those whose name server is that agent.
-	subnets      []netip.Prefix
-	askDHCPAgent map[string]bool
-	// underPolicy: a NetworkPolicy applies to the probes.
-	underPolicy bool
-	// chains are those of the suspected nodes, by name.
+	// subnets are the CIDRs of the nodes' subnets. dnsByDHCPAgent is true for the IDs of the subnets whose name server is
+	// Neutron's DHCP agent.
+	subnets        []netip.Prefix
+	dnsByDHCPAgent map[string]bool
+	// hasNetworkPolicy is true if a NetworkPolicy selects the probes.
+	hasNetworkPolicy bool
+	// chains are the Explainer's results for the nodes that may be at fault, by node name.
 	chains         map[string]*explain.Chain
 	service, claim *explain.Chain
 }
@@ -62,14 +65,14 @@ type router struct {
 	kind  routerKind
 }
 
-// routerKind is what forwards a router's packets. Only administrators are shown that; a member tells it from ports.
+// routerKind says how a router is implemented. Neutron shows that only to administrators, so it is inferred from ports.
 type routerKind int
 
 const (
-	// ovnOrLegacy: no port tells which.
+	// ovnOrLegacy means that the ports do not show whether the router is an OVN router or a legacy one.
 	ovnOrLegacy routerKind = iota
 	ovn
-	// The others are served by Neutron's L3 agent.
+	// The following kinds are served by Neutron's L3 agent.
 	legacy
 	highlyAvailable
 	distributed
@@ -78,8 +81,9 @@ const (
 // is reports whether the router, which may be nil, is known to be of one of the kinds.
 func (r *router) is(kinds ...routerKind) bool { return r != nil && slices.Contains(kinds, r.kind) }
 
-// plainKinds are the kinds of routers whose interfaces show no other.
-var plainKinds = map[neutron.Backend]routerKind{neutron.UnknownBackend: ovnOrLegacy, neutron.OVN: ovn, neutron.Agents: legacy}
+// defaultRouterKinds gives, for each backend, the kind of a router whose interfaces are neither distributed nor highly
+// available.
+var defaultRouterKinds = map[neutron.Backend]routerKind{neutron.UnknownBackend: ovnOrLegacy, neutron.OVN: ovn, neutron.Agents: legacy}
 
 // port returns the port with the node's address, or nil, and the subnet of that address.
 func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
@@ -94,7 +98,7 @@ func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
 	return port, subnetID
 }
 
-// router returns the router of a node, or nil. Of several it is one that has routes.
+// router returns the router on the node's subnet, or nil. If there are several, it prefers one that has static routes.
 func (f *facts) router(n *node, ipv6 bool) *router {
 	_, subnetID := f.port(n, ipv6)
 	if all := filterOrAll(f.routers[subnetID], func(r *router) bool { return len(r.Routes) > 0 }); len(all) > 0 {
@@ -103,7 +107,7 @@ func (f *facts) router(n *node, ipv6 bool) *router {
 	return nil
 }
 
-// backend returns what filters the packets of a port of a node.
+// backend returns the Neutron backend that enforces security groups on the node's port.
 func (f *facts) backend(n *node, ipv6 bool) neutron.Backend {
 	switch router := f.router(n, ipv6); {
 	case router.is(ovn):

@@ -19,24 +19,25 @@ import (
 )
 
 const (
-	// factsTimeout is how long the cloud may take for all facts.
+	// factsTimeout bounds the time for reading all facts.
 	factsTimeout = 20 * time.Second
-	// maxExplained bounds the nodes whose chains are read. So many failures have few causes.
+	// maxExplained bounds the nodes that are passed to the Explainer. If more nodes fail, they most likely share a few
+	// causes.
 	maxExplained = 32
 )
 
-// newSnapshot returns the snapshot for the facts, and the Explainer. The product's own Explainer reads through the same
-// snapshot, so that both see one state of the cloud.
-func (v *Verifier) newSnapshot() (*snapshot.Snapshot, Explainer) {
-	wide, isWide := v.Cloud.(snapshot.Cloud)
-	if !isWide {
-		return snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: narrowCloud{narrow: v.Cloud}}), v.Explainer
+// newStateSnapshot returns the snapshot of the APIs from which the facts are read, and the Explainer to use. If that is
+// an *explain.Reader, it is made to read through the same snapshot, so that both see the same state of the cloud.
+func (v *Verifier) newStateSnapshot() (*snapshot.Snapshot, Explainer) {
+	full, isFull := v.Cloud.(snapshot.Cloud)
+	if !isFull {
+		return snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: snapshotAdapter{cloud: v.Cloud}}), v.Explainer
 	}
 	reader, isReader := v.Explainer.(*explain.Reader)
 	if !isReader {
-		return snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: wide}), v.Explainer
+		return snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: full}), v.Explainer
 	}
-	shared := snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: wide, Cinder: reader.Volumes})
+	shared := snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: full, Cinder: reader.Volumes})
 	return shared, reader.On(shared)
 }
 
@@ -44,19 +45,19 @@ func (r *run) readFacts(ctx context.Context) *facts {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	f := &facts{routesOff: r.RoutesOff, onLink: r.OnLink, clusterCIDRs: r.ClusterCIDRs, options: r.Options}
-	from, explainer := r.newSnapshot()
+	source, explainer := r.newStateSnapshot()
 	var all sync.WaitGroup
 	if r.observed.hasRefusal() {
 		all.Go(func() { f.allowance = r.readAllowance(ctx) })
 	}
 	if r.observed.lostPackets() {
-		all.Go(func() { f.underPolicy = r.noteNetworkPolicies(from.Policies(ctx, r.scope.namespace).Value) })
+		all.Go(func() { f.hasNetworkPolicy = r.noteNetworkPolicies(source.Policies(ctx, r.scope.namespace).Value) })
 	}
 	if explainer != nil {
 		all.Go(func() { f.readChains(ctx, explainer, &r.observed) })
 	}
 	if r.Cloud != nil {
-		err := f.readCloud(ctx, from, r.Cloud, r.observed.nodes)
+		err := f.readCloud(ctx, source, r.Cloud, r.observed.nodes)
 		if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 			r.addNote("The causes may be incomplete, because the cloud could not be read: %s", cloud.Text(err))
 		}
@@ -65,7 +66,8 @@ func (r *run) readFacts(ctx context.Context) *facts {
 	return f
 }
 
-// readChains leaves out a chain that cannot be read. The reason is that of readCloud.
+// readChains asks the Explainer about the Service, the claim and the nodes that have failed. It ignores errors, because
+// readCloud reports the same ones.
 func (f *facts) readChains(ctx context.Context, explainer Explainer, observed *observation) {
 	var all sync.WaitGroup
 	if observed.balancer.failure != "" {
@@ -90,20 +92,21 @@ func (f *facts) readChains(ctx context.Context, explainer Explainer, observed *o
 	all.Wait()
 }
 
-// readCloud reads as much as it can. api answers what no other command asks.
-func (f *facts) readCloud(ctx context.Context, from *snapshot.Snapshot, api Cloud, nodes []*node) error {
+// readCloud reads the nodes' ports, security groups, subnets and routers, and keeps what it could read after an error. It
+// uses api directly for the data that the snapshot lacks because no other command needs it.
+func (f *facts) readCloud(ctx context.Context, source *snapshot.Snapshot, api Cloud, nodes []*node) error {
 	f.ports = map[netip.Addr]*neutron.Port{}
 	f.routers = map[string][]*router{}
 	f.mtus = map[string]int{}
 	f.backends = map[string]neutron.Backend{}
 	f.groups = map[string]tree.SecurityGroup{}
-	f.askDHCPAgent = map[string]bool{}
-	ports := from.PortIndex(ctx)
+	f.dnsByDHCPAgent = map[string]bool{}
+	ports := source.PortIndex(ctx)
 	if ports.Err != nil {
 		return ports.Err
 	}
 	f.findPorts(ports.Value, nodes)
-	groups, subnets := from.Groups(ctx), from.Subnets(ctx)
+	groups, subnets := source.Groups(ctx), source.Subnets(ctx)
 	problems := []error{groups.Err, subnets.Err}
 	for _, group := range groups.Value {
 		f.groups[group.ID] = group
@@ -115,11 +118,11 @@ func (f *facts) readCloud(ctx context.Context, from *snapshot.Snapshot, api Clou
 				continue
 			}
 			network := port.NetworkID
-			mtu := snapshot.Once(ctx, from, "MTU of "+network, func(ctx context.Context) (int, error) { return api.NetworkMTU(ctx, network) })
+			mtu := snapshot.Once(ctx, source, "MTU of "+network, func(ctx context.Context) (int, error) { return api.NetworkMTU(ctx, network) })
 			f.mtus[network] = mtu.Value
 			f.backends[network] = neutron.BackendOf(ports.Value.All, network)
 			var errRouters error
-			f.routers[subnetID], errRouters = readRouters(ctx, from, api, subnetID, plainKinds[f.backends[network]])
+			f.routers[subnetID], errRouters = readRouters(ctx, source, api, subnetID, defaultRouterKinds[f.backends[network]])
 			problems = append(problems, mtu.Err, errRouters)
 		}
 	}
@@ -127,13 +130,14 @@ func (f *facts) readCloud(ctx context.Context, from *snapshot.Snapshot, api Clou
 		_, ofNodes := f.routers[subnet.ID]
 		if cidr, err := netip.ParsePrefix(subnet.CIDR); err == nil && ofNodes {
 			f.subnets = appendNew(f.subnets, cidr)
-			f.askDHCPAgent[subnet.ID] = f.backends[subnet.NetworkID] == neutron.Agents && usesDHCPAgent(&subnet, ports.Value.All)
+			f.dnsByDHCPAgent[subnet.ID] = f.backends[subnet.NetworkID] == neutron.Agents && usesDHCPAgent(&subnet, ports.Value.All)
 		}
 	}
 	return cmp.Or(problems...)
 }
 
-// findPorts keeps the ports of the nodes' servers. Another network of the project may have the same addresses.
+// findPorts stores the port for each InternalIP of the nodes. It prefers a port of the server in the provider ID, because
+// another network of the project may have the same address.
 func (f *facts) findPorts(ports *neutron.PortIndex, nodes []*node) {
 	for _, n := range nodes {
 		for _, address := range n.internalIPs() {
@@ -146,18 +150,19 @@ func (f *facts) findPorts(ports *neutron.PortIndex, nodes []*node) {
 	}
 }
 
-// readRouters returns the visible routers on a subnet. plain is the kind of those whose interfaces show no other.
-func readRouters(ctx context.Context, from *snapshot.Snapshot, api Cloud, subnetID string, plain routerKind) ([]*router, error) {
-	states := from.RoutersOn(ctx, subnetID)
+// readRouters returns the visible routers on a subnet. A router that is neither distributed nor highly available gets
+// defaultKind.
+func readRouters(ctx context.Context, source *snapshot.Snapshot, api Cloud, subnetID string, defaultKind routerKind) ([]*router, error) {
+	states := source.RoutersOn(ctx, subnetID)
 	var all []*router
 	for _, state := range states.Value {
-		owners := snapshot.Once(ctx, from, "owners of the interfaces of router "+state.ID, func(ctx context.Context) ([]string, error) {
+		owners := snapshot.Once(ctx, source, "owners of the interfaces of router "+state.ID, func(ctx context.Context) ([]string, error) {
 			return api.RouterInterfaceOwners(ctx, state.ID)
 		})
 		if owners.Err != nil {
 			return all, owners.Err
 		}
-		one := &router{RouterState: *state, table: neutron.NewRouteTable(state.Routes), kind: plain}
+		one := &router{RouterState: *state, table: neutron.NewRouteTable(state.Routes), kind: defaultKind}
 		switch {
 		case slices.Contains(owners.Value, neutron.DistributedInterface):
 			one.kind = distributed

@@ -24,25 +24,27 @@ func (f *facts) filterOf(port *neutron.Port) *neutron.Filter {
 	})...)
 }
 
-// lastingGroup returns the first group of a port that is not a load balancer's, which would come and go; "" without any.
-func (f *facts) lastingGroup(port *neutron.Port) string {
+// permanentGroup returns the first security group of a port that does not belong to a load balancer, or "". A load
+// balancer's group is no place for a fix, because it is deleted with the load balancer.
+func (f *facts) permanentGroup(port *neutron.Port) string {
 	return cmp.Or(lists.Filter(port.SecurityGroupIDs, func(id string) bool {
 		return !strings.HasPrefix(f.groups[id].Name, owner.SecurityGroupPrefix)
 	})...)
 }
 
-// noRuleFix returns the commands that let a leg through a port that has no rule for it. peer is the port at the other end.
-func (f *facts) noRuleFix(l leg, port, peer *neutron.Port) []text.Command {
-	if group := cmp.Or(f.lastingGroup(port), cmp.Or(port.SecurityGroupIDs...)); group != "" {
-		return f.admitFix(l.flow, group)
+// noRuleFix returns the commands that let a packet through a port that has no rule for it. peer is the port at the other
+// end of the path.
+func (f *facts) noRuleFix(packet packetAtPort, port, peer *neutron.Port) []text.Command {
+	if group := cmp.Or(f.permanentGroup(port), cmp.Or(port.SecurityGroupIDs...)); group != "" {
+		return f.admitFix(packet.flow, group)
 	}
-	if group := f.lastingGroup(peer); group != "" {
+	if group := f.permanentGroup(peer); group != "" {
 		return []text.Command{advice.AddGroup(group, port)}
 	}
-	return []text.Command{"# the port has no security group; this prints the commands for one:", text.Commandf("underlay explain node %s", l.at.Name)}
+	return []text.Command{"# the port has no security group; this prints the commands for one:", text.Commandf("underlay explain node %s", packet.at.Name)}
 }
 
-// askForClusterCIDR stands in for the commands that would name an unknown cluster CIDR.
+// askForClusterCIDR replaces the commands of a fix that needs the cluster CIDR, if that is unknown.
 const askForClusterCIDR text.Command = "# for the commands, run this again with the range of all pods: --cluster-cidr CIDR"
 
 // rangeContaining returns the first range that contains the address, or an invalid prefix if none does.
@@ -53,8 +55,9 @@ func rangeContaining(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// admitFix returns the command that admits the nodes' subnet or the cluster CIDR, whichever has the remote end of a flow,
-// and what makes the rule last in a group of Cluster API.
+// admitFix returns the commands that add a rule for a dropped flow to the group. The rule admits the nodes' subnet or the
+// cluster CIDR, whichever contains the flow's remote address. For a group that Cluster API manages, the fix also says how
+// to keep the rule from being removed.
 func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
 	remote := rangeContaining(slices.Concat(f.subnets, f.clusterCIDRs), dropped.Remote.Addr())
 	if !remote.IsValid() {
@@ -64,8 +67,9 @@ func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
 	return advice.Allow(flow, group, f.groups[group].Name)
 }
 
-// leg is a request or a reply at the port of one end of a path.
-type leg struct {
+// packetAtPort is a request or a reply as it passes the port of the node at. peer is the node at the other end of the
+// path.
+type packetAtPort struct {
 	at, peer *node
 	flow     neutron.Flow
 	reply    bool
@@ -73,78 +77,80 @@ type leg struct {
 
 func hostPrefix(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, address.BitLen()) }
 
-// arrival returns the request at the receiver's port.
-func (f *facts) arrival(p *path, protocol string) leg {
+// requestAtReceiver returns a path's request as the receiver's port sees it.
+func (f *facts) requestAtReceiver(p *path, protocol string) packetAtPort {
 	source := p.source()
 	if f.onLink && p.toNode() { // such packets are masqueraded
 		source = firstInFamily(p.from.internalIPs(), p.ipv6())
 	}
-	return leg{at: p.to, peer: p.from, flow: neutron.FlowTo(protocol, int(p.address.Port()), hostPrefix(source))}
+	return packetAtPort{at: p.to, peer: p.from, flow: neutron.FlowTo(protocol, int(p.address.Port()), hostPrefix(source))}
 }
 
-// legs returns those at which a path may have been cut, in the order in which packets pass them.
-func (f *facts) legs(p *path, protocol string) []leg {
-	in := f.arrival(p, protocol)
-	out := leg{at: p.from, peer: p.to, flow: in.flow}
+// packetsAtPorts returns the request and the reply at both ports of a path, in the order in which they pass. It omits the
+// request if that is known to have arrived.
+func (f *facts) packetsAtPorts(p *path, protocol string) []packetAtPort {
+	in := f.requestAtReceiver(p, protocol)
+	out := packetAtPort{at: p.from, peer: p.to, flow: in.flow}
 	out.flow.Direction = neutron.Egress
 	out.flow.Remote = hostPrefix(p.address.Addr())
-	replies := []leg{
+	replies := []packetAtPort{
 		{at: p.to, peer: p.from, flow: in.flow.Replies(), reply: true},
 		{at: p.from, peer: p.to, flow: out.flow.Replies(), reply: true},
 	}
 	if p.requestArrived {
 		return replies
 	}
-	return append([]leg{out, in}, replies...)
+	return append([]packetAtPort{out, in}, replies...)
 }
 
-// drop is a leg that no rule is known to admit.
-type drop struct {
+// groupDrop is the finding for a packet that no security group rule is known to admit.
+type groupDrop struct {
 	Finding
-	// certain is false if an address group or an unknown backend decides.
+	// certain is false if the result depends on an address group, or on a Neutron backend that is not known.
 	certain bool
-	// ofPeer: the fault is that of the node at the other end.
-	ofPeer bool
+	// peerAtFault is true if the fault lies with the node at the other end of the path.
+	peerAtFault bool
 }
 
-// dropAt returns why the security groups of a port drop a leg, or nil.
-func (f *facts) dropAt(l leg) *drop {
-	remote := l.flow.Remote.Addr()
-	port, _ := f.port(l.at, remote.Is6())
+// dropAt returns why the security groups of a port drop a packet, or nil if they do not or cannot be read.
+func (f *facts) dropAt(packet packetAtPort) *groupDrop {
+	remote := packet.flow.Remote.Addr()
+	port, _ := f.port(packet.at, remote.Is6())
 	if port == nil || !port.PortSecurity {
 		return nil
 	}
 	groups := f.filterOf(port)
-	peer, _ := f.port(l.peer, remote.Is6())
+	peer, _ := f.port(packet.peer, remote.Is6())
 	peer = cmp.Or(peer, port)
-	asMember := l.flow
+	asMember := packet.flow
 	asMember.RemoteGroups = peer.SecurityGroupIDs
-	backend := f.backend(l.at, remote.Is6())
-	l.flow.RemoteGroups = backend.GroupsOfPods(peer)
-	if slices.Contains(l.peer.internalIPs(), remote) {
-		l.flow = asMember
+	backend := f.backend(packet.at, remote.Is6())
+	packet.flow.RemoteGroups = backend.GroupsOfPods(peer)
+	if slices.Contains(packet.peer.internalIPs(), remote) {
+		packet.flow = asMember
 	}
-	verdict := groups.OneWay(l.flow)
-	tracked := l.reply && !groups.Stateless
+	verdict := groups.OneWay(packet.flow)
+	tracked := packet.reply && !groups.Stateless
 	if verdict == neutron.Admitted || groups.Hidden || tracked {
 		return nil
 	}
 
-	mayBeMember := backend == neutron.Agents || slices.Contains(l.peer.internalIPs(), remote)
-	if lacking := admittingGroup(groups, l.flow, port); lacking != "" && mayBeMember {
-		return &drop{certain: true, ofPeer: true, Finding: Finding{Reason: NoRuleForPods,
+	mayBeMember := backend == neutron.Agents || slices.Contains(packet.peer.internalIPs(), remote)
+	if lacking := admittingGroup(groups, packet.flow, port); lacking != "" && mayBeMember {
+		return &groupDrop{certain: true, peerAtFault: true, Finding: Finding{Reason: NoRuleForPods,
 			Cause: "The node's port lacks the security group by which the other nodes admit each other and their pods.",
 			Fix:   []text.Command{advice.AddGroup(lacking, peer)}}}
 	}
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {
-		return &drop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(l.flow, byGroup.GroupID),
+		return &groupDrop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(packet.flow, byGroup.GroupID),
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule matches node IPs but not pod IPs."}}
 	}
-	return &drop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: l.missingRule(verdict), Fix: f.noRuleFix(l, port, peer)}}
+	return &groupDrop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: packet.missingRuleCause(verdict), Fix: f.noRuleFix(packet, port, peer)}}
 }
 
-// admittingGroup returns a group of the port whose members' flow the port admits, or "".
+// admittingGroup returns a security group of the port such that the port would admit the flow if the remote end were in
+// that group. It returns "" if there is none.
 func admittingGroup(groups *neutron.Filter, flow neutron.Flow, port *neutron.Port) string {
 	for _, id := range port.SecurityGroupIDs {
 		flow.RemoteGroups = []string{id}
@@ -155,14 +161,14 @@ func admittingGroup(groups *neutron.Filter, flow neutron.Flow, port *neutron.Por
 	return ""
 }
 
-// missingRule is the cause for a leg that no rule admits.
-func (l leg) missingRule(verdict neutron.Verdict) string {
+// missingRuleCause returns the text of the cause for a packet that no rule admits.
+func (packet packetAtPort) missingRuleCause(verdict neutron.Verdict) string {
 	switch {
 	case verdict == neutron.Unseen:
 		return "Only a security group rule with an address group or protocol 0 could admit the addresses of pods, and their requests are lost. That rule probably does not cover them."
-	case l.reply:
-		return "The security groups on the node's port are stateless, and have no " + l.flow.Direction + " rule for the replies."
-	case l.flow.Direction == neutron.Egress:
+	case packet.reply:
+		return "The security groups on the node's port are stateless, and have no " + packet.flow.Direction + " rule for the replies."
+	case packet.flow.Direction == neutron.Egress:
 		return "No security group rule on the node's port lets packets out to other nodes and their pods."
 	}
 	return "No security group rule on the node's port allows traffic from pod IPs."
@@ -170,7 +176,7 @@ func (l leg) missingRule(verdict neutron.Verdict) string {
 
 // blockedByGroups returns the cause if the receiver's security groups explain the loss of a request, or may do so.
 func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
-	if dropped := f.dropAt(f.arrival(p, protocol)); dropped != nil && !dropped.ofPeer {
+	if dropped := f.dropAt(f.requestAtReceiver(p, protocol)); dropped != nil && !dropped.peerAtFault {
 		return dropped.Finding, true
 	}
 	return Finding{}, false

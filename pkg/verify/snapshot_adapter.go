@@ -1,0 +1,54 @@
+package verify
+
+import (
+	"context"
+	"time"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/internal/snapshot"
+	"underlay/pkg/loadbalancer/tree"
+	"underlay/pkg/routes"
+)
+
+// snapshotAdapter implements snapshot.Cloud with a Cloud, whose released interface has fewer methods. It supports only
+// the methods that readCloud needs; the embedded interface is nil.
+type snapshotAdapter struct {
+	snapshot.Cloud
+	cloud Cloud
+}
+
+// Ports implements snapshot.Cloud.
+func (c snapshotAdapter) Ports(ctx context.Context, maxAge time.Duration) ([]neutron.Port, error) {
+	return c.cloud.Ports(ctx, maxAge)
+}
+
+// SecurityGroups implements snapshot.Cloud.
+func (c snapshotAdapter) SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error) {
+	return c.cloud.SecurityGroups(ctx, name)
+}
+
+// Subnets implements snapshot.Cloud.
+func (c snapshotAdapter) Subnets(ctx context.Context) ([]tree.Subnet, error) {
+	return c.cloud.Subnets(ctx)
+}
+
+// RoutersOn implements snapshot.Cloud.
+func (c snapshotAdapter) RoutersOn(ctx context.Context, subnetIDs []string) ([]string, error) {
+	return c.cloud.RoutersOn(ctx, subnetIDs)
+}
+
+// RouterState implements snapshot.Cloud.
+func (c snapshotAdapter) RouterState(ctx context.Context, id string) (neutron.RouterState, error) {
+	found, err := c.cloud.Router(ctx, id)
+	if err != nil {
+		return neutron.RouterState{}, err
+	}
+	gateway, snat, err := c.cloud.RouterSNAT(ctx, id)
+	return neutron.RouterState{
+		ID: found.ID, Name: found.Name, GatewayNetworkID: gateway, NoSNAT: gateway != "" && !snat,
+		Routes: lists.Map(found.Routes, func(r routes.Route) neutron.Route {
+			return neutron.Route{Destination: r.Destination, NextHop: r.NextHop}
+		}),
+	}, err
+}
