@@ -102,9 +102,9 @@ func TestAdmission_Causes(t *testing.T) {
 			message: `admission webhook "validate.example.org" denied the request: unknown registry`,
 			cause:   "The admission webhook validate.example.org", fix: "# use a copy of the image that the policy allows: --image IMAGE",
 		},
-		"Pod Security": {message: `violates PodSecurity "restricted:latest": privileged`, cause: "Pod Security (restricted:latest)", fix: string(anotherNamespace)},
-		"rights":       {message: `User "me" cannot create resource "pods" in API group ""`, cause: "may not create the probes", fix: string(anotherNamespace)},
-		"a plugin":     {message: "pod tolerations (possibly merged with namespace default tolerations) conflict with its namespace whitelist", cause: "admission refuses", fix: string(anotherNamespace)},
+		"Pod Security": {message: `violates PodSecurity "restricted:latest": privileged`, cause: "Pod Security (restricted:latest)", fix: string(otherNamespaceFix)},
+		"rights":       {message: `User "me" cannot create resource "pods" in API group ""`, cause: "may not create the probes", fix: string(otherNamespaceFix)},
+		"a plugin":     {message: "pod tolerations (possibly merged with namespace default tolerations) conflict with its namespace whitelist", cause: "admission refuses", fix: string(otherNamespaceFix)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -37,7 +37,7 @@ func (r *run) checkBalancer(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case address == "":
-		r.observed.balancer.recordFailure(err, theService)
+		r.observed.balancer.recordFailure(err, objectService)
 		r.setState(CheckBalancer, Failed, "it has no address")
 	case err != nil:
 		r.observed.balancer = checkOutcome{failure: err.Error(), provisioned: true}
@@ -54,7 +54,7 @@ func (r *run) createService(ctx context.Context) (address string, err error) {
 	services := r.Kubernetes.CoreV1().Services(r.scope.namespace)
 	meta := r.objectMeta(r.scope.serviceName())
 	meta.Annotations = labels.Merge(meta.Annotations, r.BalancerAnnotations)
-	_, err = create(ctx, services.Create, &v1.Service{
+	_, err = createWithRetry(ctx, services.Create, &v1.Service{
 		ObjectMeta: meta,
 		Spec: v1.ServiceSpec{
 			Type:     v1.ServiceTypeLoadBalancer,

@@ -87,7 +87,7 @@ func (d *diagnosis) diagnoseProbes() {
 		switch hop := brokenHop(d.chains[n.Name]); {
 		case n.problem == "":
 		case n.refusal != nil:
-			d.add(CheckProbes, n, n.refusal.demand, d.refusalCause(n.refusal, theProbes))
+			d.add(CheckProbes, n, n.refusal.message, d.refusalCause(n.refusal, objectProbes))
 		case n.imageAtFault:
 			d.add(CheckProbes, n, evidence, Finding{Reason: ImageUnusable,
 				Cause: "The image cannot be pulled, or has no probe. The images of Underlay's controller manager and CSI driver have one, in the releases that have this command.",
@@ -179,7 +179,7 @@ func (d *diagnosis) diagnoseLoadBalancer() {
 	f, evidence := Finding{Reason: BalancerUnusable}, d.balancer.failure
 	switch hop := brokenHop(d.service); {
 	case d.balancer.refusal != nil:
-		f, evidence = d.refusalCause(d.balancer.refusal, d.balancer.refusedObject), d.balancer.refusal.demand
+		f, evidence = d.refusalCause(d.balancer.refusal, d.balancer.refusedObject), d.balancer.refusal.message
 	case d.balancer.provisioned && len(d.faultyNodes) > 0:
 		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
 	case hop != nil:
@@ -202,7 +202,7 @@ func (d *diagnosis) diagnoseVolume() {
 	f, evidence := Finding{Reason: VolumeUnusable}, d.volume.failure
 	switch hop := brokenHop(d.claim); {
 	case d.volume.refusal != nil:
-		f, evidence = d.refusalCause(d.volume.refusal, d.volume.refusedObject), d.volume.refusal.demand
+		f, evidence = d.refusalCause(d.volume.refusal, d.volume.refusedObject), d.volume.refusal.message
 	case d.volume.provisioned:
 		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
 			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."

@@ -38,8 +38,8 @@ type facts struct {
 	onLink       bool
 	clusterCIDRs []netip.Prefix
 	// options are the run's options, from which a fix derives new flags. limits is read only if an object was refused.
-	options   Options
-	allowance allowance
+	options Options
+	limits  namespaceLimits
 	// ports has the nodes' ports by address, and routers has the routers by subnet ID. mtus and backends are keyed by
 	// network ID, and groups by security group ID.
 	ports    map[netip.Addr]*neutron.Port

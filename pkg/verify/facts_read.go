@@ -48,7 +48,7 @@ func (r *run) readFacts(ctx context.Context) *facts {
 	source, explainer := r.newStateSnapshot()
 	var all sync.WaitGroup
 	if r.observed.hasRefusal() {
-		all.Go(func() { f.allowance = r.readAllowance(ctx) })
+		all.Go(func() { f.limits = r.readNamespaceLimits(ctx) })
 	}
 	if r.observed.lostPackets() {
 		all.Go(func() { f.hasNetworkPolicy = r.noteNetworkPolicies(source.Policies(ctx, r.scope.namespace).Value) })

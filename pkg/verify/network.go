@@ -116,7 +116,7 @@ func (r *run) askReceivers(ctx context.Context) {
 	r.runJobs(ctx, roleAsker, jobs, r.PodTimeout+probeTimeout, func(int) {})
 	for _, j := range jobs {
 		if refused := refusalOf(j.err); refused != nil {
-			r.addNote("The causes are less exact, because the probes that tell lost requests from lost replies were refused by %s.", refused.by())
+			r.addNote("The causes are less exact, because the probes that tell lost requests from lost replies were refused by %s.", refused.describeSource())
 		}
 		for _, p := range inbound[j.node] {
 			p.requestArrived = j.result != nil && slices.Contains(j.result.Arrivals, probe.Arrival{Node: p.from.Name, IPv6: p.ipv6()})

@@ -79,12 +79,12 @@ type checkOutcome struct {
 
 // These are the names for a run's objects in the text of a finding.
 const (
-	theProbes  = "the probes"
-	theService = "the Service"
-	theClaim   = "the PVC"
+	objectProbes  = "the probes"
+	objectService = "the Service"
+	objectClaim   = "the PVC"
 
-	theSnapshot      = "the VolumeSnapshot"
-	theSnapshotClass = "the copy of the VolumeSnapshotClass"
+	objectSnapshot      = "the VolumeSnapshot"
+	objectSnapshotClass = "the copy of the VolumeSnapshotClass"
 )
 
 // recordFailure records the error. If the API server has refused the object, it also records the refusal.

@@ -19,7 +19,7 @@ func (r *run) createPodPrerequisites(ctx context.Context) error {
 	defer cancel()
 	if !r.scope.shared() {
 		account := &v1.ServiceAccount{ObjectMeta: r.objectMeta(r.scope.accountName())}
-		if _, err := create(ctx, r.Kubernetes.CoreV1().ServiceAccounts(r.scope.namespace).Create, account); err != nil {
+		if _, err := createWithRetry(ctx, r.Kubernetes.CoreV1().ServiceAccounts(r.scope.namespace).Create, account); err != nil {
 			return fmt.Errorf("create a ServiceAccount: %w", err)
 		}
 	}
@@ -79,6 +79,6 @@ func (r *run) copySecret(ctx context.Context, from types.NamespacedName, to stri
 	if secret.Type != v1.SecretTypeDockerConfigJson && secret.Type != v1.SecretTypeDockercfg {
 		return fmt.Errorf("its type is %s", secret.Type)
 	}
-	_, err = create(ctx, r.Kubernetes.CoreV1().Secrets(r.scope.namespace).Create, &v1.Secret{ObjectMeta: r.objectMeta(to), Type: secret.Type, Data: secret.Data})
+	_, err = createWithRetry(ctx, r.Kubernetes.CoreV1().Secrets(r.scope.namespace).Create, &v1.Secret{ObjectMeta: r.objectMeta(to), Type: secret.Type, Data: secret.Data})
 	return err
 }

@@ -140,7 +140,7 @@ func (r *run) createPod(ctx context.Context, pod *v1.Pod) error {
 	if err != nil {
 		return err
 	}
-	_, err = create(ctx, r.Kubernetes.CoreV1().Pods(r.scope.namespace).Create, pod)
+	_, err = createWithRetry(ctx, r.Kubernetes.CoreV1().Pods(r.scope.namespace).Create, pod)
 	return err
 }
 

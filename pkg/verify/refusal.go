@@ -11,39 +11,41 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// gate is what has refused an object.
-type gate string
+// admissionSource is the part of the API server that has refused an object: an admission plugin, a webhook or RBAC.
+type admissionSource string
 
 const (
-	byQuota       gate = "ResourceQuota"
-	byLimitRange  gate = "LimitRange"
-	byPodSecurity gate = "Pod Security"
-	byPolicy      gate = "ValidatingAdmissionPolicy"
-	byWebhook     gate = "admission webhook"
-	byRights      gate = "RBAC"
+	byQuota       admissionSource = "ResourceQuota"
+	byLimitRange  admissionSource = "LimitRange"
+	byPodSecurity admissionSource = "Pod Security"
+	byPolicy      admissionSource = "ValidatingAdmissionPolicy"
+	byWebhook     admissionSource = "admission webhook"
+	byRights      admissionSource = "RBAC"
 	// byOther is an admission plugin whose message is not known.
-	byOther gate = "admission"
+	byOther admissionSource = "admission"
 )
 
 // refusal is the API server's answer to an object that it does not admit.
 type refusal struct {
-	gate gate
-	// name is that of the quota, the policy, the webhook or the level of Pod Security; "" if the answer has none.
+	source admissionSource
+	// name is the name of the quota, the policy, the webhook or the Pod Security level. It is "" if the API server's
+	// message has none.
 	name string
-	// demand is the gate's own message.
-	demand string
+	// message is the explanation that the source gave.
+	message string
 }
 
-// by names the gate in a sentence.
-func (r *refusal) by() string { return strings.TrimSpace(string(r.gate) + " " + r.name) }
+// describeSource returns the kind and the name of the refusal's source, for messages.
+func (r *refusal) describeSource() string { return strings.TrimSpace(string(r.source) + " " + r.name) }
 
-// refusalForms are the messages of the gates. The API has no field for any of this, so the sources are the plugins:
-// resourcequota, policy/validating and webhook/errors in k8s.io/apiserver/pkg/admission/plugin, limitranger in
-// kubernetes/plugin/pkg/admission, and k8s.io/pod-security-admission.
-var refusalForms = []struct {
-	gate gate
-	// form captures the name, and then the demand.
-	form *regexp.Regexp
+// refusalPatterns match the error message of each source. The API has no structured field for this, so the patterns are
+// taken from the plugins' code: resourcequota, policy/validating and webhook/errors in
+// k8s.io/apiserver/pkg/admission/plugin, limitranger in kubernetes/plugin/pkg/admission, and
+// k8s.io/pod-security-admission.
+var refusalPatterns = []struct {
+	source admissionSource
+	// pattern captures the refusal's name, and then its message.
+	pattern *regexp.Regexp
 }{
 	{byWebhook, regexp.MustCompile(`(?s)admission webhook "([^"]*)" denied the request:? ?(.*)`)},
 	{byPolicy, regexp.MustCompile(`(?s)ValidatingAdmissionPolicy '([^']*)'(?: with binding '[^']*')? denied request: (.*)`)},
@@ -55,41 +57,42 @@ var refusalForms = []struct {
 	{byRights, regexp.MustCompile(`(?s)is forbidden: ()(User .* cannot create .*)`)},
 }
 
-// refusalOf returns the refusal in an error of a creation, or nil if the error is of another kind.
+// refusalOf returns the refusal that the error of a create request describes, or nil if the error is of another kind.
 func refusalOf(err error) *refusal {
 	status, isStatus := errors.AsType[*apierrors.StatusError](err)
 	if !isStatus {
 		return nil
 	}
 	message := status.ErrStatus.Message
-	for _, known := range refusalForms {
-		if found := known.form.FindStringSubmatch(message); found != nil {
-			return &refusal{gate: known.gate, name: found[1], demand: found[2]}
+	for _, known := range refusalPatterns {
+		if found := known.pattern.FindStringSubmatch(message); found != nil {
+			return &refusal{source: known.source, name: found[1], message: found[2]}
 		}
 	}
-	if _, demand, cut := strings.Cut(message, "is forbidden: "); cut && apierrors.IsForbidden(err) {
-		return &refusal{gate: byOther, demand: demand}
+	if _, reason, cut := strings.Cut(message, "is forbidden: "); cut && apierrors.IsForbidden(err) {
+		return &refusal{source: byOther, message: reason}
 	}
 	return nil
 }
 
-// quotaIsFull reports whether a creation may succeed once other pods have ended.
+// quotaIsFull reports whether the error means that a quota is exceeded, so that the request may succeed once other pods
+// have ended.
 func quotaIsFull(err error) bool {
 	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota: ")
 }
 
-// quotaIsUnsettled reports whether a quota has refused an object only for now: the quota is as new as its namespace, or
-// another API server has counted an object at the same moment.
-func quotaIsUnsettled(err error) bool {
+// isTransientQuotaError reports whether a quota has refused an object only temporarily. That happens when the quota is so
+// new that it has no status yet, or when another API server has updated the quota at the same moment.
+func isTransientQuotaError(err error) bool {
 	return apierrors.IsConflict(err) || apierrors.IsForbidden(err) && strings.Contains(err.Error(), "status unknown for quota: ")
 }
 
-// create creates an object, and tries again for a few seconds while a quota is unsettled.
-func create[T any](ctx context.Context, call func(context.Context, T, metav1.CreateOptions) (T, error), object T) (T, error) {
+// createWithRetry creates an object, and retries for a few seconds after transient quota errors.
+func createWithRetry[T any](ctx context.Context, call func(context.Context, T, metav1.CreateOptions) (T, error), object T) (T, error) {
 	const attempts = 6
 	for attempt := 1; ; attempt++ {
 		created, err := call(ctx, object, metav1.CreateOptions{})
-		if attempt == attempts || !quotaIsUnsettled(err) {
+		if attempt == attempts || !isTransientQuotaError(err) {
 			return created, err
 		}
 		sleep(ctx, time.Second)
@@ -102,7 +105,7 @@ func adviceForRootObject(err error) string {
 	switch refused := refusalOf(err); {
 	case refused == nil:
 		return ""
-	case refused.gate == byPolicy, refused.gate == byWebhook:
+	case refused.source == byPolicy, refused.source == byWebhook:
 		return "\nAdd what the policy asks for with --label KEY=VALUE or --annotation KEY=VALUE, or use a namespace that allows the probes with --namespace NAME."
 	}
 	return "\nUse a namespace that allows the probes with --namespace NAME."

@@ -14,7 +14,8 @@ import (
 
 const mebibyte = 1 << 20
 
-// resources returns those of a probe. By default it reserves nothing, so that it also runs on a node that is full.
+// resources returns the requests and limits of a probe. By default a probe requests nothing, so that it also runs on a
+// node that is full.
 func (o *Options) resources() v1.ResourceRequirements {
 	all := v1.ResourceRequirements{
 		Requests: v1.ResourceList{v1.ResourceCPU: resource.MustParse("0"), v1.ResourceMemory: resource.MustParse("0")},
@@ -28,60 +29,64 @@ func (o *Options) resources() v1.ResourceRequirements {
 	return all
 }
 
-// need is what a probe needs of a resource, in thousandths as all amounts here.
-type need struct {
+// resourceNeed describes how much of one resource a probe needs. Like all amounts in this file, its values are in
+// thousandths of the resource's unit (Quantity.MilliValue).
+type resourceNeed struct {
 	name v1.ResourceName
-	// usual is its limit where there is room, and least the smallest limit to suggest. Computed amounts are multiples of unit.
-	usual, least, unit int64
-	format             resource.Format
+	// preferredLimit is the limit to suggest if the namespace allows it, and minLimit is the smallest limit to suggest.
+	// Computed amounts are multiples of unit.
+	preferredLimit, minLimit, unit int64
+	format                         resource.Format
 }
 
-var needs = []need{
-	{name: v1.ResourceCPU, usual: 500, least: 50, unit: 1, format: resource.DecimalSI},
-	{name: v1.ResourceMemory, usual: 128 * mebibyte * 1000, least: 64 * mebibyte * 1000, unit: mebibyte * 1000, format: resource.BinarySI},
-	{name: v1.ResourceEphemeralStorage, usual: 64 * mebibyte * 1000, least: mebibyte * 1000, unit: mebibyte * 1000, format: resource.BinarySI},
+var probeResourceNeeds = []resourceNeed{
+	{name: v1.ResourceCPU, preferredLimit: 500, minLimit: 50, unit: 1, format: resource.DecimalSI},
+	{name: v1.ResourceMemory, preferredLimit: 128 * mebibyte * 1000, minLimit: 64 * mebibyte * 1000, unit: mebibyte * 1000, format: resource.BinarySI},
+	{name: v1.ResourceEphemeralStorage, preferredLimit: 64 * mebibyte * 1000, minLimit: mebibyte * 1000, unit: mebibyte * 1000, format: resource.BinarySI},
 }
 
-// allowance is what a namespace admits. The quotas' Used is what others have taken.
-type allowance struct {
-	ranges []v1.LimitRange
-	quotas []v1.ResourceQuota
+// namespaceLimits are the LimitRanges and ResourceQuotas of the run's namespace. The Used of each quota excludes the
+// run's own objects.
+type namespaceLimits struct {
+	limitRanges []v1.LimitRange
+	quotas      []v1.ResourceQuota
 }
 
-// bounds are the conditions on one resource of one probe.
-type bounds struct {
+// resourceBounds are the constraints that a namespace puts on one resource of one probe.
+type resourceBounds struct {
 	minRequest, maxRequest, maxLimit int64
-	// ratio is the largest quotient of limit and request.
+	// ratio is the largest allowed ratio of limit to request.
 	ratio float64
 }
 
-var unbounded = bounds{maxRequest: math.MaxInt64, maxLimit: math.MaxInt64, ratio: math.Inf(1)}
+var unbounded = resourceBounds{maxRequest: math.MaxInt64, maxLimit: math.MaxInt64, ratio: math.Inf(1)}
 
-// room returns how much the quotas have left under any of the names.
-func (a allowance) room(names ...v1.ResourceName) (room int64, limited bool) {
-	room = math.MaxInt64
-	for i := range a.quotas {
+// remainingQuota returns the smallest amount that any quota has left of any of the named resources. limited is false if
+// no quota covers them.
+func (l namespaceLimits) remainingQuota(names ...v1.ResourceName) (remaining int64, limited bool) {
+	remaining = math.MaxInt64
+	for i := range l.quotas {
 		for _, name := range names {
-			if hard, has := a.quotas[i].Spec.Hard[name]; has {
-				used := a.quotas[i].Status.Used[name]
-				room = min(room, hard.MilliValue()-used.MilliValue())
+			if hard, has := l.quotas[i].Spec.Hard[name]; has {
+				used := l.quotas[i].Status.Used[name]
+				remaining = min(remaining, hard.MilliValue()-used.MilliValue())
 				limited = true
 			}
 		}
 	}
-	return room, limited
+	return remaining, limited
 }
 
-func (a allowance) boundsOf(n need, pods int64) bounds {
+func (l namespaceLimits) boundsOf(n resourceNeed, pods int64) resourceBounds {
 	b := unbounded
-	if room, limited := a.room("limits." + n.name); limited {
-		b.maxLimit = room / pods / n.unit * n.unit
+	if remaining, limited := l.remainingQuota("limits." + n.name); limited {
+		b.maxLimit = remaining / pods / n.unit * n.unit
 	}
-	if room, limited := a.room("requests."+n.name, n.name); limited {
-		b.maxRequest = room / pods / n.unit * n.unit
+	if remaining, limited := l.remainingQuota("requests."+n.name, n.name); limited {
+		b.maxRequest = remaining / pods / n.unit * n.unit
 	}
-	for i := range a.ranges {
-		for _, item := range a.ranges[i].Spec.Limits {
+	for i := range l.limitRanges {
+		for _, item := range l.limitRanges[i].Spec.Limits {
 			if least, has := item.Min[n.name]; has {
 				b.minRequest = max(b.minRequest, least.MilliValue())
 			}
@@ -96,51 +101,52 @@ func (a allowance) boundsOf(n need, pods int64) bounds {
 	return b
 }
 
-// choose returns the smallest request, and a limit near the usual one, within the bounds.
-func (b bounds) choose(n need) (request, limit int64, fits bool) {
-	limit = min(max(n.usual, b.minRequest), b.maxLimit)
+// choose returns the limit within the bounds that is closest to the preferred one, and the smallest request that goes
+// with it. fits is false if the bounds allow too little.
+func (b resourceBounds) choose(n resourceNeed) (request, limit int64, fits bool) {
+	limit = min(max(n.preferredLimit, b.minRequest), b.maxLimit)
 	if byRequest := float64(b.maxRequest) * b.ratio; byRequest < float64(limit) {
 		limit = int64(byRequest) / n.unit * n.unit
 	}
 	byRatio := int64(math.Ceil(float64(limit)/b.ratio/float64(n.unit))) * n.unit
 	request = max(b.minRequest, min(byRatio, limit))
-	return request, limit, limit >= n.least && request <= min(limit, b.maxRequest)
+	return request, limit, limit >= n.minLimit && request <= min(limit, b.maxRequest)
 }
 
-// fit returns the requests and limits with which a number of pods is admitted. It names only resources that the
-// namespace has a condition for.
-func (a allowance) fit(pods int64) (wanted v1.ResourceRequirements, fits bool) {
-	if room, _ := a.room(v1.ResourcePods, "count/pods"); room < pods*1000 {
-		return wanted, false
+// fit returns requests and limits with which the namespace admits the given number of pods. The result includes only the
+// resources that the namespace constrains.
+func (l namespaceLimits) fit(pods int64) (desired v1.ResourceRequirements, fits bool) {
+	if remaining, _ := l.remainingQuota(v1.ResourcePods, "count/pods"); remaining < pods*1000 {
+		return desired, false
 	}
-	wanted = v1.ResourceRequirements{Requests: v1.ResourceList{}, Limits: v1.ResourceList{}}
-	for _, n := range needs {
-		b := a.boundsOf(n, pods)
+	desired = v1.ResourceRequirements{Requests: v1.ResourceList{}, Limits: v1.ResourceList{}}
+	for _, n := range probeResourceNeeds {
+		b := l.boundsOf(n, pods)
 		if b == unbounded {
 			continue
 		}
 		request, limit, fits := b.choose(n)
 		if !fits {
-			return wanted, false
+			return desired, false
 		}
-		wanted.Requests[n.name] = *resource.NewMilliQuantity(request, n.format)
-		wanted.Limits[n.name] = *resource.NewMilliQuantity(limit, n.format)
+		desired.Requests[n.name] = *resource.NewMilliQuantity(request, n.format)
+		desired.Limits[n.name] = *resource.NewMilliQuantity(limit, n.format)
 	}
-	return wanted, true
+	return desired, true
 }
 
-// resourceFlags returns the flags, each after a space, that turn the probes' resources into the wanted ones; "" if
-// they have these already. A flag keeps what the options have given it.
-func (o *Options) resourceFlags(wanted v1.ResourceRequirements) text.Command {
+// resourceFlags returns the --requests and --limits flags that give the probes the desired resources, each with a leading
+// space. It returns "" if the probes already have them. Each flag also repeats the other values that the user gave it.
+func (o *Options) resourceFlags(desired v1.ResourceRequirements) text.Command {
 	actual := o.resources()
-	return resourceFlag(" --requests", o.Requests, actual.Requests, wanted.Requests) + resourceFlag(" --limits", o.Limits, actual.Limits, wanted.Limits)
+	return resourceFlag(" --requests", o.Requests, actual.Requests, desired.Requests) + resourceFlag(" --limits", o.Limits, actual.Limits, desired.Limits)
 }
 
-func resourceFlag(flag text.Command, given, actual, wanted v1.ResourceList) text.Command {
+func resourceFlag(flag text.Command, given, actual, desired v1.ResourceList) text.Command {
 	values := v1.ResourceList{}
 	maps.Copy(values, given)
 	changed := false
-	for name, amount := range wanted {
+	for name, amount := range desired {
 		if now, has := actual[name]; !has || now.Cmp(amount) != 0 {
 			values[name] = amount
 			changed = true

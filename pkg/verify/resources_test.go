@@ -9,7 +9,7 @@ import (
 )
 
 func TestFit_MeetsEveryCondition(t *testing.T) {
-	if _, fits := (allowance{quotas: []v1.ResourceQuota{*quota("requests.cpu=20 limits.cpu=20", "")}}).fit(2); !fits {
+	if _, fits := (namespaceLimits{quotas: []v1.ResourceQuota{*quota("requests.cpu=20 limits.cpu=20", "")}}).fit(2); !fits {
 		t.Fatal("two probes do not fit into 20 processors")
 	}
 	rapid.Check(t, func(t *rapid.T) {
@@ -21,20 +21,20 @@ func TestFit_MeetsEveryCondition(t *testing.T) {
 		limits := 20000 - rapid.Int64Range(0, 20000).Draw(t, "below limits")
 		ratio := rapid.Int64Range(1, 10).Draw(t, "ratio")
 		cpu := func(milli int64) v1.ResourceList { return amounts(fmt.Sprintf("cpu=%dm", milli)) }
-		a := allowance{
-			ranges: []v1.LimitRange{*limitRange(v1.LimitRangeItem{Min: cpu(least), Max: cpu(most), MaxLimitRequestRatio: cpu(1000 * ratio)})},
-			quotas: []v1.ResourceQuota{*quota(fmt.Sprintf("requests.cpu=%dm limits.cpu=%dm", requests, limits), "")},
+		l := namespaceLimits{
+			limitRanges: []v1.LimitRange{*limitRange(v1.LimitRangeItem{Min: cpu(least), Max: cpu(most), MaxLimitRequestRatio: cpu(1000 * ratio)})},
+			quotas:      []v1.ResourceQuota{*quota(fmt.Sprintf("requests.cpu=%dm limits.cpu=%dm", requests, limits), "")},
 		}
 		admitted := func(request, limit int64) bool {
 			inRange := least <= request && request <= limit && limit <= most
 			inQuota := pods*request <= requests && pods*limit <= limits
 			return inRange && inQuota && limit <= ratio*request
 		}
-		wanted, fits := a.fit(pods)
-		smallest := max(least, needs[0].least)
+		desired, fits := l.fit(pods)
+		smallest := max(least, probeResourceNeeds[0].minLimit)
 		switch {
-		case fits && !admitted(wanted.Requests.Cpu().MilliValue(), wanted.Limits.Cpu().MilliValue()):
-			t.Fatalf("%v is refused", wanted)
+		case fits && !admitted(desired.Requests.Cpu().MilliValue(), desired.Limits.Cpu().MilliValue()):
+			t.Fatalf("%v is refused", desired)
 		case !fits && admitted(max(least, (smallest+ratio-1)/ratio), smallest):
 			t.Fatal("nothing was found, although the smallest probe is admitted")
 		}

@@ -118,7 +118,7 @@ func (r *run) createRootObject(ctx context.Context) error {
 	r.scope = runScope{id: id, namespace: cmp.Or(r.Namespace, id)}
 	meta := r.objectMeta(id)
 	if r.scope.shared() {
-		created, err := create(ctx, r.Kubernetes.CoreV1().ServiceAccounts(r.Namespace).Create, &v1.ServiceAccount{ObjectMeta: meta})
+		created, err := createWithRetry(ctx, r.Kubernetes.CoreV1().ServiceAccounts(r.Namespace).Create, &v1.ServiceAccount{ObjectMeta: meta})
 		if err != nil {
 			return fmt.Errorf("create a ServiceAccount in namespace %s: %w%s", r.Namespace, err, adviceForRootObject(err))
 		}
@@ -126,7 +126,7 @@ func (r *run) createRootObject(ctx context.Context) error {
 		return nil
 	}
 	meta.Labels = labels.Merge(labels.Set{"pod-security.kubernetes.io/enforce": "restricted"}, meta.Labels)
-	created, err := create(ctx, r.Kubernetes.CoreV1().Namespaces().Create, &v1.Namespace{ObjectMeta: meta})
+	created, err := createWithRetry(ctx, r.Kubernetes.CoreV1().Namespaces().Create, &v1.Namespace{ObjectMeta: meta})
 	if err != nil {
 		return fmt.Errorf("create a namespace for the probes: %w%s", err, adviceForRootObject(err))
 	}

@@ -99,25 +99,25 @@ type snapshotStep struct {
 
 func (c *snapshotCheck) steps() []snapshotStep {
 	steps := []snapshotStep{
-		{"copy the class", theSnapshotClass, c.copyClass},
-		{"write data", theProbes, c.write},
-		{"take the first snapshot", theSnapshot, c.takeFirst},
+		{"copy the class", objectSnapshotClass, c.copyClass},
+		{"write data", objectProbes, c.write},
+		{"take the first snapshot", objectSnapshot, c.takeFirst},
 		// A backup is still being made, and must not get this change.
-		{"change the data", theProbes, c.change},
-		{"finish the first snapshot", theSnapshot, c.finishFirst},
-		{"take the second snapshot", theSnapshot, c.takeSecond},
+		{"change the data", objectProbes, c.change},
+		{"finish the first snapshot", objectSnapshot, c.finishFirst},
+		{"take the second snapshot", objectSnapshot, c.takeSecond},
 	}
 	if c.snapshotClass.isIncremental() {
 		steps = append(steps, []snapshotStep{
-			{"restore the second snapshot", theClaim, c.claimRestored(c.scope.secondSnapshot())},
-			{"restore the second snapshot", theProbes, c.compareSecond},
-			{"delete the restored volume", theClaim, c.deleteRestored},
+			{"restore the second snapshot", objectClaim, c.claimRestored(c.scope.secondSnapshot())},
+			{"restore the second snapshot", objectProbes, c.compareSecond},
+			{"delete the restored volume", objectClaim, c.deleteRestored},
 		}...)
 	}
 	return append(steps, []snapshotStep{
-		{"delete the second snapshot", theSnapshot, c.deleteSecond},
-		{"restore the first snapshot", theClaim, c.claimRestored(c.scope.firstSnapshot())},
-		{"restore the first snapshot", theProbes, c.compareFirst},
+		{"delete the second snapshot", objectSnapshot, c.deleteSecond},
+		{"restore the first snapshot", objectClaim, c.claimRestored(c.scope.firstSnapshot())},
+		{"restore the first snapshot", objectProbes, c.compareFirst},
 	}...)
 }
 

@@ -112,7 +112,7 @@ func (c customResource[T]) create(ctx context.Context, object *T) error {
 	if err != nil {
 		return err
 	}
-	_, err = create(ctx, func(ctx context.Context, u *unstructured.Unstructured, options metav1.CreateOptions) (*unstructured.Unstructured, error) {
+	_, err = createWithRetry(ctx, func(ctx context.Context, u *unstructured.Unstructured, options metav1.CreateOptions) (*unstructured.Unstructured, error) {
 		return c.Create(ctx, u, options)
 	}, &unstructured.Unstructured{Object: fields})
 	return err

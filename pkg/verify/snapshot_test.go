@@ -69,7 +69,7 @@ func TestSnapshot_Passes(t *testing.T) {
 		if got := strings.Join(steps, ", "); got != want {
 			t.Errorf("got the steps %s", got)
 		}
-		if allowed := (&Options{Volume: true, SnapshotClass: "backup"}).podsFor(2); int64(len(c.pods)) != allowed {
+		if allowed := (&Options{Volume: true, SnapshotClass: "backup"}).podCountFor(2); int64(len(c.pods)) != allowed {
 			t.Errorf("got %d pods, and suggestions for quotas allow %d", len(c.pods), allowed)
 		}
 	})

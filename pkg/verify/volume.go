@@ -60,9 +60,9 @@ func (r *run) checkVolume(ctx context.Context) {
 	r.setState(CheckVolume, Running, "creating one of class %s", r.class.Name)
 	var writer, reader string
 	deadline := time.Now().Add(r.Timeout)
-	object, err := theClaim, r.createClaim(ctx)
+	object, err := objectClaim, r.createClaim(ctx)
 	if err == nil {
-		object = theProbes
+		object = objectProbes
 		writer, reader, err = r.moveVolume(ctx, deadline)
 	}
 	switch {
@@ -148,7 +148,7 @@ func (r *run) createClaim(ctx context.Context) error {
 func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLocalObjectReference) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := create(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.scope.namespace).Create, &v1.PersistentVolumeClaim{
+	_, err := createWithRetry(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.scope.namespace).Create, &v1.PersistentVolumeClaim{
 		ObjectMeta: r.objectMeta(name),
 		Spec: v1.PersistentVolumeClaimSpec{
 			StorageClassName: &r.scope.id,

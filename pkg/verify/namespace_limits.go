@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// listQuotas returns the ResourceQuotas of a namespace; none if they cannot be read.
+// listQuotas returns the ResourceQuotas of a namespace, or nil if they cannot be read.
 func (r *run) listQuotas(ctx context.Context, namespace string) []v1.ResourceQuota {
 	list, err := r.Kubernetes.CoreV1().ResourceQuotas(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -18,23 +18,25 @@ func (r *run) listQuotas(ctx context.Context, namespace string) []v1.ResourceQuo
 	return list.Items
 }
 
-// readAllowance returns as much as can be read. Only probes use the quotas of the run's own namespace; those of a shared
-// one were read before the first probe.
-func (r *run) readAllowance(ctx context.Context) allowance {
-	a := allowance{quotas: r.quotasBefore}
+// readNamespaceLimits returns those LimitRanges and quotas of the run's namespace that can be read, without the run's own
+// usage. In the run's own namespace all usage is the run's, so it is cleared. The quotas of a shared namespace were read
+// before the first probe started.
+func (r *run) readNamespaceLimits(ctx context.Context) namespaceLimits {
+	l := namespaceLimits{quotas: r.quotasBefore}
 	if !r.scope.shared() {
-		a.quotas = r.listQuotas(ctx, r.scope.namespace)
-		for i := range a.quotas {
-			a.quotas[i].Status.Used = nil
+		l.quotas = r.listQuotas(ctx, r.scope.namespace)
+		for i := range l.quotas {
+			l.quotas[i].Status.Used = nil
 		}
 	}
 	if list, err := r.Kubernetes.CoreV1().LimitRanges(r.scope.namespace).List(ctx, metav1.ListOptions{}); err == nil {
-		a.ranges = list.Items
+		l.limitRanges = list.Items
 	}
-	return a
+	return l
 }
 
-// noteNetworkPolicies names the policies that select the probes. No probe can tell their drops from a fault.
+// noteNetworkPolicies adds a note that names the NetworkPolicies that select the probes, and reports whether there are
+// any. A probe cannot tell whether a policy or a fault has dropped its packets.
 func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) (applies bool) {
 	var names []string
 	for i := range policies {
