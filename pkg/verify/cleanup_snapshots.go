@@ -26,7 +26,7 @@ func (m *removal) waitsForRestore(ctx context.Context) bool {
 		// The scheduler may be about to start the restore.
 		return time.Since(m.began) < podDeleteTimeout
 	}
-	if m.restoreDelay(ctx, m.target).refused {
+	if m.restoreWaitReason(ctx, m.target).refused {
 		return false
 	}
 	if !withinTimeout {

@@ -36,14 +36,14 @@ func (d *diagnosis) diagnoseSnapshot() {
 		f.Reason = RestoredDataDiffers
 		f.Cause = "The incremental backup did not restore the data that the volume had. Cinder skips zeroed blocks unless the CSI driver may restore into an existing volume."
 		f.Fix = []text.Command{"# upgrade the CSI driver, add the access rule POST /**/backups/*/restore to its credential, and verify again"}
-	case errors.Is(err, errDiffers):
+	case errors.Is(err, errDataDiffers):
 		f.Reason = RestoredDataDiffers
 		f.Cause = "The snapshot was ready, and did not restore the data that the volume had when it was taken."
 		f.Fix = []text.Command{untrustedClassFix}
 	case errors.Is(err, errNotMounted):
 		f.Cause = "The snapshot was restored, and its volume was not attached or mounted. If the filesystem is damaged, the restore has corrupted it."
 		f.Fix = []text.Command{"underlay status", "# if the filesystem is damaged:", untrustedClassFix}
-	case errors.Is(err, errNoController):
+	case errors.Is(err, errNoSnapshotController):
 		f.Cause = "No snapshot controller handles VolumeSnapshots. It is a part of external-snapshotter, and is installed separately from the CSI driver."
 		f.Fix = []text.Command{"kubectl get deployments -A | grep snapshot-controller"}
 	case errors.Is(err, errTimedOut):

@@ -18,24 +18,25 @@ import (
 
 const sparsePath = mountPath + "/sparse"
 
-// The failures of the snapshot check that have a cause of their own.
+// The diagnosis has a specific cause for each of these failures of the snapshot check.
 var (
-	errNoController = errors.New("the VolumeSnapshot got no status")
-	errNoAccess     = errors.New("access was denied")
-	errTimedOut     = errors.New("not done")
-	errNotMounted   = errors.New("the restored volume could not be read")
-	errDiffers      = errors.New("the restored data differs")
-	errIncremental  = errors.New("incremental backup")
+	errNoSnapshotController = errors.New("the VolumeSnapshot got no status")
+	errNoAccess             = errors.New("access was denied")
+	errTimedOut             = errors.New("not done")
+	errNotMounted           = errors.New("the restored volume could not be read")
+	errDataDiffers          = errors.New("the restored data differs")
+	errIncremental          = errors.New("incremental backup")
 )
 
 // snapshotOutcome is how the snapshot check has ended.
 type snapshotOutcome struct {
-	// err is why it has failed, and object what it was creating then.
+	// err is why the check has failed, and object names what the check was creating or deleting at the time.
 	err    error
 	object string
-	// oldImage is set if the check has passed with a probe that cannot write sparse files.
+	// oldImage is the name of the probes' image if the check has passed, but the image is too old to write sparse files.
 	oldImage string
-	// imageWithoutZeros is the same for a probe that cannot overwrite blocks with zeros.
+	// imageWithoutZeros is the name of the probes' image if the check has passed, but the image is too old to overwrite
+	// blocks with zeros.
 	imageWithoutZeros string
 }
 
@@ -43,10 +44,10 @@ type snapshotOutcome struct {
 // If the class requests incremental backups, it first restores the later one too.
 type snapshotCheck struct {
 	*run
-	// writer is the node that has written the file, and blocks are those of the file.
+	// writer is the node that has written the file, and blocks are the numbers of the blocks that it wrote.
 	writer *node
 	blocks []int64
-	// zeroed is true if the change has overwritten blocks with zeros.
+	// zeroed is true if changeData has overwritten blocks with zeros.
 	zeroed bool
 	// comparer and restoredVolume name the pod and the PersistentVolume of the last restore.
 	comparer, restoredVolume string
@@ -54,7 +55,7 @@ type snapshotCheck struct {
 	progress string
 }
 
-// checkSnapshots runs after the volume check, whose volume it uses.
+// checkSnapshots runs the snapshot check. It must run after the volume check, whose volume it uses.
 func (r *run) checkSnapshots(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
@@ -66,7 +67,7 @@ func (r *run) checkSnapshots(ctx context.Context) {
 	c := &snapshotCheck{run: r}
 	for _, s := range c.steps() {
 		c.progress = s.name
-		c.show("")
+		c.showProgress("")
 		err := s.do(ctx)
 		if ctx.Err() != nil {
 			return
@@ -100,10 +101,10 @@ type snapshotStep struct {
 func (c *snapshotCheck) steps() []snapshotStep {
 	steps := []snapshotStep{
 		{"copy the class", objectSnapshotClass, c.copyClass},
-		{"write data", objectProbes, c.write},
+		{"write data", objectProbes, c.writeData},
 		{"take the first snapshot", objectSnapshot, c.takeFirst},
-		// A backup is still being made, and must not get this change.
-		{"change the data", objectProbes, c.change},
+		// If the snapshot is a backup, it is still in progress here, and must not include this change.
+		{"change the data", objectProbes, c.changeData},
 		{"finish the first snapshot", objectSnapshot, c.finishFirst},
 		{"take the second snapshot", objectSnapshot, c.takeSecond},
 	}
@@ -121,46 +122,47 @@ func (c *snapshotCheck) steps() []snapshotStep {
 	}...)
 }
 
-// show reports the current step, with what delays it, which may be "".
-func (c *snapshotCheck) show(delay string) {
-	if delay != "" {
-		delay = ": " + delay
+// showProgress reports the current step, and the reason why it is waiting, which may be "".
+func (c *snapshotCheck) showProgress(reason string) {
+	if reason != "" {
+		reason = ": " + reason
 	}
-	c.setState(CheckSnapshot, Running, "%s%s", c.progress, delay)
+	c.setState(CheckSnapshot, Running, "%s%s", c.progress, reason)
 }
 
-// copyClass creates a copy of the class that deletes its snapshots. The class itself might retain them.
+// copyClass creates a copy of the VolumeSnapshotClass with the deletion policy Delete, because the original might retain
+// its snapshots.
 func (c *snapshotCheck) copyClass(ctx context.Context) error {
 	class := *c.snapshotClass
 	class.ObjectMeta, class.DeletionPolicy = c.classMeta(), "Delete"
 	return c.snapshotClasses().create(ctx, &class)
 }
 
-// A probe of an older release ignores Sparse and Blocks. It writes and compares a small file, whose content also
-// follows from Run.
+// A probe of an older release ignores Sparse and Blocks. It writes and compares a small file instead, whose content is
+// also derived from Task.Run.
 
-func (c *snapshotCheck) write(ctx context.Context) error {
+func (c *snapshotCheck) writeData(ctx context.Context) error {
 	task := probe.Task{Write: sparsePath, Sparse: true}
-	j, err := c.useVolume(ctx, roleFiller, task, time.Now().Add(c.Timeout), []*node{c.observed.volumeNode})
+	j, err := c.runVolumeProbe(ctx, roleFiller, task, time.Now().Add(c.Timeout), []*node{c.observed.volumeNode})
 	if err == nil {
 		c.writer, c.blocks = j.node, j.result.Blocks
 	}
 	return err
 }
 
-func (c *snapshotCheck) change(ctx context.Context) error {
-	task := probe.Task{Run: c.changedRun(), Write: sparsePath, Sparse: true, Blocks: c.blocks, Zeros: c.snapshotClass.isIncremental()}
-	j, err := c.useVolume(ctx, roleChanger, task, time.Now().Add(c.Timeout), []*node{c.writer})
+func (c *snapshotCheck) changeData(ctx context.Context) error {
+	task := probe.Task{Run: c.changedDataSeed(), Write: sparsePath, Sparse: true, Blocks: c.blocks, Zeros: c.snapshotClass.isIncremental()}
+	j, err := c.runVolumeProbe(ctx, roleChanger, task, time.Now().Add(c.Timeout), []*node{c.writer})
 	if err == nil {
 		c.zeroed = j.result.Zeros
 	}
 	return err
 }
 
-func (c *snapshotCheck) changedRun() string { return c.scope.id + "-changed" }
+func (c *snapshotCheck) changedDataSeed() string { return c.scope.id + "-changed" }
 
 func (c *snapshotCheck) takeFirst(ctx context.Context) error {
-	return c.take(ctx, c.scope.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
+	return c.takeSnapshot(ctx, c.scope.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
 }
 
 func (c *snapshotCheck) finishFirst(ctx context.Context) error {
@@ -168,12 +170,12 @@ func (c *snapshotCheck) finishFirst(ctx context.Context) error {
 }
 
 func (c *snapshotCheck) takeSecond(ctx context.Context) error {
-	return c.take(ctx, c.scope.secondSnapshot(), isReady)
+	return c.takeSnapshot(ctx, c.scope.secondSnapshot(), isReady)
 }
 
 func isReady(s *snapshotStatus) bool { return s.ReadyToUse }
 
-func (c *snapshotCheck) take(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
+func (c *snapshotCheck) takeSnapshot(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
 	snapshot := &volumeSnapshot{ObjectMeta: c.objectMeta(name)}
 	snapshot.SetGroupVersionKind(snapshotVersion.WithKind("VolumeSnapshot"))
 	snapshot.Spec.Class, snapshot.Spec.Source.Claim = c.scope.id, c.scope.claimName()
@@ -185,35 +187,35 @@ func (c *snapshotCheck) take(ctx context.Context, name string, reached func(*sna
 
 func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached func(*snapshotStatus) bool) error {
 	began := time.Now()
-	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+	return c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
 		switch snapshot, err := c.volumeSnapshots(c.scope.namespace).get(ctx, name); {
 		case apierrors.IsForbidden(err):
-			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
+			return false, waitReason{}, fmt.Errorf("%w: %w", errNoAccess, err)
 		case apierrors.IsNotFound(err):
-			return false, delay{}, err
+			return false, waitReason{}, err
 		case err != nil:
-			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
+			return false, waitReason{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		case snapshot.Status != nil:
-			return reached(snapshot.Status), snapshot.Status.delay(), nil
+			return reached(snapshot.Status), snapshot.Status.waitReason(), nil
 		case time.Since(began) > min(c.Timeout, c.SnapshotTimeout/2):
-			return false, delay{}, fmt.Errorf("%w in %s", errNoController, time.Since(began).Round(time.Second))
+			return false, waitReason{}, fmt.Errorf("%w in %s", errNoSnapshotController, time.Since(began).Round(time.Second))
 		}
-		return false, delay{message: "waiting for the snapshot controller"}, nil
+		return false, waitReason{message: "waiting for the snapshot controller"}, nil
 	})
 }
 
 func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
 	name := c.scope.secondSnapshot()
-	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+	return c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
 		switch gone, err := c.deleteSnapshots(ctx, c.scope.namespace, name); {
 		case apierrors.IsForbidden(err):
-			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, err)
+			return false, waitReason{}, fmt.Errorf("%w: %w", errNoAccess, err)
 		case err != nil:
-			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
+			return false, waitReason{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		case gone:
-			return true, delay{}, nil
+			return true, waitReason{}, nil
 		}
-		return false, delay{message: c.latestWarningsIn(ctx, c.scope.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
+		return false, waitReason{message: c.latestWarningsIn(ctx, c.scope.namespace, reasonIs("SnapshotNotDeleted"))[name]}, nil
 	})
 }
 
@@ -222,48 +224,49 @@ func (c *snapshotCheck) claimRestored(snapshot string) func(context.Context) err
 	return func(ctx context.Context) error { return c.claimVolume(ctx, c.scope.restoredClaim(), source) }
 }
 
-// deleteRestored frees the names and the quota of a restore for the next one.
+// deleteRestored deletes the restored claim and its pod, so that the next restore can reuse their names and their quota.
 func (c *snapshotCheck) deleteRestored(ctx context.Context) error {
 	core := c.Kubernetes.CoreV1()
-	return c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+	return c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
 		podErr := core.Pods(c.scope.namespace).Delete(ctx, c.comparer, metav1.DeleteOptions{})
 		claimErr := core.PersistentVolumeClaims(c.scope.namespace).Delete(ctx, c.scope.restoredClaim(), metav1.DeleteOptions{})
 		if apierrors.IsForbidden(podErr) || apierrors.IsForbidden(claimErr) {
-			return false, delay{}, fmt.Errorf("%w: %w", errNoAccess, errors.Join(podErr, claimErr))
+			return false, waitReason{}, fmt.Errorf("%w: %w", errNoAccess, errors.Join(podErr, claimErr))
 		}
 		_, volumeErr := core.PersistentVolumes().Get(ctx, c.restoredVolume, metav1.GetOptions{})
-		return isAbsent(podErr) && isAbsent(claimErr) && isAbsent(volumeErr), delay{}, nil
+		return isAbsent(podErr) && isAbsent(claimErr) && isAbsent(volumeErr), waitReason{}, nil
 	})
 }
 
 func (c *snapshotCheck) compareFirst(ctx context.Context) error {
-	return c.compare(ctx, probe.Task{Read: sparsePath, Blocks: c.blocks})
+	return c.compareRestored(ctx, probe.Task{Read: sparsePath, Blocks: c.blocks})
 }
 
 func (c *snapshotCheck) compareSecond(ctx context.Context) error {
-	err := c.compare(ctx, probe.Task{Run: c.changedRun(), Read: sparsePath, Blocks: c.blocks, Zeros: c.zeroed})
-	if errors.Is(err, errDiffers) {
+	err := c.compareRestored(ctx, probe.Task{Run: c.changedDataSeed(), Read: sparsePath, Blocks: c.blocks, Zeros: c.zeroed})
+	if errors.Is(err, errDataDiffers) {
 		return fmt.Errorf("%w: %w", errIncremental, err)
 	}
 	return err
 }
 
-// compare creates its pod first, because the class may wait for a consumer.
-func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
+// compareRestored waits for the restored volume, and runs a probe that compares its data. It creates the pod before it
+// waits, because the StorageClass may provision only for a consumer.
+func (c *snapshotCheck) compareRestored(ctx context.Context, task probe.Task) error {
 	nodes := c.restoreNodes(ctx)
 	j := &job{pod: c.newVolumePod(roleComparer, c.scope.restoredClaim(), task, nodes)}
 	c.comparer = j.pod.Name
 	if err := c.createPod(ctx, j.pod); err != nil {
 		return err
 	}
-	err := c.await(ctx, func(ctx context.Context) (bool, delay, error) {
+	err := c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
 		claim, err := c.Kubernetes.CoreV1().PersistentVolumeClaims(c.scope.namespace).Get(ctx, c.scope.restoredClaim(), metav1.GetOptions{})
 		if err != nil {
-			return false, delay{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
+			return false, waitReason{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		}
-		why := c.restoreDelay(ctx, c.scope)
+		why := c.restoreWaitReason(ctx, c.scope)
 		if why.message == "" && claim.Annotations[provisionerAnnotation] == "" {
-			why.message = c.latestWarnings(ctx)[j.pod.Name] // the scheduler's
+			why.message = c.latestWarnings(ctx)[j.pod.Name] // the scheduler's warning
 		}
 		c.restoredVolume = claim.Spec.VolumeName
 		return c.restoredVolume != "", why, nil
@@ -272,29 +275,32 @@ func (c *snapshotCheck) compare(ctx context.Context, task probe.Task) error {
 		return err
 	}
 	c.progress = "compare the restored data"
-	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) { c.show(c.latestWarningsIn(ctx, c.scope.namespace, reasonIs("FailedMount"))[j.pod.Name]) })
+	c.awaitJobs(ctx, roleComparer, []*job{j}, c.Timeout, func(int) {
+		c.showProgress(c.latestWarningsIn(ctx, c.scope.namespace, reasonIs("FailedMount"))[j.pod.Name])
+	})
 	switch {
 	case j.err != nil:
 		return fmt.Errorf("%w: %w", errNotMounted, j.err)
 	case j.result.FileError != "":
-		return fmt.Errorf("%w: %s", errDiffers, j.result.FileError)
+		return fmt.Errorf("%w: %s", errDataDiffers, j.result.FileError)
 	}
 	return nil
 }
 
-// restoreNodes returns the nodes for the restored volume. They have the writer's image, which can read its file.
+// restoreNodes returns the candidate nodes for the restored volume. The writer comes first, so that newVolumePod keeps
+// only the nodes with the writer's image, which can read its file.
 func (c *snapshotCheck) restoreNodes(ctx context.Context) []*node {
 	if mode := c.class.VolumeBindingMode; mode != nil && *mode == storagev1.VolumeBindingWaitForFirstConsumer {
 		return []*node{c.writer} // a snapshot can be restored only in the zone of its volume
 	}
 	// The provisioner chooses the zone.
-	others := lists.Filter(c.withDriver(ctx), func(n *node) bool { return n != c.writer })
+	others := lists.Filter(c.nodesWithDriver(ctx), func(n *node) bool { return n != c.writer })
 	return append([]*node{c.writer}, others...)
 }
 
 // await polls until a step is done. It fails after the snapshot timeout, or sooner if the driver keeps refusing.
-func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (done bool, why delay, err error)) error {
-	var latest delay
+func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (done bool, why waitReason, err error)) error {
+	var latest waitReason
 	var failure error
 	notRefused := time.Now()
 	if c.pollUntil(ctx, c.SnapshotTimeout, func(ctx context.Context) bool {
@@ -305,11 +311,11 @@ func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (d
 		if latest, failure = why, err; done || err != nil {
 			return true
 		}
-		c.show(why.message)
+		c.showProgress(why.message)
 		switch {
 		case !why.refused:
 			notRefused = time.Now()
-		case time.Since(notRefused) > refusalPatience:
+		case time.Since(notRefused) > refusalTimeout:
 			failure = errors.New(why.message)
 			return true
 		}

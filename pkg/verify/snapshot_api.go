@@ -50,7 +50,7 @@ type volumeSnapshot struct {
 }
 
 type snapshotStatus struct {
-	// CreationTime is set once the driver has fixed the snapshot's data. A backup is ready only later.
+	// CreationTime is set once the driver has captured the snapshot's data. A backup becomes ready only later.
 	CreationTime *metav1.Time `json:"creationTime,omitempty"`
 	ReadyToUse   bool         `json:"readyToUse"`
 	Error        struct {
@@ -135,7 +135,7 @@ func (r *run) readSnapshotClass(ctx context.Context) (*snapshotClass, error) {
 	return class, nil
 }
 
-// unknownSnapshotClass returns the error for a class that was not found, with the classes that there are.
+// unknownSnapshotClass returns the error for a class that was not found. The error lists the Cinder driver's classes.
 func (r *run) unknownSnapshotClass(ctx context.Context) error {
 	all, err := r.snapshotClasses().list(ctx)
 	if apierrors.IsNotFound(err) {
@@ -150,9 +150,10 @@ func (r *run) unknownSnapshotClass(ctx context.Context) error {
 	return fmt.Errorf("found no VolumeSnapshotClass %s; the Cinder driver has %s", r.SnapshotClass, Names(lists.Map(all, func(c snapshotClass) string { return c.Name })))
 }
 
-// deleteSnapshots deletes VolumeSnapshots of a run, and reports whether they are gone with their contents. The sidecar
-// keeps a content until the driver has deleted it in Cinder. Where contents cannot be listed, a finalizer of the
-// VolumeSnapshot waits for the same. A failed call is repeated at the next call.
+// deleteSnapshots deletes VolumeSnapshots of a run, and reports whether they and their VolumeSnapshotContents are gone.
+// The sidecar keeps a content until the driver has deleted the snapshot in Cinder. If this user may not list contents, it
+// relies on the VolumeSnapshot's finalizer, which waits for the same deletion. Callers poll it, which retries failed
+// requests.
 func (v *Verifier) deleteSnapshots(ctx context.Context, namespace string, names ...string) (gone bool, err error) {
 	snapshots := v.volumeSnapshots(namespace)
 	gone = true

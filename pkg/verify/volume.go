@@ -23,13 +23,14 @@ const (
 	claimName = "data"
 	mountPath = "/data"
 	filePath  = mountPath + "/verify"
-	// maxCandidates bounds the nodes that the scheduler is offered for a pod with the volume.
-	maxCandidates = 50
+	// maxCandidateNodes bounds the nodes in the node affinity of a pod that uses the volume.
+	maxCandidateNodes = 50
 	// provisionerAnnotation is set on a claim once the provisioner is asked for its volume.
 	provisionerAnnotation = "volume.kubernetes.io/storage-provisioner"
 )
 
-// chooseClass returns the named class, else the default one if that is of the Cinder driver, else the first that is.
+// chooseClass returns the StorageClass that the options name. Without a name, it returns the default class if that
+// belongs to the Cinder driver, and otherwise the driver's first class by name.
 func (r *run) chooseClass(ctx context.Context) (*storagev1.StorageClass, error) {
 	list, err := r.Kubernetes.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -63,7 +64,7 @@ func (r *run) checkVolume(ctx context.Context) {
 	object, err := objectClaim, r.createClaim(ctx)
 	if err == nil {
 		object = objectProbes
-		writer, reader, err = r.moveVolume(ctx, deadline)
+		writer, reader, err = r.writeAndReadVolume(ctx, deadline)
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -80,14 +81,15 @@ func (r *run) checkVolume(ctx context.Context) {
 	}
 }
 
-// moveVolume returns the nodes that have written and read the file.
-func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reader string, err error) {
-	nodes := r.withDriver(ctx)
+// writeAndReadVolume writes a file to the volume on one node, and reads it on another node of the same zone if there is
+// one. It returns the names of the nodes on which these steps succeeded.
+func (r *run) writeAndReadVolume(ctx context.Context, deadline time.Time) (writer, reader string, err error) {
+	nodes := r.nodesWithDriver(ctx)
 	inZone := map[string]int{}
 	for _, n := range nodes {
 		inZone[zoneOf(n)]++
 	}
-	writing, err := r.useVolume(ctx, roleWriter, probe.Task{Write: filePath}, deadline, filterOrAll(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
+	writing, err := r.runVolumeProbe(ctx, roleWriter, probe.Task{Write: filePath}, deadline, filterOrAll(nodes, func(n *node) bool { return inZone[zoneOf(n)] > 1 }))
 	if err != nil {
 		return "", "", fmt.Errorf("no file was written: %w", err)
 	}
@@ -97,7 +99,7 @@ func (r *run) moveVolume(ctx context.Context, deadline time.Time) (writer, reade
 	if len(others) == 0 {
 		others = []*node{first}
 	}
-	reading, err := r.useVolume(ctx, roleReader, probe.Task{Read: filePath}, deadline, others)
+	reading, err := r.runVolumeProbe(ctx, roleReader, probe.Task{Read: filePath}, deadline, others)
 	if err != nil {
 		return first.Name, "", fmt.Errorf("the file of %s was not read back: %w", first.Name, err)
 	}
@@ -117,8 +119,9 @@ func zoneOf(n *node) string {
 	return cmp.Or(n.Labels["topology."+block.DriverName+"/zone"], n.Labels[v1.LabelTopologyZone])
 }
 
-// withDriver returns the nodes with a server and the CSI driver; all with a server if none is known to have the driver.
-func (r *run) withDriver(ctx context.Context) []*node {
+// nodesWithDriver returns the nodes that have a server pod and the CSI driver. If no node is known to have the driver, it
+// returns all nodes with a server pod.
+func (r *run) nodesWithDriver(ctx context.Context) []*node {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	registered := map[string]bool{}
@@ -130,8 +133,8 @@ func (r *run) withDriver(ctx context.Context) []*node {
 	return filterOrAll(r.observed.nodesWithServer(), func(n *node) bool { return registered[n.Name] })
 }
 
-// createClaim claims a volume of a copy of the class. The class itself might keep the volume, or bind the claim to a
-// PersistentVolume with somebody's data, which the cleanup would then release.
+// createClaim copies the StorageClass, and creates a claim of the copy. The original class might retain the volume, or
+// bind the claim to an existing PersistentVolume with somebody's data, which the cleanup would then release.
 func (r *run) createClaim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -163,11 +166,11 @@ func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLoca
 	return nil
 }
 
-// newVolumePod returns a probe with a claim, for one of the nodes that have the image of the first. The scheduler
-// chooses, since it knows where the class may have volumes.
+// newVolumePod returns a probe pod that mounts the claim. It may run on any of the nodes that use the same image as the
+// first. The scheduler chooses among them, because it knows in which zones the class can have volumes.
 func (r *run) newVolumePod(podRole role, claim string, task probe.Task, nodes []*node) *v1.Pod {
 	nodes = lists.Filter(nodes, func(n *node) bool { return n.imageIndex == nodes[0].imageIndex })
-	nodes = nodes[:min(len(nodes), maxCandidates)]
+	nodes = nodes[:min(len(nodes), maxCandidateNodes)]
 	var terms []v1.NodeSelectorTerm
 	for _, n := range nodes {
 		terms = append(terms, v1.NodeSelectorTerm{MatchFields: []v1.NodeSelectorRequirement{
@@ -183,8 +186,8 @@ func (r *run) newVolumePod(podRole role, claim string, task probe.Task, nodes []
 	return pod
 }
 
-// useVolume runs a probe with the run's volume on one of the nodes. The job that it returns has the node and the result.
-func (r *run) useVolume(ctx context.Context, podRole role, task probe.Task, deadline time.Time, nodes []*node) (*job, error) {
+// runVolumeProbe runs a probe with the run's volume on one of the nodes. The job that it returns has the node and the result.
+func (r *run) runVolumeProbe(ctx context.Context, podRole role, task probe.Task, deadline time.Time, nodes []*node) (*job, error) {
 	j := &job{pod: r.newVolumePod(podRole, r.scope.claimName(), task, nodes)}
 	r.runJobs(ctx, podRole, []*job{j}, time.Until(deadline).Round(time.Second), func(int) {
 		if podRole != roleWriter || j.pod.Spec.NodeName != "" {

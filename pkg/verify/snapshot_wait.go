@@ -1,0 +1,61 @@
+package verify
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// refusalTimeout is how long the CSI driver may keep refusing a step before the check fails. The sidecars retry several
+// times within it.
+const refusalTimeout = time.Minute
+
+// waitReason says why a step of the snapshot check is not done yet. Its message is "" if nothing is known.
+type waitReason struct {
+	message string
+	// refused is true if the driver has returned an error that a retry will not resolve.
+	refused bool
+}
+
+// driverError matches a gRPC status in a sidecar's message, which is the only trace of the driver's response in the
+// Kubernetes API. csi-snapshotter puts the status in quotes, and csi-provisioner does not.
+var driverError = regexp.MustCompile(`(?s)("?)rpc error: code = (\w+) desc = (.*)`)
+
+// refusalCodes are the gRPC codes after which the CSI specification requires the caller to correct something before it
+// retries.
+var refusalCodes = []string{
+	"InvalidArgument", "FailedPrecondition", "NotFound", "AlreadyExists", "OutOfRange", "ResourceExhausted",
+	"Unimplemented", "PermissionDenied", "Unauthenticated",
+}
+
+// parseWaitReason extracts the driver's error from a sidecar's message. If there is none, it uses the whole message.
+func parseWaitReason(message string) waitReason {
+	found := driverError.FindStringSubmatch(message)
+	if found == nil {
+		return waitReason{message: message}
+	}
+	quote, code, description := found[1], found[2], found[3]
+	if unquoted, err := strconv.Unquote(quote + description); err == nil && quote != "" {
+		description = unquoted
+	}
+	return waitReason{message: description, refused: slices.Contains(refusalCodes, code)}
+}
+
+// waitReason returns the error in a snapshot's status. The sidecar leaves an error there until the snapshot is ready, so
+// an error from before the snapshot was taken does not count as a refusal.
+func (s *snapshotStatus) waitReason() waitReason {
+	why := parseWaitReason(s.Error.Message)
+	why.refused = why.refused && !s.Error.Time.Before(s.CreationTime)
+	return why
+}
+
+// restoreWaitReason returns the provisioner's latest error for a run's restored claim.
+func (r *run) restoreWaitReason(ctx context.Context, scope runScope) waitReason {
+	return parseWaitReason(r.latestWarningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaim()])
+}
+
+func reasonIs(expected string) func(string) bool {
+	return func(reason string) bool { return reason == expected }
+}
