@@ -19,14 +19,14 @@ type fiemap struct {
 
 const ioctlFiemap = 0xc020660b
 
-// allocate reserves most of the filesystem for an empty file, without writing to it, and returns where the file is on
-// the device. It returns nothing on a filesystem that cannot do either.
+// allocate reserves most of the filesystem for an empty file without writing to it, and returns the file's extents on the
+// device. It returns nil if the filesystem does not support fallocate or FIEMAP.
 func allocate(file *os.File) []extent {
 	var stat unix.Statfs_t
 	if unix.Fstatfs(int(file.Fd()), &stat) != nil {
 		return nil
 	}
-	// The rest is for metadata, and for a filesystem that copies on write.
+	// Leave an eighth free for metadata, and for filesystems that copy on write.
 	size := min(stat.Bavail*uint64(stat.Bsize), volumeBlocks*blockSize) / 8 * 7
 	if unix.Fallocate(int(file.Fd()), 0, 0, int64(size)) != nil || file.Sync() != nil {
 		return nil

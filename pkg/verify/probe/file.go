@@ -12,18 +12,19 @@ import (
 // FileSize is the size of the file that a probe writes.
 const FileSize = 1 << 20
 
-// useFile returns the blocks that it has written of a sparse file.
-func (t *Task) useFile() ([]int64, error) {
+// writeOrCompareFile writes or compares the task's file, if it has one. For a sparse file that it writes, it returns the
+// numbers of the written blocks.
+func (t *Task) writeOrCompareFile() ([]int64, error) {
 	switch {
 	case t.Write != "" && t.Sparse:
 		return t.writeSparse()
 	case t.Read != "" && len(t.Blocks) > 0:
 		return nil, t.compareSparse()
 	}
-	return nil, t.useSmallFile()
+	return nil, t.writeOrCompareSmallFile()
 }
 
-func (t *Task) useSmallFile() error {
+func (t *Task) writeOrCompareSmallFile() error {
 	switch {
 	case t.Write != "":
 		file, err := os.Create(t.Write)
@@ -42,7 +43,8 @@ func (t *Task) useSmallFile() error {
 	return nil
 }
 
-// content differs from run to run, and has no block twice.
+// content returns the content of the small file. It is pseudo-random and seeded with Run, so it differs between runs and
+// no block repeats.
 func (t *Task) content() []byte {
 	content := make([]byte, FileSize)
 	_, _ = rand.NewChaCha8(sha256.Sum256([]byte(t.Run))).Read(content) // it never fails

@@ -19,23 +19,24 @@ import (
 	"time"
 )
 
-// Flag turns a program into the probe if it is the first argument. It is a flag so that a program without the probe refuses
-// it, and does not start.
+// Flag makes a program run as the probe if it is the first argument. It has the form of a flag so that a program without
+// the probe rejects it, rather than starting its normal work.
 const Flag = "--verify-probe"
 
 // MessagePath is where the kubelet reads a container's termination message, of at most 4096 bytes.
 const MessagePath = "/dev/termination-log"
 
-// Task is what a probe does. It does everything that is set, at the same time.
+// Task tells a probe what to do. A probe with Serve only serves. Any other probe does everything that is set,
+// concurrently.
 type Task struct {
-	// Run identifies one run of the tool, and Node is the name of the probe's node.
+	// Run identifies one run of underlay verify, and Node is the name of the probe's node.
 	Run  string `json:"run"`
 	Node string `json:"node"`
 	// Timeout is how long a server lives, and how long any other probe tries to get an answer.
 	Timeout time.Duration `json:"timeout"`
 	// Serve is the port at which to answer TCP and UDP.
 	Serve uint16 `json:"serve,omitempty"`
-	// Pods are servers to send to.
+	// Pods are the addresses of the server pods to send to.
 	Pods []netip.AddrPort `json:"pods,omitempty"`
 	// Nodes are TCP ports to connect to.
 	Nodes []netip.AddrPort `json:"nodes,omitempty"`
@@ -44,16 +45,16 @@ type Task struct {
 	// Service is a name to resolve. Keystone is a HOST:PORT to resolve and to connect to.
 	Service  string `json:"service,omitempty"`
 	Keystone string `json:"keystone,omitempty"`
-	// Ask is a server to ask whose datagrams it has received.
+	// Ask is the address of a server pod. The probe asks it from which nodes it has received datagrams.
 	Ask netip.AddrPort `json:"ask,omitzero"`
-	// Write and Read are files, whose content follows from Run.
+	// Write is the path of a file to write, and Read the path of a file to compare. The content is derived from Run.
 	Write string `json:"write,omitempty"`
 	Read  string `json:"read,omitempty"`
 	// Sparse makes Write a large file of which only some blocks of 1 MiB are written, so that the device has both filled
 	// and empty ranges. The probe chooses the blocks unless Blocks has their numbers. With Read, only Blocks are compared.
 	Sparse bool    `json:"sparse,omitempty"`
 	Blocks []int64 `json:"blocks,omitempty"`
-	// Zeros makes every second one of the blocks a block of zeros.
+	// Zeros makes every second block in the list a block of zeros.
 	Zeros bool `json:"zeros,omitempty"`
 }
 
@@ -64,21 +65,22 @@ type Result struct {
 	Egress Path   `json:"egress,omitzero"`
 	// Outward is nil if the task has neither Service nor Keystone, or if the probe is too old to know them.
 	Outward *Outward `json:"outward,omitempty"`
-	// Answered is true if the server of Task.Ask has answered, with Arrivals.
+	// Answered is true if the server pod at Task.Ask has answered, and Arrivals is its answer.
 	Answered bool      `json:"answered,omitempty"`
 	Arrivals []Arrival `json:"arrivals,omitempty"`
 	// FileError is why the file could not be written, or was not read back.
 	FileError string `json:"fileError,omitempty"`
-	// Blocks are those that were written of a sparse file; none if the probe is too old to know Task.Sparse.
+	// Blocks are the numbers of the blocks that were written to a sparse file. They are empty if the probe is too old to
+	// know Task.Sparse.
 	Blocks []int64 `json:"blocks,omitempty"`
-	// Zeros is that of the task; false if the probe is too old to know it.
+	// Zeros repeats Task.Zeros. It is false if the probe is too old to know that field.
 	Zeros bool `json:"zeros,omitempty"`
 }
 
-// Failure is why there was no answer; "" if there was one.
+// Failure says why there was no answer. It is "" if there was one.
 type Failure string
 
-// The failures.
+// These are the ways in which a connection or a lookup can fail.
 const (
 	Timeout     Failure = "no answer"
 	Refused     Failure = "connection refused"
@@ -86,25 +88,27 @@ const (
 	NoSuchName  Failure = "name not resolved"
 )
 
-// Path is what a probe saw on the way to one address. Only a server's answers fill in more than TCP and Trace.
+// Path is the result of probing one address. Fields other than TCP and Trace are set only if the address is a server pod.
 type Path struct {
 	TCP Failure `json:"tcp,omitempty"`
 	UDP Failure `json:"udp,omitempty"`
 	// Local is the sender's address, and Seen the one that the server saw.
 	Local netip.Addr `json:"local,omitzero"`
 	Seen  netip.Addr `json:"seen,omitzero"`
-	// MTU is that of the sender's route, and Largest the largest packet that arrived whole.
+	// MTU is the MTU of the sender's route, and Largest is the size of the largest packet that arrived unfragmented.
 	MTU     int `json:"mtu,omitempty"`
 	Largest int `json:"largest,omitempty"`
 	// Trace is taken only if there was no answer.
 	Trace Trace `json:"trace,omitzero"`
 }
 
-// Trace is how far packets got.
+// Trace is the result of a traceroute.
 type Trace struct {
-	// Hops are those who reported an expired packet, by distance; the zero address for a silent one.
+	// Hops are the addresses that reported an expired packet, nearest first. A hop that did not reply has the zero
+	// address.
 	Hops []netip.Addr `json:"hops,omitempty"`
-	// NoRoute is who reported that it has no route, and NoHost who reported that its next hop does not answer.
+	// NoRoute is the address that reported "network unreachable", and NoHost the address that reported "host
+	// unreachable", which means that its next hop does not answer.
 	NoRoute netip.Addr `json:"noRoute,omitzero"`
 	NoHost  netip.Addr `json:"noHost,omitzero"`
 }
@@ -126,8 +130,8 @@ func RunIfAsked() {
 	os.Exit(code)
 }
 
-// Main does a task, given as JSON, writes the result to a file and returns the exit code. That is 0 whatever the probe
-// saw.
+// Main runs a task that is given as JSON, writes the result to the file at messagePath, and returns the exit code. Failed
+// connections and comparisons are part of the result, and do not change the exit code from 0.
 func Main(ctx context.Context, argument, messagePath string, stderr io.Writer) int {
 	if err := run(ctx, argument, messagePath); err != nil {
 		_, _ = fmt.Fprintln(stderr, "probe:", err)
@@ -155,23 +159,23 @@ func (t *Task) do(ctx context.Context) *Result {
 	r := &Result{Pods: make([]Path, len(t.Pods)), Nodes: make([]Path, len(t.Nodes))}
 	var all sync.WaitGroup
 	for i, to := range t.Pods {
-		all.Go(func() { r.Pods[i] = t.toPod(ctx, to) })
+		all.Go(func() { r.Pods[i] = t.probePod(ctx, to) })
 	}
 	for i, to := range t.Nodes {
 		all.Go(func() { r.Nodes[i].TCP, _ = Connect(ctx, to.String(), t.Timeout) })
 	}
 	if t.Egress != "" {
-		all.Go(func() { r.Egress = t.toOutside(ctx, t.Egress) })
+		all.Go(func() { r.Egress = t.probeOutside(ctx, t.Egress) })
 	}
 	if t.Service != "" || t.Keystone != "" {
-		all.Go(func() { r.Outward = t.outward(ctx) })
+		all.Go(func() { r.Outward = t.probeOutward(ctx) })
 	}
 	if t.Ask.IsValid() {
-		all.Go(func() { r.Arrivals, r.Answered = t.arrivals(ctx) })
+		all.Go(func() { r.Arrivals, r.Answered = t.fetchArrivals(ctx) })
 	}
 	r.Zeros = t.Zeros
 	var err error
-	if r.Blocks, err = t.useFile(); err != nil {
+	if r.Blocks, err = t.writeOrCompareFile(); err != nil {
 		r.FileError = err.Error()
 	}
 	all.Wait()

@@ -108,7 +108,7 @@ func TestExpire_ReadsTheICMPError(t *testing.T) {
 	}
 	closed := conn.LocalAddr().(*net.UDPAddr).AddrPort()
 	defer conn.Close()
-	if got, want := expire(closed, 1, 2*time.Second), (icmpError{from: loopback, errno: unix.ECONNREFUSED}); got != want {
+	if got, want := sendWithHopLimit(closed, 1, 2*time.Second), (icmpError{from: loopback, errno: unix.ECONNREFUSED}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -153,7 +153,7 @@ func TestSearch_FindsTheLargest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		mtu := rapid.IntRange(576, maxPacket).Draw(t, "mtu")
 		carries, largest, rounds := rapid.IntRange(60, mtu-1).Draw(t, "carries"), 60, 0
-		search(largest, mtu, func(sizes []int) int {
+		searchLargestSize(largest, mtu, func(sizes []int) int {
 			rounds++
 			for _, size := range sizes {
 				if size <= carries {
@@ -209,7 +209,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(append([]byte{113, 0, 0, 0, unix.SO_EE_ORIGIN_ICMP6, 3}, make([]byte, 38)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		task := &Task{Run: "run"}
-		if node, ok := task.sender(data); ok {
+		if node, ok := task.parseSender(data); ok {
 			if task.Node = node; !bytes.HasPrefix(data, task.datagram(0)) {
 				t.Errorf("got the sender %q", node)
 			}

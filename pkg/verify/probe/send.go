@@ -19,19 +19,20 @@ import (
 const (
 	// maxPacket is the largest IP packet.
 	maxPacket = 65535
-	// tries is into how many parts a timeout is divided, for what is sent again.
-	tries = 10
-	// sizesAtOnce is how many sizes one round of the search for the largest packet tries.
-	sizesAtOnce = 16
+	// attemptsPerTimeout is the number of intervals into which a timeout is divided for retries.
+	attemptsPerTimeout = 10
+	// sizesPerRound is how many sizes one round of the search for the largest packet tries.
+	sizesPerRound = 16
 )
 
-// persist tries until it succeeds or the time is over. A network plugin may need a moment for a new pod.
-func persist(ctx context.Context, timeout time.Duration, try func(context.Context) error) Failure {
-	return persistBy(ctx, timeout, failureOf, try)
+// retry calls try until it succeeds or the timeout ends, because a network plugin may need a moment to set up a new pod.
+// It returns "" or the last failure, and prefers any other failure to Timeout.
+func retry(ctx context.Context, timeout time.Duration, try func(context.Context) error) Failure {
+	return retryWith(ctx, timeout, failureOf, try)
 }
 
-// persistBy is persist with another reading of the errors.
-func persistBy(ctx context.Context, timeout time.Duration, read func(error) Failure, try func(context.Context) error) Failure {
+// retryWith is like retry, but uses classify to turn errors into failures.
+func retryWith(ctx context.Context, timeout time.Duration, classify func(error) Failure, try func(context.Context) error) Failure {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	failure := Timeout
@@ -40,13 +41,13 @@ func persistBy(ctx context.Context, timeout time.Duration, read func(error) Fail
 		if err == nil {
 			return ""
 		}
-		if now := read(err); now != Timeout {
+		if now := classify(err); now != Timeout {
 			failure = now
 		}
 		select {
 		case <-ctx.Done():
 			return failure
-		case <-time.After(timeout / tries):
+		case <-time.After(timeout / attemptsPerTimeout):
 		}
 	}
 }
@@ -66,7 +67,7 @@ func failureOf(err error) Failure {
 
 // Connect opens a TCP connection and closes it. After a failure it also returns the address that it tried, if it knows.
 func Connect(ctx context.Context, address string, timeout time.Duration) (failure Failure, tried netip.AddrPort) {
-	failure = persist(ctx, timeout, func(ctx context.Context) error {
+	failure = retry(ctx, timeout, func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		if err == nil {
 			return conn.Close()
@@ -103,14 +104,14 @@ func get[T Greeting | []Arrival](ctx context.Context, address string, answer *T)
 	return json.NewDecoder(io.LimitReader(response.Body, 4096)).Decode(answer)
 }
 
-func (t *Task) arrivals(ctx context.Context) (arrivals []Arrival, answered bool) {
-	failure := persist(ctx, t.Timeout, func(ctx context.Context) error {
+func (t *Task) fetchArrivals(ctx context.Context) (arrivals []Arrival, answered bool) {
+	failure := retry(ctx, t.Timeout, func(ctx context.Context) error {
 		return get(ctx, "http://"+t.Ask.String()+arrivalsPath+"?node="+url.QueryEscape(t.Node), &arrivals)
 	})
 	return arrivals, failure == ""
 }
 
-func (t *Task) toOutside(ctx context.Context, address string) Path {
+func (t *Task) probeOutside(ctx context.Context, address string) Path {
 	failure, tried := Connect(ctx, address, t.Timeout)
 	path := Path{TCP: failure}
 	if failure != "" && failure != Refused && tried.IsValid() {
@@ -119,14 +120,15 @@ func (t *Task) toOutside(ctx context.Context, address string) Path {
 	return path
 }
 
-// traceTime is enough for a router to give up on a next hop, which takes Linux three seconds, if the timeout is five.
+// traceTime returns how long a traceroute waits for replies. With a Timeout of five seconds, that exceeds the three
+// seconds that a Linux router needs to give up on a next hop.
 func (t *Task) traceTime() time.Duration { return t.Timeout * 7 / 10 }
 
-func (t *Task) toPod(ctx context.Context, to netip.AddrPort) Path {
+func (t *Task) probePod(ctx context.Context, to netip.AddrPort) Path {
 	var path Path
 	var both sync.WaitGroup
 	both.Go(func() { path.TCP, path.Local, path.Seen = t.greet(ctx, to) })
-	both.Go(func() { path.UDP, path.MTU, path.Largest = t.measure(ctx, to) })
+	both.Go(func() { path.UDP, path.MTU, path.Largest = t.measureMTU(ctx, to) })
 	both.Wait()
 	if path.TCP != "" && path.UDP != "" {
 		path.Trace = trace(to, t.traceTime())
@@ -136,10 +138,10 @@ func (t *Task) toPod(ctx context.Context, to netip.AddrPort) Path {
 
 func (t *Task) greet(ctx context.Context, to netip.AddrPort) (failure Failure, local, seen netip.Addr) {
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		own, _ := netip.ParseAddrPort(info.Conn.LocalAddr().String()) // that of a TCP connection is valid
+		own, _ := netip.ParseAddrPort(info.Conn.LocalAddr().String()) // the address of a TCP connection is always valid
 		local = own.Addr()
 	}})
-	failure = persist(ctx, t.Timeout, func(ctx context.Context) error {
+	failure = retry(ctx, t.Timeout, func(ctx context.Context) error {
 		greeting, err := Greet(ctx, to.String())
 		if err == nil && greeting.Run != t.Run {
 			return errors.New("somebody else answers")
@@ -150,8 +152,9 @@ func (t *Task) greet(ctx context.Context, to netip.AddrPort) (failure Failure, l
 	return failure, local, seen
 }
 
-// measure sends a small datagram, then one that fills the MTU. If that is lost, it searches for the largest that is not.
-func (t *Task) measure(ctx context.Context, to netip.AddrPort) (failure Failure, mtu, largest int) {
+// measureMTU sends a small datagram, and then one that fills the MTU. If the large one is lost, it searches for the
+// largest size that arrives.
+func (t *Task) measureMTU(ctx context.Context, to netip.AddrPort) (failure Failure, mtu, largest int) {
 	conn, mtu, err := openUnfragmented(to)
 	if err != nil {
 		return Unreachable, 0, 0
@@ -164,28 +167,28 @@ func (t *Task) measure(ctx context.Context, to netip.AddrPort) (failure Failure,
 	send := func(times int, sizes ...int) int {
 		for ; times > 0 && largest < sizes[len(sizes)-1] && ctx.Err() == nil; times-- {
 			for _, size := range sizes {
-				_, _ = conn.WriteToUDPAddrPort(t.datagram(size-headers), to) // what is refused here is not acknowledged
+				_, _ = conn.WriteToUDPAddrPort(t.datagram(size-headers), to) // a failed send counts as a lost packet
 			}
-			if n := acknowledged(conn, sizes[len(sizes)-1]-headers, t.Timeout/tries); n > 0 {
+			if n := awaitAcknowledgment(conn, sizes[len(sizes)-1]-headers, t.Timeout/attemptsPerTimeout); n > 0 {
 				largest = max(largest, n+headers)
 			}
 		}
 		return largest
 	}
-	if send(tries, len(t.datagram(0))+headers) == 0 {
+	if send(attemptsPerTimeout, len(t.datagram(0))+headers) == 0 {
 		return Timeout, mtu, 0
 	}
-	if send(tries/2, mtu) < mtu {
-		search(largest, mtu, func(sizes []int) int { return send(2, sizes...) })
+	if send(attemptsPerTimeout/2, mtu) < mtu {
+		searchLargestSize(largest, mtu, func(sizes []int) int { return send(2, sizes...) })
 	}
 	return "", mtu, largest
 }
 
-// search narrows the range between a size that passes and one that does not. send returns the largest that has passed
-// so far.
-func search(passes, lost int, send func(sizes []int) int) {
+// searchLargestSize narrows the range between a size that passes and a size that is lost, until they are adjacent. send
+// tries some sizes, and returns the largest that has passed so far.
+func searchLargestSize(passes, lost int, send func(sizes []int) int) {
 	for passes+1 < lost {
-		step := (lost - passes + sizesAtOnce - 1) / sizesAtOnce
+		step := (lost - passes + sizesPerRound - 1) / sizesPerRound
 		var sizes []int
 		for size := passes + step; size < lost; size += step {
 			sizes = append(sizes, size)
@@ -195,9 +198,10 @@ func search(passes, lost int, send func(sizes []int) int) {
 	}
 }
 
-// acknowledged returns the largest length that the server acknowledges in time, and at once if that is enough.
-func acknowledged(conn *net.UDPConn, enough int, wait time.Duration) int {
-	_ = conn.SetReadDeadline(time.Now().Add(wait)) // it fails only when closed, and so does the read
+// awaitAcknowledgment returns the largest datagram length that the server acknowledges within wait. It returns early once
+// that length reaches enough.
+func awaitAcknowledgment(conn *net.UDPConn, enough int, wait time.Duration) int {
+	_ = conn.SetReadDeadline(time.Now().Add(wait)) // this fails only on a closed socket, and then the read fails too
 	largest, buffer := 0, make([]byte, 16)
 	for largest < enough {
 		n, _, err := conn.ReadFromUDPAddrPort(buffer)

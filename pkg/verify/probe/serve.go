@@ -20,20 +20,22 @@ type Greeting struct {
 	Source netip.Addr `json:"source"`
 }
 
-// arrivalsPath answers with the arrivals of the server, to those who know the name of its node.
+// arrivalsPath is the HTTP path at which a server lists its arrivals. The request must name the server's node, because
+// anybody can reach the server through a load balancer.
 const arrivalsPath = "/arrivals"
 
 // maxArrivals keeps the answer within a termination message. A server has three senders in each address family.
 const maxArrivals = 8
 
-// A datagram is "RUN NODE " and padding. Its answer is the datagram's length in decimal, so it is never the larger one.
+// datagram returns a UDP payload of at least the given length, which consists of "RUN NODE " and padding. The server
+// answers with only the length in decimal, so an answer is never larger than its request.
 func (t *Task) datagram(length int) []byte {
 	head := []byte(t.Run + " " + t.Node + " ")
 	return append(head, make([]byte, max(0, length-len(head)))...)
 }
 
-// sender returns the node that a datagram of this run is from.
-func (t *Task) sender(datagram []byte) (node string, ok bool) {
+// parseSender returns the name of the node that sent a datagram. ok is false if the datagram is not from this run.
+func (t *Task) parseSender(datagram []byte) (node string, ok bool) {
 	rest, ours := bytes.CutPrefix(datagram, []byte(t.Run+" "))
 	name, _, complete := bytes.Cut(rest, []byte(" "))
 	return string(name), ours && complete && len(name) <= 253
@@ -81,7 +83,7 @@ func (s *server) acknowledge(conn *net.UDPConn) {
 		if err != nil {
 			return
 		}
-		node, ok := s.task.sender(buffer[:n])
+		node, ok := s.task.parseSender(buffer[:n])
 		if !ok {
 			continue
 		}
@@ -91,7 +93,7 @@ func (s *server) acknowledge(conn *net.UDPConn) {
 			s.arrivals = append(s.arrivals, arrival)
 		}
 		s.mu.Unlock()
-		_, _ = conn.WriteToUDPAddrPort([]byte(strconv.Itoa(n)), from) // the sender notices
+		_, _ = conn.WriteToUDPAddrPort([]byte(strconv.Itoa(n)), from) // the sender treats a failure as a lost packet
 	}
 }
 
@@ -103,6 +105,6 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(arrivals)
 		return
 	}
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // that of a TCP connection is valid
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the address of a TCP connection is always valid
 	_ = json.NewEncoder(w).Encode(Greeting{Run: s.task.Run, Source: from.Addr().Unmap()})
 }

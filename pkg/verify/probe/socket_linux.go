@@ -12,20 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// family has the socket options of IPv4 or IPv6 (ip(7), ipv6(7)).
-type family struct {
+// socketOptions has the socket options of IPv4 or IPv6 (ip(7), ipv6(7)).
+type socketOptions struct {
 	network                                   string
 	level, mtu, discover, hopLimit, getErrors int
 }
 
-func familyOf(to netip.AddrPort) family {
+func socketOptionsFor(to netip.AddrPort) socketOptions {
 	if to.Addr().Is6() {
-		return family{"udp6", unix.IPPROTO_IPV6, unix.IPV6_MTU, unix.IPV6_MTU_DISCOVER, unix.IPV6_UNICAST_HOPS, unix.IPV6_RECVERR}
+		return socketOptions{"udp6", unix.IPPROTO_IPV6, unix.IPV6_MTU, unix.IPV6_MTU_DISCOVER, unix.IPV6_UNICAST_HOPS, unix.IPV6_RECVERR}
 	}
-	return family{"udp4", unix.IPPROTO_IP, unix.IP_MTU, unix.IP_MTU_DISCOVER, unix.IP_TTL, unix.IP_RECVERR}
+	return socketOptions{"udp4", unix.IPPROTO_IP, unix.IP_MTU, unix.IP_MTU_DISCOVER, unix.IP_TTL, unix.IP_RECVERR}
 }
 
-func control(conn *net.UDPConn, use func(fd int) error) error {
+func withFD(conn *net.UDPConn, use func(fd int) error) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err
@@ -35,15 +35,15 @@ func control(conn *net.UDPConn, use func(fd int) error) error {
 	return errors.Join(err, failed)
 }
 
-// openUnfragmented returns a socket that neither fragments nor adapts to ICMP errors, and the MTU of the route. That is
-// what counts: some network plugins leave the interface a larger one.
+// openUnfragmented returns a socket that neither fragments packets nor adapts to ICMP errors, and the MTU of the route to
+// the address. It uses the route's MTU because some network plugins leave a larger one on the interface.
 func openUnfragmented(to netip.AddrPort) (conn *net.UDPConn, mtu int, err error) {
-	f := familyOf(to)
+	f := socketOptionsFor(to)
 	connected, err := net.DialUDP(f.network, nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
 		return nil, 0, err
 	}
-	err = control(connected, func(fd int) (err error) {
+	err = withFD(connected, func(fd int) (err error) {
 		mtu, err = unix.GetsockoptInt(fd, f.level, f.mtu)
 		return err
 	})
@@ -54,13 +54,13 @@ func openUnfragmented(to netip.AddrPort) (conn *net.UDPConn, mtu int, err error)
 		return nil, 0, err
 	}
 	// IPV6_PMTUDISC_PROBE has the same value.
-	if err := control(conn, func(fd int) error { return unix.SetsockoptInt(fd, f.level, f.discover, unix.IP_PMTUDISC_PROBE) }); err != nil {
+	if err := withFD(conn, func(fd int) error { return unix.SetsockoptInt(fd, f.level, f.discover, unix.IP_PMTUDISC_PROBE) }); err != nil {
 		return nil, 0, errors.Join(err, conn.Close())
 	}
 	return conn, min(mtu, maxPacket), nil
 }
 
-// traceHops reaches the sender's node, two routers, the receiver's node and one more.
+// traceHops is the number of hops to trace: the sender's node, two routers, the receiver's node and one more.
 const traceHops = 5
 
 // trace sends datagrams that expire on the way, and reads the ICMP errors from the sockets, which needs no privileges.
@@ -68,7 +68,7 @@ func trace(to netip.AddrPort, wait time.Duration) Trace {
 	var reports [traceHops]icmpError
 	var all sync.WaitGroup
 	for i := range reports {
-		all.Go(func() { reports[i] = expire(to, i+1, wait) })
+		all.Go(func() { reports[i] = sendWithHopLimit(to, i+1, wait) })
 	}
 	all.Wait()
 	return traceOf(reports[:])
@@ -95,24 +95,25 @@ type icmpError struct {
 	expired bool
 }
 
-// expire sends a datagram with a hop limit, twice, and returns the first ICMP error; the zero value for none.
-func expire(to netip.AddrPort, limit int, wait time.Duration) (report icmpError) {
-	f := familyOf(to)
+// sendWithHopLimit sends a datagram with a hop limit, up to twice, and returns the first ICMP error. It returns the zero
+// value if none arrives.
+func sendWithHopLimit(to netip.AddrPort, limit int, wait time.Duration) (report icmpError) {
+	f := socketOptionsFor(to)
 	conn, err := net.DialUDP(f.network, nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
 		return report
 	}
 	defer func() { _ = conn.Close() }()
-	_ = control(conn, func(fd int) error { // a failure is a silent hop
+	_ = withFD(conn, func(fd int) error { // an error counts as a hop that does not reply
 		if err := errors.Join(unix.SetsockoptInt(fd, f.level, f.hopLimit, limit), unix.SetsockoptInt(fd, f.level, f.getErrors, 1)); err != nil {
 			return err
 		}
 		message := make([]byte, 256)
-		for i := range tries {
-			if i%(tries/2) == 0 {
+		for i := range attemptsPerTimeout {
+			if i%(attemptsPerTimeout/2) == 0 {
 				_, _ = unix.Write(fd, []byte{0})
 			}
-			time.Sleep(wait / tries)
+			time.Sleep(wait / attemptsPerTimeout)
 			if _, n, _, _, err := unix.Recvmsg(fd, make([]byte, 1), message, unix.MSG_ERRQUEUE); err == nil {
 				_, data, _, err := unix.ParseOneSocketControlMessage(message[:n])
 				report = parseError(data)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Probes run only on Linux. Elsewhere the tool uses this package's types and its HTTP client.
+// Probes run only on Linux. On other systems, underlay verify uses only this package's types and its HTTP client.
 
 func openUnfragmented(netip.AddrPort) (*net.UDPConn, int, error) {
 	return nil, 0, errors.ErrUnsupported

@@ -17,14 +17,15 @@ const (
 	blockSize = 1 << 20
 	// chunkBlocks is the unit in which Cinder's Ceph backup driver copies a volume: 128 MiB (backup_ceph_chunk_size).
 	chunkBlocks = 128
-	// volumeBlocks is the size of the tool's volumes. A sparse file is no larger.
+	// volumeBlocks is the size, in blocks, of the volumes that underlay verify creates. A sparse file is no larger.
 	volumeBlocks = 1024
 	// blockStride is the distance between the written blocks of a chunk.
 	blockStride = 16
 )
 
-// emptyChunks are the chunks of the device that get no data. On 1 GiB, ext4 has no metadata in 2 and 6, and XFS none in
-// 5. So both have a chunk of zeros with data before and after it.
+// emptyChunks are the numbers of the device's chunks that get no data. On a volume of 1 GiB, ext4 has no metadata in
+// chunks 2 and 6, and XFS has none in chunk 5. So with either filesystem, the volume has a chunk of zeros with data
+// before and after it.
 var emptyChunks = []int64{2, 5, 6}
 
 // extent is a part of a file that is contiguous on the device, in bytes.
@@ -35,7 +36,7 @@ func chooseBlocks(extents []extent) []int64 {
 	var blocks []int64
 	for _, e := range extents {
 		for block := (e.inFile + blockSize - 1) / blockSize; (block+1)*blockSize <= e.inFile+e.length; block++ {
-			// A block may extend into the next one of the device, which is in the same chunk.
+			// A block of the file may extend into the next block of the device, but that is in the same chunk.
 			onDevice := (e.onDevice + block*blockSize - e.inFile) / blockSize
 			if onDevice%blockStride == 0 && !slices.Contains(emptyChunks, onDevice/chunkBlocks) {
 				blocks = append(blocks, block)
@@ -105,7 +106,8 @@ func (t *Task) contentOf(i int, block int64) []byte {
 
 const blockLabel = "probe block "
 
-// blockContent begins with a line that says where the block belongs. The rest does not compress.
+// blockContent returns the content of one block. It begins with a line that names the block and the run, and the rest is
+// pseudo-random so that it cannot be compressed.
 func blockContent(run string, block int64) []byte {
 	header := fmt.Appendf(nil, "%s%d of %s\n", blockLabel, block, run)
 	content := make([]byte, blockSize)
@@ -114,7 +116,7 @@ func blockContent(run string, block int64) []byte {
 	return content
 }
 
-// describeBlock says what a block has in place of its content.
+// describeBlock describes, for a message, what a block contains instead of the expected content.
 func (t *Task) describeBlock(actual []byte, block int64) string {
 	header, _, _ := bytes.Cut(actual, []byte("\n"))
 	origin, labeled := strings.CutPrefix(string(header), blockLabel)
