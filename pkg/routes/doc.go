@@ -75,5 +75,5 @@
 //	preview.go             plans without writes, for the CLI; plan.go and steps.go build their steps
 //	events.go, metrics.go  Kubernetes events and metrics
 //
-// docs/explanation/routes.md describes the behavior.
+// docs/how-to/share-a-router.md#route-management describes the behavior.
 package routes

@@ -18,7 +18,7 @@ var (
 	eventPairRestored = telemetry.Event{
 		Reason: "AddressPairRestored", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
 		Meaning: "Underlay restored a deleted allowed address pair. Pod traffic was dropped in the meantime.",
-		Advice:  "Check your [Terraform or Cluster API settings](../how-to/live-with-a-provisioner.md).",
+		Advice:  "Check your [Terraform or Cluster API settings](../how-to/live-with-a-provisioner.md#addresspairrestored-routerestored-or-securitygrouprestored).",
 	}
 	eventPairRemoved = telemetry.Event{
 		Reason: "AddressPairRemoved", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
