@@ -172,6 +172,9 @@ func TestAttach_OtherNode(t *testing.T) {
 		v := p.create("pvc-1", 1).GetVolumeId()
 		p.attach(v, w.nodes[0])
 		refused(w, p.ControllerPublishVolume, publish(v, w.nodes[1]), codes.FailedPrecondition, w.nodes[0])
+		reader := publish(v, w.nodes[1]) // the access mode allows several nodes, but the volume type does not
+		reader.VolumeCapability = mount(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)
+		refused(w, p.ControllerPublishVolume, reader, codes.FailedPrecondition, w.nodes[0])
 		if got := w.posts(); got != 1 {
 			t.Errorf("asked Nova %d times, want once", got)
 		}
@@ -426,6 +429,9 @@ func TestDetach_WaitsForAttach(t *testing.T) {
 		if grpcstatus.Code(err) != codes.DeadlineExceeded {
 			t.Fatalf("got %v, want DeadlineExceeded", err)
 		}
+		w.cloud.AddFault(simulator.Fault{Match: "GET /servers/*/os-volume_attachments"}) // only Nova shows the attachment
+		refused(w, p.ControllerUnpublishVolume, unpublish(v, w.nodes[0]), codes.Unavailable)
+		w.cloud.ClearFaults()
 		p.detach(v, w.nodes[0])
 		time.Sleep(time.Minute)
 		w.want(v, "available")

@@ -40,6 +40,7 @@ func TestAttach_StaleAttachmentKept(t *testing.T) {
 		"volume is busy":        {func(s scene) { s.cloud.SetVolumeStatus(s.v, "backing-up") }, codes.Aborted},
 		"volume is extending":   {func(s scene) { s.cloud.SetVolumeStatus(s.v, "extending") }, codes.DeadlineExceeded},
 		"Nova fails":            {func(s scene) { s.cloud.AddFault(simulator.Fault{Match: "GET /servers/*/os-volume_attachments"}) }, codes.Unavailable},
+		"server cannot be read": {func(s scene) { s.cloud.AddFault(simulator.Fault{Match: "GET /servers/" + s.node}) }, codes.Unavailable},
 		"Cinder refuses": {func(s scene) {
 			s.cloud.AddFault(simulator.Fault{Match: "DELETE */attachments/*", Status: http.StatusConflict})
 		}, codes.Aborted},
