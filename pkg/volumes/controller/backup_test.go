@@ -140,6 +140,20 @@ func TestBackup_KilledAfterEveryCall(t *testing.T) {
 
 // A volume that is restored from the backup inherits the metadata of the temporary volume, and one that is restored
 // without a name also its name and description.
+func TestBackup_DeletesOnlyItsTemporarySnapshot(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		const mark = "cinder.csi.openstack.org/backup-source"
+		backup := p.backUp("monday", volume, fullBackup)
+		namesakes := []string{
+			p.addSnapshot("monday", volume, map[string]string{block.MetadataCluster: cluster}),
+			p.addSnapshot("monday", volume, map[string]string{block.MetadataCluster: "green", mark: "true"}),
+			p.addSnapshot("monday", p.create("other", 1).GetVolumeId(), map[string]string{block.MetadataCluster: cluster, mark: "true"}),
+		}
+		must(w, p.DeleteSnapshot, deleteCopy(backup))
+		w.wantSnapshots(namesakes...)
+	})
+}
+
 func TestBackup_DeletesOnlyItsTemporaryVolume(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, volume string) {
 		if err := p.client.SetMetadata(w.t.Context(), volume, map[string]string{"team": "shop"}); err != nil {
@@ -433,6 +447,16 @@ func TestBackup_TemporaryVolumeUndeletable(t *testing.T) {
 }
 
 // With deletionPolicy Retain, the sidecar stops calling when the VolumeSnapshot is deleted before it is ready.
+// Without the mark, a snapshot is deleted only together with its backup.
+func TestBackup_UnmarkedSourceKeepsVolume(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		p.oldBackup("monday", volume, false)
+		before := w.left()
+		refused(w, p.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: volume}, codes.FailedPrecondition, "snapshots")
+		w.wantLeft(before)
+	})
+}
+
 func TestBackup_AbandonedSourceGoesWithVolume(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, volume string) {
 		p.snapshot("monday", volume, fullBackup)

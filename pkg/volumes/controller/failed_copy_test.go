@@ -220,3 +220,43 @@ func TestSnapshot_UndeletableFinal(t *testing.T) {
 		}
 	})
 }
+
+// An earlier response may have named the oldest usable snapshot, so only the others of this cluster are duplicates.
+func TestSnapshot_DeletesOnlyDuplicates(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newScene(t)
+		foreign := s.addSnapshot("daily", s.v, map[string]string{block.MetadataCluster: "green"})
+		var own []string
+		for range 8 {
+			own = append(own, s.addSnapshot("daily", s.v, map[string]string{block.MetadataCluster: cluster}))
+		}
+		s.cloud.SetSnapshotStatus(own[0], "error")
+		if got := s.snapshot("daily", s.v, nil).GetSnapshotId(); got != own[1] {
+			t.Errorf("got snapshot %s, want %s", got, own[1])
+		}
+		s.w.wantSnapshots(foreign, own[1])
+	})
+}
+
+// addSnapshot takes a snapshot without the driver.
+func (p *process) addSnapshot(name, volume string, metadata map[string]string) string {
+	p.w.t.Helper()
+	taken, err := p.client.CreateSnapshot(p.w.t.Context(), block.SnapshotRequest{Name: name, VolumeID: volume, Metadata: metadata})
+	if err != nil {
+		p.w.t.Fatal(err)
+	}
+	time.Sleep(time.Minute)
+	return taken.ID
+}
+
+// wantSnapshots asserts the IDs of all snapshots, oldest first.
+func (tc *testCloud) wantSnapshots(want ...string) {
+	tc.t.Helper()
+	var got []string
+	for _, s := range tc.cloud.Snapshots() {
+		got = append(got, s.ID)
+	}
+	if !slices.Equal(got, want) {
+		tc.t.Errorf("got the snapshots %q, want %q", got, want)
+	}
+}

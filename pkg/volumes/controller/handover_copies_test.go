@@ -11,6 +11,7 @@ import (
 	"underlay/internal/cloud"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/controller"
+	simulator "underlay/sandbox/openstack"
 )
 
 func TestHandedOver_KeepsItsCopies(t *testing.T) {
@@ -58,6 +59,44 @@ func TestHandedOver_KeepsItsGroupSnapshot(t *testing.T) {
 			t.Errorf("after the new cluster's deletion: got %v, want none found", err)
 		}
 	})
+}
+
+func TestHandedOver_KeepsCopiesWhileUnknown(t *testing.T) {
+	for name, test := range map[string]struct {
+		kind, fault string
+		answer      error
+	}{
+		"snapshot, API server down":            {kind: "snapshot", answer: cloud.ErrUnavailable},
+		"backup, API server down":              {kind: "backup", answer: cloud.ErrUnavailable},
+		"snapshot, volume unreadable":          {kind: "snapshot", fault: "GET /volumes/*", answer: cloud.ErrNotFound},
+		"group snapshot, API server down":      {kind: "group", answer: cloud.ErrUnavailable},
+		"group snapshot, snapshots unreadable": {kind: "group", fault: "GET /snapshots/detail", answer: cloud.ErrNotFound},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				s := newScene(t)
+				old := s.w.start(func(o *controller.Options) { o.PersistentVolumes = answering{test.answer} })
+				var remove rpc
+				if test.kind == "group" {
+					remove = rpcOf(old.DeleteVolumeGroupSnapshot, &csi.DeleteVolumeGroupSnapshotRequest{GroupSnapshotId: s.grouped("daily", s.v)})
+				} else {
+					remove = rpcOf(old.DeleteSnapshot, deleteCopy(s.backUp("daily", s.v, map[string]string{"type": test.kind})))
+				}
+				if err := s.client.SetMetadata(t.Context(), s.v, map[string]string{block.MetadataCluster: "uid", block.MetadataHolder: "pv-" + s.v}); err != nil {
+					t.Fatal(err)
+				}
+				before := s.w.left()
+				if test.fault != "" {
+					s.cloud.AddFault(simulator.Fault{Match: test.fault})
+				}
+				if err := s.w.try(remove, time.Minute); code(err) != codes.Unavailable.String() {
+					t.Errorf("got %v, want Unavailable", err)
+				}
+				s.cloud.ClearFaults()
+				s.w.wantLeft(before)
+			})
+		})
+	}
 }
 
 // Cinder cannot filter by group snapshot, so each list has all snapshots of the project.

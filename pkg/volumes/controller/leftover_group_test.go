@@ -141,3 +141,73 @@ func TestGroup_Undeletable(t *testing.T) {
 		})
 	}
 }
+
+func (p *process) wantMembers(group string, want int) {
+	p.w.t.Helper()
+	if got, err := p.client.Group(p.w.t.Context(), group); err != nil || len(got.VolumeIDs) != want {
+		p.w.t.Errorf("got the group %+v and %v, want %d volumes in it", got, err, want)
+	}
+}
+
+func TestGroup_OfAnotherOwnerIsUnchanged(t *testing.T) {
+	for name, test := range map[string]struct {
+		members int
+		then    func(s scene, second string)
+	}{
+		"a member is deleted": {2, func(s scene, _ string) {
+			refused(s.w, s.DeleteVolume, &csi.DeleteVolumeRequest{VolumeId: s.v}, codes.FailedPrecondition, "did not create")
+		}},
+		"snapshot of one member": {2, func(s scene, _ string) {
+			refused(s.w, s.CreateVolumeGroupSnapshot, groupOf("daily", s.v), codes.FailedPrecondition, "also contains other volumes")
+		}},
+		"its snapshot is deleted":     {2, func(s scene, second string) { s.dropGroup(s.grouped("daily", s.v, second)) }},
+		"another snapshot is deleted": {0, func(s scene, _ string) { s.dropGroup(s.grouped("daily", s.v)) }},
+		"snapshot with the same name": {0, func(s scene, _ string) { s.grouped("theirs", s.v) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				s := newScene(t)
+				volumes := []string{s.v, s.create("pvc-2", 1).GetVolumeId()}
+				group, err := s.client.CreateGroup(t.Context(), block.Group{Name: "theirs", Type: "consistent", VolumeTypes: []string{s.cloud.Volume(s.v).Type}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				if err := s.client.SetGroupVolumes(t.Context(), group.ID, volumes[:test.members], nil); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				test.then(s, volumes[1])
+				s.wantMembers(group.ID, test.members)
+			})
+		})
+	}
+}
+
+func TestGroup_KeptWhileItMayBeNeeded(t *testing.T) {
+	for name, then := range map[string]func(s scene, groupSnapshot string){
+		"snapshots cannot be listed": func(s scene, _ string) {
+			s.cloud.AddFault(simulator.Fault{Match: "GET /snapshots/detail"})
+			refused(s.w, s.CreateVolumeGroupSnapshot, groupOf("group-2", s.v), codes.Unavailable)
+		},
+		"a volume is being attached": func(s scene, groupSnapshot string) {
+			s.cloud.ReserveVolumeOutOfBand(s.node, s.v)
+			s.dropGroup(groupSnapshot)
+		},
+		"an attached volume was reset to available": func(s scene, groupSnapshot string) {
+			s.attach(s.v, s.node)
+			s.cloud.SetVolumeStatus(s.v, "available")
+			s.dropGroup(groupSnapshot)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				s := newScene(t)
+				groupSnapshot := s.grouped("group-1", s.v, s.create("pvc-2", 1).GetVolumeId())
+				group := s.cloud.Volume(s.v).GroupID
+				then(s, groupSnapshot)
+				s.wantMembers(group, 2)
+			})
+		})
+	}
+}
