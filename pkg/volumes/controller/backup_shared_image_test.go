@@ -49,6 +49,9 @@ func TestOldBackups_FailedOneStays(t *testing.T) {
 		monday, tuesday := p.oldBackup("monday", volume, false), p.oldBackup("tuesday", volume, false)
 		refused(w, p.DeleteSnapshot, deleteCopy(tuesday), codes.FailedPrecondition, "erase", monday, "take a new backup")
 		p.wantEvent("SnapshotNotDeleted", monday)
+		w.cloud.AddFault(simulator.Fault{Match: "GET /backups/detail"})
+		refused(w, w.start().DeleteSnapshot, deleteCopy(tuesday), codes.Unavailable)
+		w.cloud.ClearFaults()
 		p.wantRestored(monday, "monday")
 		if p.hasEvent("RestoredDataUncertain") {
 			w.t.Errorf("got a warning, although the later backup wrote nothing: %q", p.events)
@@ -120,6 +123,18 @@ func TestOldBackups_Overwritten(t *testing.T) {
 			must(w, p.DeleteSnapshot, deleteCopy(monday))
 		})
 	}
+}
+
+// Train restores in a single step, so there is no second check.
+func TestOldBackups_OverwrittenOnTrain(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetCinderRelease(simulator.CinderTrain)
+		monday := p.erasedBackup(volume)
+		p.oldBackup("wednesday", volume, false)
+		before := w.left()
+		refused(w, w.start().CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "overwrote")
+		w.wantLeft(before)
+	})
 }
 
 func TestOldBackups_Erased(t *testing.T) {

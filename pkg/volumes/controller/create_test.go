@@ -120,6 +120,9 @@ func TestCreate_OtherClusterNamesake(t *testing.T) {
 		}
 		w.want(other, "error")
 		w.want(nobodys, "available")
+		if w.startAs("", nil).create("pvc-1", 1).GetVolumeId() == nobodys {
+			t.Error("a cluster without a name got a volume without a cluster")
+		}
 	})
 }
 
@@ -147,7 +150,8 @@ func TestCreate_ExistingMustMatch(t *testing.T) {
 		w := newCloud(t, 1, func(o *simulator.Options) { o.Zones = []string{"a", "b"} })
 		p := w.start()
 		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "fast"})
-		p.create("pvc-1", 5)
+		w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "shared", Multiattach: true})
+		existing := p.create("pvc-1", 5).GetVolumeId()
 		snapshot := p.snapshot("snapshot-1", p.create("pvc-2", 1).GetVolumeId(), nil).GetSnapshotId()
 		for what, change := range map[string]func(*csi.CreateVolumeRequest){
 			"larger": func(r *csi.CreateVolumeRequest) { r.CapacityRange.RequiredBytes = 6 * gib },
@@ -156,6 +160,9 @@ func TestCreate_ExistingMustMatch(t *testing.T) {
 			},
 			"another type": func(r *csi.CreateVolumeRequest) { r.Parameters["type"] = "fast" },
 			"another zone": func(r *csi.CreateVolumeRequest) { r.Parameters["availability"] = "b" },
+			"multiattach": func(r *csi.CreateVolumeRequest) {
+				r.Parameters["type"], r.VolumeCapabilities = "shared", []*csi.VolumeCapability{raw(several)}
+			},
 			"from snapshot": func(r *csi.CreateVolumeRequest) {
 				r.VolumeContentSource = fromSnapshot("pvc-1", 5, snapshot).GetVolumeContentSource()
 			},
@@ -169,6 +176,7 @@ func TestCreate_ExistingMustMatch(t *testing.T) {
 				t.Errorf("%s: got %v, want AlreadyExists", what, err)
 			}
 		}
+		w.want(existing, "available")
 		within := createRequest("pvc-1", 5)
 		within.CapacityRange = &csi.CapacityRange{RequiredBytes: 3 * gib, LimitBytes: 5 * gib}
 		must(w, p.CreateVolume, within)

@@ -67,6 +67,9 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 		"second step unknown": {backup: "ceph", want: refused, then: func(r earlierRestore) {
 			r.w.cloud.AddFault(simulator.Fault{Match: restoreCall, Status: http.StatusBadGateway})
 		}},
+		"backup unreadable": {backup: "ceph", want: refused, then: func(r earlierRestore) {
+			r.w.cloud.AddFault(simulator.Fault{Match: "GET /backups/" + r.backup, Nth: 2, Every: 1})
+		}},
 		"backup overwritten": {backup: "ceph", want: warned, then: func(r earlierRestore) {
 			source := r.storedBackup(r.backup).VolumeID
 			if err := r.client.DeleteBackup(r.w.t.Context(), r.oldBackup("failed", source, false)); err != nil {
@@ -83,6 +86,7 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 		"reset on Train, no PV name":  {release: simulator.CinderTrain, backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
 		"reset on Train, by upstream": {release: simulator.CinderTrain, backup: "full of 0.5.0", description: upstream, reset: true, want: warned},
 		"reset, has its PV":           {backup: "full", reset: true, volumes: answering{}, want: refused},
+		"reset, API server down":      {backup: "full", reset: true, volumes: answering{cloud.ErrUnavailable}, want: refused},
 		"reset, returned":             {release: simulator.CinderZed, backup: "full", reset: true, then: earlierRestore.markReturned, want: warned},
 		"reset on Train":              {release: simulator.CinderTrain, backup: "full", reset: true, want: replaced},
 		"reset on Train, old backup":  {release: simulator.CinderTrain, backup: "full of 0.5.0", reset: true, want: warned},
@@ -151,6 +155,37 @@ func TestRestore_KeepsOtherVolumesOfUpstream(t *testing.T) {
 		w.want(empty, "available")
 		w.want(foreign, "available")
 	})
+}
+
+// Each volume has the requested name, and could be mistaken for an unfinished restore, which is deleted.
+func TestRestore_KeepsVolumeWithOtherData(t *testing.T) {
+	for name, describe := range map[string]func(p *process, source string) block.VolumeRequest{
+		"created empty": func(*process, string) block.VolumeRequest { return block.VolumeRequest{} },
+		"by upstream, from a snapshot": func(p *process, source string) block.VolumeRequest {
+			return block.VolumeRequest{Description: upstream, SourceSnapshotID: p.snapshot("snapshot", source, nil).GetSnapshotId()}
+		},
+		"by upstream, from another backup": func(p *process, source string) block.VolumeRequest {
+			return block.VolumeRequest{Description: upstream, SourceBackupID: p.backUp("sunday", source, fullBackup)}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPosix(t, func(w *testCloud, _ *process, source string) {
+				p := w.start(func(o *controller.Options) { o.PersistentVolumes = answering{cloud.ErrNotFound} })
+				request := describe(p, source)
+				request.Name, request.SizeGiB, request.Metadata = "restored", 1, map[string]string{block.MetadataCluster: cluster}
+				v, err := p.client.CreateVolume(w.t.Context(), request)
+				if err != nil {
+					w.t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				w.cloud.WriteVolume(v.ID, "mine")
+				_, err = once(w, p.CreateVolume, fromSnapshot("restored", 1, p.backUp("monday", source, fullBackup)))
+				if got := w.cloud.ReadVolume(v.ID); got != "mine" || status.Code(err) != codes.AlreadyExists {
+					w.t.Errorf("the volume has %q after %v, want its data and AlreadyExists", got, err)
+				}
+			})
+		})
+	}
 }
 
 func TestRestore_ResetDuringCall(t *testing.T) {

@@ -66,6 +66,20 @@ func TestRestore_NeverOverwritesReturnedVolume(t *testing.T) {
 	})
 }
 
+// The mark keeps later calls from overwriting or replacing the volume.
+func TestRestore_ReturnedOnlyWithMark(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		request := fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup))
+		w.cloud.AddFault(simulator.Fault{Match: "POST /volumes/*/metadata"})
+		refused(w, p.CreateVolume, request, codes.Aborted)
+		w.cloud.ClearFaults()
+		id := must(w, p.CreateVolume, request).GetVolume().GetVolumeId()
+		if got := w.cloud.Volume(id).Metadata; got[block.MetadataRestoredAs] != id {
+			w.t.Errorf("the returned volume has the metadata %v", got)
+		}
+	})
+}
+
 // A request that Cinder executed twice has left an older, empty volume beside the restored one.
 func TestRestore_PrefersRestoredDuplicate(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, volume string) {
