@@ -102,6 +102,47 @@ func TestVerdict_AttachedNeverDeleted(t *testing.T) {
 	})
 }
 
+// The actions that destroy something are allowed in these statuses only, and never in an unknown one.
+func TestVerdict_DestructiveOnlyInListedStatuses(t *testing.T) {
+	for _, test := range []struct {
+		question verdict.Question
+		action   verdict.Action
+		allowed  []string
+	}{
+		{verdict.DeleteVolume, verdict.Act, []string{"available", "error", "error_restoring", "error_extending", "error_managing"}},
+		{verdict.DeleteSnapshot, verdict.Act, []string{"available", "error"}},
+		{verdict.DeleteGroupSnapshot, verdict.Act, []string{"available", "error"}},
+		{verdict.CreateVolume, verdict.Clear, []string{"error", "error_restoring", "error_managing"}},
+		{verdict.CreateSnapshot, verdict.Clear, []string{"error"}},
+		{verdict.CreateGroupSnapshot, verdict.Clear, []string{"error"}},
+		{verdict.CreateBackup, verdict.Clear, nil},
+		{verdict.Expand, verdict.Clear, []string{"error_extending"}},
+	} {
+		each(test.question, func(f verdict.Facts) {
+			if verdict.Decide(test.question, f).Action == test.action && !slices.Contains(test.allowed, f.Status) {
+				t.Fatalf("%s: got %s with %+v", test.question, test.action, f)
+			}
+		})
+	}
+}
+
+func TestVerdict_AttachedNeverReset(t *testing.T) {
+	each(verdict.Expand, func(f verdict.Facts) {
+		if f.Attachment != verdict.NotAttached && verdict.Decide(verdict.Expand, f).Action == verdict.Clear {
+			t.Fatalf("reset to available with %+v", f)
+		}
+	})
+}
+
+func TestVerdict_BusyNeverDetached(t *testing.T) {
+	for _, status := range []string{"reserved", "attaching", "detaching", "maintenance", "retyping", "extending", "backing-up", "uploading"} {
+		got := verdict.Decide(verdict.Unpublish, verdict.Facts{Status: status, Attachment: verdict.AttachedHere})
+		if got.Action != verdict.Wait && got.Action != verdict.Refuse {
+			t.Errorf("%s: got %+v", status, got)
+		}
+	}
+}
+
 func TestVerdict_NoSecondAttachment(t *testing.T) {
 	each(verdict.Publish, func(f verdict.Facts) {
 		v := verdict.Decide(verdict.Publish, f)
