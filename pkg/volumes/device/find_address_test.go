@@ -27,6 +27,7 @@ func TestFindAt(t *testing.T) {
 	type links map[string]string
 	bridged := map[string]string{}
 	pci(bridged, "0000:03:00.0", "0x060400", "0x1b36", "0x000e")
+	silent := map[string]string{"devices/host2/2:0:0:1/vpd_pg80": page80(volumeID), "devices/host2/2:0:0:1/rescan/unwritable": ""}
 	for name, tc := range map[string]struct {
 		address device.Address
 		// devices are the parents of disks in sysfs, byPath udev's links.
@@ -44,6 +45,7 @@ func TestFindAt(t *testing.T) {
 		"two controllers":               {address: scsi, devices: links{ours: "host2/2:0:0:1", "block/sda": "host3/3:0:0:1"}, class: device.ErrConflict, part: "all have"},
 		"a link that lags":              {address: scsi, devices: links{ours: "host2/2:0:0:2"}, byPath: links{"x-scsi-0:0:0:1": d.Path}, class: device.ErrConflict, part: "whose address"},
 		"another serial":                {address: scsi, devices: links{ours: "host2/2:0:0:1"}, files: map[string]string{ours + "/serial": "f" + volumeID[1:]}, class: device.ErrConflict, part: "whose serial"},
+		"no longer gives its serial":    {address: scsi, devices: links{ours: "host2/2:0:0:1"}, files: silent, class: device.ErrAbsent, part: "no longer reports"},
 		"metadata from before the disk": {address: device.Address{Bus: "scsi", ID: "0:0:0:1"}, devices: links{ours: "host2/2:0:0:1"}, class: device.ErrAbsent, part: "attached after the metadata was written"},
 		"buses that may be renumbered":  {address: pciPort, devices: links{ours: "0000:05:00.0/virtio4"}, files: bridged, class: device.ErrAbsent, part: "does not identify"},
 		"a second controller":           {address: device.Address{Bus: "scsi", ID: "2:0:0:1", AsOf: now}, devices: links{ours: "host2/2:0:0:1"}, class: device.ErrAbsent, part: "does not identify"},

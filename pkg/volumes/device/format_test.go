@@ -109,6 +109,9 @@ func TestFormat_ExistingUntouched(t *testing.T) {
 			command(t, "mkfs.ext4", "-q", b.Path)
 			b.Write(t, 0, make([]byte, 64<<10))
 		},
+		"a marker without its checksum": func(t *testing.T, b bench) {
+			b.Write(t, 317<<20, []byte("underlay: a filesystem is being made on this volume: "+volumeID+" ext4\n"))
+		},
 		"another's marker": func(t *testing.T, b bench) { b.Write(t, 317<<20, []byte("underlay: a filesystem is being made")) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,18 +132,20 @@ func TestFormat_ExistingUntouched(t *testing.T) {
 // answers to that as to an empty device, which must not count.
 func TestFormat_Unreadable(t *testing.T) {
 	disk.Need(t)
-	d := disk.New(t, 512<<20)
-	d.MakeUnreadable(t)
-	b := benchOn(t, d)
-	err := b.format(t, "ext4")
-	if err == nil || errors.Is(err, device.ErrNotBlank) {
-		t.Errorf("got %v, want what could not be read", err)
-	}
-	if _, err := b.tools.Inspect(t.Context(), b.found, device.Volume{ID: volumeID}); err == nil {
-		t.Error("an unreadable device is judged")
-	}
-	if info, err := os.Stat(b.File); err != nil || info.Size() != 0 {
-		t.Errorf("the device was written to: %v, %v", info.Size(), err)
+	for _, bytes := range []int64{512 << 20, 4 << 20} { // the small one has no marker, which is read first
+		d := disk.New(t, bytes)
+		d.MakeUnreadable(t)
+		b := benchOn(t, d)
+		err := b.format(t, "ext4")
+		if err == nil || errors.Is(err, device.ErrNotBlank) {
+			t.Errorf("got %v, want what could not be read", err)
+		}
+		if _, err := b.tools.Inspect(t.Context(), b.found, device.Volume{ID: volumeID}); err == nil {
+			t.Error("an unreadable device is judged")
+		}
+		if info, err := os.Stat(b.File); err != nil || info.Size() != 0 {
+			t.Errorf("the device was written to: %v, %v", info.Size(), err)
+		}
 	}
 }
 
@@ -211,6 +216,19 @@ func TestFormat_DeviceFoundAgain(t *testing.T) {
 	}
 	if err := b.format(t, "../ext4"); err == nil {
 		t.Error("a path is taken for a filesystem")
+	}
+}
+
+// The volume keeps its device number, and the path leads to another device.
+func TestFormat_PathOfAnotherDevice(t *testing.T) {
+	disk.Need(t)
+	b, other := newBench(t, 16<<20), newBench(t, 16<<20)
+	b.found.Path = other.Path
+	if err := b.format(t, "ext4"); !errors.Is(err, device.ErrConflict) {
+		t.Errorf("got %v, want %v", err, device.ErrConflict)
+	}
+	if got := other.look(t); got.Kind != device.Blank {
+		t.Errorf("the other device has %+v, want blank", got)
 	}
 }
 

@@ -76,6 +76,17 @@ func TestMarker_DataWins(t *testing.T) {
 	}
 }
 
+// The driver cannot look for files in a format that it does not create.
+func TestMarker_OtherFormatWins(t *testing.T) {
+	disk.Need(t)
+	b := newBench(t, 16<<20)
+	killed(t, b, "ext4", "")
+	command(t, "mkswap", b.Path)
+	if got := b.look(t); got.Kind != device.Filesystem || got.Type != "swap" {
+		t.Errorf("got %+v, want swap", got)
+	}
+}
+
 func (b bench) lookError(t *testing.T) error {
 	t.Helper()
 	_, err := b.tools.Inspect(t.Context(), b.found, b.volume())

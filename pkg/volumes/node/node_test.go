@@ -100,6 +100,14 @@ func (v *attachedVolume) command(name string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
+// replaceProgram puts a shell script in the place of a program until the test ends.
+func (v *attachedVolume) replaceProgram(name, script string) {
+	v.Helper()
+	bin := v.TempDir()
+	v.must(os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755))
+	v.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+}
+
 func mountCapability(kind string, flags ...string) *csi.VolumeCapability {
 	return &csi.VolumeCapability{
 		AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{FsType: kind, MountFlags: flags}},
@@ -353,6 +361,14 @@ func TestStage_NeverFormats(t *testing.T) {
 	}
 }
 
+// Other filesystems are repaired when they are mounted.
+func TestStage_FsckOnlyForExt(t *testing.T) {
+	w := attachVolume(t, xfsSize)
+	w.command("mkfs.xfs", "-q", w.disk.Path)
+	w.replaceProgram("fsck", "exit 4")
+	w.must(w.stage(mountCapability("xfs")))
+}
+
 // TestInTreeVolume has no volume context and no filesystem type, and an xfs from
 // years ago on it.
 func TestInTreeVolume(t *testing.T) {
@@ -368,11 +384,8 @@ func TestInTreeVolume(t *testing.T) {
 // kubelet does when it wants it. A copy that is larger than its origin is wanted with its own size.
 func TestStage_UngrownFilesystem(t *testing.T) {
 	w := attachVolume(t, small)
-	c, bin := mountCapability("ext4"), t.TempDir()
-	if err := os.WriteFile(filepath.Join(bin, "resize2fs"), []byte("#!/bin/sh\necho the old interface is wanted\nexit 1\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	c := mountCapability("ext4")
+	w.replaceProgram("resize2fs", "echo the old interface is wanted; exit 1")
 	w.twice("stage", func() error { return w.stage(c) })
 	w.twice("publish", func() error { return w.publish(c, w.target, false) })
 	_, err := w.expand(w.target, small, c)
@@ -498,6 +511,16 @@ func TestStage_MountedDeviceCompared(t *testing.T) {
 	w.command("mkdir", "-p", w.target)
 	w.command("mount", other.Path, w.target)
 	want(t, "publish over another", w.publish(c, w.target, false), codes.FailedPrecondition, "has device")
+}
+
+func TestPublish_RawDeviceOfAnotherVolumeStays(t *testing.T) {
+	w, other := attachVolume(t, small), disk.New(t, 2*small)
+	w.command("install", "-D", "/dev/null", w.target)
+	w.command("mount", "--bind", other.Path, w.target)
+	want(t, "publish", w.publish(blockCapability(), w.target, false), codes.FailedPrecondition, "has device")
+	if got, err := device.Size(w.target); got != 2*small {
+		t.Errorf("the path has a device of %d bytes (%v), want the other one", got, err)
+	}
 }
 
 // TestUnstage_DeviceGone: the volume was detached under its mounts and came

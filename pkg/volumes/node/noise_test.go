@@ -105,6 +105,7 @@ func TestNoise_DataIsKept(t *testing.T) {
 		"a real Atari table":           plant(map[int64]string{0x1c2: "\x00\x00\x40\x00\x01LNX\x00\x00\x00\x02\x00\x00\x30\x00" + strings.Repeat("\x00", 36) + "\x00\x00\x00\x01\x00\x00\x00\x01"}),
 		"the magic of LUKS":            plant(map[int64]string{0: "LUKS\xba\xbe\x00\x01"}),
 		"LUKS behind a weak signature": plant(map[int64]string{0: "LUKS\xba\xbe\x00\x01", -512: "JM"}),
+		"an Ultrix table":              plant(map[int64]string{16384 - 72: "\x57\x29\x03\x00\x01\x00\x00\x00"}),
 		"a line of text":               plant(map[int64]string{8192: "the quick brown fox jumps over the lazy dog, once a day"}),
 		"a small header":               plant(map[int64]string{0: "DB\x01" + strings.Repeat("\x00", 13)}),
 	} {
@@ -115,6 +116,15 @@ func TestNoise_DataIsKept(t *testing.T) {
 			w.unchanged(func() { want(t, "stage", w.stageEncrypted("ext4"), codes.FailedPrecondition, "") })
 		})
 	}
+}
+
+// Only blkid can tell this device from a new encrypted volume.
+func TestNoise_KeptIfBlkidFails(t *testing.T) {
+	w := attachVolume(t, noiseSize)
+	w.fillWithNoise(noiseSize)
+	w.plant(noiseSize, map[int64]string{0: "LUKS\xba\xbe\x00\x01"})
+	w.replaceProgram("blkid", "exit 4")
+	w.unchanged(func() { want(t, "stage", w.stageEncrypted("ext4"), codes.Unavailable, "run blkid") })
 }
 
 // ext4 is among the weak signatures. A real one is mounted, also if it is full of random bytes.

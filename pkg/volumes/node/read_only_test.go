@@ -229,6 +229,49 @@ func TestReadOnly_DeviceInUseStaysWritable(t *testing.T) {
 	}
 }
 
+// The process was killed between the two calls of a read-only bind mount.
+func TestReadOnly_RawPublishResumes(t *testing.T) {
+	w := attachVolume(t, small)
+	w.command("install", "-D", "/dev/null", w.target)
+	w.command("mount", "--bind", w.disk.Path, w.target)
+	w.must(w.publish(blockCapability(), w.target, true))
+	if got := w.command("blockdev", "--getro", w.target); got != "1" {
+		t.Error("the reader can write")
+	}
+}
+
+func TestReadOnly_ProtectedWhileMountedElsewhere(t *testing.T) {
+	w, c := attachVolume(t, small), readOnlyMany("ext4")
+	w.command("mkfs.ext4", "-q", w.disk.Path)
+	w.must(w.stage(c), w.publish(c, w.target, false), w.unstage())
+	if got := w.command("blockdev", "--getro", w.disk.Path); got != "1" {
+		t.Error("the device became writable under a reader's mount")
+	}
+}
+
+// A failed mkfs has left its marker, and another driver has used the volume since. Looking for files would replay the journal.
+func TestReadOnly_FilesystemWithMarker(t *testing.T) {
+	const bytes, markerAt = 48 << 20, 45 << 20
+	w := attachVolume(t, bytes)
+	want(t, "mkfs", w.stage(mountCapability("ext4"), block.ContextMkfs, "-O unknown"), codes.Unavailable, "run mkfs")
+	content, err := os.ReadFile(w.disk.File)
+	w.must(err)
+	if content[markerAt] == 0 {
+		t.Fatal("the device has no marker")
+	}
+	w.copyFilesystem("ext4", bytes-32<<20, true)
+	w.disk.Write(t, markerAt, content[markerAt:markerAt+4096])
+	w.publishContext = attachedAs(true)
+	w.unchanged(func() {
+		c := readOnlyMany("ext4")
+		want(t, "the first call", w.stage(c), codes.Unavailable, "without replaying its journal")
+		w.must(w.stage(c), w.publish(c, w.target, false))
+		if got := w.read(); got != "kept" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
 func TestReadOnly_RawVolume(t *testing.T) {
 	w := attachVolume(t, small)
 	writable := func(path string) bool {
