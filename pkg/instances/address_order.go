@@ -13,76 +13,83 @@ type nodeAddress struct {
 	addr netip.Addr
 }
 
-// sameSort reports whether both have the same type and address family.
-func (a nodeAddress) sameSort(other nodeAddress) bool {
+// sameTypeAndFamily reports whether both addresses have the same type (InternalIP or ExternalIP) and the same IP
+// family.
+func (a nodeAddress) sameTypeAndFamily(other nodeAddress) bool {
 	return a.kind == other.kind && a.addr.Is4() == other.addr.Is4()
 }
 
-// shownAddresses are the IP addresses in a Node's status, in its order, each once in a type.
-type shownAddresses []nodeAddress
+// statusAddresses are the IP addresses in a Node's status, in the order of the status and without duplicates. An
+// address that is both an InternalIP and an ExternalIP appears once with each type.
+type statusAddresses []nodeAddress
 
-func shownBy(status []v1.NodeAddress) shownAddresses {
-	var shown shownAddresses
+func parseStatusAddresses(status []v1.NodeAddress) statusAddresses {
+	var inStatus statusAddresses
 	for _, a := range status {
 		addr, err := netip.ParseAddr(a.Address)
-		one := nodeAddress{a.Type, addr.Unmap()}
-		if err == nil && isIP(a) && !slices.Contains(shown, one) {
-			shown = append(shown, one)
+		parsed := nodeAddress{a.Type, addr.Unmap()}
+		if err == nil && isIP(a) && !slices.Contains(inStatus, parsed) {
+			inStatus = append(inStatus, parsed)
 		}
 	}
-	return shown
+	return inStatus
 }
 
-func (s shownAddresses) has(addr netip.Addr) bool {
+func (s statusAddresses) contains(addr netip.Addr) bool {
 	return slices.ContainsFunc(s, func(a nodeAddress) bool { return a.addr == addr })
 }
 
-func (s shownAddresses) hasAs(kind v1.NodeAddressType, addr netip.Addr) bool {
+func (s statusAddresses) containsWithType(kind v1.NodeAddressType, addr netip.Addr) bool {
 	return slices.Contains(s, nodeAddress{kind, addr})
 }
 
-// arrange returns the desired addresses, each once, so that the Node's primary address stays on its interface:
+// mergeInOrder returns the desired addresses without duplicates. It orders them so that the Node's primary address
+// stays on the same interface:
 //
-//  1. Addresses that are shown keep their order.
-//  2. A new address takes the place of one that is gone.
-//  3. Else it follows the shown ones of its interface, whose place it has when they go later.
-//  4. Else it is the last of its type.
-func (s shownAddresses) arrange(desired []nodeAddress, interfaces map[netip.Addr]int) []nodeAddress {
+//  1. The addresses that are already in the status keep their order.
+//  2. A new address takes the position of an address that was removed.
+//  3. If there is no such position, the new address follows the addresses of its interface that are already in the
+//     status. It therefore moves up to their position if they are removed later.
+//  4. Any other new address goes after the last address of its type.
+func (s statusAddresses) mergeInOrder(desired []nodeAddress, interfaces map[netip.Addr]int) []nodeAddress {
 	result := slices.Clone([]nodeAddress(s))
-	for at, heir := nextHeir(result, desired); at >= 0; at, heir = nextHeir(result, desired) {
-		result[at] = heir
+	for at, replacement := nextReplacement(result, desired); at >= 0; at, replacement = nextReplacement(result, desired) {
+		result[at] = replacement
 	}
 	result = slices.DeleteFunc(result, func(a nodeAddress) bool { return !slices.Contains(desired, a) })
 	for _, a := range desired {
 		if !slices.Contains(result, a) {
-			result = slices.Insert(result, s.placeOfNew(a, result, interfaces), a)
+			result = slices.Insert(result, s.insertionIndex(a, result, interfaces), a)
 		}
 	}
 	return result
 }
 
-// nextHeir returns the position of an address that is gone and the new one that is nearest to it, or -1. The Node does
-// not record interfaces, but a port mostly gets another address of its subnet.
-func nextHeir(current, desired []nodeAddress) (at int, heir nodeAddress) {
-	at, nearest := -1, -1
-	for i, gone := range current {
-		if slices.Contains(desired, gone) {
+// nextReplacement pairs an address that is no longer desired with the new address that most likely replaces it. It
+// returns the index of the old address in current and the new address, or -1 if there is no such pair.
+//
+// The pair with the longest common prefix is chosen: a Node does not record the interface of an address, but a port
+// usually gets its new address from the same subnet.
+func nextReplacement(current, desired []nodeAddress) (at int, replacement nodeAddress) {
+	at, longestPrefix := -1, -1
+	for i, removed := range current {
+		if slices.Contains(desired, removed) {
 			continue
 		}
 		for _, added := range desired {
-			if !added.sameSort(gone) || slices.Contains(current, added) {
+			if !added.sameTypeAndFamily(removed) || slices.Contains(current, added) {
 				continue
 			}
-			if bits := commonBits(gone.addr, added.addr); bits > nearest {
-				at, heir, nearest = i, added, bits
+			if bits := commonPrefixLength(removed.addr, added.addr); bits > longestPrefix {
+				at, replacement, longestPrefix = i, added, bits
 			}
 		}
 	}
-	return at, heir
+	return at, replacement
 }
 
-// commonBits returns the length of the longest prefix that has both addresses.
-func commonBits(a, b netip.Addr) int {
+// commonPrefixLength returns the number of leading bits that the two addresses have in common.
+func commonPrefixLength(a, b netip.Addr) int {
 	bits := a.BitLen()
 	for bits > 0 && !netip.PrefixFrom(a, bits).Contains(b) {
 		bits--
@@ -90,11 +97,11 @@ func commonBits(a, b netip.Addr) int {
 	return bits
 }
 
-// placeOfNew returns where in the list an address goes that replaces none.
-func (s shownAddresses) placeOfNew(added nodeAddress, list []nodeAddress, interfaces map[netip.Addr]int) int {
+// insertionIndex returns the index in list at which to insert a new address that does not replace an old one.
+func (s statusAddresses) insertionIndex(added nodeAddress, list []nodeAddress, interfaces map[netip.Addr]int) int {
 	for i, a := range slices.Backward(list) {
 		sameInterface := interfaces[a.addr] != 0 && interfaces[a.addr] == interfaces[added.addr]
-		if sameInterface && a.sameSort(added) && s.has(a.addr) {
+		if sameInterface && a.sameTypeAndFamily(added) && s.contains(a.addr) {
 			return i + 1
 		}
 	}
@@ -106,30 +113,32 @@ func (s shownAddresses) placeOfNew(added nodeAddress, list []nodeAddress, interf
 	return 0
 }
 
-// interfacesOf gives the fixed addresses of one interface the same number, from 1. For a while after a change, Nova
-// lists a port's old address and Neutron its new one: an address that only Nova has counts for the first port with
-// an address that Nova lacks.
-func interfacesOf(server *Server, nics []nic) map[netip.Addr]int {
-	numbers, changed := map[netip.Addr]int{}, 0
+// interfaceNumbers maps each fixed address of the server to the number of its interface, starting at 1.
+//
+// For a while after a port's address changes, Nova still lists the old address and Neutron already lists the new one.
+// An address that only Nova lists is therefore attributed to the first port that has an address which Nova does not
+// list.
+func interfaceNumbers(server *Server, nics []nic) map[netip.Addr]int {
+	numbers, changedPort := map[netip.Addr]int{}, 0
 	for i, n := range nics {
 		for _, ip := range n.fixedIPs {
 			if addr, err := netip.ParseAddr(ip); err == nil {
 				numbers[addr] = i + 1
 			}
-			if changed == 0 && !listsAddress(server, ip) {
-				changed = i + 1
+			if changedPort == 0 && !novaListsAddress(server, ip) {
+				changedPort = i + 1
 			}
 		}
 	}
 	for _, a := range server.Addresses {
 		if addr, err := netip.ParseAddr(a.Address); err == nil && !a.Floating && numbers[addr] == 0 {
-			numbers[addr] = changed
+			numbers[addr] = changedPort
 		}
 	}
 	return numbers
 }
 
-// listsAddress reports whether Nova lists the address for the server.
-func listsAddress(server *Server, ip string) bool {
+// novaListsAddress reports whether Nova lists the address for the server.
+func novaListsAddress(server *Server, ip string) bool {
 	return slices.ContainsFunc(server.Addresses, func(a Address) bool { return sameIP(a.Address, ip) })
 }

@@ -171,7 +171,7 @@ func TestAddresses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got := addresses(&tt.server, tt.nics, newSelection(tt.networking), nil)
+			got := nodeAddresses(&tt.server, tt.nics, newAddressSelector(tt.networking), nil)
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("addresses (-want +got):\n%s", diff)
 			}
@@ -199,11 +199,11 @@ func TestAddressesProperties(t *testing.T) {
 				fixedIPs: rapid.SliceOfN(ip, 0, 3).Draw(t, "fixed"),
 			}
 		}), 0, 4).Draw(t, "nics")
-		choice := newSelection(config.Networking{
+		selector := newAddressSelector(config.Networking{
 			PublicNetworkNames: []string{"c"},
 			AddressSortOrder:   []string{rapid.SampledFrom([]string{"10.1.0.0/16", "fd00::/8", ""}).Draw(t, "order")},
 		})
-		got := addresses(&server, nics, choice, nil)
+		got := nodeAddresses(&server, nics, selector, nil)
 		seen := map[v1.NodeAddress]bool{}
 		for _, a := range got {
 			if seen[a] {
@@ -216,7 +216,7 @@ func TestAddressesProperties(t *testing.T) {
 		}
 		shuffled := slices.Clone(nics)
 		rand.New(rand.NewSource(1)).Shuffle(len(shuffled), func(x, y int) { shuffled[x], shuffled[y] = shuffled[y], shuffled[x] })
-		if diff := cmp.Diff(got, addresses(&server, shuffled, choice, nil)); diff != "" {
+		if diff := cmp.Diff(got, nodeAddresses(&server, shuffled, selector, nil)); diff != "" {
 			t.Fatalf("the order of ports matters (-first +shuffled):\n%s", diff)
 		}
 	})

@@ -52,10 +52,10 @@ type Writer interface {
 // Instances serves the framework's node controllers. It is safe for concurrent use.
 type Instances struct {
 	Options
-	cloud         Cloud
-	nodes         func() []*v1.Node
-	writer        Writer
-	addrSelection selection
+	cloud           Cloud
+	nodes           func() []*v1.Node
+	writer          Writer
+	addressSelector addressSelector
 	// servers and ports are indexes of the client's lists, built once for all Nodes.
 	servers  *sharedread.Value[*serverIndex]
 	ports    *sharedread.Value[*portIndex]
@@ -88,18 +88,18 @@ var _ cloudprovider.InstancesV2 = (*Instances)(nil)
 func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.Recorder, opts Options) *Instances {
 	registerMetrics()
 	i := &Instances{
-		Options:       opts,
-		cloud:         cloud,
-		nodes:         nodes,
-		writer:        writer,
-		addrSelection: newSelection(opts.Networking),
-		events:        telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
-		matched:       map[string]string{},
-		zones:         map[string]string{},
-		notFound:      map[string]missingServer{},
-		unmanaged:     map[string]bool{},
-		subports:      map[string][]nic{},
-		lookups:       map[string]serverLookup{},
+		Options:         opts,
+		cloud:           cloud,
+		nodes:           nodes,
+		writer:          writer,
+		addressSelector: newAddressSelector(opts.Networking),
+		events:          telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
+		matched:         map[string]string{},
+		zones:           map[string]string{},
+		notFound:        map[string]missingServer{},
+		unmanaged:       map[string]bool{},
+		subports:        map[string][]nic{},
+		lookups:         map[string]serverLookup{},
 	}
 	i.servers = sharedread.New(i.readServers)
 	i.ports = sharedread.New(i.readPorts)

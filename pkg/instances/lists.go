@@ -70,7 +70,7 @@ func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 	}
 	index := indexPorts(ports)
 	index.known = known
-	index.networkNames = i.nameSubportNetworks(ctx, ports)
+	index.networkNames = i.readSubportNetworkNames(ctx, ports)
 	return index, nil
 }
 

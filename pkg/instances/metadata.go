@@ -72,7 +72,7 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 		return nil, fmt.Errorf("read the addresses of node %s: %w", node.Name, err)
 	}
 	i.syncLabels(ctx, node, server)
-	return i.buildMetadata(ctx, node, server, i.withHiddenSubports(node, server, nics))
+	return i.buildMetadata(ctx, node, server, i.withLastKnownSubports(node, server, nics))
 }
 
 // findServer returns the server, and how old the port list may be.
@@ -199,27 +199,27 @@ func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Durati
 // buildMetadata builds the metadata. A Node is not initialized without an address, because the omission would go
 // unnoticed.
 func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Server, nics []nic) (*cloudprovider.InstanceMetadata, error) {
-	shown := addresses(server, nics, i.addrSelection, node.Status.Addresses)
-	if kept := keptDespiteNames(server, nics, i.addrSelection, node.Status.Addresses); len(kept) > 0 {
+	addrs := nodeAddresses(server, nics, i.addressSelector, node.Status.Addresses)
+	if kept := retainedAddresses(server, nics, i.addressSelector, node.Status.Addresses); len(kept) > 0 {
 		i.event(ctx, node, eventAddressesKept,
 			"The node keeps %s, although internal-network-name or public-network-name in [Networking] matches none of its server's networks.", strings.Join(kept, ", "))
 	}
-	if !hasIP(shown) {
+	if !hasIP(addrs) {
 		i.event(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
 		if nodestate.Uninitialized(node) {
 			return nil, fmt.Errorf("initialize node %s: server %s has no usable address (status %s)", node.Name, server.ID, server.Status)
 		}
-		shown = nil
+		addrs = nil
 	} else {
 		i.events.Reset(node, eventNoAddress.Reason)
-		i.checkNodeIP(ctx, node, shown)
-		shown = withHostname(shown, node, server)
+		i.checkNodeIP(ctx, node, addrs)
+		addrs = withHostname(addrs, node, server)
 	}
-	klog.FromContext(ctx).V(4).Info("Resolved node metadata", "node", node.Name, "server", server.ID, "addresses", shown)
+	klog.FromContext(ctx).V(4).Info("Resolved node metadata", "node", node.Name, "server", server.ID, "addresses", addrs)
 	return &cloudprovider.InstanceMetadata{
 		ProviderID:       i.providerID(server),
 		InstanceType:     label.Value(server.FlavorName),
-		NodeAddresses:    shown,
+		NodeAddresses:    addrs,
 		Zone:             label.Value(server.Zone),
 		Region:           label.Value(i.Region),
 		AdditionalLabels: hostLabels(server),
@@ -240,8 +240,8 @@ func (i *Instances) providerID(server *Server) string {
 // kubelet's own is never replaced: the API server's default order of
 // preference for reaching kubelets begins with Hostname.
 func withHostname(addrs []v1.NodeAddress, node *v1.Node, server *Server) []v1.NodeAddress {
-	named := func(a v1.NodeAddress) bool { return a.Type == v1.NodeHostName }
-	if slices.ContainsFunc(addrs, named) || slices.ContainsFunc(node.Status.Addresses, named) {
+	isHostname := func(a v1.NodeAddress) bool { return a.Type == v1.NodeHostName }
+	if slices.ContainsFunc(addrs, isHostname) || slices.ContainsFunc(node.Status.Addresses, isHostname) {
 		return addrs
 	}
 	name := server.Hostname
@@ -253,12 +253,12 @@ func withHostname(addrs []v1.NodeAddress, node *v1.Node, server *Server) []v1.No
 
 // checkNodeIP records an event if the server does not have the kubelet's --node-ip. The framework refuses it, and only
 // logs that.
-func (i *Instances) checkNodeIP(ctx context.Context, node *v1.Node, shown []v1.NodeAddress) {
+func (i *Instances) checkNodeIP(ctx context.Context, node *v1.Node, addrs []v1.NodeAddress) {
 	provided := node.Annotations[cloudproviderapi.AnnotationAlphaProvidedIPAddr]
 	for _, ip := range splitList([]string{provided}) {
-		has := slices.ContainsFunc(shown, func(a v1.NodeAddress) bool { return sameIP(a.Address, ip) })
-		if !has {
-			i.event(ctx, node, eventForeignNodeIP, "The kubelet's --node-ip %s is not one of the server's addresses: %s.", ip, ipList(shown))
+		found := slices.ContainsFunc(addrs, func(a v1.NodeAddress) bool { return sameIP(a.Address, ip) })
+		if !found {
+			i.event(ctx, node, eventForeignNodeIP, "The kubelet's --node-ip %s is not one of the server's addresses: %s.", ip, joinIPs(addrs))
 			return
 		}
 	}

@@ -10,26 +10,28 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// Nova lists neither the addresses of a trunk's subports nor the names of their networks.
+// Nova lists neither the addresses of a trunk's subports nor the names of their networks, so both must come from
+// Neutron.
 
-// NetworkNamer is an optional part of Cloud. Without it, a subport's network has a name only if some server has a port
-// of its own there.
+// NetworkNamer is an optional interface of a Cloud. If the Cloud does not implement it, the name of a subport's network
+// is known only if some server has a regular port on that network.
 type NetworkNamer interface {
-	// NetworkNames returns the names of the visible ones among the networks, by ID. One call for each 50.
+	// NetworkNames returns the names of the given networks, keyed by ID. It omits networks that the project cannot see,
+	// and makes one API call for every 50 IDs.
 	NetworkNames(ctx context.Context, ids []string) (map[string]string, error)
 }
 
-// nameSubportNetworks reads the names of the subports' networks, if [Networking] selects by name. After a failure it
-// returns none, and Nodes keep the addresses that they show.
-func (i *Instances) nameSubportNetworks(ctx context.Context, ports []Port) map[string]string {
+// readSubportNetworkNames reads the names of the subports' networks, keyed by ID, if [Networking] selects addresses by
+// network name. After a failure it returns no names, and Nodes then keep the subport addresses in their status.
+func (i *Instances) readSubportNetworkNames(ctx context.Context, ports []Port) map[string]string {
 	var ids []string
 	for n := range ports {
 		if ports[n].TrunkParent != "" {
 			ids = append(ids, ports[n].NetworkID)
 		}
 	}
-	namer, can := i.cloud.(NetworkNamer)
-	if !can || len(ids) == 0 || !i.addrSelection.byName() {
+	namer, ok := i.cloud.(NetworkNamer)
+	if !ok || len(ids) == 0 || !i.addressSelector.selectsByNetworkName() {
 		return nil
 	}
 	slices.Sort(ids)
@@ -40,36 +42,40 @@ func (i *Instances) nameSubportNetworks(ctx context.Context, ports []Port) map[s
 	return names
 }
 
-// withHiddenSubports returns the interfaces of a server. While Neutron shows none of its ports, nothing proves that a
-// subport is gone, so the addresses of subports are those of the last time.
-func (i *Instances) withHiddenSubports(node *v1.Node, server *Server, nics []nic) []nic {
+// withLastKnownSubports returns nics, and remembers the subports among them. If Neutron returned no port for the server
+// of an initialized Node although Nova lists addresses for it, there is no proof that a subport was removed, so the
+// function returns the subports that were last seen instead.
+func (i *Instances) withLastKnownSubports(node *v1.Node, server *Server, nics []nic) []nic {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	key := nodeKey(node)
 	if len(nics) > 0 || len(server.Addresses) == 0 || nodestate.Uninitialized(node) {
 		i.subports[key] = slices.DeleteFunc(slices.Clone(nics), func(n nic) bool {
-			return slices.ContainsFunc(n.fixedIPs, func(ip string) bool { return listsAddress(server, ip) })
+			return slices.ContainsFunc(n.fixedIPs, func(ip string) bool { return novaListsAddress(server, ip) })
 		})
 		return nics
 	}
 	if _, known := i.subports[key]; !known {
-		i.subports[key] = presumedSubports(node, server, i.addrSelection)
+		i.subports[key] = inferSubports(node, server, i.addressSelector)
 	}
 	return i.subports[key]
 }
 
-// presumedSubports returns the Node's InternalIPs that Nova does not list. It returns none if the address of the
-// server's first interface is new: further interfaces come last, so that address has replaced one.
-func presumedSubports(node *v1.Node, server *Server, choice selection) []nic {
-	shown := shownBy(node.Status.Addresses)
-	if fixed, _ := collect(server, nil, choice, shown); len(fixed) > 0 {
-		if first := fixed[0]; choice.typeOn(first.network) == v1.NodeInternalIP && !shown.has(first.addr) {
+// inferSubports guesses the subports of a server whose ports this process has never seen: it takes each InternalIP of
+// the Node that Nova does not list to be a subport's address.
+//
+// It returns nothing if the Node lacks the address of the server's first interface. Added interfaces come last, so that
+// address must have replaced an old one, which would be mistaken for a subport.
+func inferSubports(node *v1.Node, server *Server, selector addressSelector) []nic {
+	inStatus := parseStatusAddresses(node.Status.Addresses)
+	if fixed, _ := collectAddresses(server, nil, selector, inStatus); len(fixed) > 0 {
+		if first := fixed[0]; selector.typeOnNetwork(first.network) == v1.NodeInternalIP && !inStatus.contains(first.addr) {
 			return nil
 		}
 	}
 	var nics []nic
-	for _, a := range shown {
-		if ip := a.addr.String(); a.kind == v1.NodeInternalIP && !listsAddress(server, ip) {
+	for _, a := range inStatus {
+		if ip := a.addr.String(); a.kind == v1.NodeInternalIP && !novaListsAddress(server, ip) {
 			nics = append(nics, nic{fixedIPs: []string{ip}})
 		}
 	}
