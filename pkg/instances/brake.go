@@ -54,10 +54,10 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	}
 	now := serverCount{of: listed, at: time.Now(), percent: i.BrakePercent}
 	nodes := i.nodes()
-	evidence := i.collectEvidence(nodes)
+	systemUUIDEvidence := i.collectUUIDEvidence(nodes)
 	var absent []*v1.Node
 	for _, node := range nodes {
-		ids := i.serverIDs(node, evidence)
+		ids := i.cachedCandidateIDs(node, systemUUIDEvidence)
 		if len(ids) == 0 || abandoned(node) {
 			continue
 		}
@@ -174,7 +174,7 @@ func (i *Instances) forgetDeletedNodes() {
 	i.failover.retain(living)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	maps.DeleteFunc(i.matched, func(key, _ string) bool { return !living[key] })
+	maps.DeleteFunc(i.matchedServers, func(key, _ string) bool { return !living[key] })
 	maps.DeleteFunc(i.zones, func(key, _ string) bool { return !living[key] })
 	maps.DeleteFunc(i.notFound, func(key string, _ missingServer) bool { return !living[key] })
 	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !living[key] })

@@ -21,14 +21,14 @@ func (i *Instances) checkEarly(ctx context.Context) {
 	for _, node := range i.nodes() {
 		recent := time.Since(readinessChanged(node)).Abs() < i.gap()
 		if recent && i.releaseIfGone(ctx, node) {
-			missing[i.knownServer(node)] = true
+			missing[i.knownServerID(node)] = true
 		}
 	}
 	if len(missing) == 0 || poll.Sleep(ctx, i.gap()) != nil {
 		return
 	}
 	for _, node := range i.nodes() {
-		if id := i.knownServer(node); missing[id] {
+		if id := i.knownServerID(node); missing[id] {
 			i.mu.Lock()
 			delete(i.lookups, id) // a cached 404 is too close to the first one
 			i.mu.Unlock()
@@ -40,7 +40,7 @@ func (i *Instances) checkEarly(ctx context.Context) {
 // releaseIfGone puts a silent Node with volumes out of service if its server is proven to be deleted. It reports whether
 // Nova's last answer was a 404.
 func (i *Instances) releaseIfGone(ctx context.Context, node *v1.Node) bool {
-	id := i.knownServer(node)
+	id := i.knownServerID(node)
 	holdsVolumes := len(node.Status.VolumesAttached) > 0 && outOfService(node) == nil
 	if id == "" || !holdsVolumes || !nodestate.Unreachable(node) {
 		return false

@@ -9,5 +9,5 @@ func (i *Instances) RestoreReadyNodes(ctx context.Context) { i.restoreReadyNodes
 func (i *Instances) Remembered() int {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return len(i.unmanaged) + len(i.matched) + len(i.notFound) + len(i.lookups)
+	return len(i.unmanaged) + len(i.matchedServers) + len(i.notFound) + len(i.lookups)
 }

@@ -14,12 +14,12 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// errOtherRegion: the Node's server is in a region that this process does not serve.
+// errOtherRegion means that the Node's server is in a region that this process does not serve.
 var errOtherRegion = errors.New("provider ID of another region")
 
-// ours returns nil for a Node that may be on a server of this region, else the
-// reason why it is not. Only the provider ID and the label of the region decide it, so it needs no call.
-func (i *Instances) ours(node *v1.Node) error {
+// checkManaged returns nil if the Node may run on a server of this region. Otherwise it returns the reason why this
+// process does not manage the Node. It looks only at the provider ID and the region label, so it makes no API call.
+func (i *Instances) checkManaged(node *v1.Node) error {
 	id := nodeidentity.ProviderID{}
 	if node.Spec.ProviderID != "" {
 		var err error
@@ -33,7 +33,7 @@ func (i *Instances) ours(node *v1.Node) error {
 	if id.Region != "" || !i.RegionalProviderID {
 		return nil
 	}
-	// With several regions, a new Node or one with a legacy provider ID has its region in a label.
+	// If the provider ID has no region, because the Node is new or has a legacy provider ID, the region label decides.
 	if region := node.Labels[v1.LabelTopologyRegion]; region != "" && region != label.Value(i.Region) {
 		return fmt.Errorf("region %q by its label, expected %q: %w", region, i.Region, errOtherRegion)
 	}
@@ -43,19 +43,20 @@ func (i *Instances) ours(node *v1.Node) error {
 // managedNodes returns the Nodes that have a provider ID of this region.
 func (i *Instances) managedNodes() []*v1.Node {
 	return slices.DeleteFunc(slices.Clone(i.nodes()), func(node *v1.Node) bool {
-		return node.Spec.ProviderID == "" || i.ours(node) != nil
+		return node.Spec.ProviderID == "" || i.checkManaged(node) != nil
 	})
 }
 
-// candidateIDs returns the ids that the Node's server may have; the server is
-// deleted if none of them exists. It returns none when the server is unknown. The
-// Node is ours. A provider ID needs no call; else one shared list may be read.
+// candidateIDs returns the IDs that the server of a managed Node may have. If no server has any of them, the Node's
+// server was deleted. The result is empty if the server is unknown.
+//
+// For a Node with a provider ID, candidateIDs makes no API call. For any other Node it may read the shared server list.
 func (i *Instances) candidateIDs(ctx context.Context, node *v1.Node) ([]string, error) {
 	if node.Spec.ProviderID == "" {
-		server, err := i.match(ctx, node)
-		var several *ambiguousError
-		if errors.As(err, &several) {
-			return nil, nil // one of them exists, whichever it is
+		server, err := i.matchServer(ctx, node)
+		var ambiguous *ambiguousError
+		if errors.As(err, &ambiguous) {
+			return nil, nil // whichever of these servers is the Node's, it exists
 		}
 		if err != nil {
 			return nil, err
@@ -64,15 +65,15 @@ func (i *Instances) candidateIDs(ctx context.Context, node *v1.Node) ([]string, 
 			i.rememberMatch(node, server)
 		}
 	}
-	if id := i.knownServer(node); id != "" {
+	if id := i.knownServerID(node); id != "" {
 		return []string{id}, nil
 	}
-	return i.serverIDs(node, i.collectEvidence(i.nodes())), nil
+	return i.cachedCandidateIDs(node, i.collectUUIDEvidence(i.nodes())), nil
 }
 
-// match finds the server of a Node without a provider ID in the shared list, and in a newer one if only its name
-// matches.
-func (i *Instances) match(ctx context.Context, node *v1.Node) (*Server, error) {
+// matchServer finds the server of a Node without a provider ID in the shared list. If a server matches only by name, it
+// searches again in a newer list, because the cached list may be older than the Node's real server.
+func (i *Instances) matchServer(ctx context.Context, node *v1.Node) (*Server, error) {
 	listed, err := i.servers.Get(ctx, listCacheTTL)
 	if err != nil {
 		return nil, err
@@ -87,38 +88,41 @@ func (i *Instances) match(ctx context.Context, node *v1.Node) (*Server, error) {
 	return listed.find(node)
 }
 
-// serverIDs is identify without reading any list.
-func (i *Instances) serverIDs(node *v1.Node, e evidence) []string {
-	if id := i.knownServer(node); id != "" {
+// cachedCandidateIDs is like candidateIDs, but makes no API call. It uses the provider ID, an earlier match or, if the
+// evidence allows that, the Node's system UUID.
+func (i *Instances) cachedCandidateIDs(node *v1.Node, uuids systemUUIDEvidence) []string {
+	if id := i.knownServerID(node); id != "" {
 		return []string{id}
 	}
-	if node.Spec.ProviderID == "" && e.trusts(node) {
+	if node.Spec.ProviderID == "" && uuids.canIdentify(node) {
 		return nodeidentity.Of(node).FromSystemUUID
 	}
 	return nil
 }
 
-// knownServer returns the ID of the Node's server by provider ID, or as matched before; "" when not known or not ours.
-func (i *Instances) knownServer(node *v1.Node) string {
+// knownServerID returns the server ID in the Node's provider ID or, if the Node has none, the ID of the server that it
+// was last matched with. It returns "" if the server is unknown or this process does not manage the Node.
+func (i *Instances) knownServerID(node *v1.Node) string {
 	if node.Spec.ProviderID == "" {
 		i.mu.Lock()
 		defer i.mu.Unlock()
-		return i.matched[nodeKey(node)]
+		return i.matchedServers[nodeKey(node)]
 	}
-	if i.ours(node) != nil {
+	if i.checkManaged(node) != nil {
 		return ""
 	}
 	return nodeidentity.Of(node).FromProviderID
 }
 
-// rememberMatch keeps the match of a Node without a provider ID.
+// rememberMatch records the server of a Node that has no provider ID, so that its ID is still known after the server is
+// deleted.
 func (i *Instances) rememberMatch(node *v1.Node, server *Server) {
 	if node.Spec.ProviderID != "" {
 		return
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.matched[nodeKey(node)] = server.ID
+	i.matchedServers[nodeKey(node)] = server.ID
 }
 
 // readinessChanged returns when the status of the Node's Ready condition last changed.

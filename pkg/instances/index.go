@@ -6,21 +6,22 @@ import (
 	"unicode"
 )
 
-// serverIndex finds servers of one list by the identifiers in a Node. It points into the shared list, which nobody
-// modifies.
+// serverIndex indexes one list of servers by the identifiers that a Node has. Its pointers refer to the shared list,
+// which must not be modified.
 type serverIndex struct {
 	byID   map[string]*Server
 	byName map[string][]*Server
-	// byHost holds the same servers by Nova's hostname, or the hostnames that Nova derives from the name, and by their
-	// name in lower case. That is the guest's hostname, and so the name that the kubelet gives its Node.
-	byHost map[string][]*Server
+	// byHostname indexes the servers by each hostname that their guest may have, because the kubelet names its Node after
+	// that hostname. The keys are the server's name in lower case and the hostname that Nova reports or, if Nova reports
+	// none, the hostnames that it derives from the name.
+	byHostname map[string][]*Server
 }
 
 func indexServers(servers []Server) *serverIndex {
 	x := &serverIndex{
-		byID:   make(map[string]*Server, len(servers)),
-		byName: make(map[string][]*Server, len(servers)),
-		byHost: make(map[string][]*Server, len(servers)),
+		byID:       make(map[string]*Server, len(servers)),
+		byName:     make(map[string][]*Server, len(servers)),
+		byHostname: make(map[string][]*Server, len(servers)),
 	}
 	for i := range servers {
 		s := &servers[i]
@@ -31,21 +32,22 @@ func indexServers(servers []Server) *serverIndex {
 		x.byName[s.Name] = append(x.byName[s.Name], s)
 		hosts := []string{strings.ToLower(s.Name), strings.ToLower(s.Hostname)}
 		if s.Hostname == "" { // reported by Nova from microversion 2.90 on
-			hosts = append(hosts, hostNames(s.Name)...)
+			hosts = append(hosts, derivedHostnames(s.Name)...)
 		}
 		slices.Sort(hosts)
 		for _, host := range slices.Compact(hosts) {
 			if host != "" {
-				x.byHost[host] = append(x.byHost[host], s)
+				x.byHostname[host] = append(x.byHostname[host], s)
 			}
 		}
 	}
 	return x
 }
 
-// hostNames returns the hostnames that Nova may derive from a server name (nova/utils.py, sanitize_hostname): spaces
-// and underscores become dashes, dots too from Xena on, and characters that are invalid in a hostname are dropped.
-func hostNames(name string) []string {
+// derivedHostnames returns the hostnames that Nova may derive from a server name (nova/utils.py, sanitize_hostname).
+// Spaces and underscores become dashes, and so do dots since the Xena release. Characters that are invalid in a
+// hostname are dropped.
+func derivedHostnames(name string) []string {
 	const longest = 63
 	runes := []rune(name)
 	clean := strings.Map(func(r rune) rune {
@@ -69,15 +71,19 @@ func (i *serverIndex) has(id string) bool { return i.byID[id] != nil }
 // hasAny reports whether the list has a server with one of the ids.
 func (i *serverIndex) hasAny(ids []string) bool { return slices.ContainsFunc(ids, i.has) }
 
-// portIndex finds the ports of one list that carry a server's addresses.
+// portIndex indexes one list of ports, to find the ports that have a server's addresses.
 type portIndex struct {
-	byDevice  map[string][]Port // a server's own ports
-	byTrunk   map[string][]Port // subports by their parent port's id
-	byNetwork map[string][]Port // servers' own ports by network id
-	// networkNames are those of subports' networks, by ID, as far as they were read.
+	// byDevice has the ports that are attached to a server, keyed by the server's ID.
+	byDevice map[string][]Port
+	// byTrunk has the subports of a trunk, keyed by the ID of its parent port.
+	byTrunk map[string][]Port
+	// byNetwork has the same ports as byDevice, keyed by network ID.
+	byNetwork map[string][]Port
+	// networkNames has the names of the subports' networks, keyed by ID. It lacks those that were not read.
 	networkNames map[string]string
-	// known are the ServerIDs from before the list was read. It may lack the ports of other servers.
-	known []string
+	// queriedServerIDs is the result of Instances.ServerIDs just before the ports were listed. The list may lack the
+	// ports of any other server.
+	queriedServerIDs []string
 }
 
 func indexPorts(ports []Port) *portIndex {
@@ -98,9 +104,9 @@ func indexPorts(ports []Port) *portIndex {
 // look up network names of subports.
 func (i *portIndex) nics(server *Server, servers *serverIndex) []nic {
 	var result []nic
-	for _, own := range i.byDevice[server.ID] {
-		result = append(result, nic{network: networkOf(own, server), active: own.Active, fixedIPs: own.Addresses()})
-		for _, sub := range i.byTrunk[own.ID] {
+	for _, port := range i.byDevice[server.ID] {
+		result = append(result, nic{network: novaNetworkName(port, server), active: port.Active, fixedIPs: port.Addresses()})
+		for _, sub := range i.byTrunk[port.ID] {
 			result = append(result, nic{network: i.networkName(sub, servers), active: sub.Active, fixedIPs: sub.Addresses()})
 		}
 	}
@@ -109,19 +115,19 @@ func (i *portIndex) nics(server *Server, servers *serverIndex) []nic {
 
 // hasSubports reports whether the server has a trunk with subports.
 func (i *portIndex) hasSubports(server *Server) bool {
-	return slices.ContainsFunc(i.byDevice[server.ID], func(own Port) bool { return len(i.byTrunk[own.ID]) > 0 })
+	return slices.ContainsFunc(i.byDevice[server.ID], func(port Port) bool { return len(i.byTrunk[port.ID]) > 0 })
 }
 
-// networkName names a subport's network. Neutron's port shows only the id and
-// Nova's address map does not list subports, so a name that was not read is learned from any
-// server that has a port of its own there; "" when there is none.
+// networkName returns the name of a subport's network, or "" if it is unknown. A Neutron port has only the network's
+// ID, and Nova's address map omits subports. If the name was not read from Neutron, it is therefore taken from the
+// address map of any server that has a regular port on that network.
 func (i *portIndex) networkName(sub Port, servers *serverIndex) string {
 	if name := i.networkNames[sub.NetworkID]; name != "" {
 		return name
 	}
 	for _, p := range i.byNetwork[sub.NetworkID] {
 		if owner := servers.byID[p.DeviceID]; owner != nil {
-			if name := networkOf(p, owner); name != "" {
+			if name := novaNetworkName(p, owner); name != "" {
 				return name
 			}
 		}
@@ -129,8 +135,8 @@ func (i *portIndex) networkName(sub Port, servers *serverIndex) string {
 	return ""
 }
 
-// networkOf returns the network name under which Nova lists one of the port's addresses.
-func networkOf(p Port, owner *Server) string {
+// novaNetworkName returns the network name under which Nova lists one of the port's addresses.
+func novaNetworkName(p Port, owner *Server) string {
 	for _, a := range owner.Addresses {
 		if !a.Floating && slices.Contains(p.Addresses(), a.Address) {
 			return a.Network

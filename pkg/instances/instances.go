@@ -63,20 +63,20 @@ type Instances struct {
 	failover *failover
 
 	mu sync.Mutex
-	// matched is, by Node key, the server that a Node without a provider ID
-	// was last matched with.
-	matched    map[string]string
-	zones      map[string]string        // the zones of the servers when their labels were last up to date, by Node key
-	notFound   map[string]missingServer // by Node key
-	unmanaged  map[string]bool          // Nodes that are not ours, by Node key
-	subports   map[string][]nic         // as last seen, by Node key
-	lookups    map[string]serverLookup  // by server id
-	burst      lookupBurst
-	listTime   time.Duration // how long the last list of servers took
-	listLength int           // how many servers it had
-	readable   time.Time     // when the project was last seen to be readable
-	lastCount  serverCount
-	lastSweep  time.Time
+	// matchedServers has, for each Node without a provider ID, the ID of the server that it was last matched with. This
+	// map and the following ones are keyed by nodeKey, unless their comment says otherwise.
+	matchedServers map[string]string
+	zones          map[string]string        // the zones of the servers when their labels were last up to date, by Node key
+	notFound       map[string]missingServer // by Node key
+	unmanaged      map[string]bool          // Nodes that are not ours, by Node key
+	subports       map[string][]nic         // as last seen, by Node key
+	lookups        map[string]serverLookup  // by server id
+	burst          lookupBurst
+	listTime       time.Duration // how long the last list of servers took
+	listLength     int           // how many servers it had
+	readable       time.Time     // when the project was last seen to be readable
+	lastCount      serverCount
+	lastSweep      time.Time
 	// portsDenied is true while Neutron refuses to list ports.
 	portsDenied bool
 }
@@ -94,7 +94,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 		writer:          writer,
 		addressSelector: newAddressSelector(opts.Networking),
 		events:          telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
-		matched:         map[string]string{},
+		matchedServers:  map[string]string{},
 		zones:           map[string]string{},
 		notFound:        map[string]missingServer{},
 		unmanaged:       map[string]bool{},
@@ -116,8 +116,8 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 // ours, and Nodes whose server was never known, exist.
 func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, error) {
 	i.forgetDeletedNodes()
-	if err := i.ours(node); err != nil {
-		i.logForeign(ctx, node, err)
+	if err := i.checkManaged(node); err != nil {
+		i.logUnmanaged(ctx, node, err)
 		return true, nil
 	}
 	if awaitingDetach(node) {
@@ -148,8 +148,8 @@ func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, er
 // InstanceShutdown reports whether the Node's server is off for good; see
 // isShutdown. It shares its call with InstanceExists, and passes the server on to failover.
 func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, error) {
-	if err := i.ours(node); err != nil {
-		i.logForeign(ctx, node, err)
+	if err := i.checkManaged(node); err != nil {
+		i.logUnmanaged(ctx, node, err)
 		return false, nil
 	}
 	if awaitingDetach(node) {
@@ -188,15 +188,16 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 	return seen.server != nil, nil
 }
 
-// logForeign logs, once for each Node, why it is not ours.
-func (i *Instances) logForeign(ctx context.Context, node *v1.Node, why error) {
+// logUnmanaged logs why this process does not manage a Node, and counts the Node in a metric. It does so once for each
+// Node.
+func (i *Instances) logUnmanaged(ctx context.Context, node *v1.Node, reason error) {
 	i.mu.Lock()
-	known := i.unmanaged[nodeKey(node)]
+	logged := i.unmanaged[nodeKey(node)]
 	i.unmanaged[nodeKey(node)] = true
 	i.mu.Unlock()
-	if !known {
+	if !logged {
 		meters.alone.Inc()
-		klog.FromContext(ctx).Info("Ignoring a node that this cloud provider does not manage", "node", node.Name, "reason", why.Error())
+		klog.FromContext(ctx).Info("Ignoring a node that this cloud provider does not manage", "node", node.Name, "reason", reason.Error())
 	}
 }
 
@@ -208,7 +209,8 @@ func (i *Instances) event(ctx context.Context, node *v1.Node, e event, format st
 	}
 }
 
-// nodeKey identifies a Node; a later one of the same name has another key.
+// nodeKey returns the key of a Node in this package's maps. It is the UID, so a Node that is recreated with the same
+// name gets a different key.
 func nodeKey(node *v1.Node) string {
 	if node.UID != "" {
 		return string(node.UID)

@@ -69,7 +69,7 @@ func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 		klog.FromContext(ctx).Error(err, "Cannot list ports; new nodes get only the addresses that Nova reports, without trunk subports")
 	}
 	index := indexPorts(ports)
-	index.known = known
+	index.queriedServerIDs = known
 	index.networkNames = i.readSubportNetworkNames(ctx, ports)
 	return index, nil
 }
@@ -83,7 +83,7 @@ func (i *Instances) ServerIDs() []string {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return slices.AppendSeq(ids, maps.Values(i.matched))
+	return slices.AppendSeq(ids, maps.Values(i.matchedServers))
 }
 
 // serversAreCrowded reports whether the last list had so many servers of others that one GET for each Node costs less.

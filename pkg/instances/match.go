@@ -23,22 +23,24 @@ func (e *ambiguousError) Error() string {
 	return fmt.Sprintf("%d servers match the name of node %s: %s", len(e.ids), e.node, strings.Join(e.ids, ", "))
 }
 
-// find looks for the Node's server in the list: by system UUID and provider ID, as
-// nodeidentity says; else by exact name; else by hostname, without regard to case. A server with the exact
-// name does not displace one that has the hostname and an address of the Node.
-// nil means not in this list, which does not mean that there is none.
+// find returns the Node's server from the list. It searches by system UUID and provider ID (see package nodeidentity),
+// then by exact name, and then by hostname, ignoring case. A server that has both the hostname and one of the Node's
+// addresses is preferred to one that has only the exact name.
+//
+// find returns nil if the server is not in this list, which does not prove that it does not exist. It returns an
+// *ambiguousError if several servers match equally well.
 func (i *serverIndex) find(node *v1.Node) (*Server, error) {
 	if id := nodeidentity.Of(node).Server(i.has); id != "" {
 		return i.byID[id], nil
 	}
-	named, hosts := i.byName[node.Name], i.byHost[strings.ToLower(node.Name)]
-	mine := nodeIPs(node)
-	hasNodeIP := func(s *Server) bool { return hasAny(s, mine) }
-	onlyHostFits := slices.ContainsFunc(hosts, hasNodeIP) && !slices.ContainsFunc(named, hasNodeIP)
-	if len(named) == 0 || onlyHostFits {
-		return choose(node, hosts)
+	nameMatches, hostnameMatches := i.byName[node.Name], i.byHostname[strings.ToLower(node.Name)]
+	ownIPs := nodeIPs(node)
+	hasNodeIP := func(s *Server) bool { return hasAnyIP(s, ownIPs) }
+	onlyHostnameMatchHasIP := slices.ContainsFunc(hostnameMatches, hasNodeIP) && !slices.ContainsFunc(nameMatches, hasNodeIP)
+	if len(nameMatches) == 0 || onlyHostnameMatchHasIP {
+		return pickCandidate(node, hostnameMatches)
 	}
-	return choose(node, named)
+	return pickCandidate(node, nameMatches)
 }
 
 // bySystemUUID returns the server that the Node's kubelet reports running on, or nil if no server in the list has its
@@ -52,30 +54,32 @@ func (i *serverIndex) bySystemUUID(node *v1.Node) *Server {
 	return nil
 }
 
-// systemUUIDDiffers reports whether the Node's system UUID matches none of the servers.
-func systemUUIDDiffers(node *v1.Node, servers []string) bool {
+// systemUUIDDiffers reports whether the Node has a valid system UUID that matches none of the server IDs.
+func systemUUIDDiffers(node *v1.Node, candidates []string) bool {
 	ids := nodeidentity.Of(node).FromSystemUUID
-	return len(ids) > 0 && !slices.ContainsFunc(servers, func(id string) bool { return slices.Contains(ids, id) })
+	return len(ids) > 0 && !slices.ContainsFunc(candidates, func(id string) bool { return slices.Contains(ids, id) })
 }
 
-// matchesNameOnly reports whether a server matches the Node's name but not its system UUID. If the list is older than
-// the Node's own server, such a server belongs to another cluster in the project.
+// matchesNameOnly reports whether the server that was found for a Node without a provider ID does not match the Node's
+// system UUID. Such a server may belong to another cluster in the project, if the list was read before the Node's own
+// server was created.
 func matchesNameOnly(node *v1.Node, found *Server) bool {
 	return found != nil && node.Spec.ProviderID == "" && systemUUIDDiffers(node, []string{found.ID})
 }
 
-// choose takes the only candidate; among several, the only one that is not
-// soft-deleted; else the only one that has an address of the Node.
-func choose(node *v1.Node, candidates []*Server) (*Server, error) {
+// pickCandidate selects the Node's server among the servers that have its name. It prefers servers that are not
+// soft-deleted, and among those the ones that have an address of the Node. It returns nil if there is no candidate, and
+// an *ambiguousError if more than one remains.
+func pickCandidate(node *v1.Node, candidates []*Server) (*Server, error) {
 	if len(candidates) == 0 {
 		return nil, nil
 	}
-	if living := filter(candidates, func(s *Server) bool { return s.Status != statusSoftDeleted }); len(living) > 0 {
-		candidates = living
+	if notDeleted := filterServers(candidates, func(s *Server) bool { return s.Status != statusSoftDeleted }); len(notDeleted) > 0 {
+		candidates = notDeleted
 	}
 	if len(candidates) > 1 {
-		mine := nodeIPs(node)
-		if matching := filter(candidates, func(s *Server) bool { return hasAny(s, mine) }); len(matching) > 0 {
+		ownIPs := nodeIPs(node)
+		if matching := filterServers(candidates, func(s *Server) bool { return hasAnyIP(s, ownIPs) }); len(matching) > 0 {
 			candidates = matching
 		}
 	}
@@ -90,7 +94,7 @@ func choose(node *v1.Node, candidates []*Server) (*Server, error) {
 	return nil, &ambiguousError{node: node.Name, ids: ids}
 }
 
-func filter(servers []*Server, keep func(*Server) bool) []*Server {
+func filterServers(servers []*Server, keep func(*Server) bool) []*Server {
 	var kept []*Server
 	for _, s := range servers {
 		if keep(s) {
@@ -115,7 +119,7 @@ func nodeIPs(node *v1.Node) map[netip.Addr]bool {
 	return ips
 }
 
-func hasAny(s *Server, ips map[netip.Addr]bool) bool {
+func hasAnyIP(s *Server, ips map[netip.Addr]bool) bool {
 	return slices.ContainsFunc(s.Addresses, func(a Address) bool {
 		addr, err := netip.ParseAddr(a.Address)
 		return err == nil && ips[addr.Unmap()]

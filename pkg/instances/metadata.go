@@ -37,8 +37,8 @@ const (
 // without addresses makes it skip the Node.
 func (i *Instances) InstanceMetadata(ctx context.Context, node *v1.Node) (*cloudprovider.InstanceMetadata, error) {
 	i.forgetDeletedNodes()
-	if err := i.ours(node); err != nil {
-		i.logForeign(ctx, node, err)
+	if err := i.checkManaged(node); err != nil {
+		i.logUnmanaged(ctx, node, err)
 		if nodestate.Uninitialized(node) {
 			return nil, nil
 		}
@@ -180,7 +180,7 @@ func (i *Instances) metadataOfUnreachable(node *v1.Node, server *Server) (*cloud
 // nics returns the server's interfaces from a port list at most maxAge old.
 func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Duration) ([]nic, error) {
 	ports, err := i.ports.Get(ctx, maxAge)
-	if err == nil && len(ports.byDevice[server.ID]) == 0 && !slices.Contains(ports.known, server.ID) {
+	if err == nil && len(ports.byDevice[server.ID]) == 0 && !slices.Contains(ports.queriedServerIDs, server.ID) {
 		ports, err = i.ports.Get(ctx, 0)
 	}
 	if err != nil {

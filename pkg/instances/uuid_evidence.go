@@ -7,20 +7,21 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// evidence shows whether the system UUIDs of this cluster's Nodes are the UUIDs of their servers.
-type evidence struct{ confirmed, contradicted bool }
+// systemUUIDEvidence records whether the system UUIDs that kubelets report in this cluster equal the IDs of their
+// servers. confirmed is true if they do for at least one Node, and contradicted if they differ for at least one.
+type systemUUIDEvidence struct{ confirmed, contradicted bool }
 
-// collectEvidence gathers the evidence of all Nodes.
-func (i *Instances) collectEvidence(nodes []*v1.Node) evidence {
-	var e evidence
+// collectUUIDEvidence compares the system UUID of each Node whose server is known with the ID of that server.
+func (i *Instances) collectUUIDEvidence(nodes []*v1.Node) systemUUIDEvidence {
+	var e systemUUIDEvidence
 	for _, node := range nodes {
-		claimed := nodeidentity.Of(node).FromSystemUUID
-		if len(claimed) == 0 {
+		fromUUID := nodeidentity.Of(node).FromSystemUUID
+		if len(fromUUID) == 0 {
 			continue
 		}
-		switch i.knownServer(node) {
+		switch i.knownServerID(node) {
 		case "":
-		case claimed[0], claimed[len(claimed)-1]:
+		case fromUUID[0], fromUUID[len(fromUUID)-1]:
 			e.confirmed = true
 		default:
 			e.contradicted = true
@@ -29,15 +30,16 @@ func (i *Instances) collectEvidence(nodes []*v1.Node) evidence {
 	return e
 }
 
-// trusts reports whether a Node that was never matched with a server may be judged by its system UUID alone. This is
-// for the Node whose server was deleted before they could be matched, or before a restart: without it such a Node would
-// stay forever. A wrong "yes" would remove a Node whose system UUID never was a Nova UUID (bare metal, another cloud),
-// so all must hold:
+// canIdentify reports whether the system UUID alone may identify the server of a Node that was never matched with one.
+// Without this, a Node would stay forever if its server was deleted before the match, or before this process started.
 //
-//   - the kubelet is silent (Ready is Unknown): a kubelet that reports is running somewhere;
-//   - no Node with a known server contradicts that system UUIDs are servers' UUIDs;
-//   - some Node confirms it, or the Node was never initialized: it waits for
-//     an external cloud provider, and no pod without a toleration for the taint runs there.
-func (e evidence) trusts(node *v1.Node) bool {
+// A wrong result of true would delete a Node whose system UUID never was a Nova ID, as on bare metal or in another
+// cloud. All of these conditions must therefore hold:
+//
+//   - The kubelet has stopped reporting (Ready is Unknown). A kubelet that reports is running somewhere.
+//   - No Node with a known server has a system UUID that differs from the server's ID.
+//   - Another Node has a system UUID that equals its server's ID, or this Node was never initialized. An uninitialized
+//     Node still waits for its cloud provider, and runs only pods that tolerate that taint.
+func (e systemUUIDEvidence) canIdentify(node *v1.Node) bool {
 	return nodestate.Unreachable(node) && !e.contradicted && (e.confirmed || nodestate.Uninitialized(node))
 }
