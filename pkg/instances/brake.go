@@ -12,109 +12,127 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// toleratedMissing is how many servers may always be missing, however few Nodes
-// there are: a small cluster must be able to lose nodes.
-const toleratedMissing = 3
+// minBrakeLimit is the number of servers that may be missing before the brake blocks deletions, regardless of the
+// percentage. Without it, a small cluster could not remove the Node of any deleted server.
+const minBrakeLimit = 3
 
-// sweepPeriod is how often the state of deleted Nodes is dropped.
-const sweepPeriod = 30 * time.Second
+// prunePeriod is how often the state of deleted Nodes is dropped.
+const prunePeriod = 30 * time.Second
 
-// serverCount compares the known Nodes with one list of servers. The brake uses it instead of the servers that were not
-// found: when many servers vanish their Nodes turn NotReady one after another, and the first few would be removed
-// before the others are noticed. A list may lack servers that exist (an unreachable cell), but that is an equally good
-// reason to keep the Nodes.
+// serverCount is the result of comparing the Nodes with one list of servers. It is the input of the deletion brake
+// (--node-deletion-brake), which blocks all Node deletions while too many servers are missing.
+//
+// The brake counts the servers that are missing from a list, and not the 404 responses: when many servers vanish, their
+// Nodes become NotReady one after another, and the first few would be deleted before the others are noticed. A list may
+// also lack servers that exist, for example those of an unreachable cell, but that is an equally good reason to keep
+// the Nodes.
 type serverCount struct {
-	of             *serverIndex
-	at             time.Time
+	list      *serverIndex
+	countedAt time.Time
+	// known counts the Nodes whose server ID is known, and missing those of them whose server is not in the list. Neither
+	// includes the Nodes that were scaled down on purpose.
 	known, missing int
-	// reporting counts the Nodes with a missing server whose kubelets still report, so they are running somewhere.
-	reporting int
-	percent   int
+	// missingButReady counts the Nodes that are Ready although their server is not in the list. They must be running
+	// somewhere.
+	missingButReady int
+	// percent is the value of --node-deletion-brake.
+	percent int
 }
 
-// limit is how many servers may be missing before the brake holds.
-func (s serverCount) limit() int { return max(toleratedMissing, s.known*s.percent/100) }
+// limit returns how many servers may be missing before the brake blocks deletions.
+func (s serverCount) limit() int { return max(minBrakeLimit, s.known*s.percent/100) }
 
-// held reports whether the brake holds, so that no Node is removed.
-func (s serverCount) held() bool { return s.percent > 0 && (s.missing > s.limit() || s.wrongProject()) }
+// blocksDeletion reports whether the brake is engaged, in which case no Node is deleted.
+func (s serverCount) blocksDeletion() bool {
+	return s.percent > 0 && (s.missing > s.limit() || s.listIsOfOtherProject())
+}
 
-// wrongProject reports whether the list is that of another project: it has none of the cluster's servers, although some
-// of them are running. Credentials of another project can read that project without errors, and a cluster of a few
-// nodes is too small for the limit.
-func (s serverCount) wrongProject() bool { return s.missing == s.known && s.reporting > 0 }
+// listIsOfOtherProject reports whether the list has none of the cluster's servers although some Nodes are Ready, which
+// suggests that the credentials belong to another project. This needs its own check, because such credentials cause no
+// errors, and a cluster of a few nodes never exceeds the limit.
+func (s serverCount) listIsOfOtherProject() bool {
+	return s.missing == s.known && s.missingButReady > 0
+}
 
-// countServers counts the servers missing in the list, at most once in
-// lookupAge for the same list.
+// countServers counts the Nodes whose servers are missing from the list, and updates the brake's metrics. The result
+// for a list is cached for lookupCacheTTL.
 func (i *Instances) countServers(listed *serverIndex) serverCount {
 	i.mu.Lock()
 	last := i.lastCount
 	i.mu.Unlock()
-	if last.of == listed && time.Since(last.at) <= lookupAge {
+	if last.list == listed && time.Since(last.countedAt) <= lookupCacheTTL {
 		return last
 	}
-	now := serverCount{of: listed, at: time.Now(), percent: i.BrakePercent}
+	count := serverCount{list: listed, countedAt: time.Now(), percent: i.BrakePercent}
 	nodes := i.nodes()
-	systemUUIDEvidence := i.collectUUIDEvidence(nodes)
+	uuids := i.collectUUIDEvidence(nodes)
 	var absent []*v1.Node
 	for _, node := range nodes {
-		ids := i.cachedCandidateIDs(node, systemUUIDEvidence)
-		if len(ids) == 0 || abandoned(node) {
+		ids := i.cachedCandidateIDs(node, uuids)
+		if len(ids) == 0 || unreachableBeforeInit(node) {
 			continue
 		}
-		now.known++
+		count.known++
 		if listed.hasAny(ids) || listed.bySystemUUID(node) != nil {
 			continue
 		}
 		absent = append(absent, node)
 		if nodestate.Ready(node) {
-			now.reporting++
+			count.missingButReady++
 		}
 	}
-	expected := scaledDown(absent, now.known)
-	now.known, now.missing = now.known-expected, len(absent)-expected
-	meters.missing.Set(float64(now.missing))
-	if now.percent > 0 {
-		meters.limit.Set(float64(now.limit()))
+	intended := countScaledDown(absent, count.known)
+	count.known, count.missing = count.known-intended, len(absent)-intended
+	meters.missing.Set(float64(count.missing))
+	if count.percent > 0 {
+		meters.limit.Set(float64(count.limit()))
 	} else {
 		meters.limit.Set(-1)
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.lastCount = now
-	return now
+	i.lastCount = count
+	return count
 }
 
-// scaledDown returns how many of the Nodes with absent servers were removed on purpose. If all known servers are absent,
-// the list may be that of another project or region, and a cordon is not enough evidence.
-func scaledDown(absent []*v1.Node, known int) int {
+// countScaledDown returns how many of the absent Nodes, whose servers are not in the list, were removed on purpose:
+// they are cordoned or marked for removal.
+//
+// If the servers of all known Nodes are absent, the list may be that of another project or region, and a cordon is not
+// enough evidence. The result is then 0, unless every Node is both marked for removal and unreachable.
+func countScaledDown(absent []*v1.Node, known int) int {
 	mayExist := func(node *v1.Node) bool { return !nodestate.MarkedForRemoval(node) || !nodestate.Unreachable(node) }
 	if len(absent) == known && slices.ContainsFunc(absent, mayExist) {
 		return 0
 	}
 	count := 0
 	for _, node := range absent {
-		if leaving(node) {
+		if cordonedOrMarkedForRemoval(node) {
 			count++
 		}
 	}
 	return count
 }
 
-// leaving reports whether the Node is cordoned or marked for removal.
-func leaving(node *v1.Node) bool { return node.Spec.Unschedulable || nodestate.MarkedForRemoval(node) }
+// cordonedOrMarkedForRemoval reports whether the Node is cordoned, is being deleted, or has an autoscaler's removal
+// taint.
+func cordonedOrMarkedForRemoval(node *v1.Node) bool {
+	return node.Spec.Unschedulable || nodestate.MarkedForRemoval(node)
+}
 
-// abandoned reports whether the kubelet fell silent before its Node was initialized. Such a Node has never served, so
-// the brake does not count it.
-func abandoned(node *v1.Node) bool {
+// unreachableBeforeInit reports whether the kubelet stopped reporting before its Node was initialized. Such a Node has
+// never run a regular workload, so the brake does not count it.
+func unreachableBeforeInit(node *v1.Node) bool {
 	return nodestate.Uninitialized(node) && nodestate.Unreachable(node)
 }
 
-// recount counts again while servers are missing: they may be back, or their Nodes may have been removed.
-func (i *Instances) recount(ctx context.Context) {
+// recountMissingServers repeats the count for as long as servers are missing, to keep the metrics current. The servers
+// may have reappeared, or their Nodes may have been deleted.
+func (i *Instances) recountMissingServers(ctx context.Context) {
 	i.mu.Lock()
 	last := i.lastCount
 	i.mu.Unlock()
-	if last.missing == 0 || time.Since(last.at) < listCacheTTL {
+	if last.missing == 0 || time.Since(last.countedAt) < listCacheTTL {
 		return
 	}
 	listed, err := i.servers.Get(ctx, listCacheTTL)
@@ -125,19 +143,19 @@ func (i *Instances) recount(ctx context.Context) {
 	i.countServers(listed)
 }
 
-// recordHeld records an event that the brake keeps this Node.
-func (i *Instances) recordHeld(ctx context.Context, node *v1.Node, s serverCount) {
-	if s.wrongProject() {
-		i.event(ctx, node, eventHeld,
+// warnDeletionHeld records an event that explains why the brake blocks the deletion of this Node.
+func (i *Instances) warnDeletionHeld(ctx context.Context, node *v1.Node, count serverCount) {
+	if count.listIsOfOtherProject() {
+		i.event(ctx, node, eventDeletionHeld,
 			"None of the servers of %d nodes is in the project, but %d of these nodes are Ready, so no node is "+
 				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, %s.",
-			s.known, s.reporting, removalAdvice(node))
+			count.known, count.missingButReady, removalAdvice(node))
 		return
 	}
-	i.event(ctx, node, eventHeld,
+	i.event(ctx, node, eventDeletionHeld,
 		"The servers of %d of %d nodes are missing at once, which exceeds the limit of %d, so no node is "+
 			"removed. If they were deleted, raise --node-deletion-brake (currently %d%%), or %s.",
-		s.missing, s.known, s.limit(), s.percent, removalAdvice(node))
+		count.missing, count.known, count.limit(), count.percent, removalAdvice(node))
 }
 
 // removalAdvice returns the steps that remove the Node of a deleted server. The taint comes first, because it releases
@@ -151,13 +169,13 @@ func removalAdvice(node *v1.Node) string {
 		"wait until kubectl get volumeattachments no longer lists the node, and then " + remove
 }
 
-// forgetDeletedNodes removes the state of deleted Nodes and old lookups, every sweepPeriod.
-// No Nodes at all means that the informer has not listed them yet.
+// forgetDeletedNodes drops the state of deleted Nodes and the expired lookups, at most once in each prunePeriod. It
+// does nothing while there are no Nodes at all, because the informer has then not listed them yet.
 func (i *Instances) forgetDeletedNodes() {
 	i.mu.Lock()
-	due := time.Since(i.lastSweep) >= sweepPeriod
+	due := time.Since(i.lastPrune) >= prunePeriod
 	if due {
-		i.lastSweep = time.Now()
+		i.lastPrune = time.Now()
 	}
 	i.mu.Unlock()
 	if !due {
@@ -167,17 +185,17 @@ func (i *Instances) forgetDeletedNodes() {
 	if len(nodes) == 0 {
 		return
 	}
-	living := make(map[string]bool, len(nodes))
+	existing := make(map[string]bool, len(nodes))
 	for _, node := range nodes {
-		living[nodeKey(node)] = true
+		existing[nodeKey(node)] = true
 	}
-	i.failover.retain(living)
+	i.failover.retain(existing)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	maps.DeleteFunc(i.matchedServers, func(key, _ string) bool { return !living[key] })
-	maps.DeleteFunc(i.zones, func(key, _ string) bool { return !living[key] })
-	maps.DeleteFunc(i.notFound, func(key string, _ missingServer) bool { return !living[key] })
-	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !living[key] })
-	maps.DeleteFunc(i.subports, func(key string, _ []nic) bool { return !living[key] })
-	maps.DeleteFunc(i.lookups, func(_ string, seen serverLookup) bool { return time.Since(seen.at) > lookupAge })
+	maps.DeleteFunc(i.matchedServers, func(key, _ string) bool { return !existing[key] })
+	maps.DeleteFunc(i.zones, func(key, _ string) bool { return !existing[key] })
+	maps.DeleteFunc(i.notFound, func(key string, _ notFoundStreak) bool { return !existing[key] })
+	maps.DeleteFunc(i.unmanaged, func(key string, _ bool) bool { return !existing[key] })
+	maps.DeleteFunc(i.subports, func(key string, _ []nic) bool { return !existing[key] })
+	maps.DeleteFunc(i.lookups, func(_ string, lookup serverLookup) bool { return time.Since(lookup.requested) > lookupCacheTTL })
 }

@@ -19,12 +19,12 @@ const earlyCheckPeriod = time.Second
 func (i *Instances) checkEarly(ctx context.Context) {
 	missing := map[string]bool{}
 	for _, node := range i.nodes() {
-		recent := time.Since(readinessChanged(node)).Abs() < i.gap()
+		recent := time.Since(readinessChanged(node)).Abs() < i.notFoundInterval()
 		if recent && i.releaseIfGone(ctx, node) {
 			missing[i.knownServerID(node)] = true
 		}
 	}
-	if len(missing) == 0 || poll.Sleep(ctx, i.gap()) != nil {
+	if len(missing) == 0 || poll.Sleep(ctx, i.notFoundInterval()) != nil {
 		return
 	}
 	for _, node := range i.nodes() {
@@ -45,7 +45,7 @@ func (i *Instances) releaseIfGone(ctx context.Context, node *v1.Node) bool {
 	if id == "" || !holdsVolumes || !nodestate.Unreachable(node) {
 		return false
 	}
-	gone, err := i.gone(ctx, node, []string{id})
+	gone, err := i.isServerDeleted(ctx, node, []string{id})
 	if gone {
 		_, err = i.releaseVolumes(ctx, node)
 	}

@@ -19,7 +19,7 @@ func declare(e telemetry.Event) event {
 }
 
 var (
-	eventHeld = declare(telemetry.Event{
+	eventDeletionHeld = declare(telemetry.Event{
 		Reason: "NodeDeletionHeld", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
 		Meaning: "So many servers are missing that Underlay has stopped removing Nodes.",
 		Advice:  "See [Troubleshooting nodes](../how-to/routes-do-not-work.md#nodedeletionheld-a-deleted-servers-node-remains).",

@@ -11,99 +11,102 @@ import (
 )
 
 const (
-	// minGap is the minimum time between the two 404s that prove a server gone.
-	minGap = 4 * time.Second
-	// notFoundExpiry is how long after the last 404 the next one counts as a first one again: the Node may have been
-	// healthy in between.
+	// minNotFoundInterval is the minimum time between the two 404 responses that prove that a server is deleted.
+	minNotFoundInterval = 4 * time.Second
+	// notFoundExpiry is how long a 404 response is remembered, unless three periods of the node lifecycle controller are
+	// longer. A 404 that comes later starts a new streak, because the Node may have been healthy in between.
 	notFoundExpiry = 5 * time.Minute
 )
 
-// missingServer has the times of the first and last 404 for a Node's server.
-type missingServer struct{ first, last time.Time }
+// notFoundStreak has the times of the first and the last of consecutive 404 responses for a Node's server.
+type notFoundStreak struct{ first, last time.Time }
 
-// gone reports whether the Node's server is proven to be deleted. A wrong true
-// deletes a Node and lets its pods run twice, so all of this must hold:
+// isServerDeleted reports whether the Node's server is proven to be deleted. A wrong result of true deletes the Node
+// and lets its pods run twice, so all of these conditions must hold:
 //
-//   - GET /servers/{id} said 404 twice, a lifecycle period apart, with no
-//     other answer or error in between: a cloud in trouble answers 404 too.
-//   - After each, the project could still be read: 404 is also returned for
-//     credentials that were moved to another project.
-//   - A fresh list does not show the server, nor another one that is the Node's: the
-//     one on which its kubelet runs or, without a provider ID, one that has its name.
-//   - The brake is off.
+//   - GET /servers/{id} returned 404 twice, about one period of the node lifecycle controller apart, with no other
+//     response or error in between. One 404 is not enough, because a failing cloud returns it too.
+//   - The project was readable after each 404. Nova also returns 404 if the credentials were moved to another project.
+//   - A fresh server list contains neither the server nor a replacement for it. A replacement is the server that the
+//     kubelet runs on or, for a Node without a provider ID, a server with the Node's name.
+//   - The deletion brake does not block deletions (see serverCount).
 //
-// An error leaves the result undecided and discards the first 404.
-func (i *Instances) gone(ctx context.Context, node *v1.Node, ids []string) (bool, error) {
+// If the GET or the check of the project fails, the earlier 404 is discarded. If the server exists, isServerDeleted
+// removes this package's out-of-service taint, unless failover still needs it.
+func (i *Instances) isServerDeleted(ctx context.Context, node *v1.Node, ids []string) (bool, error) {
 	key := nodeKey(node)
-	seen, err := i.lookUpAny(ctx, ids)
+	lookup, err := i.lookUpAny(ctx, ids)
 	if err != nil {
 		i.clearNotFound(key)
 		return false, err
 	}
-	if seen.server != nil {
+	if lookup.server != nil {
 		i.clearNotFound(key)
-		i.events.Reset(node, eventHeld.Reason)
-		if i.failover.keepsTaint(seen.server) {
+		i.events.Reset(node, eventDeletionHeld.Reason)
+		if i.failover.keepsTaint(lookup.server) {
 			return false, nil
 		}
 		return false, i.backInService(ctx, node)
 	}
-	if seen.held != nil {
-		i.recordHeld(ctx, node, *seen.held)
+	if lookup.heldByBrake != nil {
+		i.warnDeletionHeld(ctx, node, *lookup.heldByBrake)
 		return false, nil
 	}
 	if err := i.confirmReadable(ctx); err != nil {
 		i.clearNotFound(key)
 		return false, err
 	}
-	since, proven := i.recordNotFound(key, seen.at)
+	since, proven := i.recordNotFound(key, lookup.requested)
 	if !proven {
 		klog.FromContext(ctx).V(2).Info("Server not found; the node is kept until the deletion is confirmed", "node", node.Name, "server", ids[0], "since", since)
 		return false, nil
 	}
-	return i.confirmGone(ctx, node, ids, since)
+	return i.confirmDeletedInList(ctx, node, ids, since)
 }
 
-// confirmGone compares with a new server list before the Node is reported as gone.
-func (i *Instances) confirmGone(ctx context.Context, node *v1.Node, ids []string, since time.Time) (bool, error) {
-	// A recreated machine is in an older list, too.
-	if known, ok := i.servers.Peek(listCacheTTL); ok && node.Spec.ProviderID != "" && !known.hasAny(ids) {
-		if running := known.bySystemUUID(node); running != nil {
-			return false, i.keepReplaced(ctx, node, running)
+// confirmDeletedInList makes the final checks of isServerDeleted, which need a fresh server list. since is the time of
+// the first 404 response.
+func (i *Instances) confirmDeletedInList(ctx context.Context, node *v1.Node, ids []string, since time.Time) (bool, error) {
+	// If a cached list already shows that the kubelet runs on a replacement server, no fresh list is needed.
+	if cached, ok := i.servers.Peek(listCacheTTL); ok && node.Spec.ProviderID != "" && !cached.hasAny(ids) {
+		if running := cached.bySystemUUID(node); running != nil {
+			return false, i.keepNodeOfReplacedServer(ctx, node, running)
 		}
 	}
-	listed, err := i.servers.Get(ctx, minGap)
+	listed, err := i.servers.Get(ctx, minNotFoundInterval)
 	if err != nil {
 		return false, err
 	}
 	if listed.hasAny(ids) {
-		return false, nil // Nova contradicts itself: ask again next period
+		return false, nil // the list contradicts the 404, so check again in the next period
 	}
-	another, err := listed.find(node)
+	replacement, err := listed.find(node)
 	var ambiguous *ambiguousError
 	if errors.As(err, &ambiguous) {
 		return false, nil
 	}
-	if another != nil {
-		return false, i.keepReplaced(ctx, node, another)
+	if replacement != nil {
+		return false, i.keepNodeOfReplacedServer(ctx, node, replacement)
 	}
 	count := i.countServers(listed)
-	if count.held() {
-		i.recordHeld(ctx, node, count)
+	if count.blocksDeletion() {
+		i.warnDeletionHeld(ctx, node, count)
 		return false, nil
 	}
 	klog.FromContext(ctx).Info("Server is gone; its node will be removed", "node", node.Name, "server", ids[0], "missingSince", since)
 	return true, nil
 }
 
-// keepReplaced keeps a Node that runs on a different server than the one in its provider ID, and records an event.
-func (i *Instances) keepReplaced(ctx context.Context, node *v1.Node, server *Server) error {
-	i.recordReplaced(ctx, node, server)
+// keepNodeOfReplacedServer handles a Node that runs on a different server than the one in its provider ID. It records
+// an event, and removes this package's out-of-service taint.
+func (i *Instances) keepNodeOfReplacedServer(ctx context.Context, node *v1.Node, server *Server) error {
+	i.warnIfServerReplaced(ctx, node, server)
 	return i.backInService(ctx, node)
 }
 
-// recordReplaced records an event if the provider ID names another server than the Node's.
-func (i *Instances) recordReplaced(ctx context.Context, node *v1.Node, server *Server) {
+// warnIfServerReplaced records an event if the Node's provider ID names a server other than the one that the Node runs
+// on.
+func (i *Instances) warnIfServerReplaced(ctx context.Context, node *v1.Node, server *Server) {
 	if named := i.knownServerID(node); node.Spec.ProviderID != "" && named != server.ID {
 		i.event(ctx, node, eventReplaced,
 			"This node runs on server %s, but its provider ID names its previous server %s. Drain the node, wait until its volumes are detached, run kubectl delete node %s, delete its remaining pods, remove /etc/cni/net.d/10-containerd-net.conflist on the machine, then restart its kubelet.",
@@ -111,17 +114,18 @@ func (i *Instances) recordReplaced(ctx context.Context, node *v1.Node, server *S
 	}
 }
 
-// recordNotFound stores a 404, and returns the time of the first 404 in a row and whether that is long enough.
+// recordNotFound adds a 404 response to the Node's streak. It returns the time of the streak's first 404, and whether
+// the streak has lasted long enough to prove that the server is deleted.
 func (i *Instances) recordNotFound(key string, at time.Time) (time.Time, bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	s, known := i.notFound[key]
-	if !known || at.Sub(s.last) > max(notFoundExpiry, 3*i.MonitorPeriod) {
-		s = missingServer{first: at}
+	streak, known := i.notFound[key]
+	if !known || at.Sub(streak.last) > max(notFoundExpiry, 3*i.MonitorPeriod) {
+		streak = notFoundStreak{first: at}
 	}
-	s.last = at
-	i.notFound[key] = s
-	return s.first, at.Sub(s.first) >= i.gap()
+	streak.last = at
+	i.notFound[key] = streak
+	return streak.first, at.Sub(streak.first) >= i.notFoundInterval()
 }
 
 // clearNotFound forgets the 404s of a Node.
@@ -131,14 +135,17 @@ func (i *Instances) clearNotFound(key string) {
 	delete(i.notFound, key)
 }
 
-// gap returns the minimum time between the two 404s: one period minus a margin for its jitter.
-func (i *Instances) gap() time.Duration { return max(minGap, i.MonitorPeriod*4/5) }
+// notFoundInterval returns the minimum time between the two 404 responses. It is one period of the node lifecycle
+// controller minus a margin for jitter, but at least minNotFoundInterval.
+func (i *Instances) notFoundInterval() time.Duration {
+	return max(minNotFoundInterval, i.MonitorPeriod*4/5)
+}
 
-// confirmReadable returns nil when the project was readable within lookupAge, which is less than the gap: so between
-// two 404s there is always one such check.
+// confirmReadable returns an error if the project cannot be read. A successful check is cached for lookupCacheTTL. That
+// is shorter than notFoundInterval, so the project is always checked again between two 404 responses.
 func (i *Instances) confirmReadable(ctx context.Context) error {
 	i.mu.Lock()
-	fresh := !i.readable.IsZero() && time.Since(i.readable) <= lookupAge
+	fresh := !i.lastReadable.IsZero() && time.Since(i.lastReadable) <= lookupCacheTTL
 	i.mu.Unlock()
 	if fresh {
 		return nil
@@ -149,6 +156,6 @@ func (i *Instances) confirmReadable(ctx context.Context) error {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.readable = at
+	i.lastReadable = at
 	return nil
 }

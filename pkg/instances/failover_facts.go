@@ -34,7 +34,7 @@ func (s stoppedNode) facts(nodes []*v1.Node, listed *serverIndex, now time.Time)
 	facts := failoverFacts{workers: 1, sinceLastStop: math.MaxInt64}
 	for _, other := range nodes {
 		server := listed.byID[nodeidentity.Of(other).FromProviderID]
-		scaledDown := server == nil && leaving(other)
+		scaledDown := server == nil && cordonedOrMarkedForRemoval(other)
 		if other.Name == s.node.Name || scaledDown {
 			continue
 		}

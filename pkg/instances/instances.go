@@ -66,17 +66,24 @@ type Instances struct {
 	// matchedServers has, for each Node without a provider ID, the ID of the server that it was last matched with. This
 	// map and the following ones are keyed by nodeKey, unless their comment says otherwise.
 	matchedServers map[string]string
-	zones          map[string]string        // the zones of the servers when their labels were last up to date, by Node key
-	notFound       map[string]missingServer // by Node key
-	unmanaged      map[string]bool          // Nodes that are not ours, by Node key
-	subports       map[string][]nic         // as last seen, by Node key
-	lookups        map[string]serverLookup  // by server id
-	burst          lookupBurst
-	listTime       time.Duration // how long the last list of servers took
-	listLength     int           // how many servers it had
-	readable       time.Time     // when the project was last seen to be readable
-	lastCount      serverCount
-	lastSweep      time.Time
+	// zones has the zone of each Node's server at the time when the Node's labels were last up to date.
+	zones map[string]string
+	// notFound has the current streak of 404 responses for each Node's server.
+	notFound map[string]notFoundStreak
+	// unmanaged has the Nodes that were already logged as not managed by this process.
+	unmanaged map[string]bool
+	// subports has the trunk subports that each Node's server had when its ports were last seen.
+	subports map[string][]nic
+	// lookups caches the results of server lookups, keyed by server ID.
+	lookups map[string]serverLookup
+	burst   lookupBurst
+	// lastListDuration is how long the last list of servers took, and lastListLength how many servers it had.
+	lastListDuration time.Duration
+	lastListLength   int
+	// lastReadable is when the project was last confirmed to be readable.
+	lastReadable time.Time
+	lastCount    serverCount
+	lastPrune    time.Time
 	// portsDenied is true while Neutron refuses to list ports.
 	portsDenied bool
 }
@@ -96,7 +103,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 		events:          telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
 		matchedServers:  map[string]string{},
 		zones:           map[string]string{},
-		notFound:        map[string]missingServer{},
+		notFound:        map[string]notFoundStreak{},
 		unmanaged:       map[string]bool{},
 		subports:        map[string][]nic{},
 		lookups:         map[string]serverLookup{},
@@ -110,10 +117,10 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 	return i
 }
 
-// InstanceExists returns false only when the Node's server is proven to be deleted
-// and the brake does not hold; see existence.go. A Node with volumes exists until they
-// are detached, for two minutes at most; see outofservice.go. Nodes that are not
-// ours, and Nodes whose server was never known, exist.
+// InstanceExists returns false only if the Node's server is proven to be deleted and the deletion brake allows the
+// Node's deletion (see existence.go). A Node with volumes is reported as existing until they are detached, for at most
+// two minutes (see outofservice.go). Nodes that this process does not manage, and Nodes whose server was never
+// identified, are always reported as existing.
 func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, error) {
 	i.forgetDeletedNodes()
 	if err := i.checkManaged(node); err != nil {
@@ -130,30 +137,31 @@ func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, er
 	if len(ids) == 0 {
 		return true, nil
 	}
-	gone, err := i.gone(ctx, node, ids)
+	deleted, err := i.isServerDeleted(ctx, node, ids)
 	if err != nil {
 		return true, fmt.Errorf("look for the server of node %s: %w", node.Name, err)
 	}
-	if !gone {
+	if !deleted {
 		return true, nil
 	}
-	goes, err := i.releaseVolumes(ctx, node)
-	if err != nil || !goes {
+	mayDeleteNode, err := i.releaseVolumes(ctx, node)
+	if err != nil || !mayDeleteNode {
 		return true, err
 	}
 	meters.gone.Inc()
 	return false, nil
 }
 
-// InstanceShutdown reports whether the Node's server is off for good; see
-// isShutdown. It shares its call with InstanceExists, and passes the server on to failover.
+// InstanceShutdown reports whether the Node's server is stopped, as nodestate.ServerStopped defines it. It reuses the
+// API call of InstanceExists, and passes the server to failover. If the kubelet runs on a server other than the one in
+// the provider ID, that server must be stopped too.
 func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, error) {
 	if err := i.checkManaged(node); err != nil {
 		i.logUnmanaged(ctx, node, err)
 		return false, nil
 	}
 	if awaitingDetach(node) {
-		return false, nil // its server is gone, or was already reported as shut down
+		return false, nil // the server is deleted, or was already reported as shut down
 	}
 	ids, err := i.candidateIDs(ctx, node)
 	if err != nil {
@@ -162,21 +170,22 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 	if len(ids) == 0 {
 		return false, nil
 	}
-	seen, err := i.lookUpAny(ctx, ids)
+	lookup, err := i.lookUpAny(ctx, ids)
 	if err != nil {
 		return false, fmt.Errorf("read the status of node %s's server: %w", node.Name, err)
 	}
 	sameMachine := !systemUUIDDiffers(node, ids)
 	if sameMachine {
-		if err := i.failover.observe(ctx, node, seen.server); err != nil {
+		if err := i.failover.observe(ctx, node, lookup.server); err != nil {
 			klog.FromContext(ctx).Error(err, "Cannot fail over from a shut-off server; will retry", "node", node.Name)
 		}
 	}
-	if seen.held != nil || seen.server != nil && !nodestate.ServerStopped(seen.server.Status) {
+	mayBeRunning := lookup.server != nil && !nodestate.ServerStopped(lookup.server.Status)
+	if lookup.heldByBrake != nil || mayBeRunning {
 		return false, nil
 	}
 	if sameMachine {
-		return seen.server != nil, nil
+		return lookup.server != nil, nil
 	}
 	listed, err := i.servers.Get(ctx, listCacheTTL)
 	if err != nil {
@@ -185,7 +194,7 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 	if running := listed.bySystemUUID(node); running != nil {
 		return nodestate.ServerStopped(running.Status), nil
 	}
-	return seen.server != nil, nil
+	return lookup.server != nil, nil
 }
 
 // logUnmanaged logs why this process does not manage a Node, and counts the Node in a metric. It does so once for each
@@ -196,7 +205,7 @@ func (i *Instances) logUnmanaged(ctx context.Context, node *v1.Node, reason erro
 	i.unmanaged[nodeKey(node)] = true
 	i.mu.Unlock()
 	if !logged {
-		meters.alone.Inc()
+		meters.unmanaged.Inc()
 		klog.FromContext(ctx).Info("Ignoring a node that this cloud provider does not manage", "node", node.Name, "reason", reason.Error())
 	}
 }

@@ -46,7 +46,7 @@ func (i *Instances) readServers(ctx context.Context) (*serverIndex, error) {
 		return nil, fmt.Errorf("list servers: %w", err)
 	}
 	i.mu.Lock()
-	i.listTime, i.listLength = time.Since(began), len(servers)
+	i.lastListDuration, i.lastListLength = time.Since(began), len(servers)
 	i.mu.Unlock()
 	return indexServers(servers), nil
 }
@@ -89,7 +89,7 @@ func (i *Instances) ServerIDs() []string {
 // serversAreCrowded reports whether the last list had so many servers of others that one GET for each Node costs less.
 func (i *Instances) serversAreCrowded() bool {
 	i.mu.Lock()
-	listed := i.listLength
+	listed := i.lastListLength
 	i.mu.Unlock()
 	return listed > crowd && listed > crowd+serversPerCall*len(i.nodes())
 }

@@ -59,7 +59,7 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	}
 	i.events.Reset(node, eventUnmatched.Reason, eventAmbiguous.Reason)
 	i.rememberMatch(node, server)
-	i.recordReplaced(ctx, node, server)
+	i.warnIfServerReplaced(ctx, node, server)
 	if node.Spec.ProviderID == "" && !nodestate.Uninitialized(node) {
 		i.event(ctx, node, eventUntainted,
 			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, instance type or zone from its server %s.", server.ID)
@@ -148,14 +148,14 @@ func (i *Instances) getServer(ctx context.Context, node *v1.Node) (*Server, erro
 	if err != nil {
 		return nil, err
 	}
-	seen, err := i.lookUpAny(ctx, ids)
+	lookup, err := i.lookUpAny(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
-	if seen.server == nil {
+	if lookup.server == nil {
 		return nil, fmt.Errorf("by %s: %w", node.Spec.ProviderID, cloudprovider.InstanceNotFound)
 	}
-	return seen.server, nil
+	return lookup.server, nil
 }
 
 // recordAmbiguous records an event about several servers with the Node's name.

@@ -41,19 +41,19 @@ var (
 	}
 )
 
-// meters are the live metrics of the process.
+// meters holds the gauges and counters that this package updates. All Instances of a process share them.
 var meters = struct {
-	once                   sync.Once
-	missing, limit         *metrics.Gauge
-	gone, alone, failovers *metrics.Counter
+	once                       sync.Once
+	missing, limit             *metrics.Gauge
+	gone, unmanaged, failovers *metrics.Counter
 }{
 	missing: metricMissing.Gauge(), limit: metricLimit.Gauge(),
-	gone: metricGone.Counter(), alone: metricUnmanaged.Counter(), failovers: metricFailovers.Counter(),
+	gone: metricGone.Counter(), unmanaged: metricUnmanaged.Counter(), failovers: metricFailovers.Counter(),
 }
 
-// registerMetrics adds them to the registry that the controller manager serves at /metrics, once per process.
+// registerMetrics adds the metrics to the registry that the controller manager serves at /metrics, once per process.
 func registerMetrics() {
 	meters.once.Do(func() {
-		legacyregistry.MustRegister(meters.missing, meters.limit, meters.gone, meters.alone, meters.failovers)
+		legacyregistry.MustRegister(meters.missing, meters.limit, meters.gone, meters.unmanaged, meters.failovers)
 	})
 }

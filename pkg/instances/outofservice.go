@@ -102,8 +102,8 @@ func (i *Instances) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	loops.Go(func() { wait.UntilWithContext(ctx, i.checkEarly, earlyCheckPeriod) })
-	loops.Go(func() { wait.UntilWithContext(ctx, i.recount, max(minGap, i.MonitorPeriod)) })
-	wait.UntilWithContext(ctx, i.restoreReadyNodes, max(minGap, i.MonitorPeriod))
+	loops.Go(func() { wait.UntilWithContext(ctx, i.recountMissingServers, max(minNotFoundInterval, i.MonitorPeriod)) })
+	wait.UntilWithContext(ctx, i.restoreReadyNodes, max(minNotFoundInterval, i.MonitorPeriod))
 }
 
 func (i *Instances) restoreReadyNodes(ctx context.Context) {

@@ -10,79 +10,82 @@ import (
 )
 
 const (
-	// lookupAge is how long an answer about a server is used, so that
-	// InstanceExists and the InstanceShutdown right after it share one call.
-	lookupAge = 2 * time.Second
-	// bulkThreshold is the number of Nodes that are not Ready, or of servers asked for within minGap, at which one list
-	// of servers is cheaper than one GET for each.
-	bulkThreshold = 10
+	// lookupCacheTTL is how long the result of a server lookup is reused, so that InstanceExists and the InstanceShutdown
+	// that follows it share one API call.
+	lookupCacheTTL = 2 * time.Second
+	// listThreshold is the number of servers above which one list is cheaper than one GET for each. It is compared with
+	// the number of Nodes that are not Ready, and with the number of lookups within minNotFoundInterval.
+	listThreshold = 10
 )
 
-// serverLookup is the last answer about one server.
+// serverLookup is the result of looking up one server by its ID.
 type serverLookup struct {
-	at       time.Time // before the call was made
-	answered time.Time
-	// server is nil when it was not found.
+	// requested is the time before the API call, and answered the time after it.
+	requested time.Time
+	answered  time.Time
+	// server is nil if the server was not found.
 	server *Server
-	// held is set if the server was not requested at all: it is missing from a list, along with so many others that
-	// nothing will be removed anyway.
-	held *serverCount
+	// heldByBrake is set if the GET was skipped because the server is missing from a list and the deletion brake is
+	// engaged, so that the Node would be kept whatever the response.
+	heldByBrake *serverCount
 }
 
-// lookUpAny returns the first server that is found, else the last answer.
+// lookUpAny looks up the IDs in order, and returns the first result that has a server. If none has, it returns the last
+// result. It stops at the first error.
 func (i *Instances) lookUpAny(ctx context.Context, ids []string) (serverLookup, error) {
-	var seen serverLookup
+	var lookup serverLookup
 	for _, id := range ids {
 		var err error
-		if seen, err = i.lookUp(ctx, id); err != nil || seen.server != nil {
-			return seen, err
+		if lookup, err = i.lookUp(ctx, id); err != nil || lookup.server != nil {
+			return lookup, err
 		}
 	}
-	return seen, nil
+	return lookup, nil
 }
 
-// lookUp finds one server: in the cache, in a shared list when many Nodes are
-// not Ready, else with one GET.
+// lookUp looks up one server, and caches the result for lookupCacheTTL.
 func (i *Instances) lookUp(ctx context.Context, id string) (serverLookup, error) {
 	i.mu.Lock()
-	seen, ok := i.lookups[id]
+	lookup, ok := i.lookups[id]
 	i.mu.Unlock()
-	if ok && time.Since(seen.answered) <= lookupAge {
-		return seen, nil
+	if ok && time.Since(lookup.answered) <= lookupCacheTTL {
+		return lookup, nil
 	}
-	seen, err := i.fetch(ctx, id)
+	lookup, err := i.lookUpUncached(ctx, id)
 	if err != nil {
 		return serverLookup{}, err
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	seen.answered = time.Now()
-	i.lookups[id] = seen
-	return seen, nil
+	lookup.answered = time.Now()
+	i.lookups[id] = lookup
+	return lookup, nil
 }
 
-func (i *Instances) fetch(ctx context.Context, id string) (serverLookup, error) {
-	seen := serverLookup{at: time.Now()}
+// lookUpUncached looks up one server. It uses the shared list if that is recent or if many servers are being looked up,
+// and sends a GET if the list does not settle the question.
+func (i *Instances) lookUpUncached(ctx context.Context, id string) (serverLookup, error) {
+	lookup := serverLookup{requested: time.Now()}
 	// A recent list that has the server proves that it exists. A list that lacks it proves nothing.
-	maxAge := i.lookupListAge()
+	maxAge := i.maxListAgeForLookups()
 	if listed, ok := i.servers.Peek(maxAge); ok {
 		if server := listed.byID[id]; server != nil && server.Status == statusActive {
-			seen.server = server
-			return seen, nil
+			lookup.server = server
+			return lookup, nil
 		}
 	}
-	defer i.extendBurst(seen.at)
-	if i.manyNotReady() || i.countLookup() {
+	defer i.extendBurst(lookup.requested)
+	if i.manyNotReady() || i.countLookupInBurst() {
 		listed, err := i.servers.Get(ctx, maxAge)
 		if err != nil {
-			return seen, err
+			return lookup, err
 		}
-		if seen.server = listed.byID[id]; seen.server != nil {
-			return seen, nil
+		if lookup.server = listed.byID[id]; lookup.server != nil {
+			return lookup, nil
 		}
-		if count := i.countServers(listed); count.held() {
-			seen.held = &count
-			return seen, nil
+		if count := i.countServers(listed); count.blocksDeletion() {
+			lookup.heldByBrake = &count
+			return lookup, nil
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, serverTimeout)
@@ -90,54 +93,58 @@ func (i *Instances) fetch(ctx context.Context, id string) (serverLookup, error) 
 	server, err := i.cloud.Server(limited, id)
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
-		return seen, nil
+		return lookup, nil
 	case err != nil:
-		return seen, err
+		return lookup, err
 	}
-	seen.server = &server
-	return seen, nil
+	lookup.server = &server
+	return lookup, nil
 }
 
-// lookupListAge is how long ago a list may have been requested to answer lookups. It includes the
-// time that Nova takes for one: otherwise a slow list would be too old on arrival, and be read
-// again for each Node.
-func (i *Instances) lookupListAge() time.Duration {
+// maxListAgeForLookups returns the maximum age of a server list that lookups may use, measured from when the list was
+// requested. The age includes the time that Nova took for the last list. Otherwise a slow list would be too old on
+// arrival, and would be read again for each Node.
+func (i *Instances) maxListAgeForLookups() time.Duration {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return minGap + i.listTime
+	return minNotFoundInterval + i.lastListDuration
 }
 
-// serverTimeout bounds the GET of one server: the other Nodes wait for it.
+// serverTimeout limits the GET of one server. The framework checks Nodes one after another, so a slow call delays all
+// others.
 const serverTimeout = 20 * time.Second
 
-// lookupBurst counts the servers that were asked for since it began.
+// lookupBurst counts the server lookups since the time began, to detect when a list would be cheaper than single GETs.
 type lookupBurst struct {
 	began time.Time
-	asked int
+	count int
 }
 
-// countLookup counts one more server, and reports whether there were many within minGap. The Nodes that the framework
-// asks about were not Ready when it began to ask; after a cold start they may be Ready again, so their number no longer
-// shows the load.
-func (i *Instances) countLookup() bool {
+// countLookupInBurst counts one lookup, and reports whether there were more than listThreshold within
+// minNotFoundInterval.
+//
+// manyNotReady alone does not detect such a burst. The framework checks the Nodes that were not Ready when its pass
+// began, and after a cold start of the cluster they may be Ready again by the time they are checked.
+func (i *Instances) countLookupInBurst() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if time.Since(i.burst.began) > minGap {
+	if time.Since(i.burst.began) > minNotFoundInterval {
 		i.burst = lookupBurst{began: time.Now()}
 	}
-	i.burst.asked++
-	return i.burst.asked > bulkThreshold
+	i.burst.count++
+	return i.burst.count > listThreshold
 }
 
-// extendBurst excludes the duration of a call from the burst. The framework asks about one Node after the other, so
-// that with a slow Nova there would never be many within minGap.
+// extendBurst moves the start of the burst forward by the duration of an API call. The framework checks one Node after
+// another, so with a slow Nova the count would otherwise never reach listThreshold in time.
 func (i *Instances) extendBurst(callBegan time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.burst.began = i.burst.began.Add(min(time.Since(callBegan), time.Since(i.burst.began)))
 }
 
-// manyNotReady reports whether many Nodes are not Ready: the framework asks about these every period.
+// manyNotReady reports whether more than listThreshold Nodes are not Ready. The framework checks the server of each
+// such Node in every period.
 func (i *Instances) manyNotReady() bool {
 	unready := 0
 	for _, node := range i.nodes() {
@@ -145,5 +152,5 @@ func (i *Instances) manyNotReady() bool {
 			unready++
 		}
 	}
-	return unready > bulkThreshold
+	return unready > listThreshold
 }
