@@ -189,7 +189,7 @@ func (i *Instances) forgetDeletedNodes() {
 	for _, node := range nodes {
 		existing[nodeKey(node)] = true
 	}
-	i.failover.retain(existing)
+	i.failover.pruneTimers(existing)
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	maps.DeleteFunc(i.matchedServers, func(key, _ string) bool { return !existing[key] })

@@ -14,13 +14,14 @@ import (
 // earlyCheckPeriod is how often the informer's cache is searched for Nodes that have just become NotReady.
 const earlyCheckPeriod = time.Second
 
-// checkEarly looks for the servers of Nodes with volumes as soon as these are NotReady, and puts those of deleted
-// servers out of service. The framework does the same, but needs up to two of its periods for the two reads.
-func (i *Instances) checkEarly(ctx context.Context) {
+// checkNewlyUnreachableNodes checks the server of each Node with volumes as soon as the Node becomes unreachable, and
+// taints the Node as out of service if the server is deleted. The framework's calls of InstanceExists have the same
+// effect, but they need up to two periods to get the two 404 responses.
+func (i *Instances) checkNewlyUnreachableNodes(ctx context.Context) {
 	missing := map[string]bool{}
 	for _, node := range i.nodes() {
 		recent := time.Since(readinessChanged(node)).Abs() < i.notFoundInterval()
-		if recent && i.releaseIfGone(ctx, node) {
+		if recent && i.releaseVolumesIfDeleted(ctx, node) {
 			missing[i.knownServerID(node)] = true
 		}
 	}
@@ -30,23 +31,23 @@ func (i *Instances) checkEarly(ctx context.Context) {
 	for _, node := range i.nodes() {
 		if id := i.knownServerID(node); missing[id] {
 			i.mu.Lock()
-			delete(i.lookups, id) // a cached 404 is too close to the first one
+			delete(i.lookups, id) // a cached 404 would be too soon after the first one to count
 			i.mu.Unlock()
-			i.releaseIfGone(ctx, node)
+			i.releaseVolumesIfDeleted(ctx, node)
 		}
 	}
 }
 
-// releaseIfGone puts a silent Node with volumes out of service if its server is proven to be deleted. It reports whether
-// Nova's last answer was a 404.
-func (i *Instances) releaseIfGone(ctx context.Context, node *v1.Node) bool {
+// releaseVolumesIfDeleted taints an unreachable Node with volumes as out of service if its server is proven to be
+// deleted. It reports whether Nova's last response for the server was a 404.
+func (i *Instances) releaseVolumesIfDeleted(ctx context.Context, node *v1.Node) bool {
 	id := i.knownServerID(node)
-	holdsVolumes := len(node.Status.VolumesAttached) > 0 && outOfService(node) == nil
-	if id == "" || !holdsVolumes || !nodestate.Unreachable(node) {
+	needsTaint := len(node.Status.VolumesAttached) > 0 && outOfServiceTaint(node) == nil
+	if id == "" || !needsTaint || !nodestate.Unreachable(node) {
 		return false
 	}
-	gone, err := i.isServerDeleted(ctx, node, []string{id})
-	if gone {
+	deleted, err := i.isServerDeleted(ctx, node, []string{id})
+	if deleted {
 		_, err = i.releaseVolumes(ctx, node)
 	}
 	if err != nil {

@@ -46,7 +46,7 @@ func (i *Instances) isServerDeleted(ctx context.Context, node *v1.Node, ids []st
 		if i.failover.keepsTaint(lookup.server) {
 			return false, nil
 		}
-		return false, i.backInService(ctx, node)
+		return false, i.removeOutOfServiceTaint(ctx, node)
 	}
 	if lookup.heldByBrake != nil {
 		i.warnDeletionHeld(ctx, node, *lookup.heldByBrake)
@@ -101,7 +101,7 @@ func (i *Instances) confirmDeletedInList(ctx context.Context, node *v1.Node, ids
 // an event, and removes this package's out-of-service taint.
 func (i *Instances) keepNodeOfReplacedServer(ctx context.Context, node *v1.Node, server *Server) error {
 	i.warnIfServerReplaced(ctx, node, server)
-	return i.backInService(ctx, node)
+	return i.removeOutOfServiceTaint(ctx, node)
 }
 
 // warnIfServerReplaced records an event if the Node's provider ID names a server other than the one that the Node runs

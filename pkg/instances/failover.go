@@ -17,42 +17,44 @@ import (
 // failover puts the Nodes of powered-off servers out of service, so that their pods and volumes move to other nodes.
 // See docs/adr/0012-failover-from-a-shut-off-server.md.
 type failover struct {
-	// grace is how long a server must be powered off. Without it, failover does nothing.
-	grace   time.Duration
-	started time.Time
-	cloud   Cloud
-	servers *sharedread.Value[*serverIndex]
-	nodes   func() []*v1.Node
-	writer  Writer
-	event   func(ctx context.Context, node *v1.Node, e event, format string, args ...any)
+	// gracePeriod is how long a server must be powered off before its Node is tainted. Zero disables failover.
+	gracePeriod    time.Duration
+	processStarted time.Time
+	cloud          Cloud
+	servers        *sharedread.Value[*serverIndex]
+	nodes          func() []*v1.Node
+	writer         Writer
+	event          func(ctx context.Context, node *v1.Node, e event, format string, args ...any)
 
 	mu     sync.Mutex
 	timers map[string]graceTimer // by Node key
 }
 
-// graceTimer is the grace period of one Node. It restarts when the server or the Ready condition changes, which also
-// covers a start and a stop between two reads.
+// graceTimer tracks the grace period of one Node. It restarts whenever Nova updates the server or the Node's Ready
+// condition changes, so it also restarts if the server is started and stopped again between two reads.
 type graceTimer struct {
 	serverUpdated, notReadySince time.Time
-	due                          time.Time
+	expires                      time.Time
 }
 
-// observe is called with each read of the server of a Node that is not Ready. It makes no call during the grace period.
+// observe receives each lookup of the server of a Node that is not Ready. It taints the Node once the grace period has
+// expired, if the state of the other Nodes allows that. It makes no API call during the grace period.
 func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) error {
-	if f.grace <= 0 || !f.due(node, server) {
+	if f.gracePeriod <= 0 || !f.gracePeriodExpired(node, server) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
-	stopped := stoppedNode{node: node, server: server, observed: f.started.Before(server.Updated)}
-	// A cached list is enough to decide against a failover, which is repeated for as long as a cluster is stopped.
+	stopped := stoppedNode{node: node, server: server, stoppedAfterProcessStart: f.processStarted.Before(server.Updated)}
+	// Decide with a cached list first, and confirm a decision to taint with a fresh one. A decision against a failover is
+	// repeated for as long as a cluster is stopped, so it must be cheap.
 	for _, maxAge := range []time.Duration{listCacheTTL, recheckAge} {
 		listed, err := f.servers.Get(ctx, maxAge)
 		if err != nil {
 			return err
 		}
 		facts := stopped.facts(f.nodes(), listed, time.Now())
-		decision := facts.decide(f.grace)
+		decision := facts.decide(f.gracePeriod)
 		if decision == failoverHold {
 			f.event(ctx, node, eventFailoverHeld,
 				"The server is shut off, but fewer than half of the workers are schedulable and have kept running since then, so its pods are not moved. "+
@@ -66,8 +68,8 @@ func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) e
 	return f.taint(ctx, stopped)
 }
 
-// due updates the Node's timer and reports whether it has expired.
-func (f *failover) due(node *v1.Node, server *Server) bool {
+// gracePeriodExpired starts, restarts or drops the Node's timer as needed, and reports whether the timer has expired.
+func (f *failover) gracePeriodExpired(node *v1.Node, server *Server) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	key := nodeKey(node)
@@ -77,13 +79,15 @@ func (f *failover) due(node *v1.Node, server *Server) bool {
 	}
 	timer := f.timers[key]
 	if !timer.serverUpdated.Equal(server.Updated) || !timer.notReadySince.Equal(readinessChanged(node)) {
-		timer = graceTimer{serverUpdated: server.Updated, notReadySince: readinessChanged(node), due: time.Now().Add(f.grace)}
+		timer = graceTimer{serverUpdated: server.Updated, notReadySince: readinessChanged(node), expires: time.Now().Add(f.gracePeriod)}
 		f.timers[key] = timer
 	}
-	return !time.Now().Before(timer.due)
+	return !time.Now().Before(timer.expires)
 }
 
-// canFailOver reports whether both Kubernetes and Nova show the machine as off, and Nova would detach its volumes.
+// canFailOver reports whether the Node qualifies for a failover: it has a provider ID and is not out of service yet,
+// both Kubernetes and Nova see the machine as off, and the server is not locked. Nova does not detach the volumes of a
+// locked server.
 func canFailOver(node *v1.Node, server *Server) bool {
 	if nodestate.OutOfService(node) || node.Spec.ProviderID == "" || server == nil {
 		return false
@@ -91,12 +95,12 @@ func canFailOver(node *v1.Node, server *Server) bool {
 	return nodestate.Unreachable(node) && isPoweredOff(server) && !server.Locked
 }
 
-// postpone delays the next decision about the Node until there is a new list of servers.
+// postpone delays the next decision about the Node until the cached list of servers has expired.
 func (f *failover) postpone(node *v1.Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	timer := f.timers[nodeKey(node)]
-	timer.due = time.Now().Add(listCacheTTL)
+	timer.expires = time.Now().Add(listCacheTTL)
 	f.timers[nodeKey(node)] = timer
 }
 
@@ -107,10 +111,10 @@ func (f *failover) taint(ctx context.Context, stopped stoppedNode) error {
 	if err != nil {
 		return fmt.Errorf("confirm that server %s is powered off: %w", stopped.server.ID, err)
 	}
-	if !f.due(node, &server) {
+	if !f.gracePeriodExpired(node, &server) {
 		return nil
 	}
-	err = f.writer.SetTaints(ctx, node, withOutOfService(node))
+	err = f.writer.SetTaints(ctx, node, withOutOfServiceTaint(node))
 	if apierrors.IsForbidden(err) {
 		f.postpone(node)
 		f.event(ctx, node, eventFailoverHeld,
@@ -127,13 +131,14 @@ func (f *failover) taint(ctx context.Context, stopped stoppedNode) error {
 	return nil
 }
 
-// keepsTaint reports whether the Node of this server stays out of service.
+// keepsTaint reports whether the Node of this server must keep its out-of-service taint, because failover is enabled
+// and the server is still stopped.
 func (f *failover) keepsTaint(server *Server) bool {
-	return f.grace > 0 && nodestate.ServerStopped(server.Status)
+	return f.gracePeriod > 0 && nodestate.ServerStopped(server.Status)
 }
 
-// retain drops the timers of all Nodes but those with these keys.
-func (f *failover) retain(keys map[string]bool) {
+// pruneTimers drops the timers of the Nodes whose keys are not in the set.
+func (f *failover) pruneTimers(keys map[string]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	maps.DeleteFunc(f.timers, func(key string, _ graceTimer) bool { return !keys[key] })

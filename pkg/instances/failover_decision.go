@@ -6,27 +6,29 @@ import "time"
 type failoverDecision int
 
 const (
-	// failoverWait changes nothing: more servers may be about to stop.
+	// failoverWait changes nothing yet, because another server has stopped recently and more may follow.
 	failoverWait failoverDecision = iota
-	// failoverHold changes nothing and warns: too much of the cluster is stopped, or was.
+	// failoverHold changes nothing and records a warning, because too few workers are available. The cluster may have
+	// been stopped on purpose.
 	failoverHold
 	// failoverTaint puts the Node out of service.
 	failoverTaint
 )
 
-// failoverFacts describe the cluster around a Node whose server is powered off.
+// failoverFacts describes the rest of the cluster at the time when a failover of one Node is considered.
 type failoverFacts struct {
-	// workers counts the Node and those that could take over its pods. available counts those of them that are
-	// schedulable and have kept running since it stopped.
+	// workers counts the stopped Node and the Nodes that could take over its pods. available counts the workers that are
+	// schedulable and have kept running since the Node stopped.
 	workers, available int
-	// sinceLastStop is the time since the server of any other Node stopped.
+	// sinceLastStop is the time since the most recent stop of another Node's server. Nodes that have already failed over
+	// do not count.
 	sinceLastStop time.Duration
 }
 
 // decide distinguishes the failure of a node from the shutdown of the cluster.
-func (f failoverFacts) decide(grace time.Duration) failoverDecision {
+func (f failoverFacts) decide(gracePeriod time.Duration) failoverDecision {
 	switch {
-	case grace <= 0 || f.sinceLastStop < grace:
+	case gracePeriod <= 0 || f.sinceLastStop < gracePeriod:
 		return failoverWait
 	case f.available == 0 || 2*f.available < f.workers:
 		return failoverHold

@@ -25,11 +25,11 @@ func isControlPlane(node *v1.Node) bool {
 type stoppedNode struct {
 	node   *v1.Node
 	server *Server
-	// observed is true if this process was already running when the server stopped.
-	observed bool
+	// stoppedAfterProcessStart is true if this process was already running when the server stopped.
+	stoppedAfterProcessStart bool
 }
 
-// facts compares the Node with the other Nodes of its region and their servers.
+// facts collects the input of the failover decision from the other Nodes of the region and their servers.
 func (s stoppedNode) facts(nodes []*v1.Node, listed *serverIndex, now time.Time) failoverFacts {
 	facts := failoverFacts{workers: 1, sinceLastStop: math.MaxInt64}
 	for _, other := range nodes {
@@ -38,7 +38,7 @@ func (s stoppedNode) facts(nodes []*v1.Node, listed *serverIndex, now time.Time)
 		if other.Name == s.node.Name || scaledDown {
 			continue
 		}
-		if server != nil && isStoppedOrStopping(server) && !taintedByUs(other) {
+		if server != nil && isStoppedOrStopping(server) && !hasOwnOutOfServiceTaint(other) {
 			facts.sinceLastStop = min(facts.sinceLastStop, now.Sub(server.Updated))
 		}
 		if !s.countsAsWorker(other) {
@@ -52,8 +52,9 @@ func (s stoppedNode) facts(nodes []*v1.Node, listed *serverIndex, now time.Time)
 	return facts
 }
 
-// countsAsWorker reports whether the other Node shows if the cluster was stopped. A Node that joined later does not,
-// nor does a control plane, which may be left running without its workers.
+// countsAsWorker reports whether the state of the other Node helps to tell a single failure from a shutdown of the
+// cluster. A Node that joined after this one stopped does not count. A control plane node counts only if the stopped
+// Node is one too, because the control plane may be left running while all workers are stopped.
 func (s stoppedNode) countsAsWorker(other *v1.Node) bool {
 	if other.CreationTimestamp.After(readinessChanged(s.node)) {
 		return false
@@ -69,6 +70,7 @@ func (s stoppedNode) keptRunning(other *v1.Node, server *Server) bool {
 	if !nodestate.Ready(other) || readinessChanged(other).After(readinessChanged(s.node)) {
 		return false
 	}
-	// A Node stays Ready if it restarts while the control plane is down. Then only Nova has a record of the restart.
-	return s.observed || !server.Updated.After(s.server.Updated)
+	// If the other Node restarted while the control plane was down, it still appears to have been Ready all along, and
+	// only the server's update time reveals the restart.
+	return s.stoppedAfterProcessStart || !server.Updated.After(s.server.Updated)
 }

@@ -35,7 +35,7 @@ func newMachinePair() *machinePair {
 	}
 	off := &Server{ID: uuidA, Status: statusShutoff, VMState: vmStopped, PowerState: powerShutdown, TaskState: new(""), Updated: now}
 	return &machinePair{
-		stoppedNode: stoppedNode{node: node(uuidA, v1.ConditionUnknown, now), server: off, observed: true},
+		stoppedNode: stoppedNode{node: node(uuidA, v1.ConditionUnknown, now), server: off, stoppedAfterProcessStart: true},
 		other:       node(uuidOfOther, v1.ConditionTrue, hourAgo),
 		otherServer: Server{ID: uuidOfOther, Status: statusActive, Updated: hourAgo},
 	}
@@ -57,10 +57,10 @@ func TestFailoverFacts_OtherNode(t *testing.T) {
 		"was ready later": {func(m *machinePair) { m.other.Status.Conditions[0].LastTransitionTime.Time = later(m) }, failoverFacts{2, 0, never}},
 		"is stopping":     {func(m *machinePair) { m.otherServer.TaskState = new(taskPoweringOff) }, failoverFacts{2, 0, time.Hour}},
 		"has failed over": {func(m *machinePair) {
-			m.otherServer.Status, m.other.Spec.Taints = statusShutoff, withOutOfService(m.other)
+			m.otherServer.Status, m.other.Spec.Taints = statusShutoff, withOutOfServiceTaint(m.other)
 		}, failoverFacts{2, 0, never}},
 		"was changed in Nova":     {func(m *machinePair) { m.otherServer.Updated = later(m) }, failoverFacts{2, 1, never}},
-		"was changed unobserved":  {func(m *machinePair) { m.otherServer.Updated, m.observed = later(m), false }, failoverFacts{2, 0, never}},
+		"was changed unobserved":  {func(m *machinePair) { m.otherServer.Updated, m.stoppedAfterProcessStart = later(m), false }, failoverFacts{2, 0, never}},
 		"is in the control plane": {func(m *machinePair) { m.other.Labels = controlPlane }, failoverFacts{1, 0, never}},
 		"is there with this node": {func(m *machinePair) { m.other.Labels, m.node.Labels = controlPlane, controlPlane }, failoverFacts{2, 1, never}},
 	} {
@@ -84,15 +84,15 @@ func TestFailover_GracePeriodRestarts(t *testing.T) {
 		"one read shows a task": {func(f *failover, m *machinePair) {
 			busy := *m.server
 			busy.TaskState = new("powering-on")
-			f.due(m.node, &busy)
+			f.gracePeriodExpired(m.node, &busy)
 		}, false},
 		"the Node has no provider ID": {func(_ *failover, m *machinePair) { m.node.Spec.ProviderID = "" }, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, m := &failover{grace: failoverGrace, timers: map[string]graceTimer{}}, newMachinePair()
-			f.due(m.node, m.server)
+			f, m := &failover{gracePeriod: failoverGrace, timers: map[string]graceTimer{}}, newMachinePair()
+			f.gracePeriodExpired(m.node, m.server)
 			time.Sleep(failoverGrace)
-			if c.change(f, m); f.due(m.node, m.server) != c.due {
+			if c.change(f, m); f.gracePeriodExpired(m.node, m.server) != c.due {
 				t.Errorf("%s: want due to be %t", name, c.due)
 			}
 		})
@@ -115,10 +115,10 @@ func TestFailover_NotOnCachedList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, nova := newMachinePair(), &unreadableServers{}
 		f := &failover{
-			grace: failoverGrace, timers: map[string]graceTimer{}, cloud: nova, nodes: m.nodes,
+			gracePeriod: failoverGrace, timers: map[string]graceTimer{}, cloud: nova, nodes: m.nodes,
 			servers: sharedread.New(func(context.Context) (*serverIndex, error) { return m.servers(), nil }),
 		}
-		f.due(m.node, m.server)
+		f.gracePeriodExpired(m.node, m.server)
 		time.Sleep(failoverGrace - listCacheTTL/2)
 		if _, err := f.servers.Get(t.Context(), 0); err != nil {
 			t.Fatal(err)

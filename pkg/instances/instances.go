@@ -111,7 +111,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 	i.servers = sharedread.New(i.readServers)
 	i.ports = sharedread.New(i.readPorts)
 	i.failover = &failover{
-		grace: opts.FailoverGracePeriod, started: time.Now(), timers: map[string]graceTimer{},
+		gracePeriod: opts.FailoverGracePeriod, processStarted: time.Now(), timers: map[string]graceTimer{},
 		cloud: cloud, servers: i.servers, nodes: i.managedNodes, writer: writer, event: i.event,
 	}
 	return i

@@ -16,33 +16,38 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// OutOfServiceValue is the value of the taint node.kubernetes.io/out-of-service when this package set it rather than an
-// operator. A shut-off server gets the same value, because version 0.4.0 would not remove another one after a rollback.
+// OutOfServiceValue is the value of the taint node.kubernetes.io/out-of-service when this package, and not an operator,
+// has set it. The Node of a shut-off server gets the same value, because after a rollback version 0.4.0 would not
+// remove a taint with any other value.
 const OutOfServiceValue = "server-deleted"
 
-// detachTimeout is how long a Node whose server is gone is kept for its volumes. The pod garbage collector runs every
-// 20 seconds, and volumes are detached right after.
+// detachTimeout is the longest time that the Node of a deleted server is kept so that its volumes can be detached. The
+// pod garbage collector runs every 20 seconds, and volumes are detached right after that.
 const detachTimeout = 2 * time.Minute
 
-// podCollectionTime is how long a Node is kept after its taint even without volumes. If the pod garbage collector does
-// not see the taint in one of its runs, it waits another 40 seconds before it removes the pods.
-const podCollectionTime = 30 * time.Second
+// podGCDelay is the shortest time that a Node is kept after it was tainted, even if it has no volumes left. If the Node
+// is deleted before the pod garbage collector has seen the taint, the collector waits another 40 seconds before it
+// removes the pods.
+const podGCDelay = 30 * time.Second
 
-// outOfService returns the Node's out-of-service taint, or nil. The taint tells Kubernetes that a machine will not come
-// back: its stuck pods are removed, and volumes detached without waiting for the machine to unmount them
+// outOfServiceTaint returns the Node's out-of-service taint with the effect NoExecute, or nil.
+//
+// The taint tells Kubernetes that a machine will not come back, so that its stuck pods are removed and its volumes are
+// detached without waiting for an unmount
 // (https://kubernetes.io/docs/concepts/cluster-administration/node-shutdown/#non-graceful-node-shutdown). It works only
-// while the Node exists: once that is deleted, kube-controller-manager waits six minutes for each volume.
-func outOfService(node *v1.Node) *v1.Taint {
+// while the Node exists. Once the Node is deleted, kube-controller-manager waits six minutes for each volume.
+func outOfServiceTaint(node *v1.Node) *v1.Taint {
 	if taint := nodestate.OutOfServiceTaint(node); taint != nil && taint.Effect == v1.TaintEffectNoExecute {
 		return taint
 	}
 	return nil
 }
 
-// withOutOfService returns the Node's taints and this package's out-of-service taint. An operator's taint takes its
-// place, and gets the time that kubectl omits, so that the Node is kept for its volumes in the same way.
-func withOutOfService(node *v1.Node) []v1.Taint {
-	if existing := outOfService(node); existing != nil {
+// withOutOfServiceTaint returns the Node's taints plus this package's out-of-service taint. If an operator has already
+// set such a taint, no second one is added. The operator's taint instead gets TimeAdded, which kubectl omits and which
+// awaitingDetach needs.
+func withOutOfServiceTaint(node *v1.Node) []v1.Taint {
+	if existing := outOfServiceTaint(node); existing != nil {
 		taints := slices.Clone(node.Spec.Taints)
 		taints[slices.IndexFunc(taints, func(t v1.Taint) bool { return t.MatchTaint(existing) })].TimeAdded = new(metav1.Now())
 		return taints
@@ -52,37 +57,40 @@ func withOutOfService(node *v1.Node) []v1.Taint {
 	})
 }
 
-// taintedByUs reports whether the Node has that taint from this package.
-func taintedByUs(node *v1.Node) bool {
-	taint := outOfService(node)
+// hasOwnOutOfServiceTaint reports whether the Node has an out-of-service taint that this package has set.
+func hasOwnOutOfServiceTaint(node *v1.Node) bool {
+	taint := outOfServiceTaint(node)
 	return taint != nil && taint.Value == OutOfServiceValue
 }
 
-// awaitingDetach reports whether a Node out of service still waits for its pods to be removed or its volumes to be
-// detached. It uses only the Node itself, so that a restart or another leader changes nothing.
+// awaitingDetach reports whether a Node with the out-of-service taint must still be kept so that its pods can be
+// removed and its volumes detached. It reads only the Node, so the result survives a restart or a change of leader.
 func awaitingDetach(node *v1.Node) bool {
-	taint := outOfService(node)
+	taint := outOfServiceTaint(node)
 	if taint == nil || taint.TimeAdded == nil {
 		return false
 	}
 	age := time.Since(taint.TimeAdded.Time).Abs()
-	return age < podCollectionTime || len(node.Status.VolumesAttached) > 0 && age < detachTimeout
+	awaitsPodGC := age < podGCDelay
+	awaitsVolumes := len(node.Status.VolumesAttached) > 0 && age < detachTimeout
+	return awaitsPodGC || awaitsVolumes
 }
 
-// releaseVolumes is called when the Node's server is proven to be deleted, and reports whether the Node may be deleted,
-// too. One with volumes is put out of service instead, and is removed when they are detached or detachTimeout has
-// passed.
+// releaseVolumes handles a Node whose server is proven to be deleted, and reports whether the Node may be deleted now.
+// If the Node has volumes, releaseVolumes first taints it as out of service and returns false. The Node is then deleted
+// once the volumes are detached or detachTimeout has passed. If RBAC forbids the taint, the Node may be deleted at
+// once.
 func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, error) {
 	volumes := len(node.Status.VolumesAttached)
 	if volumes == 0 {
 		return true, nil
 	}
 	log := klog.FromContext(ctx)
-	if taint := outOfService(node); taint != nil && taint.TimeAdded != nil {
+	if taint := outOfServiceTaint(node); taint != nil && taint.TimeAdded != nil {
 		log.Info("Removing a node with attached volumes; Kubernetes detaches them in six minutes", "node", node.Name, "volumes", volumes)
 		return true, nil
 	}
-	err := i.writer.SetTaints(ctx, node, withOutOfService(node))
+	err := i.writer.SetTaints(ctx, node, withOutOfServiceTaint(node))
 	switch {
 	case apierrors.IsForbidden(err):
 		log.Error(err, "Not allowed to patch nodes; volumes of deleted servers are detached only six minutes after their nodes are removed", "node", node.Name, "volumes", volumes)
@@ -96,12 +104,13 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 	return false, nil
 }
 
-// Run puts Nodes that are Ready again back into service, until ctx ends. It also recounts the servers that were missing,
-// since the framework does not ask about Nodes that are Ready or removed, and runs checkEarly.
+// Run runs three loops until ctx ends. They remove the out-of-service taint from Nodes that are Ready again, recount
+// the missing servers, and check the servers of Nodes that have just become unreachable. The first two are needed
+// because the framework does not ask about Nodes that are Ready or deleted.
 func (i *Instances) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	loops.Go(func() { wait.UntilWithContext(ctx, i.checkEarly, earlyCheckPeriod) })
+	loops.Go(func() { wait.UntilWithContext(ctx, i.checkNewlyUnreachableNodes, earlyCheckPeriod) })
 	loops.Go(func() { wait.UntilWithContext(ctx, i.recountMissingServers, max(minNotFoundInterval, i.MonitorPeriod)) })
 	wait.UntilWithContext(ctx, i.restoreReadyNodes, max(minNotFoundInterval, i.MonitorPeriod))
 }
@@ -111,16 +120,16 @@ func (i *Instances) restoreReadyNodes(ctx context.Context) {
 		if !nodestate.Ready(node) {
 			continue
 		}
-		if err := i.backInService(ctx, node); err != nil {
+		if err := i.removeOutOfServiceTaint(ctx, node); err != nil {
 			klog.FromContext(ctx).Error(err, "Cannot remove the out-of-service taint from a ready node; will retry")
 		}
 	}
 }
 
-// backInService removes our taint from a Node whose server was started, or was wrongly reported as deleted. A taint that
-// an operator set stays.
-func (i *Instances) backInService(ctx context.Context, node *v1.Node) error {
-	if !taintedByUs(node) {
+// removeOutOfServiceTaint removes this package's taint from a Node whose server was started, or was wrongly reported as
+// deleted. It does not remove a taint that an operator has set.
+func (i *Instances) removeOutOfServiceTaint(ctx context.Context, node *v1.Node) error {
+	if !hasOwnOutOfServiceTaint(node) {
 		return nil
 	}
 	kept := slices.DeleteFunc(slices.Clone(node.Spec.Taints), func(t v1.Taint) bool {

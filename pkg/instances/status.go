@@ -5,8 +5,8 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// Nova's statuses that matter here. Source: Nova, nova/api/openstack/common.py
-// and the API guide, "Server concepts".
+// These are the values of a server's status that this package checks. Their sources are nova/api/openstack/common.py
+// and "Server concepts" in Nova's API guide.
 const (
 	statusActive      = "ACTIVE"
 	statusBuild       = "BUILD"
@@ -17,7 +17,7 @@ const (
 	statusUnknown = "UNKNOWN"
 )
 
-// Values of a server's extended status (nova/objects/fields.py).
+// These are values of a server's vm_state, power_state and task_state (nova/objects/fields.py).
 const (
 	vmStopped       = "stopped"
 	powerShutdown   = 4
@@ -37,8 +37,8 @@ func isStoppedOrStopping(s *Server) bool {
 	return nodestate.ServerStopped(s.Status) || s.TaskState != nil && *s.TaskState == taskPoweringOff
 }
 
-// isComplete reports whether a listed server has all its data: before that (just being built, its cell unreachable) a
-// newer list may have more.
+// isComplete reports whether Nova has returned all data of the server. That is not so while the server is being built,
+// has no address, or is in an unreachable cell. A newer list may then have more data.
 func isComplete(s *Server) bool {
 	return s.Status != statusBuild && s.Status != statusUnknown && len(s.Addresses) > 0
 }
