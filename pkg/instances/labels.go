@@ -12,16 +12,17 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// HostLabel is the Node label for the physical host of its server, as Nova shows it to the project: a hash that two
-// servers on one host share. It can be used to spread Pods. openstack-cloud-controller-manager sets the same label.
+// HostLabel is the Node label that identifies the physical host of the Node's server, so that Pods can be spread across
+// hosts. Its value is Nova's host ID, a hash that all servers of a project on one host share.
+// openstack-cloud-controller-manager sets the same label.
 const HostLabel = "topology.openstack.org/host-id"
 
-// serverZoneLabel records the zone in which the server was last seen. Only Nodes whose other labels would not reveal a
-// move get it: those with a zone label that an operator set, and those without a host ID. The Cluster Autoscaler does
-// not balance node groups that differ in a label.
+// serverZoneLabel records the zone in which the Node's server was last seen. A Node gets it only if its other labels
+// would not reveal a move to another zone, that is, if an operator has set its zone label or its server has no host ID.
+// Other Nodes do not get it, because the Cluster Autoscaler does not balance node groups that differ in a label.
 const serverZoneLabel = "topology.openstack.org/server-zone"
 
-// hostLabels returns the labels for a new Node; none while the server is not on a host.
+// hostLabels returns the HostLabel for a new Node, or nil while the server is not on a host.
 func hostLabels(server *Server) map[string]string {
 	if server.HostID == "" {
 		return nil
@@ -29,72 +30,89 @@ func hostLabels(server *Server) map[string]string {
 	return map[string]string{HostLabel: label.Value(server.HostID)}
 }
 
-// outdatedLabels returns the labels of a Node that no longer describe its server. The framework sets them only once,
-// but a migration changes the host, a resize changes the type, and either may change the zone.
+// outdatedLabels returns the new values of the labels that no longer describe the Node's server. The framework sets
+// labels only once, but a migration changes the host, a resize changes the instance type, and either may change the
+// zone.
 //
-// If the name is not a valid label value, the Node keeps its label: openstack-cloud-controller-manager wrote the flavor
-// ID there, and Pods may select the Node by it.
+// If the flavor's name is not a valid label value, the Node keeps its instance type label.
+// openstack-cloud-controller-manager writes the flavor's ID there in that case, and Pods may select the Node by it.
 func (i *Instances) outdatedLabels(ctx context.Context, node *v1.Node, server *Server) map[string]string {
-	wanted := i.desiredZoneLabels(ctx, node, server)
-	wanted[HostLabel] = label.Value(server.HostID)
+	desired := i.desiredZoneLabels(ctx, node, server)
+	desired[HostLabel] = label.Value(server.HostID)
 	for _, key := range []string{v1.LabelInstanceType, v1.LabelInstanceTypeStable} {
-		if labelDiffers(node, key, server.FlavorName) {
-			wanted[key] = server.FlavorName
+		if labelIsOutdated(node, key, server.FlavorName) {
+			desired[key] = server.FlavorName
 		}
 	}
-	maps.DeleteFunc(wanted, func(key, value string) bool { return value == "" || value == node.Labels[key] })
-	return wanted
+	maps.DeleteFunc(desired, func(key, value string) bool { return value == "" || value == node.Labels[key] })
+	return desired
 }
 
-// labelDiffers reports whether the Node has the label with another value. It is false if value is empty or is not a valid
-// label value.
-func labelDiffers(node *v1.Node, key, value string) bool {
+// labelIsOutdated reports whether the Node has the label, and its value differs from the given one. It returns false if
+// the given value is empty or is not a valid label value.
+func labelIsOutdated(node *v1.Node, key, value string) bool {
 	current, has := node.Labels[key]
-	return has && current != value && value != "" && value == label.Value(value)
+	differs := has && current != value
+	valid := value != "" && value == label.Value(value)
+	return differs && valid
 }
 
 // desiredZoneLabels returns the zone labels to write. They are overwritten only when the server has moved to another
 // zone, because an operator may have set them, for example to spread Pods across racks.
 func (i *Instances) desiredZoneLabels(ctx context.Context, node *v1.Node, server *Server) map[string]string {
-	wanted := map[string]string{}
+	desired := map[string]string{}
 	if server.HostID == "" && node.Labels[HostLabel] != "" {
-		return wanted // the server is shelved, and its next host determines the zone
+		return desired // the server is shelved, and its next host determines the zone
 	}
 	for _, key := range []string{v1.LabelFailureDomainBetaZone, v1.LabelTopologyZone} {
-		if labelDiffers(node, key, server.Zone) {
-			wanted[key] = server.Zone
+		if labelIsOutdated(node, key, server.Zone) {
+			desired[key] = server.Zone
 		}
 	}
-	_, recorded := node.Labels[serverZoneLabel]
-	keep := len(wanted) > 0 && !i.sawOtherZone(node, server) && (!mayHaveChangedZone(node, server) || !recorded && i.sharesCustomZone(ctx, node))
-	if keep {
-		clear(wanted)
+	_, zoneRecorded := node.Labels[serverZoneLabel]
+	keepCustom := len(desired) > 0 && i.zoneLabelIsCustom(ctx, node, server)
+	if keepCustom {
+		clear(desired)
 	}
-	if keep || recorded || server.HostID == "" {
-		wanted[serverZoneLabel] = label.Value(server.Zone)
+	if keepCustom || zoneRecorded || server.HostID == "" {
+		desired[serverZoneLabel] = label.Value(server.Zone)
 	}
-	return wanted
+	return desired
 }
 
-// sawOtherZone reports whether this process last saw the server in another zone. No label shows that if the server's host
-// has joined that zone.
-func (i *Instances) sawOtherZone(node *v1.Node, server *Server) bool {
+// zoneLabelIsCustom reports whether a zone label that differs from the server's zone was set by an operator, as opposed
+// to being left over from before the server moved.
+func (i *Instances) zoneLabelIsCustom(ctx context.Context, node *v1.Node, server *Server) bool {
+	if i.lastSeenInOtherZone(node, server) {
+		return false
+	}
+	if !mayHaveChangedZone(node, server) {
+		return true
+	}
+	_, zoneRecorded := node.Labels[serverZoneLabel]
+	return !zoneRecorded && i.sharesCustomZone(ctx, node)
+}
+
+// lastSeenInOtherZone reports whether this process last saw the server in a different zone. It detects a server whose
+// host was moved to another zone, which no label reveals because the host ID stays the same.
+func (i *Instances) lastSeenInOtherZone(node *v1.Node, server *Server) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	zone := i.zones[nodeKey(node)]
 	return zone != "" && zone != server.Zone
 }
 
-// mayHaveChangedZone reports whether the server can have moved to another zone since the Node's labels were updated.
-// Without serverZoneLabel, the evidence is another host or, if the former host is unknown, a resize.
+// mayHaveChangedZone reports whether the server may have moved to another zone since the Node's labels were updated. If
+// the Node has serverZoneLabel, that label decides. Otherwise a change of host counts as a possible move or, if the
+// Node has no host label either, a change of flavor.
 func mayHaveChangedZone(node *v1.Node, server *Server) bool {
 	switch {
 	case node.Labels[serverZoneLabel] != "":
-		return labelDiffers(node, serverZoneLabel, server.Zone)
+		return labelIsOutdated(node, serverZoneLabel, server.Zone)
 	case node.Labels[HostLabel] != "":
-		return labelDiffers(node, HostLabel, server.HostID)
+		return labelIsOutdated(node, HostLabel, server.HostID)
 	default:
-		return labelDiffers(node, v1.LabelInstanceTypeStable, server.FlavorName)
+		return labelIsOutdated(node, v1.LabelInstanceTypeStable, server.FlavorName)
 	}
 }
 
@@ -107,12 +125,12 @@ func (i *Instances) sharesCustomZone(ctx context.Context, node *v1.Node) bool {
 			return false
 		}
 		server, _ := listed.find(other)
-		return server != nil && labelDiffers(other, v1.LabelTopologyZone, server.Zone) && !mayHaveChangedZone(other, server)
+		return server != nil && labelIsOutdated(other, v1.LabelTopologyZone, server.Zone) && !mayHaveChangedZone(other, server)
 	})
 }
 
-// syncLabels updates the Node's labels. A failure is logged and retried with the next refresh; the
-// Node's addresses do not wait for it.
+// syncLabels updates the labels of an initialized Node. A failure is only logged, so that it does not delay the update
+// of the Node's addresses, and the next refresh tries again.
 func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Server) {
 	if nodestate.Uninitialized(node) {
 		return
