@@ -146,13 +146,13 @@ func (i *Instances) recountMissingServers(ctx context.Context) {
 // warnDeletionHeld records an event that explains why the brake blocks the deletion of this Node.
 func (i *Instances) warnDeletionHeld(ctx context.Context, node *v1.Node, count serverCount) {
 	if count.listIsOfOtherProject() {
-		i.event(ctx, node, eventDeletionHeld,
+		i.recordEvent(ctx, node, eventDeletionHeld,
 			"None of the servers of %d nodes is in the project, but %d of these nodes are Ready, so no node is "+
 				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, %s.",
 			count.known, count.missingButReady, removalAdvice(node))
 		return
 	}
-	i.event(ctx, node, eventDeletionHeld,
+	i.recordEvent(ctx, node, eventDeletionHeld,
 		"The servers of %d of %d nodes are missing at once, which exceeds the limit of %d, so no node is "+
 			"removed. If they were deleted, raise --node-deletion-brake (currently %d%%), or %s.",
 		count.missing, count.known, count.limit(), count.percent, removalAdvice(node))

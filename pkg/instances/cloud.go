@@ -11,22 +11,22 @@ import (
 type Address struct {
 	// Network is the name of the network, the key of Nova's "addresses" map.
 	Network string
-	// MAC tells the interfaces on one network apart; "" if the cloud does not report it.
+	// MAC distinguishes several interfaces on one network. It is "" if the cloud does not report it.
 	MAC     string
 	Address string
-	// Floating is OS-EXT-IPS:type == "floating"; else the address is fixed.
+	// Floating is true if OS-EXT-IPS:type is "floating". Otherwise the address is a fixed IP.
 	Floating bool
 }
 
 // Server has the fields of a Nova server that matter for a Node.
 type Server struct {
 	ID, Name string
-	// Status is Nova's: ACTIVE, SHUTOFF, SUSPENDED, PAUSED, SHELVED_OFFLOADED, ERROR, …
+	// Status is the server's status in Nova, such as ACTIVE, SHUTOFF, SHELVED_OFFLOADED or ERROR.
 	Status string
 	// VMState is OS-EXT-STS:vm_state, and PowerState OS-EXT-STS:power_state. They are zero if the cloud hides them.
 	VMState    string
 	PowerState int
-	// TaskState is OS-EXT-STS:task_state: "" without a task, nil if the cloud hides it.
+	// TaskState is OS-EXT-STS:task_state. It points to "" if no task is running, and is nil if the cloud hides the field.
 	TaskState *string
 	// HostStatus is the state of the compute service. By default Nova shows it only to administrators.
 	HostStatus string
@@ -36,12 +36,12 @@ type Server struct {
 	// FlavorName is flavor.original_name (microversion 2.47 and later).
 	FlavorName string
 	Zone       string // OS-EXT-AZ:availability_zone
-	// Hostname is OS-EXT-SRV-ATTR:hostname where the cloud shows it, else "".
+	// Hostname is OS-EXT-SRV-ATTR:hostname, or "" if the cloud hides it.
 	Hostname string
-	// HostID is Nova's hash of the project and the physical host, "" while the server is on none.
+	// HostID is Nova's hash of the project and the physical host. It is "" while the server is not on a host.
 	HostID                 string
 	AccessIPv4, AccessIPv6 string
-	// Addresses are in Nova's order, which is that of the interfaces, network by network.
+	// Addresses are in Nova's order: grouped by network, and in the order of the server's interfaces.
 	Addresses []Address
 	Metadata  map[string]string
 }
@@ -49,18 +49,19 @@ type Server struct {
 // Port is a Neutron port.
 type Port = neutron.Port
 
-// Cloud is the cloud API that this package needs. Errors have the classes of internal/cloud.
+// Cloud is the part of the OpenStack API that this package needs. Its errors can be classified with errors.Is and the
+// errors of internal/cloud.
 type Cloud interface {
-	// Servers lists the project's servers from a shared list at most maxAge
-	// old (0 = read now). The caller must not modify it. A server's absence
-	// from a list proves nothing: an unreachable cell's servers vanish from it.
+	// Servers returns the project's servers from a shared list that is at most maxAge old. A maxAge of 0 forces a new
+	// read. The caller must not modify the result. A server that is not in the list may still exist, because the list can
+	// lack the servers of an unreachable cell.
 	Servers(ctx context.Context, maxAge time.Duration) ([]Server, error)
-	// Server reads one server; cloud.ErrNotFound when GET says 404. One call.
+	// Server reads one server with one GET. It returns cloud.ErrNotFound if the response is 404.
 	Server(ctx context.Context, id string) (Server, error)
-	// Ports lists at least the ports of Instances.ServerIDs, from the same shared list that
-	// serves routes, at most maxAge old.
+	// Ports returns at least the ports of the servers in Instances.ServerIDs. They come from a list that is shared with
+	// the route controller and is at most maxAge old.
 	Ports(ctx context.Context, maxAge time.Duration) ([]Port, error)
-	// Readable checks with one small request that the project can be read: nil
-	// means that a 404 for a server is reliable.
+	// Readable checks with one small request that the project can be read. A 404 for a server is trusted only if Readable
+	// returns nil.
 	Readable(ctx context.Context) error
 }

@@ -2,10 +2,10 @@ package instances
 
 import "context"
 
-// RestoreReadyNodes is one period of Run.
+// RestoreReadyNodes runs one iteration of the loop in Run that removes the out-of-service taint from Ready Nodes.
 func (i *Instances) RestoreReadyNodes(ctx context.Context) { i.restoreReadyNodes(ctx) }
 
-// Remembered is the number of things that are kept about Nodes and servers.
+// Remembered returns the number of entries that are stored in memory about Nodes and servers.
 func (i *Instances) Remembered() int {
 	i.mu.Lock()
 	defer i.mu.Unlock()

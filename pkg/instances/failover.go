@@ -24,7 +24,7 @@ type failover struct {
 	servers        *sharedread.Value[*serverIndex]
 	nodes          func() []*v1.Node
 	writer         Writer
-	event          func(ctx context.Context, node *v1.Node, e event, format string, args ...any)
+	recordEvent    func(ctx context.Context, node *v1.Node, e event, format string, args ...any)
 
 	mu     sync.Mutex
 	timers map[string]graceTimer // by Node key
@@ -48,7 +48,7 @@ func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) e
 	stopped := stoppedNode{node: node, server: server, stoppedAfterProcessStart: f.processStarted.Before(server.Updated)}
 	// Decide with a cached list first, and confirm a decision to taint with a fresh one. A decision against a failover is
 	// repeated for as long as a cluster is stopped, so it must be cheap.
-	for _, maxAge := range []time.Duration{listCacheTTL, recheckAge} {
+	for _, maxAge := range []time.Duration{listCacheTTL, freshListAge} {
 		listed, err := f.servers.Get(ctx, maxAge)
 		if err != nil {
 			return err
@@ -56,7 +56,7 @@ func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) e
 		facts := stopped.facts(f.nodes(), listed, time.Now())
 		decision := facts.decide(f.gracePeriod)
 		if decision == failoverHold {
-			f.event(ctx, node, eventFailoverHeld,
+			f.recordEvent(ctx, node, eventFailoverHeld,
 				"The server is shut off, but fewer than half of the workers are schedulable and have kept running since then, so its pods are not moved. "+
 					"Start the server, or run kubectl taint nodes %s node.kubernetes.io/out-of-service=nodeshutdown:NoExecute.", node.Name)
 		}
@@ -117,7 +117,7 @@ func (f *failover) taint(ctx context.Context, stopped stoppedNode) error {
 	err = f.writer.SetTaints(ctx, node, withOutOfServiceTaint(node))
 	if apierrors.IsForbidden(err) {
 		f.postpone(node)
-		f.event(ctx, node, eventFailoverHeld,
+		f.recordEvent(ctx, node, eventFailoverHeld,
 			"The server is shut off, but the controller manager is not allowed to taint the node. Add the verb patch on nodes to its ClusterRole.")
 		return nil
 	}
@@ -125,7 +125,7 @@ func (f *failover) taint(ctx context.Context, stopped stoppedNode) error {
 		return fmt.Errorf("put node %s out of service: %w", node.Name, err)
 	}
 	meters.failovers.Inc()
-	f.event(ctx, node, eventFailover,
+	f.recordEvent(ctx, node, eventFailover,
 		"Server %s has been shut off since %s. The node is out of service so that its pods and volumes move to other nodes. It returns to service when the server is started.",
 		server.ID, server.Updated.Format(time.RFC3339))
 	return nil

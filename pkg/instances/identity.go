@@ -82,7 +82,7 @@ func (i *Instances) matchServer(ctx context.Context, node *v1.Node) (*Server, er
 	if err != nil || !matchesNameOnly(node, server) {
 		return server, err
 	}
-	if listed, err = i.servers.Get(ctx, newerList(node)); err != nil {
+	if listed, err = i.servers.Get(ctx, maxListAgeForRetry(node)); err != nil {
 		return nil, err
 	}
 	return listed.find(node)

@@ -22,18 +22,17 @@ const DefaultBrakePercent = 25
 // Options are the settings of an Instances. The zero value is valid.
 type Options struct {
 	Networking config.Networking
-	// Region is the region that this process serves, "" when the cloud has
-	// one. Provider IDs that name another region are left alone.
+	// Region is the region that this process serves. It may be "" if the cloud has only one. Nodes whose provider ID
+	// names another region are ignored.
 	Region string
-	// RegionalProviderID writes openstack://REGION/UUID instead of
-	// openstack:///UUID (OS_CCM_REGIONAL=true). Both are always read.
+	// RegionalProviderID gives new Nodes the provider ID openstack://REGION/UUID instead of openstack:///UUID
+	// (OS_CCM_REGIONAL=true). Both forms are always accepted.
 	RegionalProviderID bool
-	// BrakePercent is the percentage of the known Nodes whose servers may be missing at once before Nodes are no longer
-	// reported as gone; 0 turns it off.
+	// BrakePercent is the limit of the deletion brake: while the servers of more than this percentage of the Nodes are
+	// missing, no Node is deleted. Zero disables the brake.
 	BrakePercent int
-	// MonitorPeriod is the period of the node lifecycle controller
-	// (--node-monitor-period, default 5 s). Two 404s count as two only when
-	// they are about a period apart, and never less than 4 s.
+	// MonitorPeriod is the period of the node lifecycle controller (--node-monitor-period, 5 s by default). A server
+	// counts as deleted only after two 404 responses that are about one period apart, and at least 4 s.
 	MonitorPeriod time.Duration
 	// FailoverGracePeriod is how long the server of a NotReady Node must be shut off before the Node is put out of
 	// service; 0 turns that off.
@@ -45,11 +44,12 @@ type Writer interface {
 	// SetTaints replaces all taints of the Node. It fails with a Conflict when
 	// the Node has changed since it was read.
 	SetTaints(ctx context.Context, node *v1.Node, taints []v1.Taint) error
-	// SetLabels sets some labels; the others stay.
+	// SetLabels sets the given labels on the Node, and leaves its other labels unchanged.
 	SetLabels(ctx context.Context, node *v1.Node, labels map[string]string) error
 }
 
-// Instances serves the framework's node controllers. It is safe for concurrent use.
+// Instances implements cloudprovider.InstancesV2 for the node controllers of k8s.io/cloud-provider. It is safe for
+// concurrent use.
 type Instances struct {
 	Options
 	cloud           Cloud
@@ -90,8 +90,8 @@ type Instances struct {
 
 var _ cloudprovider.InstancesV2 = (*Instances)(nil)
 
-// New returns an Instances. It makes no API call. nodes lists the cluster's Nodes from an informer; they are not
-// modified.
+// New returns an Instances. It makes no API call. nodes returns the cluster's Nodes from an informer's cache, and this
+// package does not modify them.
 func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.Recorder, opts Options) *Instances {
 	registerMetrics()
 	i := &Instances{
@@ -100,7 +100,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 		nodes:           nodes,
 		writer:          writer,
 		addressSelector: newAddressSelector(opts.Networking),
-		events:          telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // so there is always one
+		events:          telemetry.NewDedupRecorder(events, telemetry.EventLifetime/2), // repeats an event before it expires
 		matchedServers:  map[string]string{},
 		zones:           map[string]string{},
 		notFound:        map[string]notFoundStreak{},
@@ -112,7 +112,7 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 	i.ports = sharedread.New(i.readPorts)
 	i.failover = &failover{
 		gracePeriod: opts.FailoverGracePeriod, processStarted: time.Now(), timers: map[string]graceTimer{},
-		cloud: cloud, servers: i.servers, nodes: i.managedNodes, writer: writer, event: i.event,
+		cloud: cloud, servers: i.servers, nodes: i.managedNodes, writer: writer, recordEvent: i.recordEvent,
 	}
 	return i
 }
@@ -210,8 +210,9 @@ func (i *Instances) logUnmanaged(ctx context.Context, node *v1.Node, reason erro
 	}
 }
 
-// event sends an event about a Node, and then again every half hour for as long as its cause persists.
-func (i *Instances) event(ctx context.Context, node *v1.Node, e event, format string, args ...any) {
+// recordEvent records an event about a Node and logs it. While the cause persists, the event is repeated only every
+// half hour.
+func (i *Instances) recordEvent(ctx context.Context, node *v1.Node, e event, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	if i.events.Event(node, e.Event, "", message) {
 		klog.FromContext(ctx).Info(message, "node", node.Name, "event", e.Reason)

@@ -16,26 +16,28 @@ import (
 )
 
 const (
-	// listCacheTTL is how old the shared lists may be for queries that the framework repeats every few minutes anyway.
+	// listCacheTTL is the maximum age of the shared server and port lists for routine queries, which the framework
+	// repeats every few minutes anyway.
 	listCacheTTL = 30 * time.Second
-	// recheckAge is how old they may be when a Node's server was not in an
-	// older list, or not ready there: however many Nodes have no server, the
-	// lists are not read more often.
-	recheckAge = 2 * time.Second
-	// crowd is how many servers a project may have, and serversPerCall more for each Node, before the periodic update of
-	// Nodes reads their servers one by one.
-	crowd          = 200
-	serversPerCall = 5
+	// freshListAge is the maximum age of the lists when an older list is not good enough, for example because it lacks a
+	// Node's server or has incomplete data for it. It also limits how often the lists are read, however many Nodes have
+	// no server.
+	freshListAge = 2 * time.Second
+	// A project counts as large if it has more than largeProjectServers servers plus listedServersPerGet for each Node.
+	// The periodic update of Nodes then reads each server with a GET instead of listing all servers.
+	largeProjectServers = 200
+	listedServersPerGet = 5
 )
 
-// newerList returns the maximum age of a list for a second search for the Node's server. A server exists before its
-// kubelet registers the Node, so any list read since then has it, and one list serves a whole wave of new Nodes.
-func newerList(node *v1.Node) time.Duration {
+// maxListAgeForRetry returns the maximum age of the list for a second search for the Node's server. A server exists
+// before its kubelet registers the Node, so any list that was read after the registration contains it. One list
+// therefore serves all Nodes that join at the same time.
+func maxListAgeForRetry(node *v1.Node) time.Duration {
 	if node.CreationTimestamp.IsZero() {
-		return recheckAge
+		return freshListAge
 	}
-	registered := node.CreationTimestamp.Add(time.Second) // at the latest: the timestamp is rounded down to seconds
-	return min(recheckAge, max(0, time.Since(registered)))
+	registered := node.CreationTimestamp.Add(time.Second) // an upper bound, because the timestamp is rounded down
+	return min(freshListAge, max(0, time.Since(registered)))
 }
 
 // readServers reads and indexes the shared server list.
@@ -51,9 +53,9 @@ func (i *Instances) readServers(ctx context.Context) (*serverIndex, error) {
 	return indexServers(servers), nil
 }
 
-// readPorts reads and indexes the shared port list. If these credentials may not list ports, Nova's address map is used
-// alone: it returns an empty index and logs once. Any other failure is an error, since without its ports a Node would
-// lose addresses.
+// readPorts reads and indexes the shared port list. If the credentials are not allowed to list ports, it logs that once
+// and returns an empty index, so that only Nova's address map is used. Any other failure is returned as an error,
+// because a Node would lose addresses without its ports.
 func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 	known := i.ServerIDs()
 	ports, err := i.cloud.Ports(ctx, 0)
@@ -62,10 +64,10 @@ func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 		return nil, fmt.Errorf("list ports: %w", err)
 	}
 	i.mu.Lock()
-	news := denied && !i.portsDenied
+	newlyDenied := denied && !i.portsDenied
 	i.portsDenied = denied
 	i.mu.Unlock()
-	if news {
+	if newlyDenied {
 		klog.FromContext(ctx).Error(err, "Cannot list ports; new nodes get only the addresses that Nova reports, without trunk subports")
 	}
 	index := indexPorts(ports)
@@ -74,7 +76,7 @@ func (i *Instances) readPorts(ctx context.Context) (*portIndex, error) {
 	return index, nil
 }
 
-// ServerIDs returns the IDs that the Nodes' servers may have. It makes no call.
+// ServerIDs returns all IDs that the servers of the cluster's Nodes may have. It makes no API call.
 func (i *Instances) ServerIDs() []string {
 	var ids []string
 	for _, node := range i.nodes() {
@@ -86,10 +88,11 @@ func (i *Instances) ServerIDs() []string {
 	return slices.AppendSeq(ids, maps.Values(i.matchedServers))
 }
 
-// serversAreCrowded reports whether the last list had so many servers of others that one GET for each Node costs less.
-func (i *Instances) serversAreCrowded() bool {
+// getsAreCheaperThanList reports whether the last list had so many servers that are not Nodes of this cluster that one
+// GET for each Node costs less than a list.
+func (i *Instances) getsAreCheaperThanList() bool {
 	i.mu.Lock()
 	listed := i.lastListLength
 	i.mu.Unlock()
-	return listed > crowd && listed > crowd+serversPerCall*len(i.nodes())
+	return listed > largeProjectServers && listed > largeProjectServers+listedServersPerGet*len(i.nodes())
 }

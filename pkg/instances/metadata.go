@@ -20,21 +20,20 @@ import (
 	"underlay/internal/poll"
 )
 
-// outageWait is how long a new Node waits for the cloud to answer, retrying every outagePoll. The framework would retry
-// with growing delays, up to a quarter of an hour.
+// During an outage of the cloud, InstanceMetadata retries for a new Node every outageRetryInterval, for at most
+// outageRetryTimeout. The framework's own retries would have growing delays of up to a quarter of an hour.
 const (
-	outageWait = 2 * time.Minute
-	outagePoll = 5 * time.Second
+	outageRetryTimeout  = 2 * time.Minute
+	outageRetryInterval = 5 * time.Second
 )
 
-// InstanceMetadata describes the Node's server. It wraps
-// cloudprovider.InstanceNotFound when there is none.
+// InstanceMetadata returns the provider ID, addresses and labels of the Node's server. If there is no such server, the
+// error wraps cloudprovider.InstanceNotFound.
 //
-// A Node that is not ours is left alone, in the two ways that the framework
-// offers (controllers/node/node_controller.go): while it is uninitialized, nil
-// without an error makes syncNode skip it, so that whoever it belongs to
-// initializes it; afterwards nil would panic UpdateNodeStatus, and metadata
-// without addresses makes it skip the Node.
+// A Node that this process does not manage is skipped, in one of the two ways that the framework offers
+// (controllers/node/node_controller.go). For an uninitialized Node the result is nil without an error, which makes
+// syncNode skip it, so that its own provider can initialize it. For an initialized Node, nil would make
+// UpdateNodeStatus panic, so the result is metadata without addresses, which UpdateNodeStatus skips.
 func (i *Instances) InstanceMetadata(ctx context.Context, node *v1.Node) (*cloudprovider.InstanceMetadata, error) {
 	i.forgetDeletedNodes()
 	if err := i.checkManaged(node); err != nil {
@@ -45,29 +44,33 @@ func (i *Instances) InstanceMetadata(ctx context.Context, node *v1.Node) (*cloud
 		return &cloudprovider.InstanceMetadata{ProviderID: node.Spec.ProviderID}, nil
 	}
 	found, err := i.readMetadata(ctx, node)
-	for began := time.Now(); nodestate.Uninitialized(node) && errors.Is(err, cloud.ErrUnavailable) && time.Since(began) < outageWait && poll.Sleep(ctx, outagePoll) == nil; {
+	for began := time.Now(); nodestate.Uninitialized(node) && errors.Is(err, cloud.ErrUnavailable); {
+		timedOut := time.Since(began) >= outageRetryTimeout
+		if timedOut || poll.Sleep(ctx, outageRetryInterval) != nil {
+			break
+		}
 		found, err = i.readMetadata(ctx, node)
 	}
 	return found, err
 }
 
-// readMetadata asks Nova and Neutron about the Node's server.
+// readMetadata makes one attempt to read the Node's metadata from Nova and Neutron. It also updates the Node's labels.
 func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprovider.InstanceMetadata, error) {
-	server, age, err := i.findServer(ctx, node)
+	server, maxPortListAge, err := i.findServer(ctx, node)
 	if err != nil {
 		return nil, fmt.Errorf("find the server of node %s: %w", node.Name, err)
 	}
-	i.events.Reset(node, eventUnmatched.Reason, eventAmbiguous.Reason)
+	i.events.Reset(node, eventServerNotFound.Reason, eventAmbiguous.Reason)
 	i.rememberMatch(node, server)
 	i.warnIfServerReplaced(ctx, node, server)
 	if node.Spec.ProviderID == "" && !nodestate.Uninitialized(node) {
-		i.event(ctx, node, eventUntainted,
+		i.recordEvent(ctx, node, eventNotInitialized,
 			"The kubelet runs without --cloud-provider=external, so the node gets no provider ID, instance type or zone from its server %s.", server.ID)
 	}
 	if server.Status == statusUnknown {
-		return i.metadataOfUnreachable(node, server)
+		return i.metadataInUnreachableCell(node, server)
 	}
-	nics, err := i.nics(ctx, server, age)
+	nics, err := i.nics(ctx, server, maxPortListAge)
 	if err != nil {
 		return nil, fmt.Errorf("read the addresses of node %s: %w", node.Name, err)
 	}
@@ -75,22 +78,24 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	return i.buildMetadata(ctx, node, server, i.withLastKnownSubports(node, server, nics))
 }
 
-// findServer returns the server, and how old the port list may be.
+// findServer returns the Node's server, and the maximum age of a port list that is recent enough for that server.
 func (i *Instances) findServer(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
-	if server := i.getKnownServer(ctx, node); server != nil {
+	if server := i.getServerInLargeProject(ctx, node); server != nil {
 		return server, listCacheTTL, nil
 	}
-	return i.searchServer(ctx, node)
+	return i.findServerInLists(ctx, node)
 }
 
-// getKnownServer reads the server of an initialized Node with a GET, where the project has many servers of others. It
-// returns nil if anything is unusual, which is for the list to decide.
-func (i *Instances) getKnownServer(ctx context.Context, node *v1.Node) *Server {
+// getServerInLargeProject reads the server of an initialized Node with a GET, if that is cheaper than a list because
+// most servers in the project are not Nodes. It returns nil if a list is cheaper, the GET fails, or the server is
+// incomplete or differs from the Node's system UUID. The caller then searches the list.
+func (i *Instances) getServerInLargeProject(ctx context.Context, node *v1.Node) *Server {
 	id := nodeidentity.Of(node).FromProviderID
 	if id == "" || nodestate.Uninitialized(node) || systemUUIDDiffers(node, []string{id}) {
 		return nil
 	}
-	if _, recent := i.servers.Peek(listCacheTTL); recent || !i.serversAreCrowded() { // in this order, since the latter lists all Nodes
+	// The cache is checked first, because getsAreCheaperThanList lists all Nodes.
+	if _, recent := i.servers.Peek(listCacheTTL); recent || !i.getsAreCheaperThanList() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
@@ -102,21 +107,22 @@ func (i *Instances) getKnownServer(ctx context.Context, node *v1.Node) *Server {
 	return &server
 }
 
-// searchServer finds the server in the shared list; if it is not there or not ready, in a newer one; finally, by
-// provider ID, with a GET, since a list may lack what exists.
-func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
+// findServerInLists searches the shared list for the Node's server. If the server is missing, incomplete or not clearly
+// identified, it searches a newer list. If the server is still missing, it sends a GET for the provider ID, because a
+// list may lack servers that exist. The results are those of findServer.
+func (i *Instances) findServerInLists(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
 	var found *Server
-	var unclear error
+	var matchErr error
 	for attempt := range 2 {
 		age := listCacheTTL
 		if attempt > 0 {
-			age = newerList(node) // as of now: the first attempt may have read such a list
+			age = maxListAgeForRetry(node) // the first attempt may have read a list that is new enough
 		}
 		listed, err := i.servers.Get(ctx, age)
 		if err != nil {
 			return nil, 0, err
 		}
-		if found, unclear = listed.find(node); unclear != nil {
+		if found, matchErr = listed.find(node); matchErr != nil {
 			continue
 		}
 		if attempt == 0 && matchesNameOnly(node, found) {
@@ -126,24 +132,24 @@ func (i *Instances) searchServer(ctx context.Context, node *v1.Node) (*Server, t
 			return found, age, nil
 		}
 	}
-	if unclear != nil {
-		return nil, 0, i.recordAmbiguous(ctx, node, unclear)
+	if matchErr != nil {
+		return nil, 0, i.warnAmbiguous(ctx, node, matchErr)
 	}
 	if found != nil {
-		return found, recheckAge, nil
+		return found, freshListAge, nil
 	}
 	if node.Spec.ProviderID == "" {
-		i.event(ctx, node, eventUnmatched,
+		i.recordEvent(ctx, node, eventServerNotFound,
 			"No server in the project has the system UUID %q or the name %q.",
 			node.Status.NodeInfo.SystemUUID, node.Name)
 		return nil, 0, fmt.Errorf("by system UUID %q and by name: %w", node.Status.NodeInfo.SystemUUID, cloudprovider.InstanceNotFound)
 	}
-	found, err := i.getServer(ctx, node)
-	return found, recheckAge, err
+	found, err := i.getServerByProviderID(ctx, node)
+	return found, freshListAge, err
 }
 
-// getServer reads the server of a Node with a provider ID.
-func (i *Instances) getServer(ctx context.Context, node *v1.Node) (*Server, error) {
+// getServerByProviderID reads the server of a Node with a provider ID.
+func (i *Instances) getServerByProviderID(ctx context.Context, node *v1.Node) (*Server, error) {
 	ids, err := i.candidateIDs(ctx, node)
 	if err != nil {
 		return nil, err
@@ -158,19 +164,20 @@ func (i *Instances) getServer(ctx context.Context, node *v1.Node) (*Server, erro
 	return lookup.server, nil
 }
 
-// recordAmbiguous records an event about several servers with the Node's name.
-func (i *Instances) recordAmbiguous(ctx context.Context, node *v1.Node, err error) error {
+// warnAmbiguous records an event if err says that several servers have the Node's name. It returns err unchanged.
+func (i *Instances) warnAmbiguous(ctx context.Context, node *v1.Node, err error) error {
 	var ambiguous *ambiguousError
 	if errors.As(err, &ambiguous) {
-		i.event(ctx, node, eventAmbiguous, "%d servers have this node's name: %s. Underlay cannot determine which one runs the node.",
+		i.recordEvent(ctx, node, eventAmbiguous, "%d servers have this node's name: %s. Underlay cannot determine which one runs the node.",
 			len(ambiguous.ids), strings.Join(ambiguous.ids, ", "))
 	}
 	return err
 }
 
-// metadataOfUnreachable returns the metadata of a server in an unreachable cell: the Node keeps its addresses; a new
-// one has to wait.
-func (i *Instances) metadataOfUnreachable(node *v1.Node, server *Server) (*cloudprovider.InstanceMetadata, error) {
+// metadataInUnreachableCell returns the metadata of a server in a cell that Nova cannot reach. An initialized Node gets
+// metadata without addresses, so it keeps those that it has. For a new Node the result is an error, and the framework
+// retries.
+func (i *Instances) metadataInUnreachableCell(node *v1.Node, server *Server) (*cloudprovider.InstanceMetadata, error) {
 	if nodestate.Uninitialized(node) {
 		return nil, fmt.Errorf("read server %s of node %s: its cell cannot be reached", server.ID, node.Name)
 	}
@@ -196,23 +203,23 @@ func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Durati
 	return ports.nics(server, servers), nil
 }
 
-// buildMetadata builds the metadata. A Node is not initialized without an address, because the omission would go
-// unnoticed.
+// buildMetadata assembles the Node's metadata from its server and interfaces. It returns an error for a new Node that
+// would get no IP address, because nobody would notice the lack once the Node is initialized.
 func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Server, nics []nic) (*cloudprovider.InstanceMetadata, error) {
 	addrs := nodeAddresses(server, nics, i.addressSelector, node.Status.Addresses)
 	if kept := retainedAddresses(server, nics, i.addressSelector, node.Status.Addresses); len(kept) > 0 {
-		i.event(ctx, node, eventAddressesKept,
+		i.recordEvent(ctx, node, eventAddressesKept,
 			"The node keeps %s, although internal-network-name or public-network-name in [Networking] matches none of its server's networks.", strings.Join(kept, ", "))
 	}
 	if !hasIP(addrs) {
-		i.event(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
+		i.recordEvent(ctx, node, eventNoAddress, "Server %s (%s, %s) has no address that is usable as a node address.", server.Name, server.ID, server.Status)
 		if nodestate.Uninitialized(node) {
 			return nil, fmt.Errorf("initialize node %s: server %s has no usable address (status %s)", node.Name, server.ID, server.Status)
 		}
 		addrs = nil
 	} else {
 		i.events.Reset(node, eventNoAddress.Reason)
-		i.checkNodeIP(ctx, node, addrs)
+		i.warnIfNodeIPUnknown(ctx, node, addrs)
 		addrs = withHostname(addrs, node, server)
 	}
 	klog.FromContext(ctx).V(4).Info("Resolved node metadata", "node", node.Name, "server", server.ID, "addresses", addrs)
@@ -235,10 +242,9 @@ func (i *Instances) providerID(server *Server) string {
 	return id.String()
 }
 
-// withHostname adds Nova's hostname, else the server's name, as the Hostname
-// address when neither the server's metadata nor the kubelet gives one. The
-// kubelet's own is never replaced: the API server's default order of
-// preference for reaching kubelets begins with Hostname.
+// withHostname adds a Hostname address if neither the server's metadata nor the Node's status has one. The address is
+// Nova's hostname or, if Nova reports none, the server's name. The kubelet's own Hostname is never replaced, because by
+// default the API server prefers that address to reach the kubelet.
 func withHostname(addrs []v1.NodeAddress, node *v1.Node, server *Server) []v1.NodeAddress {
 	isHostname := func(a v1.NodeAddress) bool { return a.Type == v1.NodeHostName }
 	if slices.ContainsFunc(addrs, isHostname) || slices.ContainsFunc(node.Status.Addresses, isHostname) {
@@ -251,16 +257,16 @@ func withHostname(addrs []v1.NodeAddress, node *v1.Node, server *Server) []v1.No
 	return append(addrs, v1.NodeAddress{Type: v1.NodeHostName, Address: name})
 }
 
-// checkNodeIP records an event if the server does not have the kubelet's --node-ip. The framework refuses it, and only
-// logs that.
-func (i *Instances) checkNodeIP(ctx context.Context, node *v1.Node, addrs []v1.NodeAddress) {
+// warnIfNodeIPUnknown records an event if the kubelet's --node-ip is not among the addresses. The framework refuses to
+// update the Node's addresses in that case, but reports it only in its log.
+func (i *Instances) warnIfNodeIPUnknown(ctx context.Context, node *v1.Node, addrs []v1.NodeAddress) {
 	provided := node.Annotations[cloudproviderapi.AnnotationAlphaProvidedIPAddr]
 	for _, ip := range splitList([]string{provided}) {
 		found := slices.ContainsFunc(addrs, func(a v1.NodeAddress) bool { return sameIP(a.Address, ip) })
 		if !found {
-			i.event(ctx, node, eventForeignNodeIP, "The kubelet's --node-ip %s is not one of the server's addresses: %s.", ip, joinIPs(addrs))
+			i.recordEvent(ctx, node, eventNodeIPNotOnServer, "The kubelet's --node-ip %s is not one of the server's addresses: %s.", ip, joinIPs(addrs))
 			return
 		}
 	}
-	i.events.Reset(node, eventForeignNodeIP.Reason)
+	i.events.Reset(node, eventNodeIPNotOnServer.Reason)
 }

@@ -98,7 +98,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 	case err != nil:
 		return false, fmt.Errorf("put node %s out of service: %w", node.Name, err)
 	}
-	i.event(ctx, node, eventOutOfService,
+	i.recordEvent(ctx, node, eventOutOfService,
 		"The server no longer exists. The node is out of service so that its volumes (%d) can be attached elsewhere immediately; the Node is deleted after they are detached, or in %s at the latest.",
 		volumes, detachTimeout)
 	return false, nil
@@ -140,6 +140,6 @@ func (i *Instances) removeOutOfServiceTaint(ctx context.Context, node *v1.Node) 
 	}
 	i.events.Reset(node, eventOutOfService.Reason)
 	i.events.Reset(node, eventFailover.Reason)
-	i.event(ctx, node, eventBackInService, "The node is back in service. Its pods were terminated and its volumes may have been detached.")
+	i.recordEvent(ctx, node, eventBackInService, "The node is back in service. Its pods were terminated and its volumes may have been detached.")
 	return nil
 }
