@@ -29,29 +29,31 @@ func (k Kubectl) complete(command text.Command) text.Command {
 	return command
 }
 
-func (k Kubectl) retain(volume string) text.Command {
+// retainCommand returns the command that sets the reclaim policy of a PersistentVolume to Retain.
+func (k Kubectl) retainCommand(volume string) text.Command {
 	return k.command("patch pv %s -p %s", volume, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 }
 
-// adviseStopping is the refusal of a volume that a pod of the old cluster uses.
-func (p *planner) adviseStopping(d *disk, pod string) string {
+// adviseStoppingPod returns the refusal for a volume that a pod of the old cluster uses.
+func (p *planner) adviseStoppingPod(vol *volumeState, pod string) string {
 	why := fmt.Sprintf("pod %s of the old cluster uses it", pod)
-	if d.oldVolume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
+	if vol.oldPV.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
 		return why + ". Stop the pod first"
 	}
 	return fmt.Sprintf("%s. Stopping a pod can delete its PVC and the volume, as in a StatefulSet with whenScaled: Delete. So before you stop the pod, run: %s",
-		why, p.OldKubectl.retain(d.oldVolume.Name))
+		why, p.OldKubectl.retainCommand(vol.oldPV.Name))
 }
 
-// adviseMakingRoom says how to remove a claim of the new cluster. Clients may have written to its volume. In the wrong
-// cluster the PersistentVolume is not found, and the claim stays.
-func (p *planner) adviseMakingRoom(claim *v1.PersistentVolumeClaim) string {
+// adviseDeletingClaim returns advice on how to delete a PVC of the new cluster that is in the way. Clients may have
+// written to that PVC's volume, so the command first sets its reclaim policy to Retain. If the command is run in the
+// wrong cluster, that first part fails, and no PVC is deleted.
+func (p *planner) adviseDeletingClaim(claim *v1.PersistentVolumeClaim) string {
 	remove := p.NewKubectl.command("delete pvc -n %s %s", claim.Namespace, claim.Name)
 	if p.New.Volumes[claim.Spec.VolumeName] == nil {
 		return fmt.Sprintf("Pause GitOps, stop the PVC's pods here, and run: %s", remove)
 	}
 	return fmt.Sprintf("To delete that PVC and keep its volume, pause GitOps and, before you stop its pods here, run: %s && %s --wait=false",
-		p.NewKubectl.retain(claim.Spec.VolumeName), remove)
+		p.NewKubectl.retainCommand(claim.Spec.VolumeName), remove)
 }
 
 // unlessNamed returns the refusal for a risk. Naming the object accepts the risk, which is then a note.

@@ -24,8 +24,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// handedOverKey annotates a Service or a PersistentVolume of the old cluster with the UID of the new one.
-const handedOverKey = "underlay/handed-over-to"
+// handedOverAnnotation annotates a Service or a PersistentVolume of the old cluster with the UID of the new one.
+const handedOverAnnotation = "underlay/handed-over-to"
 
 var errChanged = errors.New("it has changed since it was read; run the command again")
 
@@ -140,7 +140,7 @@ func (s tellOldService) String() string {
 }
 
 func (s tellOldService) apply(ctx context.Context, c *Clients) error {
-	if err := annotate(ctx, c.Old, s.service, handedOverKey, s.to); !apierrors.IsNotFound(err) {
+	if err := annotate(ctx, c.Old, s.service, handedOverAnnotation, s.to); !apierrors.IsNotFound(err) {
 		return err
 	}
 	return nil

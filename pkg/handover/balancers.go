@@ -301,7 +301,7 @@ func (p *planner) balancerSteps(t *transfer, m *Move) (steps []Step) {
 	}
 	steps = append(steps, markAddresses(addresses, p.New.Cluster, t.services[0], "as this cluster's")...)
 	for _, s := range t.services {
-		if old := p.oldService(s); old != nil && old.Annotations[handedOverKey] == "" {
+		if old := p.oldService(s); old != nil && old.Annotations[handedOverAnnotation] == "" {
 			steps = append(steps, tellOldService{s, p.New.UID})
 		}
 	}

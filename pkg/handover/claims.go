@@ -17,17 +17,17 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// newVolume returns the PersistentVolume of a volume in the new cluster, reserved for its claim. claim is the one that
-// the new cluster has, or nil.
-func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *v1.PersistentVolume {
-	class := p.className(d, claim, m)
+// buildPV returns the PersistentVolume to create in the new cluster, reserved for the volume's PVC. claim is the PVC of
+// that name if the new cluster already has one, or nil.
+func (p *planner) buildPV(vol *volumeState, claim *v1.PersistentVolumeClaim, m *Move) *v1.PersistentVolume {
+	class := p.chooseStorageClass(vol, claim, m)
 	pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{
-		Name: d.holder, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": block.DriverName}, // or nobody would delete it
+		Name: vol.newPVName, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": block.DriverName}, // without it, the provisioner never deletes the volume
 	}}
-	if d.oldVolume != nil {
-		pv.Labels, pv.Spec = d.oldVolume.Labels, specOfOld(d.oldVolume)
+	if vol.oldPV != nil {
+		pv.Labels, pv.Spec = vol.oldPV.Labels, specFromOldPV(vol.oldPV)
 	} else {
-		pv.Spec = p.specOfMetadata(d, p.New.Classes[class], claim, m)
+		pv.Spec = p.specFromMetadata(vol, p.New.Classes[class], claim, m)
 	}
 	spec := &pv.Spec
 	if c := p.New.Classes[class]; c != nil && ptr.Deref(c.ReclaimPolicy, "") == v1.PersistentVolumeReclaimRetain {
@@ -37,20 +37,20 @@ func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *
 	if claim != nil {
 		spec.VolumeAttributesClassName = claim.Spec.VolumeAttributesClassName
 	}
-	spec.Capacity = v1.ResourceList{v1.ResourceStorage: *resource.NewQuantity(d.SizeGiB<<30, resource.BinarySI)}
-	spec.ClaimRef = &v1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: d.claim.Namespace, Name: d.claim.Name}
+	spec.Capacity = v1.ResourceList{v1.ResourceStorage: *resource.NewQuantity(vol.SizeGiB<<30, resource.BinarySI)}
+	spec.ClaimRef = &v1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: vol.claim.Namespace, Name: vol.claim.Name}
 	if spec.CSI.VolumeAttributes == nil {
 		spec.CSI.VolumeAttributes = map[string]string{}
 	}
-	// The old cluster may have extended the volume, and not yet its filesystem.
-	spec.CSI.VolumeAttributes[block.ContextResize], spec.CSI.VolumeAttributes[block.MetadataHolder] = "true", d.holder
+	// Request a resize, because the old cluster may have extended the volume but not yet its filesystem.
+	spec.CSI.VolumeAttributes[block.ContextResize], spec.CSI.VolumeAttributes[block.MetadataHolder] = "true", vol.newPVName
 
 	if class != "" && p.New.Classes[class] == nil {
 		m.note("this cluster has no StorageClass %s, without which the PVC cannot grow", class)
 	}
 	switch {
-	case p.hasNodeFor(pv):
-	case zoneOf(spec) != "" && !p.hasNodeIn(zoneOf(spec)):
+	case p.hasNodeMatchingAffinity(pv):
+	case zoneOf(spec) != "" && !p.hasNodeInZone(zoneOf(spec)):
 		m.note("no node of this cluster is in zone %s, so its pod cannot start yet", zoneOf(spec))
 	default:
 		m.note("no node of this cluster has the labels that its node affinity requires, so its pod cannot start yet")
@@ -58,7 +58,7 @@ func (p *planner) newVolume(d *disk, claim *v1.PersistentVolumeClaim, m *Move) *
 	return pv
 }
 
-func (p *planner) hasNodeFor(pv *v1.PersistentVolume) bool {
+func (p *planner) hasNodeMatchingAffinity(pv *v1.PersistentVolume) bool {
 	for _, node := range p.New.Nodes {
 		if volume.CheckNodeAffinity(pv, node.Labels) == nil {
 			return true
@@ -67,25 +67,28 @@ func (p *planner) hasNodeFor(pv *v1.PersistentVolume) bool {
 	return pv.Spec.NodeAffinity == nil
 }
 
-func specOfOld(old *v1.PersistentVolume) v1.PersistentVolumeSpec {
+// specFromOldPV returns a copy of the old PersistentVolume's spec, with the reclaim policy that it had before the
+// handover. A volume of the in-tree driver becomes a CSI volume.
+func specFromOldPV(old *v1.PersistentVolume) v1.PersistentVolumeSpec {
 	spec := *old.Spec.DeepCopy()
-	if isUnbound(old) {
-		spec.PersistentVolumeReclaimPolicy = cmp.Or(v1.PersistentVolumeReclaimPolicy(old.Annotations[formerPolicyKey]), v1.PersistentVolumeReclaimRetain)
+	if isHandedOverPV(old) {
+		spec.PersistentVolumeReclaimPolicy = cmp.Or(v1.PersistentVolumeReclaimPolicy(old.Annotations[formerPolicyAnnotation]), v1.PersistentVolumeReclaimRetain)
 	}
-	if in := spec.Cinder; in != nil { // of the former in-tree driver
-		spec.Cinder, spec.CSI = nil, &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: in.VolumeID, FSType: in.FSType, ReadOnly: in.ReadOnly}
+	if inTree := spec.Cinder; inTree != nil { // a volume of the former in-tree driver
+		spec.Cinder, spec.CSI = nil, &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: inTree.VolumeID, FSType: inTree.FSType, ReadOnly: inTree.ReadOnly}
 		if spec.NodeAffinity != nil && spec.NodeAffinity.Required != nil {
 			for i := range spec.NodeAffinity.Required.NodeSelectorTerms {
-				useDriverZone(&spec.NodeAffinity.Required.NodeSelectorTerms[i])
+				translateInTreeZone(&spec.NodeAffinity.Required.NodeSelectorTerms[i])
 			}
 		}
 	}
 	return spec
 }
 
-// useDriverZone replaces the labels of the in-tree driver, which new nodes may lack, as Kubernetes does when it serves such
-// a volume by CSI.
-func useDriverZone(term *v1.NodeSelectorTerm) {
+// translateInTreeZone replaces the in-tree driver's zone and region labels in a node affinity with the CSI driver's
+// zone label, because new nodes may lack the old labels. Kubernetes does the same when it serves an in-tree volume
+// through CSI.
+func translateInTreeZone(term *v1.NodeSelectorTerm) {
 	zoned := false
 	for i, e := range term.MatchExpressions {
 		if e.Key == v1.LabelFailureDomainBetaZone || e.Key == v1.LabelTopologyZone {
@@ -97,10 +100,11 @@ func useDriverZone(term *v1.NodeSelectorTerm) {
 	})
 }
 
-// specOfMetadata rebuilds a PersistentVolume from what Cinder knows. What that does not say comes from the claim and
-// the class of the new cluster, both of which may be nil.
-func (p *planner) specOfMetadata(d *disk, class *storagev1.StorageClass, claim *v1.PersistentVolumeClaim, m *Move) v1.PersistentVolumeSpec {
-	source := &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: d.ID}
+// specFromMetadata builds the spec of a PersistentVolume from the Cinder volume, for when there is no old
+// PersistentVolume to copy. Settings that Cinder does not record come from the new cluster's StorageClass and PVC, each
+// of which may be nil.
+func (p *planner) specFromMetadata(vol *volumeState, class *storagev1.StorageClass, claim *v1.PersistentVolumeClaim, m *Move) v1.PersistentVolumeSpec {
+	source := &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: vol.ID}
 	spec := v1.PersistentVolumeSpec{
 		PersistentVolumeSource: v1.PersistentVolumeSource{CSI: source}, PersistentVolumeReclaimPolicy: v1.PersistentVolumeReclaimRetain,
 		VolumeMode: new(v1.PersistentVolumeFilesystem), AccessModes: []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce},
@@ -109,7 +113,7 @@ func (p *planner) specOfMetadata(d *disk, class *storagev1.StorageClass, claim *
 	if class != nil {
 		spec.MountOptions = class.MountOptions
 	}
-	switch modes, kind := d.Metadata[block.MetadataAccessModes], d.Metadata[block.MetadataFilesystem]; {
+	switch modes, kind := vol.Metadata[block.MetadataAccessModes], vol.Metadata[block.MetadataFilesystem]; {
 	case modes != "":
 		spec.AccessModes = nil
 		for mode := range strings.SplitSeq(modes, ",") {
@@ -123,21 +127,23 @@ func (p *planner) specOfMetadata(d *disk, class *storagev1.StorageClass, claim *
 	default:
 		m.note("Cinder does not say how it was used: ReadWriteOnce and volumeMode Filesystem are a guess. For anything else, create its PVC first")
 	}
-	// A volume with an origin is never formatted. On an encrypted one raw data cannot be told from unwritten blocks.
-	if d.SourceVolumeID+d.SourceSnapshotID+d.SourceBackupID != "" || d.Encrypted && !respectsHandovers(d.Volume) {
+	// The node plugin never formats a volume whose context has an origin. An encrypted volume of another driver gets one
+	// too, because raw data on it cannot be distinguished from blocks that were never written.
+	hasSource := vol.SourceVolumeID+vol.SourceSnapshotID+vol.SourceBackupID != ""
+	if hasSource || vol.Encrypted && !createdByHandoverAwareDriver(vol.Volume) {
 		source.VolumeAttributes = map[string]string{block.ContextOrigin: block.OriginVolume}
 	}
-	if zone := block.ZoneLabel(d.AvailabilityZone); p.hasNodeIn(zone) {
+	if zone := block.ZoneLabel(vol.AvailabilityZone); p.hasNodeInZone(zone) {
 		spec.NodeAffinity = &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{
 			MatchExpressions: []v1.NodeSelectorRequirement{{Key: block.TopologyZone, Operator: v1.NodeSelectorOpIn, Values: []string{zone}}},
 		}}}}
 	} else { // the driver may run without topology, or with zones that are not Cinder's
-		m.note("no node of this cluster is in Cinder's zone %s, so its pod may start on any", text.Short(d.AvailabilityZone))
+		m.note("no node of this cluster is in Cinder's zone %s, so its pod may start on any", text.Short(vol.AvailabilityZone))
 	}
 	return spec
 }
 
-func (p *planner) hasNodeIn(zone string) bool {
+func (p *planner) hasNodeInZone(zone string) bool {
 	for _, node := range p.New.Nodes {
 		if zone != "" && node.Labels[block.TopologyZone] == zone {
 			return true
@@ -146,7 +152,7 @@ func (p *planner) hasNodeIn(zone string) bool {
 	return false
 }
 
-// zoneOf returns the zone to which a PersistentVolume is bound, or "" unless that is exactly one.
+// zoneOf returns the zone that a PersistentVolume's node affinity requires, or "" if it does not name exactly one zone.
 func zoneOf(spec *v1.PersistentVolumeSpec) string {
 	if spec.NodeAffinity == nil || spec.NodeAffinity.Required == nil || len(spec.NodeAffinity.Required.NodeSelectorTerms) != 1 {
 		return ""
@@ -159,21 +165,22 @@ func zoneOf(spec *v1.PersistentVolumeSpec) string {
 	return ""
 }
 
-// className returns the class of the claim that exists, else the requested one, else that in the old cluster, else the
-// one of this cluster that is closest to the volume.
-func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim, m *Move) string {
+// chooseStorageClass returns the StorageClass for the new PersistentVolume. In order of preference, that is the class
+// of the PVC that already exists in the new cluster, the class in the request, the class of the old PersistentVolume,
+// and the new cluster's class with the highest storageClassScore.
+func (p *planner) chooseStorageClass(vol *volumeState, claim *v1.PersistentVolumeClaim, m *Move) string {
 	switch {
 	case claim != nil:
 		return ptr.Deref(claim.Spec.StorageClassName, "")
 	case p.StorageClass != "":
 		return p.StorageClass
-	case d.oldVolume != nil:
-		return d.oldVolume.Spec.StorageClassName
+	case vol.oldPV != nil:
+		return vol.oldPV.Spec.StorageClassName
 	}
-	best, bestRank := "", 0
+	best, bestScore := "", 0
 	for _, name := range slices.Sorted(maps.Keys(p.New.Classes)) {
-		if rank := fit(p.New.Classes[name], d.Volume); rank > bestRank {
-			best, bestRank = name, rank
+		if score := storageClassScore(p.New.Classes[name], vol.Volume); score > bestScore {
+			best, bestScore = name, score
 		}
 	}
 	guess := "class " + best
@@ -184,39 +191,41 @@ func (p *planner) className(d *disk, claim *v1.PersistentVolumeClaim, m *Move) s
 	return best
 }
 
-// fit is 0 for a class that cannot have created a volume, and higher the likelier that is.
-func fit(class *storagev1.StorageClass, v block.Volume) int {
-	rank := 1
+// storageClassScore rates how likely it is that a StorageClass like this one created the volume. A higher score is more
+// likely, and 0 means that the class cannot have created it.
+func storageClassScore(class *storagev1.StorageClass, v block.Volume) int {
+	score := 1
 	switch volumeType := class.Parameters["type"]; {
 	case class.Provisioner != block.DriverName, volumeType != "" && volumeType != v.Type:
 		return 0
 	case volumeType != "":
-		rank += 4
+		score += 4
 	}
 	if cmp.Or(class.Parameters["csi.storage.k8s.io/fstype"], "ext4") == v.Metadata[block.MetadataFilesystem] {
-		rank += 2
+		score += 2
 	}
 	if class.Annotations["storageclass.kubernetes.io/is-default-class"] == "true" {
-		rank++
+		score++
 	}
-	return rank
+	return score
 }
 
-// newClaim returns the claim for a PersistentVolume. It has the labels and annotations of the old one, by which tools
-// such as Helm know it as theirs, and its request, so that its manifest can be applied again.
-func newClaim(d *disk, pv *v1.PersistentVolume) *v1.PersistentVolumeClaim {
+// buildClaim returns the PVC to create for a PersistentVolume. It copies the old PVC's labels and annotations, so that
+// tools such as Helm recognize the PVC as theirs, and the old PVC's storage request, so that its manifest can be
+// applied again.
+func buildClaim(vol *volumeState, pv *v1.PersistentVolume) *v1.PersistentVolumeClaim {
 	claim := &v1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.claim.Namespace, Name: d.claim.Name},
+		ObjectMeta: metav1.ObjectMeta{Namespace: vol.claim.Namespace, Name: vol.claim.Name},
 		Spec: v1.PersistentVolumeClaimSpec{
 			VolumeName: pv.Name, StorageClassName: &pv.Spec.StorageClassName, VolumeMode: pv.Spec.VolumeMode, AccessModes: pv.Spec.AccessModes,
 			Resources: v1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
 		},
 	}
-	if old := d.oldClaim; old != nil {
+	if old := vol.oldClaim; old != nil {
 		claim.Labels, claim.Annotations, claim.Spec.AccessModes = old.Labels, maps.Clone(old.Annotations), old.Spec.AccessModes
 		maps.DeleteFunc(claim.Annotations, func(key, _ string) bool {
 			domain, _, _ := strings.Cut(key, "/")
-			return strings.HasSuffix(domain, ".kubernetes.io") && domain != "kubectl.kubernetes.io" // the state of its binding
+			return strings.HasSuffix(domain, ".kubernetes.io") && domain != "kubectl.kubernetes.io" // these describe the old binding
 		})
 		if old.Spec.Resources.Requests.Storage().Cmp(*pv.Spec.Capacity.Storage()) <= 0 {
 			claim.Spec.Resources = old.Spec.Resources

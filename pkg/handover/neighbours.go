@@ -140,13 +140,13 @@ func (p *planner) namesake(name string) string {
 }
 
 // judgeVolumeOwner notes that a volume may be a neighbour's. It returns a refusal unless the volume is named.
-func (p *planner) judgeVolumeOwner(d *disk, m *Move) string {
-	sign, volume := p.namesakes[d.Metadata[block.MetadataCluster]], Object{Kind: Volume, Name: d.ID}
-	if sign == "" || d.oldVolume != nil || p.isOld(d.ClusterID()) {
+func (p *planner) judgeVolumeOwner(vol *volumeState, m *Move) string {
+	sign, volume := p.namesakes[vol.Metadata[block.MetadataCluster]], Object{Kind: Volume, Name: vol.ID}
+	if sign == "" || vol.oldPV != nil || p.isOld(vol.ClusterID()) {
 		return ""
 	}
 	m.note("%s. Names are not unique, so this volume may be that of another cluster", sign)
-	if p.names(d.claim) || p.names(volume) {
+	if p.names(vol.claim) || p.names(volume) {
 		return ""
 	}
 	return fmt.Sprintf("its owner is known only by name. If it is the old cluster's, name %s", volume)

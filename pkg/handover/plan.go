@@ -62,11 +62,11 @@ func Plan(s *State, r *Request) Moves {
 	for _, name := range r.From {
 		p.namesakes[name] = p.namesake(name)
 	}
-	p.allDisks = p.readDisks()
-	p.diskMoves = p.volumeMoves()
+	p.allVolumes = p.collectVolumeStates()
+	p.volumeMoves = p.planVolumeMoves()
 	network := slices.Concat(p.balancerMoves(transfers), p.addressMoves(transfers))
 	plan := Moves{
-		All:   slices.Concat(network, p.unseenMoves(network), p.diskMoves),
+		All:   slices.Concat(network, p.unseenMoves(network), p.volumeMoves),
 		Notes: slices.Concat(p.directionWarnings(), p.guesses(network), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),
 	}
 	slices.SortStableFunc(plan.All, func(a, b Move) int {
@@ -87,9 +87,9 @@ type planner struct {
 	running string
 	// namesakes has, for each name in From, what shows that another cluster may have it; or "".
 	namesakes map[string]string
-	// allDisks are the volumes of the project, diskMoves the moves of the chosen ones.
-	allDisks  []*disk
-	diskMoves []Move
+	// allVolumes are the volumes of the project, volumeMoves the moves of the chosen ones.
+	allVolumes  []*volumeState
+	volumeMoves []Move
 }
 
 func newPlanner(s *State, r *Request) *planner { return &planner{State: s, Request: r} }
@@ -119,10 +119,10 @@ func (p *planner) notUnderlay() string {
 
 // guesses says where the plan rests on less than facts. network are the moves of addresses.
 func (p *planner) guesses(network []Move) (notes []string) {
-	for _, d := range p.disks() {
-		name := d.Metadata[block.MetadataCluster]
-		byName := p.isOld(name) && !isID(name) && !p.isOld(d.ClusterID())
-		if byName && d.oldVolume == nil {
+	for _, vol := range p.chosenVolumes() {
+		name := vol.Metadata[block.MetadataCluster]
+		byName := p.isOld(name) && !isID(name) && !p.isOld(vol.ClusterID())
+		if byName && vol.oldPV == nil {
 			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each PVC.", text.Short(name)))
 		}
 	}
@@ -136,12 +136,12 @@ func (p *planner) guesses(network []Move) (notes []string) {
 
 // unclaimedHints names the volumes of a living old cluster that stay behind because no claim has them.
 func (p *planner) unclaimedHints() (hints []string) {
-	for _, d := range p.allDisks {
-		unclaimed := d.oldVolume != nil && !d.claimed && d.Status != block.StatusGone
-		omitted := d.newVolume == nil && p.chooses(d.claim) && !p.isChosen(d)
+	for _, vol := range p.allVolumes {
+		unclaimed := vol.oldPV != nil && !vol.claimedInOld && vol.Status != block.StatusGone
+		omitted := vol.newPV == nil && p.chooses(vol.claim) && !p.isChosen(vol)
 		if unclaimed && omitted {
 			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no PVC, and stays behind, so underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
-				d.oldVolume.Name, d.history(), d.ID))
+				vol.oldPV.Name, vol.describeUnclaimedPV(), vol.ID))
 		}
 	}
 	return lists.Unique(hints)
@@ -161,19 +161,19 @@ func (p *planner) balancerHints() (hints []string) {
 // volumeHints names the volumes that an interrupted handover has left between the clusters and, if the request matches
 // none of a lost cluster, the names that volumes have. The CSI driver's name of a cluster is independent of all others.
 func (p *planner) volumeHints() (hints []string) {
-	here, chosen := volumesByID(p.New.Volumes), p.disks()
+	here, chosen := pvsByVolumeID(p.New.Volumes), p.chosenVolumes()
 	named := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
-		return p.isOld(v.Metadata[block.MetadataCluster]) || p.isOld(v.Metadata[metadataFrom])
+		return p.isOld(v.Metadata[block.MetadataCluster]) || p.isOld(v.Metadata[metadataFromName])
 	})
 	for _, v := range p.Volumes {
-		ofThirdCluster := p.isStrangers(v) && v.ClusterID() != p.New.UID
-		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFrom]; {
-		case here[v.ID] != nil, slices.ContainsFunc(chosen, func(d *disk) bool { return d.ID == v.ID }):
-		case v.Holder() == p.holderOf(v.ID) && from != "" && !p.isOld(from):
+		ofThirdCluster := p.ownedByOtherCluster(v) && v.ClusterID() != p.New.UID
+		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFromName]; {
+		case here[v.ID] != nil, slices.ContainsFunc(chosen, func(vol *volumeState) bool { return vol.ID == v.ID }):
+		case v.Holder() == p.newPVNameFor(v.ID) && from != "" && !p.isOld(from):
 			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
 		case p.Old == nil && p.isOld(name) && ofThirdCluster:
 			hints = append(hints, fmt.Sprintf("Cluster %s has volumes named %s too. To move those, add --from %s.", text.Short(v.ClusterID()), text.Short(name), text.Quote(v.ClusterID())))
-		case v.ClusterID() != "" && (p.isOld(v.ClusterID()) || p.isStrangers(v)): // its ID has decided
+		case v.ClusterID() != "" && (p.isOld(v.ClusterID()) || p.ownedByOtherCluster(v)): // its ID has decided
 		case !named && name != "" && name != p.New.UID:
 			hints = append(hints, fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name)))
 		}

@@ -17,79 +17,85 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// checkFree returns an error unless a volume is free, and still the old cluster's.
-func (c *Clients) checkFree(ctx context.Context, d *disk) error {
-	now, err := c.Storage.Volume(ctx, d.ID)
+// verifyVolumeFree reads the volume again before a write. It returns an error if another handover has taken the volume
+// since the plan, or if the volume is busy. A volume that has already moved may be busy, because the new cluster uses
+// it.
+func (c *Clients) verifyVolumeFree(ctx context.Context, vol *volumeState) error {
+	current, err := c.Storage.Volume(ctx, vol.ID)
 	switch {
 	case err != nil:
 		return err
-	case now.Holder() != d.Holder():
+	case current.Holder() != vol.Holder():
 		return errChanged
-	case whyBusy(now) != "" && now.Holder() != d.holder:
-		return errors.New(whyBusy(now))
+	case busyReason(current) != "" && current.Holder() != vol.newPVName:
+		return errors.New(busyReason(current))
 	}
 	return nil
 }
 
-// placeholderPrefix begins the name of a claim in kube-system that does not exist.
-const placeholderPrefix = "handed-over-to-"
+// placeholderClaimPrefix is the start of the name of the nonexistent PVC in kube-system that unbindOldPV reserves a
+// PersistentVolume for. The new cluster's UID follows it.
+const placeholderClaimPrefix = "handed-over-to-"
 
-// unbindOld retains the PersistentVolume of the old cluster, and reserves it for a claim that does not exist. Its claim
-// becomes Lost, so Kubernetes neither attaches nor deletes the volume, whichever CSI driver runs there.
-type unbindOld struct {
-	*disk
-	to string
+// unbindOldPV is the step that sets the old PersistentVolume's reclaim policy to Retain, and reserves it for a PVC that
+// does not exist. Its former PVC becomes Lost, so the old cluster neither attaches nor deletes the volume, whichever
+// CSI driver runs there.
+type unbindOldPV struct {
+	*volumeState
+	newClusterUID string
 }
 
-func (unbindOld) String() string { return "retain its old PersistentVolume, and unbind the old PVC" }
+func (unbindOldPV) String() string { return "retain its old PersistentVolume, and unbind the old PVC" }
 
-func (o unbindOld) apply(ctx context.Context, c *Clients) error {
-	if err := c.checkFree(ctx, o.disk); err != nil {
+func (o unbindOldPV) apply(ctx context.Context, c *Clients) error {
+	if err := c.verifyVolumeFree(ctx, o.volumeState); err != nil {
 		return err
 	}
 	volumes := c.Old.CoreV1().PersistentVolumes()
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		pv, err := volumes.Get(ctx, o.oldVolume.Name, metav1.GetOptions{})
+		pv, err := volumes.Get(ctx, o.oldPV.Name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		if isUnbound(pv) || pv.UID != o.oldVolume.UID || pv.Status.Phase != o.oldVolume.Status.Phase {
+		if isHandedOverPV(pv) || pv.UID != o.oldPV.UID || pv.Status.Phase != o.oldPV.Status.Phase {
 			return errChanged
 		}
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, handedOverKey, o.to)
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerClaimKey, o.claim.key())
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerPolicyKey, string(pv.Spec.PersistentVolumeReclaimPolicy))
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, handedOverAnnotation, o.newClusterUID)
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerClaimAnnotation, o.claim.key())
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, formerPolicyAnnotation, string(pv.Spec.PersistentVolumeReclaimPolicy))
 		pv.Spec.PersistentVolumeReclaimPolicy = v1.PersistentVolumeReclaimRetain
-		pv.Spec.ClaimRef = &v1.ObjectReference{Namespace: metav1.NamespaceSystem, Name: placeholderPrefix + o.to}
+		pv.Spec.ClaimRef = &v1.ObjectReference{Namespace: metav1.NamespaceSystem, Name: placeholderClaimPrefix + o.newClusterUID}
 		_, err = volumes.Update(ctx, pv, metav1.UpdateOptions{})
 		return err
 	})
 }
 
-// markVolume is the write with which a volume changes its cluster. That is named by its UID: both may have the same
-// --cluster, by which `underlay cleanup` chooses volumes.
+// markVolume is the step that transfers the ownership of a volume, by writing the new cluster into its metadata. It
+// writes the cluster's UID in place of a name, because both clusters' CSI drivers may have the same --cluster, and
+// `underlay cleanup` selects volumes by that name.
 type markVolume struct {
-	*disk
-	to string
+	*volumeState
+	newClusterUID string
 }
 
 func (markVolume) String() string { return "mark the volume as this cluster's" }
 
 func (v markVolume) apply(ctx context.Context, c *Clients) error {
-	if err := c.checkFree(ctx, v.disk); err != nil {
+	if err := c.verifyVolumeFree(ctx, v.volumeState); err != nil {
 		return err
 	}
 	return c.Storage.SetMetadata(ctx, v.ID, map[string]string{
-		block.MetadataCluster: v.to, block.MetadataClusterID: v.to, block.MetadataHolder: v.holder, metadataFrom: v.Metadata[block.MetadataCluster],
+		block.MetadataCluster: v.newClusterUID, block.MetadataClusterID: v.newClusterUID, block.MetadataHolder: v.newPVName, metadataFromName: v.Metadata[block.MetadataCluster],
 		metadataFromID:    v.ClusterID(),
-		metadataNamespace: v.claim.Namespace, metadataClaim: v.claim.Name, "csi.storage.k8s.io/pv/name": v.holder,
+		metadataNamespace: v.claim.Namespace, metadataClaim: v.claim.Name, "csi.storage.k8s.io/pv/name": v.newPVName,
 	})
 }
 
-// createVolume creates the PersistentVolume, unless the old cluster has attached the volume at the last moment.
-type createVolume struct{ *v1.PersistentVolume }
+// createPV is the step that creates the PersistentVolume in the new cluster. It fails if the old cluster has attached
+// the volume at the last moment.
+type createPV struct{ *v1.PersistentVolume }
 
-func (v createVolume) String() string {
+func (v createPV) String() string {
 	spec := &v.Spec
 	facts := []string{cmp.Or(spec.CSI.FSType, "any filesystem")}
 	if ptr.Deref(spec.VolumeMode, "") == v1.PersistentVolumeBlock {
@@ -102,21 +108,22 @@ func (v createVolume) String() string {
 	return "create its PersistentVolume: " + strings.Join(slices.DeleteFunc(facts, func(fact string) bool { return strings.HasSuffix(fact, " ") }), ", ")
 }
 
-func (v createVolume) apply(ctx context.Context, c *Clients) error {
-	now, err := c.Storage.Volume(ctx, v.Spec.CSI.VolumeHandle)
+func (v createPV) apply(ctx context.Context, c *Clients) error {
+	current, err := c.Storage.Volume(ctx, v.Spec.CSI.VolumeHandle)
 	switch {
 	case err != nil:
 		return err
-	case now.Holder() != v.Name:
+	case current.Holder() != v.Name:
 		return errChanged
-	case whyBusy(now) != "":
-		return errors.New(whyBusy(now))
+	case busyReason(current) != "":
+		return errors.New(busyReason(current))
 	}
 	_, err = c.New.CoreV1().PersistentVolumes().Create(ctx, v.PersistentVolume, metav1.CreateOptions{})
 	return err
 }
 
-// createClaim creates the claim, and before that its namespace if that is missing.
+// createClaim is the step that creates the PVC in the new cluster. If withNamespace is set, it first creates the
+// namespace.
 type createClaim struct {
 	*v1.PersistentVolumeClaim
 	withNamespace bool
@@ -138,15 +145,15 @@ func (cc createClaim) apply(ctx context.Context, c *Clients) error {
 	}
 	_, err := c.New.CoreV1().PersistentVolumeClaims(cc.Namespace).Create(ctx, cc.PersistentVolumeClaim, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
-		return nil // the next step sees what it is bound to
+		return nil // awaitBinding checks which volume the existing PVC is bound to
 	}
 	return err
 }
 
-// awaitBinding waits until Kubernetes has bound the claim.
+// awaitBinding is the step that waits until Kubernetes has bound the PVC to the PersistentVolume pvName.
 type awaitBinding struct {
 	claim  Object
-	volume string
+	pvName string
 }
 
 func (awaitBinding) String() string { return "wait until the PVC is bound" }
@@ -157,7 +164,7 @@ func (b awaitBinding) apply(ctx context.Context, c *Clients) error {
 		switch {
 		case err != nil:
 			return "", err
-		case claim.Spec.VolumeName != "" && claim.Spec.VolumeName != b.volume:
+		case claim.Spec.VolumeName != "" && claim.Spec.VolumeName != b.pvName:
 			return "", fmt.Errorf("the PVC was bound to PersistentVolume %s in the meantime; run the command again", claim.Spec.VolumeName)
 		case claim.Status.Phase != v1.ClaimBound:
 			return "the PVC is not bound; see its events", nil

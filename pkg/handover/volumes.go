@@ -16,58 +16,65 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// Keys in the metadata of a volume. external-provisioner writes those of the claim.
+// These are keys in the metadata of a Cinder volume. A handover records the old cluster's name and ID under the first
+// two. The CSI external-provisioner writes the namespace and the name of the volume's PVC under the others.
 const (
-	metadataFrom      = block.DriverName + "/handed-over-from"
+	metadataFromName  = block.DriverName + "/handed-over-from"
 	metadataFromID    = block.DriverName + "/handed-over-from-id"
 	metadataNamespace = "csi.storage.k8s.io/pvc/namespace"
 	metadataClaim     = "csi.storage.k8s.io/pvc/name"
 )
 
-// Annotations that keep what unbindOld changes on a PersistentVolume of the old cluster.
+// These annotations record the claim and the reclaim policy that a PersistentVolume of the old cluster had before
+// unbindOldPV changed them.
 const (
-	formerClaimKey  = "underlay/former-claim"
-	formerPolicyKey = "underlay/former-reclaim-policy"
+	formerClaimAnnotation  = "underlay/former-claim"
+	formerPolicyAnnotation = "underlay/former-reclaim-policy"
 )
 
-// disk is a volume, with what both clusters have of it.
-type disk struct {
+// volumeState is a Cinder volume together with the Kubernetes objects that refer to it in both clusters.
+type volumeState struct {
 	block.Volume
+	// claim names the volume's PVC. The name comes from the old PersistentVolume, or else from the volume's metadata.
 	claim Object
-	// oldVolume and oldClaim are nil where the old cluster is lost, or has none.
-	oldVolume *v1.PersistentVolume
-	oldClaim  *v1.PersistentVolumeClaim
-	// holder is the name of its PersistentVolume in the new cluster.
-	holder string
-	// newVolume is a PersistentVolume of any name that the new cluster has of it, or nil.
-	newVolume *v1.PersistentVolume
-	// claimed: oldVolume has a claim, or had one until the handover.
-	claimed bool
+	// oldPV and oldClaim are the volume's PersistentVolume and PVC in the old cluster. Each is nil if that cluster is
+	// lost or has no such object.
+	oldPV    *v1.PersistentVolume
+	oldClaim *v1.PersistentVolumeClaim
+	// newPVName is the name that the handover gives to the volume's PersistentVolume in the new cluster. The volume has
+	// moved once Volume.Holder returns this name.
+	newPVName string
+	// newPV is a PersistentVolume of the new cluster that already refers to the volume, whatever its name, or nil.
+	newPV *v1.PersistentVolume
+	// claimedInOld is true if oldPV is bound to a PVC, or was until a handover unbound it.
+	claimedInOld bool
 }
 
-// history describes an old PersistentVolume that has no claim.
-func (d *disk) history() string {
-	if ref := d.oldVolume.Spec.ClaimRef; ref != nil && ref.UID != "" {
-		return "Released by " + d.claim.String()
+// describeUnclaimedPV describes, for a message, the state of an old PersistentVolume that has no PVC.
+func (vol *volumeState) describeUnclaimedPV() string {
+	if ref := vol.oldPV.Spec.ClaimRef; ref != nil && ref.UID != "" {
+		return "Released by " + vol.claim.String()
 	}
 	return "Available"
 }
 
-// volumesByID returns the PersistentVolumes of Cinder by the ID of their volume.
-func volumesByID(all map[string]*v1.PersistentVolume) map[string]*v1.PersistentVolume {
+// pvsByVolumeID indexes the Cinder PersistentVolumes by the ID of their volume. If several refer to one volume, the one
+// with the highest pvPriority is chosen.
+func pvsByVolumeID(all map[string]*v1.PersistentVolume) map[string]*v1.PersistentVolume {
 	byID := map[string]*v1.PersistentVolume{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if id := volumeID(all[name]); id != "" && (byID[id] == nil || weight(all[name]) > weight(byID[id])) {
+		if id := volumeID(all[name]); id != "" && (byID[id] == nil || pvPriority(all[name]) > pvPriority(byID[id])) {
 			byID[id] = all[name]
 		}
 	}
 	return byID
 }
 
-// weight orders the PersistentVolumes of one volume: one that is claimed counts most, one that was handed over least.
-func weight(pv *v1.PersistentVolume) int {
+// pvPriority ranks PersistentVolumes that refer to the same volume. One that has a PVC ranks highest, and one that a
+// handover has unbound ranks lowest.
+func pvPriority(pv *v1.PersistentVolume) int {
 	switch {
-	case isUnbound(pv):
+	case isHandedOverPV(pv):
 		return 0
 	case pv.Spec.ClaimRef == nil || pv.Status.Phase == v1.VolumeReleased:
 		return 1
@@ -75,7 +82,7 @@ func weight(pv *v1.PersistentVolume) int {
 	return 2
 }
 
-// volumeID returns the ID of the Cinder volume of a PersistentVolume, or "" for another kind.
+// volumeID returns the ID of a PersistentVolume's Cinder volume, or "" if it uses other storage.
 func volumeID(pv *v1.PersistentVolume) string {
 	switch {
 	case pv.Spec.CSI != nil && pv.Spec.CSI.Driver == block.DriverName:
@@ -86,132 +93,141 @@ func volumeID(pv *v1.PersistentVolume) string {
 	return ""
 }
 
-// holderOf returns the name of a volume's PersistentVolume in the new cluster.
-func (p *planner) holderOf(id string) string {
+// newPVNameFor returns the name that a handover gives to the PersistentVolume of this volume in the new cluster.
+func (p *planner) newPVNameFor(id string) string {
 	return "pv-" + id + "-" + p.New.UID[:min(len(p.New.UID), 8)]
 }
 
-// isUnbound reports whether unbindOld has been applied to a PersistentVolume.
-func isUnbound(pv *v1.PersistentVolume) bool {
+// isHandedOverPV reports whether a handover has unbound the PersistentVolume from its PVC (see unbindOldPV).
+func isHandedOverPV(pv *v1.PersistentVolume) bool {
 	ref := pv.Spec.ClaimRef
-	return ref != nil && pv.Annotations[handedOverKey] != "" && ref.Name == placeholderPrefix+pv.Annotations[handedOverKey]
+	return ref != nil && pv.Annotations[handedOverAnnotation] != "" && ref.Name == placeholderClaimPrefix+pv.Annotations[handedOverAnnotation]
 }
 
-func (p *planner) volumeMoves() (moves []Move) {
-	disks := p.disks()
-	for _, d := range disks {
-		m := Move{To: []Object{d.claim}, ID: d.ID, What: fmt.Sprintf("volume %s, %d GiB", d.ID, d.SizeGiB)}
-		if !d.claim.valid() {
-			m.To[0] = Object{Kind: Volume, Name: d.ID}
+// planVolumeMoves returns one Move for each selected volume.
+func (p *planner) planVolumeMoves() (moves []Move) {
+	chosen := p.chosenVolumes()
+	for _, vol := range chosen {
+		m := Move{To: []Object{vol.claim}, ID: vol.ID, What: fmt.Sprintf("volume %s, %d GiB", vol.ID, vol.SizeGiB)}
+		if !vol.claim.valid() {
+			m.To[0] = Object{Kind: Volume, Name: vol.ID}
 		}
-		if d.Holder() != d.holder {
-			m.Refused = cmp.Or(p.refuseDisk(d, disks), p.refuseInUse(d), refuseTwice(d, d.newVolume), p.judgeVolumeOwner(d, &m))
+		if vol.Holder() != vol.newPVName {
+			m.Refused = cmp.Or(p.checkVolumeMovable(vol, chosen), p.checkVolumeNotInUse(vol), checkNoDuplicatePV(vol, vol.newPV), p.judgeVolumeOwner(vol, &m))
 		}
 		if m.Refused == "" {
-			p.volumeSteps(d, &m)
+			p.addVolumeSteps(vol, &m)
 		}
 		moves = append(moves, m)
 	}
 	return moves
 }
 
-// disks returns the chosen volumes.
-func (p *planner) disks() []*disk { return lists.Filter(p.allDisks, p.isChosen) }
+// chosenVolumes returns the volumes that the request selects.
+func (p *planner) chosenVolumes() []*volumeState { return lists.Filter(p.allVolumes, p.isChosen) }
 
-// isChosen is true for the volumes of the old cluster's claims or, if it is lost, for those with its ID or name. A
-// volume that its claim has released must be named.
-func (p *planner) isChosen(d *disk) bool {
+// isChosen reports whether the request selects a volume. A volume that is named by its ID is always selected. Otherwise
+// the request must select its PVC, and the volume must be bound in the old cluster, have the ID or name of a lost old
+// cluster, or have begun to move here. A volume whose PersistentVolume is Released is selected only if the operator
+// names the volume or its former PVC.
+func (p *planner) isChosen(vol *volumeState) bool {
 	switch {
-	case p.names(Object{Kind: Volume, Name: d.ID}):
+	case p.names(Object{Kind: Volume, Name: vol.ID}):
 		return true
-	case d.oldVolume != nil && !d.claimed:
-		return p.names(d.claim) && p.Old.Claims[d.claim.key()] == nil
+	case vol.oldPV != nil && !vol.claimedInOld:
+		return p.names(vol.claim) && p.Old.Claims[vol.claim.key()] == nil
 	}
-	markedAsOld := p.hasOldVolume(d.Volume) && !p.isStrangers(d.Volume)
-	ofLost := p.Old == nil && d.newVolume == nil && markedAsOld
-	begun := d.Holder() == d.holder && (p.isOld(d.Metadata[metadataFrom]) || p.isOld(d.Metadata[metadataFromID]))
-	old := d.claimed || ofLost || begun
-	return old && p.chooses(d.claim)
+	markedAsOld := p.hasOldClusterMetadata(vol.Volume) && !p.ownedByOtherCluster(vol.Volume)
+	ofLostCluster := p.Old == nil && vol.newPV == nil && markedAsOld
+	moveStarted := vol.Holder() == vol.newPVName && (p.isOld(vol.Metadata[metadataFromName]) || p.isOld(vol.Metadata[metadataFromID]))
+	fromOldCluster := vol.claimedInOld || ofLostCluster || moveStarted
+	return fromOldCluster && p.chooses(vol.claim)
 }
 
-// hasOldVolume reports whether a volume has the old cluster's ID or name.
-func (p *planner) hasOldVolume(v block.Volume) bool {
+// hasOldClusterMetadata reports whether the metadata of a volume has the old cluster's ID or name.
+func (p *planner) hasOldClusterMetadata(v block.Volume) bool {
 	return p.isOld(v.ClusterID()) || p.isOld(v.Metadata[block.MetadataCluster])
 }
 
-// isStrangers reports whether a volume was created by a cluster that is not the old one, whatever its name says.
-func (p *planner) isStrangers(v block.Volume) bool {
+// ownedByOtherCluster reports whether the cluster ID in a volume's metadata shows that a cluster other than the old one
+// created it, even if the volume has the old cluster's name. Unless the ID is the new cluster's, that is known only if
+// --from gives an ID to compare with and the volume's cluster name is not itself an ID.
+func (p *planner) ownedByOtherCluster(v block.Volume) bool {
 	id := v.ClusterID()
 	if id == "" || v.Holder() != "" || p.isOld(id) {
 		return false
 	}
-	namedByID := isID(v.Metadata[block.MetadataCluster]) // as under Magnum
+	namedByID := isID(v.Metadata[block.MetadataCluster]) // Magnum uses a UUID as the cluster's name
 	return id == p.New.UID || slices.ContainsFunc(p.From, isID) && !namedByID
 }
 
-// readDisks returns the volumes of the project, and those that only the old cluster knows.
-func (p *planner) readDisks() (all []*disk) {
-	here, there := volumesByID(p.New.Volumes), map[string]*v1.PersistentVolume{}
+// collectVolumeStates returns the state of each volume in the project. It adds, with block.StatusGone, the volumes that
+// a PersistentVolume of the old cluster refers to but that the project does not have.
+func (p *planner) collectVolumeStates() (all []*volumeState) {
+	newPVs, oldPVs := pvsByVolumeID(p.New.Volumes), map[string]*v1.PersistentVolume{}
 	if p.Old != nil {
-		there = volumesByID(p.Old.Volumes)
+		oldPVs = pvsByVolumeID(p.Old.Volumes)
 	}
 	volumes := slices.Clone(p.Volumes)
-	for _, id := range slices.Sorted(maps.Keys(there)) {
+	for _, id := range slices.Sorted(maps.Keys(oldPVs)) {
 		if !slices.ContainsFunc(p.Volumes, func(v block.Volume) bool { return v.ID == id }) {
 			volumes = append(volumes, block.Volume{ID: id, Status: block.StatusGone})
 		}
 	}
 	for _, v := range volumes {
-		d := &disk{
+		vol := &volumeState{
 			Volume: v, claim: Object{Claim, v.Metadata[metadataNamespace], v.Metadata[metadataClaim]},
-			oldVolume: there[v.ID], newVolume: here[v.ID], holder: p.holderOf(v.ID),
+			oldPV: oldPVs[v.ID], newPV: newPVs[v.ID], newPVName: p.newPVNameFor(v.ID),
 		}
-		d.claimed = d.oldVolume != nil && p.readOldClaim(d)
-		all = append(all, d)
+		vol.claimedInOld = vol.oldPV != nil && p.findOldClaim(vol)
+		all = append(all, vol)
 	}
 	return all
 }
 
-// readOldClaim finds the claim of a volume in the old cluster, and reports whether it has one or had until the handover.
-func (p *planner) readOldClaim(d *disk) bool {
-	ref, unbound := d.oldVolume.Spec.ClaimRef, isUnbound(d.oldVolume)
+// findOldClaim sets vol.claim and vol.oldClaim from the volume's PersistentVolume in the old cluster. It reports
+// whether that PersistentVolume is bound to a PVC, or was until a handover unbound it.
+func (p *planner) findOldClaim(vol *volumeState) bool {
+	ref, unbound := vol.oldPV.Spec.ClaimRef, isHandedOverPV(vol.oldPV)
 	if ref == nil {
 		return false
 	}
-	if d.claim = (Object{Claim, ref.Namespace, ref.Name}); unbound {
-		d.claim.Namespace, d.claim.Name, _ = strings.Cut(d.oldVolume.Annotations[formerClaimKey], "/")
+	if vol.claim = (Object{Claim, ref.Namespace, ref.Name}); unbound {
+		vol.claim.Namespace, vol.claim.Name, _ = strings.Cut(vol.oldPV.Annotations[formerClaimAnnotation], "/")
 	}
-	if claim := p.Old.Claims[d.claim.key()]; claim != nil && claim.Spec.VolumeName == d.oldVolume.Name {
-		d.oldClaim = claim
+	if claim := p.Old.Claims[vol.claim.key()]; claim != nil && claim.Spec.VolumeName == vol.oldPV.Name {
+		vol.oldClaim = claim
 	}
-	return unbound || d.oldClaim != nil
+	return unbound || vol.oldClaim != nil
 }
 
-// refuseDisk returns why a volume cannot get a claim here, or "".
-func (p *planner) refuseDisk(d *disk, all []*disk) string {
-	twin, copies := slices.IndexFunc(all, func(other *disk) bool { return other != d && other.claim == d.claim }), p.oldVolumesOf(d)
+// checkVolumeMovable returns a refusal if the volume cannot be given to a PVC in the new cluster, or "". all has the
+// selected volumes.
+func (p *planner) checkVolumeMovable(vol *volumeState, all []*volumeState) string {
+	sameClaim := slices.IndexFunc(all, func(other *volumeState) bool { return other != vol && other.claim == vol.claim })
+	oldPVNames := p.usableOldPVNames(vol)
 	switch {
-	case d.Status == block.StatusGone:
+	case vol.Status == block.StatusGone:
 		return "this project has no such volume, or these credentials may not list it"
-	case !d.claim.valid():
+	case !vol.claim.valid():
 		return "its metadata name no PVC. Write a PersistentVolume for it by hand"
-	case twin >= 0:
-		return fmt.Sprintf("volume %s was for a PVC of the same name. Choose one with volume/ID", all[twin].ID)
-	case len(copies) > 1:
-		return fmt.Sprintf("the old cluster has %d PersistentVolumes for it, and could go on using it: %s. Set their reclaim policy to Retain, then delete all but that of this PVC", len(copies), strings.Join(copies, ", "))
-	case d.oldVolume != nil && d.Holder() != "" && d.Holder() != d.oldVolume.Name:
-		return fmt.Sprintf("the old cluster has handed it over to cluster %s", text.Short(d.Metadata[block.MetadataCluster]))
+	case sameClaim >= 0:
+		return fmt.Sprintf("volume %s was for a PVC of the same name. Choose one with volume/ID", all[sameClaim].ID)
+	case len(oldPVNames) > 1:
+		return fmt.Sprintf("the old cluster has %d PersistentVolumes for it, and could go on using it: %s. Set their reclaim policy to Retain, then delete all but that of this PVC", len(oldPVNames), strings.Join(oldPVNames, ", "))
+	case vol.oldPV != nil && vol.Holder() != "" && vol.Holder() != vol.oldPV.Name:
+		return fmt.Sprintf("the old cluster has handed it over to cluster %s", text.Short(vol.Metadata[block.MetadataCluster]))
 	}
 	return ""
 }
 
-// oldVolumesOf returns the names of the PersistentVolumes by which the old cluster can reach a volume.
-func (p *planner) oldVolumesOf(d *disk) (names []string) {
-	if d.oldVolume == nil {
+// usableOldPVNames returns the names of the PersistentVolumes through which the old cluster can still use a volume.
+func (p *planner) usableOldPVNames(vol *volumeState) (names []string) {
+	if vol.oldPV == nil {
 		return nil
 	}
 	for name, pv := range p.Old.Volumes {
-		if volumeID(pv) == d.ID && !isUnbound(pv) {
+		if volumeID(pv) == vol.ID && !isHandedOverPV(pv) {
 			names = append(names, name)
 		}
 	}
@@ -219,26 +235,40 @@ func (p *planner) oldVolumesOf(d *disk) (names []string) {
 	return names
 }
 
-// refuseInUse returns why the old cluster has not let go of a volume, or "".
-func (p *planner) refuseInUse(d *disk) string {
+// checkVolumeNotInUse returns a refusal if the old cluster still uses the volume or may delete it, or "".
+func (p *planner) checkVolumeNotInUse(vol *volumeState) string {
 	switch {
-	case d.oldClaim != nil && p.Old.Users[d.claim.key()] != "":
-		return p.adviseStopping(d, p.Old.Users[d.claim.key()])
-	case d.oldVolume != nil && (d.oldVolume.DeletionTimestamp != nil || d.oldClaim != nil && d.oldClaim.DeletionTimestamp != nil) && !isUnbound(d.oldVolume):
+	case vol.oldClaim != nil && p.Old.Users[vol.claim.key()] != "":
+		return p.adviseStoppingPod(vol, p.Old.Users[vol.claim.key()])
+	case vol.isBeingDeletedByOldCluster():
 		return "the old cluster is deleting it"
-	case whyBusy(d.Volume) != "":
-		return whyBusy(d.Volume)
-	case p.Old == nil && p.running != "" && !respectsHandovers(d.Volume):
+	case busyReason(vol.Volume) != "":
+		return busyReason(vol.Volume)
+	case p.Old == nil && p.running != "" && !createdByHandoverAwareDriver(vol.Volume):
 		return p.running + ", and its CSI driver may be one that would delete the volume with its PVC. Name that cluster with --from-kubeconfig, " + orRevoke
 	}
 	return ""
 }
 
-// respectsHandovers reports whether the driver that created a volume is known to leave alone what was handed over.
-func respectsHandovers(v block.Volume) bool { return v.Metadata[block.MetadataAccessModes] != "" }
+// isBeingDeletedByOldCluster reports whether the old cluster is deleting the volume's PersistentVolume or PVC. That no
+// longer matters once the PersistentVolume was unbound, because its reclaim policy is then Retain.
+func (vol *volumeState) isBeingDeletedByOldCluster() bool {
+	if vol.oldPV == nil || isHandedOverPV(vol.oldPV) {
+		return false
+	}
+	pvDeleting := vol.oldPV.DeletionTimestamp != nil
+	claimDeleting := vol.oldClaim != nil && vol.oldClaim.DeletionTimestamp != nil
+	return pvDeleting || claimDeleting
+}
 
-// whyBusy returns why a volume is not free, or "".
-func whyBusy(v block.Volume) string {
+// createdByHandoverAwareDriver reports whether the volume was created by a CSI driver that neither attaches nor deletes
+// a volume after it was handed over. Only such drivers record the access modes in the volume's metadata.
+func createdByHandoverAwareDriver(v block.Volume) bool {
+	return v.Metadata[block.MetadataAccessModes] != ""
+}
+
+// busyReason returns why a volume cannot move now, or "" if it is available and not attached to any server.
+func busyReason(v block.Volume) string {
 	if len(v.Attachments) > 0 {
 		server := v.Attachments[0].ServerID
 		return fmt.Sprintf("it is still attached to server %s. If that server's cluster runs, set the reclaim policy to Retain there, stop the pod and wait. If that cluster is lost, stop the server and run: %s", server, text.Commandf("openstack server remove volume %s %s", server, v.ID))
@@ -249,64 +279,75 @@ func whyBusy(v block.Volume) string {
 	return ""
 }
 
-// refuseTwice returns why a PersistentVolume that the new cluster has of the volume is in the way, or "".
-func refuseTwice(d *disk, pv *v1.PersistentVolume) string {
-	if pv == nil || isUnbound(pv) && pv.Name != d.holder {
+// checkNoDuplicatePV returns a refusal if the new cluster already has the PersistentVolume pv for the volume, or "". A
+// PersistentVolume that an earlier handover has unbound is no obstacle, unless it has the name that the new one needs.
+func checkNoDuplicatePV(vol *volumeState, pv *v1.PersistentVolume) string {
+	if pv == nil || isHandedOverPV(pv) && pv.Name != vol.newPVName {
 		return ""
 	}
 	return fmt.Sprintf("this cluster already has PersistentVolume %s for it. Set its reclaim policy to Retain, then delete it and its PVC", pv.Name)
 }
 
-// volumeSteps adds the steps that are left, or a refusal.
-func (p *planner) volumeSteps(d *disk, m *Move) {
-	pv, claim := p.New.Volumes[d.holder], p.New.Claims[d.claim.key()]
-	if d.oldVolume != nil && !isUnbound(d.oldVolume) { // also after the move: that cluster may have been lost, or restored
-		m.Steps = []Step{unbindOld{d, p.New.UID}}
+// addVolumeSteps adds the remaining steps of a volume's move to m, or sets m.Refused.
+func (p *planner) addVolumeSteps(vol *volumeState, m *Move) {
+	pv, claim := p.New.Volumes[vol.newPVName], p.New.Claims[vol.claim.key()]
+	// The old PersistentVolume may need to be unbound even after the move: the old cluster may have been unreachable at
+	// that time, or may have been restored from a backup since.
+	if vol.oldPV != nil && !isHandedOverPV(vol.oldPV) {
+		m.Steps = []Step{unbindOldPV{vol, p.New.UID}}
 	}
-	if pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != "" && d.Holder() == d.holder { // it has been bound
+	if wasEverBound(pv) && vol.Holder() == vol.newPVName {
 		if claim != nil && claim.UID == pv.Spec.ClaimRef.UID && claim.Status.Phase != v1.ClaimBound {
-			m.Steps = append(m.Steps, awaitBinding{d.claim, d.holder})
+			m.Steps = append(m.Steps, awaitBinding{vol.claim, vol.newPVName})
 		}
-		if p.isAbandoned(d) {
-			p.judgeAbandoned(pv, claim, m)
+		if p.claimDeletedAfterMove(vol) {
+			p.reportDeletedClaim(pv, claim, m)
 		}
 		return
 	}
-	wanted := pv
+	desiredPV := pv
 	if pv == nil {
-		wanted = p.newVolume(d, claim, m)
+		desiredPV = p.buildPV(vol, claim, m)
 	}
-	if m.Refused = p.refuseClaim(claim, wanted); m.Refused != "" {
+	if m.Refused = p.checkExistingClaim(claim, desiredPV); m.Refused != "" {
 		m.Steps, m.Notes = nil, nil
 		return
 	}
-	if d.Holder() != d.holder {
-		m.Steps = append(m.Steps, markVolume{d, p.New.UID})
+	if vol.Holder() != vol.newPVName {
+		m.Steps = append(m.Steps, markVolume{vol, p.New.UID})
 	}
 	if pv == nil {
-		m.Steps = append(m.Steps, createVolume{wanted})
+		m.Steps = append(m.Steps, createPV{desiredPV})
 	}
 	if claim == nil {
-		m.Steps = append(m.Steps, createClaim{newClaim(d, wanted), p.New.Namespaces[d.claim.Namespace] == nil})
+		m.Steps = append(m.Steps, createClaim{buildClaim(vol, desiredPV), p.New.Namespaces[vol.claim.Namespace] == nil})
 	}
-	m.Steps = append(m.Steps, awaitBinding{d.claim, d.holder})
-	p.noteRisks(d, m)
+	m.Steps = append(m.Steps, awaitBinding{vol.claim, vol.newPVName})
+	p.noteVolumeRisks(vol, m)
 }
 
-// isAbandoned reports whether a volume has moved, and the claim that got it was deleted.
-func (p *planner) isAbandoned(d *disk) bool {
-	pv, claim := p.New.Volumes[d.holder], p.New.Claims[d.claim.key()]
-	wasBound := pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != ""
-	if !wasBound || pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name != d.claim.key() {
+// wasEverBound reports whether Kubernetes has bound the PersistentVolume to a PVC, which may have been deleted since.
+// pv may be nil.
+func wasEverBound(pv *v1.PersistentVolume) bool {
+	return pv != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != ""
+}
+
+// claimDeletedAfterMove reports whether a volume has moved, and the PVC that it was bound to in the new cluster has
+// since been deleted. Another PVC may have the same name by now.
+func (p *planner) claimDeletedAfterMove(vol *volumeState) bool {
+	pv, claim := p.New.Volumes[vol.newPVName], p.New.Claims[vol.claim.key()]
+	if !wasEverBound(pv) || pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name != vol.claim.key() {
 		return false
 	}
 	return claim == nil || claim.UID != pv.Spec.ClaimRef.UID
 }
 
-// judgeAbandoned says how the volume gets a claim again. That is a refusal if another claim of the name is without the data.
-func (p *planner) judgeAbandoned(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, m *Move) {
+// reportDeletedClaim tells the operator how to bind a volume again whose PVC was deleted after the move. The advice is
+// a refusal if the move has no steps left and a new PVC has the same name, because that PVC lacks the data. Otherwise
+// it is a note.
+func (p *planner) reportDeletedClaim(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, m *Move) {
 	advice := fmt.Sprintf("its PVC here was deleted after the move. To let the next handover bind the volume again, run: %s && %s",
-		p.NewKubectl.retain(pv.Name), p.NewKubectl.command("delete pv %s", pv.Name))
+		p.NewKubectl.retainCommand(pv.Name), p.NewKubectl.command("delete pv %s", pv.Name))
 	if claim == nil || len(m.Steps) > 0 {
 		m.note("%s", advice)
 	} else {
@@ -314,18 +355,19 @@ func (p *planner) judgeAbandoned(pv *v1.PersistentVolume, claim *v1.PersistentVo
 	}
 }
 
-func (p *planner) noteRisks(d *disk, m *Move) {
-	if p.isUnmounted(d) {
+// noteVolumeRisks adds notes about the risks that remain after the volume has moved.
+func (p *planner) noteVolumeRisks(vol *volumeState, m *Move) {
+	if p.isUnmounted(vol) {
 		m.note("no pod, Deployment or StatefulSet here mounts this PVC")
 	}
-	if !p.Revoked && !respectsHandovers(d.Volume) {
+	if !p.Revoked && !createdByHandoverAwareDriver(vol.Volume) {
 		m.note("an earlier or another CSI driver created it, and ignores handovers: revoke the old cluster's credentials before you restore that cluster from a backup")
 	}
 	var copies []string
-	if n := len(lists.Filter(p.Snapshots, func(s block.Snapshot) bool { return s.VolumeID == d.ID })); n > 0 {
+	if n := len(lists.Filter(p.Snapshots, func(s block.Snapshot) bool { return s.VolumeID == vol.ID })); n > 0 {
 		copies = append(copies, step.Count(n, "snapshot"))
 	}
-	if n := len(lists.Filter(p.Backups, func(b block.Backup) bool { return b.SourceVolumeID() == d.ID })); n > 0 {
+	if n := len(lists.Filter(p.Backups, func(b block.Backup) bool { return b.SourceVolumeID() == vol.ID })); n > 0 {
 		copies = append(copies, step.Count(n, "backup"))
 	}
 	if len(copies) > 0 {
@@ -333,8 +375,9 @@ func (p *planner) noteRisks(d *disk, m *Move) {
 	}
 }
 
-// refuseClaim returns why a claim that the new cluster has (nil: none) would not be bound to the volume, or "".
-func (p *planner) refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) string {
+// checkExistingClaim returns a refusal if the new cluster's PVC of the same name could not be bound to pv, or "". claim
+// is nil if the new cluster has no such PVC.
+func (p *planner) checkExistingClaim(claim *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) string {
 	if claim == nil || claim.Spec.VolumeName == pv.Name {
 		return ""
 	}
@@ -358,5 +401,5 @@ func (p *planner) refuseClaim(claim *v1.PersistentVolumeClaim, pv *v1.Persistent
 	default:
 		return ""
 	}
-	return fmt.Sprintf("this cluster's PVC of that name %s. %s", why, p.adviseMakingRoom(claim))
+	return fmt.Sprintf("this cluster's PVC of that name %s. %s", why, p.adviseDeletingClaim(claim))
 }

@@ -100,11 +100,11 @@ func (p *planner) judgeVolumes(m *Move) string {
 		if len(p.Unread) > 0 && len(p.New.workloadsIn(o.Namespace))+len(p.Old.workloadsIn(o.Namespace)) > 0 {
 			m.note("pods in the namespace of Service %s use PVCs, whose volumes could not be checked", o.key())
 		}
-		for _, d := range p.allDisks {
-			if d.claim.Namespace != o.Namespace {
+		for _, vol := range p.allVolumes {
+			if vol.claim.Namespace != o.Namespace {
 				continue
 			}
-			if refusal := p.judgeVolume(o, d, m); refusal != "" {
+			if refusal := p.judgeVolume(o, vol, m); refusal != "" {
 				return refusal
 			}
 		}
@@ -112,66 +112,66 @@ func (p *planner) judgeVolumes(m *Move) string {
 	return ""
 }
 
-func (p *planner) judgeVolume(service Object, d *disk, m *Move) string {
-	move := lists.First(p.diskMoves, func(move Move) bool { return move.To[0] == d.claim && move.Refused == "" })
-	if move != nil && !p.isAbandoned(d) {
+func (p *planner) judgeVolume(service Object, vol *volumeState, m *Move) string {
+	move := lists.First(p.volumeMoves, func(move Move) bool { return move.To[0] == vol.claim && move.Refused == "" })
+	if move != nil && !p.claimDeletedAfterMove(vol) {
 		m.After = append(m.After, move.ID)
-		return p.judgeUnmounted(service, d, m)
+		return p.judgeUnmounted(service, vol, m)
 	}
-	refused := slices.ContainsFunc(p.diskMoves, func(move Move) bool { return move.ID == d.ID && move.Refused != "" })
-	needed := refused || p.New.mounts(d.claim) || p.Old.mounts(d.claim)
-	if !needed || !p.staysBehind(d) {
+	refused := slices.ContainsFunc(p.volumeMoves, func(move Move) bool { return move.ID == vol.ID && move.Refused != "" })
+	needed := refused || p.New.mounts(vol.claim) || p.Old.mounts(vol.claim)
+	if !needed || !p.staysBehind(vol) {
 		return ""
 	}
-	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that PVC does not move", service.key(), d.claim, d.ID)
+	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that PVC does not move", service.key(), vol.claim, vol.ID)
 	return p.unlessNamed(service, m, why, "Move the volume first")
 }
 
 // isUnmounted reports whether the new cluster is known to have no workload for the claim of a volume.
-func (p *planner) isUnmounted(d *disk) bool {
-	return p.New.WorkloadsErr == nil && !p.New.mounts(d.claim)
+func (p *planner) isUnmounted(vol *volumeState) bool {
+	return p.New.WorkloadsErr == nil && !p.New.mounts(vol.claim)
 }
 
 // judgeUnmounted returns a refusal if a volume that was in use moves to a claim that nothing mounts, while a workload
 // beside it gets none of the old data: that workload was probably renamed, and would start empty.
-func (p *planner) judgeUnmounted(service Object, d *disk, m *Move) string {
-	wasUsed := p.Old == nil || p.Old.mounts(d.claim) || len(p.Old.workloadsIn(service.Namespace)) == 0
-	if !wasUsed || !p.isUnmounted(d) {
+func (p *planner) judgeUnmounted(service Object, vol *volumeState, m *Move) string {
+	wasUsed := p.Old == nil || p.Old.mounts(vol.claim) || len(p.Old.workloadsIn(service.Namespace)) == 0
+	if !wasUsed || !p.isUnmounted(vol) {
 		return ""
 	}
 	empty := lists.First(p.New.workloadsIn(service.Namespace), func(w Workload) bool {
-		return !slices.ContainsFunc(p.allDisks, func(other *disk) bool {
-			return w.mounts(other.claim) && (p.isChosen(other) || other.Holder() == other.holder)
+		return !slices.ContainsFunc(p.allVolumes, func(other *volumeState) bool {
+			return w.mounts(other.claim) && (p.isChosen(other) || other.Holder() == other.newPVName)
 		})
 	})
 	if empty == nil {
 		return ""
 	}
-	why := fmt.Sprintf("nothing here mounts %s, and %s has PVCs of other names, so it gets none of the old data", d.claim, empty.Name)
+	why := fmt.Sprintf("nothing here mounts %s, and %s has PVCs of other names, so it gets none of the old data", vol.claim, empty.Name)
 	return p.unlessNamed(service, m, why, "Make it use that PVC")
 }
 
 // staysBehind reports whether a volume that this plan does not move may have the old cluster's data for its claim. Of a
 // lost cluster that is any volume for a claim of the name: --from may lack the name that its CSI driver had.
-func (p *planner) staysBehind(d *disk) bool {
-	if p.hasData(d) {
+func (p *planner) staysBehind(vol *volumeState) bool {
+	if p.hasData(vol) {
 		return false
 	}
 	if p.Old != nil {
-		return d.oldVolume != nil
+		return vol.oldPV != nil
 	}
-	return d.newVolume == nil || d.Holder() != ""
+	return vol.newPV == nil || vol.Holder() != ""
 }
 
 // hasData reports whether the new cluster's claim has the volume, or another that was handed over in its place.
-func (p *planner) hasData(d *disk) bool {
-	claim := p.New.Claims[d.claim.key()]
+func (p *planner) hasData(vol *volumeState) bool {
+	claim := p.New.Claims[vol.claim.key()]
 	if claim == nil {
 		return false
 	}
 	pv := p.New.Volumes[claim.Spec.VolumeName]
-	if pv == nil || isUnbound(pv) {
+	if pv == nil || isHandedOverPV(pv) {
 		return false
 	}
-	return volumeID(pv) == d.ID || pv.Name == p.holderOf(volumeID(pv))
+	return volumeID(pv) == vol.ID || pv.Name == p.newPVNameFor(volumeID(pv))
 }
