@@ -21,10 +21,10 @@ func isManaged(f tree.FloatingIP) bool {
 
 // goesAlong reports whether a floating IP on a load balancer is to get the new cluster's mark. That of a third
 // cluster does not.
-func (p *planner) goesAlong(t *transfer, f tree.FloatingIP) bool {
+func (p *planner) goesAlong(t *balancerTransfer, f tree.FloatingIP) bool {
 	id := owner.DescribedCluster(f.Description)
 	_, moving := owner.Destination(id)
-	return isManaged(f) && (id == "" || moving || id == p.New.UID || slices.Contains(t.tags, owner.FromTag(id)))
+	return isManaged(f) && (id == "" || moving || id == p.New.UID || slices.Contains(t.newTags, owner.FromTag(id)))
 }
 
 // describe returns the description of a floating IP for a Service of a cluster. One that is kept stays so.
@@ -36,10 +36,10 @@ func describe(f tree.FloatingIP, c owner.Cluster, s owner.Service) string {
 }
 
 // markAddresses returns the steps that mark floating IPs for a cluster.
-func markAddresses(all []tree.FloatingIP, c owner.Cluster, s owner.Service, how string) (steps []Step) {
+func markAddresses(all []tree.FloatingIP, c owner.Cluster, s owner.Service, purpose string) (steps []Step) {
 	for _, f := range all {
 		if description := describe(f, c, s); description != f.Description {
-			steps = append(steps, markAddress{f, description, how})
+			steps = append(steps, markAddress{f, description, purpose})
 		}
 	}
 	return steps
@@ -47,16 +47,16 @@ func markAddresses(all []tree.FloatingIP, c owner.Cluster, s owner.Service, how 
 
 // addressMoves are those of floating IPs that are on no load balancer: kept after their Service, or left by a lost
 // load balancer. They are marked as kept, so that neither cluster releases them.
-func (p *planner) addressMoves(transfers []*transfer) (moves []Move) {
+func (p *planner) addressMoves(transfers []*balancerTransfer) (moves []Move) {
 	for _, f := range p.FloatingIPs {
 		s, found := p.serviceOfAddress(f)
 		if !found || !p.chooses(objectOf(s)) {
 			continue
 		}
 		m := Move{To: []Object{objectOf(s)}, ID: f.ID, What: "floating IP " + f.Address}
-		service := p.wanting(s.String())
+		service := p.newServiceNeedingBalancer(s.String())
 		asked := service != nil && spec.AskedAddress(service) == f.Address
-		transferred := slices.ContainsFunc(transfers, func(t *transfer) bool { return slices.Contains(t.services, s) })
+		transferred := slices.ContainsFunc(transfers, func(t *balancerTransfer) bool { return slices.Contains(t.services, s) })
 		switch {
 		case p.New.KeptFloatingIP(s, f.Description) && !transferred && (asked || p.names(m.To[0])): // done
 		case !p.hasOldMark(f), f.PortID != "" && (transferred || !asked || spec.ShownAddress(service) != f.Address):
@@ -99,7 +99,7 @@ func (p *planner) canUse(s owner.Service, service *v1.Service, f tree.FloatingIP
 	isOther := func(tag string) bool {
 		return strings.HasPrefix(tag, owner.ServicePrefix) && !s.MatchesBalancerName(tag)
 	}
-	shared := slices.ContainsFunc(p.balancersHere(s), func(b *tree.Balancer) bool { return slices.ContainsFunc(b.Tags, isOther) })
+	shared := slices.ContainsFunc(p.balancersInNewCluster(s), func(b *tree.Balancer) bool { return slices.ContainsFunc(b.Tags, isOther) })
 	asksForAnother := cmp.Or(spec.AskedAddress(service), f.Address) != f.Address
 	return !shared && !asksForAnother && !spec.Internal(service, config.LoadBalancer{})
 }
@@ -108,8 +108,8 @@ func (p *planner) canUse(s owner.Service, service *v1.Service, f tree.FloatingIP
 func (p *planner) useAddress(f tree.FloatingIP, s owner.Service, service *v1.Service, m *Move) {
 	var ask []Step
 	if spec.AskedAddress(service) != f.Address {
-		ask = []Step{askForAddress{s, f.Address}}
-		m.Refused = cmp.Or(p.judgeVolumes(m), p.judgePaths(m))
+		ask = []Step{requestAddress{s, f.Address}}
+		m.Refused = cmp.Or(p.judgeVolumes(m), p.checkPathsToPods(m))
 	}
 	if m.Refused != "" {
 		return
@@ -125,10 +125,10 @@ func (p *planner) useAddress(f tree.FloatingIP, s owner.Service, service *v1.Ser
 func (p *planner) serviceOfAddress(f tree.FloatingIP) (owner.Service, bool) {
 	key := owner.ServiceOfDescription(f.Description)
 	if !strings.Contains(key, "~") {
-		return serviceOf(key), isManaged(f) && objectOf(serviceOf(key)).valid()
+		return serviceFromKey(key), isManaged(f) && objectOf(serviceFromKey(key)).valid()
 	}
 	for candidate := range p.New.Services {
-		if s := serviceOf(candidate); p.New.NewServices([]owner.Service{s}).Has(key) {
+		if s := serviceFromKey(candidate); p.New.NewServices([]owner.Service{s}).Has(key) {
 			return s, isManaged(f)
 		}
 	}

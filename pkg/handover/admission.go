@@ -19,22 +19,25 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// judgeAdmission returns why the new cluster's nodes would not answer the load balancer, or "". It judges the cloud as
-// it will be after that cluster's own plan, which may open the nodes.
-func (p *planner) judgeAdmission(t *transfer, m *Move) string {
+// checkNodesAdmitBalancer returns a refusal if the load balancer's traffic would not get through to the new cluster's
+// nodes, or "". It checks the cloud as it will be after the new cluster's controller manager has applied its own plan,
+// because that plan may add the necessary security group rules.
+func (p *planner) checkNodesAdmitBalancer(t *balancerTransfer, m *Move) string {
 	for _, s := range t.services {
-		service := p.wanting(s.String())
+		service := p.newServiceNeedingBalancer(s.String())
 		if service == nil {
 			continue
 		}
-		if refusal := p.judgeNodes(t, s, service, m); refusal != "" {
+		if refusal := p.checkNodesForService(t, s, service, m); refusal != "" {
 			return refusal
 		}
 	}
 	return ""
 }
 
-func (p *planner) judgeNodes(t *transfer, s owner.Service, service *v1.Service, m *Move) string {
+// checkNodesForService does the work of checkNodesAdmitBalancer for one Service. Some node must become a member, and
+// the nodes' security groups must admit the traffic.
+func (p *planner) checkNodesForService(t *balancerTransfer, s owner.Service, service *v1.Service, m *Move) string {
 	steps := p.Previews[s.String()].Steps
 	pools := poolsAfter(t.Balancer, steps)
 	if p.lacksMembers(service, pools) {
@@ -46,7 +49,7 @@ func (p *planner) judgeNodes(t *transfer, s owner.Service, service *v1.Service, 
 	}
 	question := explain.Admission{
 		ClusterName: p.New.Name, Service: service, Balancer: t.Balancer, Internal: len(p.floatingIPsOf(t.Balancer)) == 0,
-		Pools: pools, Nodes: p.answeringNodes(s, service), Subnets: p.Subnets,
+		Pools: pools, Nodes: p.backendNodes(s, service), Subnets: p.Subnets,
 		Ports: portsAfter(p.Ports, steps), Groups: groupsAfter(p.Groups, steps),
 	}
 	hop := question.Hop()
@@ -68,7 +71,7 @@ func (p *planner) judgeNodes(t *transfer, s owner.Service, service *v1.Service, 
 	return p.unlessNamed(objectOf(s), m, why, "Open the nodes") + fix
 }
 
-// lacksMembers reports whether a NodePort of the Service would be served by none of the new cluster's nodes.
+// lacksMembers reports whether the pool for one of the Service's NodePorts would have no member in the new cluster.
 func (p *planner) lacksMembers(service *v1.Service, pools map[tree.Key]tree.Pool) bool {
 	isHere := func(m tree.Member) bool { return isOnNode(p.New.Nodes, m.Address) }
 	return slices.ContainsFunc(service.Spec.Ports, func(port v1.ServicePort) bool {
@@ -78,8 +81,9 @@ func (p *planner) lacksMembers(service *v1.Service, pools map[tree.Key]tree.Pool
 	})
 }
 
-// answeringNodes returns all nodes or, with externalTrafficPolicy Local, those with a pod of the Service if there is one.
-func (p *planner) answeringNodes(s owner.Service, service *v1.Service) (nodes []v1.Node) {
+// backendNodes returns the nodes that must accept a Service's traffic. With externalTrafficPolicy Local, those are the
+// nodes with a ready pod of the Service, if it has any. Otherwise they are all nodes of the new cluster.
+func (p *planner) backendNodes(s owner.Service, service *v1.Service) (nodes []v1.Node) {
 	hasPod := map[string]bool{}
 	if service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
 		for _, e := range p.New.readyEndpoints(s) {
@@ -94,7 +98,8 @@ func (p *planner) answeringNodes(s owner.Service, service *v1.Service) (nodes []
 	return nodes
 }
 
-// poolsAfter returns the pool of each port of a load balancer, with the members and the monitor that the steps give it.
+// poolsAfter returns the pool of each listener port, with the members and the health monitor that it will have once the
+// steps are applied.
 func poolsAfter(b *tree.Balancer, steps []step.Step) map[tree.Key]tree.Pool {
 	pools := map[tree.Key]tree.Pool{}
 	for _, l := range b.Listeners {
@@ -117,10 +122,10 @@ func poolsAfter(b *tree.Balancer, steps []step.Step) map[tree.Key]tree.Pool {
 	return pools
 }
 
-// plannedGroup stands for the ID of a security group that the steps create.
-const plannedGroup = "planned"
+// plannedGroupID is the placeholder ID of a security group that the steps would create.
+const plannedGroupID = "planned"
 
-// groupsAfter returns the security groups with those, and with the rules, that the steps create.
+// groupsAfter returns the security groups as they will be once the steps have created their groups and rules.
 func groupsAfter(groups []tree.SecurityGroup, steps []step.Step) []tree.SecurityGroup {
 	groups = slices.Clone(groups)
 	addRules := func(id string, rules ...tree.RuleMatch) {
@@ -131,17 +136,18 @@ func groupsAfter(groups []tree.SecurityGroup, steps []step.Step) []tree.Security
 	for _, s := range steps {
 		switch s := s.(type) {
 		case plan.CreateSecurityGroup:
-			// With the prefix alone as its name, no fix refers to the group. Neutron lets everything out of a new one.
-			groups = append(groups, tree.SecurityGroup{ID: plannedGroup, Name: owner.SecurityGroupPrefix, Stateless: s.Stateless})
-			addRules(plannedGroup, tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}, tree.RuleMatch{Direction: "egress", EtherType: "IPv6"})
+			// The group's name is only the prefix, so that no suggested fix refers to this group, which does not exist yet.
+			// Neutron gives a new group rules that allow all egress traffic.
+			groups = append(groups, tree.SecurityGroup{ID: plannedGroupID, Name: owner.SecurityGroupPrefix, Stateless: s.Stateless})
+			addRules(plannedGroupID, tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}, tree.RuleMatch{Direction: "egress", EtherType: "IPv6"})
 		case plan.CreateRules:
-			addRules(cmp.Or(s.Group.ID, plannedGroup), s.Rules...)
+			addRules(cmp.Or(s.Group.ID, plannedGroupID), s.Rules...)
 		}
 	}
 	return groups
 }
 
-// portsAfter returns the ports with the security groups that the steps add.
+// portsAfter returns the ports as they will be once the steps have added their security groups.
 func portsAfter(ports []tree.Port, steps []step.Step) []tree.Port {
 	ports = slices.Clone(ports)
 	for _, s := range steps {
@@ -150,7 +156,7 @@ func portsAfter(ports []tree.Port, steps []step.Step) []tree.Port {
 			continue
 		}
 		if port := lists.First(ports, func(port tree.Port) bool { return port.ID == set.PortID }); port != nil {
-			port.SecurityGroupIDs = set.Groups(cmp.Or(set.Add.ID, plannedGroup))
+			port.SecurityGroupIDs = set.Groups(cmp.Or(set.Add.ID, plannedGroupID))
 		}
 	}
 	return ports

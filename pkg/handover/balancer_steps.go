@@ -24,12 +24,13 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// handedOverAnnotation annotates a Service or a PersistentVolume of the old cluster with the UID of the new one.
+// handedOverAnnotation is set on a Service or a PersistentVolume of the old cluster. Its value is the new cluster's
+// UID.
 const handedOverAnnotation = "underlay/handed-over-to"
 
 var errChanged = errors.New("it has changed since it was read; run the command again")
 
-func (c *Clients) balancer(ctx context.Context, id string) (*tree.Balancer, error) {
+func (c *Clients) getBalancer(ctx context.Context, id string) (*tree.Balancer, error) {
 	found, err := c.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{ID: id})
 	if err != nil {
 		return nil, err
@@ -40,11 +41,12 @@ func (c *Clients) balancer(ctx context.Context, id string) (*tree.Balancer, erro
 	return &found[0], nil
 }
 
-// change writes to a load balancer as soon as Octavia takes a change, and waits until that is applied.
-func (c *Clients) change(ctx context.Context, id string, write func(*tree.Balancer) error) error {
+// updateBalancer waits until Octavia accepts changes to the load balancer, calls write with its current state, and
+// waits until Octavia has applied the change. It calls write again if Octavia reports that the load balancer is busy.
+func (c *Clients) updateBalancer(ctx context.Context, id string, write func(*tree.Balancer) error) error {
 	written := false
 	return await(ctx, func() (string, error) {
-		b, err := c.balancer(ctx, id)
+		b, err := c.getBalancer(ctx, id)
 		switch {
 		case err != nil:
 			return "", err
@@ -63,8 +65,8 @@ func (c *Clients) change(ctx context.Context, id string, write func(*tree.Balanc
 	})
 }
 
-// annotate sets an annotation of a Service.
-func annotate(ctx context.Context, client kubernetes.Interface, s owner.Service, key, value string) error {
+// annotateService sets one annotation of a Service.
+func annotateService(ctx context.Context, client kubernetes.Interface, s owner.Service, key, value string) error {
 	var patch struct {
 		Metadata struct {
 			Annotations map[string]string `json:"annotations"`
@@ -78,93 +80,98 @@ func annotate(ctx context.Context, client kubernetes.Interface, s owner.Service,
 	return err
 }
 
-// tagPart gives a listener or a pool the tag by which the new cluster knows it.
+// tagPart is the step that adds a tag to a listener or a pool, so that the new cluster recognizes it as belonging to
+// its Service.
 type tagPart struct {
 	balancerID, id string
-	listener       bool
+	isListener     bool
 	tags           []string
 }
 
 func (p tagPart) String() string {
-	if p.listener {
+	if p.isListener {
 		return "tag listener " + p.id
 	}
 	return "tag pool " + p.id
 }
 
 func (p tagPart) apply(ctx context.Context, c *Clients) error {
-	return c.change(ctx, p.balancerID, func(*tree.Balancer) error {
-		if p.listener {
+	return c.updateBalancer(ctx, p.balancerID, func(*tree.Balancer) error {
+		if p.isListener {
 			return c.Cloud.UpdateListener(ctx, p.id, cloudapi.ListenerChange{Tags: p.tags})
 		}
 		return c.Cloud.UpdatePool(ctx, p.id, cloudapi.PoolChange{Tags: p.tags})
 	})
 }
 
-// markAddress writes the description of a floating IP.
+// markAddress is the step that writes the description of a floating IP, which records its owner. purpose is only used
+// in the step's text.
 type markAddress struct {
 	tree.FloatingIP
-	description, how string
+	description, purpose string
 }
 
-func (a markAddress) String() string { return "mark floating IP " + a.Address + " " + a.how }
+func (a markAddress) String() string { return "mark floating IP " + a.Address + " " + a.purpose }
 
 func (a markAddress) apply(ctx context.Context, c *Clients) error {
 	_, err := c.Cloud.UpdateFloatingIP(ctx, a.ID, nil, &a.description)
 	return err
 }
 
-// markBalancer is the write with which a load balancer changes its cluster.
-type markBalancer struct{ *transfer }
+// markBalancerArriving is the step that transfers the ownership of a load balancer: one write replaces the old
+// cluster's mark with the arrival mark. The step fails if the tags have changed since the plan.
+type markBalancerArriving struct{ *balancerTransfer }
 
-func (markBalancer) String() string { return "take the load balancer from the old cluster" }
+func (markBalancerArriving) String() string { return "take the load balancer from the old cluster" }
 
-func (m markBalancer) apply(ctx context.Context, c *Clients) error {
-	return c.change(ctx, m.ID, func(b *tree.Balancer) error {
+func (m markBalancerArriving) apply(ctx context.Context, c *Clients) error {
+	return c.updateBalancer(ctx, m.ID, func(b *tree.Balancer) error {
 		if !slices.Equal(b.Tags, m.Tags) {
 			return errChanged
 		}
-		return c.Cloud.UpdateLoadBalancer(ctx, m.ID, cloudapi.BalancerChange{Name: &m.name, Description: &m.description, Tags: m.tags})
+		return c.Cloud.UpdateLoadBalancer(ctx, m.ID, cloudapi.BalancerChange{Name: &m.newName, Description: &m.newDescription, Tags: m.newTags})
 	})
 }
 
-// tellOldService changes a Service of the old cluster, whose controller manager then reads the load balancer at once,
-// and not only at its next check for drift.
-type tellOldService struct {
-	service owner.Service
-	to      string
+// annotateOldService is the step that annotates a Service of the old cluster. The update makes that cluster's
+// controller manager notice the handover at once, and not only at its next periodic check.
+type annotateOldService struct {
+	service       owner.Service
+	newClusterUID string
 }
 
-func (s tellOldService) String() string {
+func (s annotateOldService) String() string {
 	return "annotate Service " + s.service.String() + " in the old cluster"
 }
 
-func (s tellOldService) apply(ctx context.Context, c *Clients) error {
-	if err := annotate(ctx, c.Old, s.service, handedOverAnnotation, s.to); !apierrors.IsNotFound(err) {
+func (s annotateOldService) apply(ctx context.Context, c *Clients) error {
+	if err := annotateService(ctx, c.Old, s.service, handedOverAnnotation, s.newClusterUID); !apierrors.IsNotFound(err) {
 		return err
 	}
 	return nil
 }
 
-// askForAddress lets a Service of the new cluster ask for a floating IP.
-type askForAddress struct {
+// requestAddress is the step that sets the annotation load-balancer-ip on a Service of the new cluster, so that the
+// Service requests the floating IP.
+type requestAddress struct {
 	service owner.Service
 	address string
 }
 
-const addressKey = spec.Prefix + "load-balancer-ip"
+const loadBalancerIPAnnotation = spec.Prefix + "load-balancer-ip"
 
-func (a askForAddress) String() string {
+func (a requestAddress) String() string {
 	return fmt.Sprintf("annotate Service %s with load-balancer-ip: %s", a.service, a.address)
 }
 
-func (a askForAddress) apply(ctx context.Context, c *Clients) error {
-	return annotate(ctx, c.New, a.service, addressKey, a.address)
+func (a requestAddress) apply(ctx context.Context, c *Clients) error {
+	return annotateService(ctx, c.New, a.service, loadBalancerIPAnnotation, a.address)
 }
 
-// awaitServices waits until the new cluster serves its Services with the load balancer, and with no other.
+// awaitServices is the step that waits until the new cluster serves the Services with the moved load balancer, and no
+// longer with any other.
 type awaitServices struct {
-	*transfer
+	*balancerTransfer
 	cluster owner.Cluster
 }
 
@@ -173,11 +180,11 @@ func (awaitServices) String() string { return "wait until it serves this cluster
 func (s awaitServices) apply(ctx context.Context, c *Clients) error {
 	err := await(ctx, func() (string, error) {
 		for _, service := range s.services {
-			if waiting, err := s.checkService(ctx, c, service); waiting != "" || err != nil {
+			if waiting, err := s.pendingOnService(ctx, c, service); waiting != "" || err != nil {
 				return waiting, err
 			}
 		}
-		return s.checkCloud(ctx, c)
+		return s.pendingInCloud(ctx, c)
 	})
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w; see the events of the Service, check that this cluster's controller manager runs and is as new as this tool, and run the command again", err)
@@ -185,16 +192,20 @@ func (s awaitServices) apply(ctx context.Context, c *Clients) error {
 	return err
 }
 
-// checkService returns what a Service lacks, or "". Naming the load balancer makes the controller manager look at it
-// now; one that has not seen the new mark yet puts the Service's previous one back.
-func (s awaitServices) checkService(ctx context.Context, c *Clients, who owner.Service) (string, error) {
-	service, err := c.New.CoreV1().Services(who.Namespace).Get(ctx, who.Name, metav1.GetOptions{})
+// pendingOnService returns what still has to happen on a Service, or "" once it has the load balancer's address in its
+// status.
+//
+// If the Service's annotation names another load balancer, pendingOnService writes the ID of the moved one there, which
+// makes the controller manager reconcile the Service at once. The write may have to be repeated, because a controller
+// manager that has not seen the new mark yet restores the previous ID.
+func (s awaitServices) pendingOnService(ctx context.Context, c *Clients, key owner.Service) (string, error) {
+	service, err := c.New.CoreV1().Services(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
 	if err != nil {
 		return "", err
 	}
-	waiting := fmt.Sprintf("Service %s does not show the address", who)
+	waiting := fmt.Sprintf("Service %s does not show the address", key)
 	if named := spec.BalancerID(service); named != s.ID && !slices.Contains(s.Origin().Predecessors(), named) {
-		return waiting, annotate(ctx, c.New, who, spec.LoadBalancerID, s.ID)
+		return waiting, annotateService(ctx, c.New, key, spec.LoadBalancerID, s.ID)
 	}
 	addresses, err := c.Cloud.FloatingIPs(ctx, s.Public().PortID)
 	shown := cmp.Or(spec.ShownAddress(service), service.Annotations[spec.LoadBalancerAddress])
@@ -204,26 +215,27 @@ func (s awaitServices) checkService(ctx context.Context, c *Clients, who owner.S
 	return waiting, err
 }
 
-// checkCloud returns what the load balancer lacks, or "".
-func (s awaitServices) checkCloud(ctx context.Context, c *Clients) (string, error) {
-	for _, who := range s.services {
-		all, err := c.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{Tag: s.cluster.BalancerName(who)})
+// pendingInCloud returns what still has to happen in Octavia. It returns "" once the Services have left their other
+// load balancers, and the moved one is ACTIVE and has only members in the new cluster.
+func (s awaitServices) pendingInCloud(ctx context.Context, c *Clients) (string, error) {
+	for _, key := range s.services {
+		all, err := c.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{Tag: s.cluster.BalancerName(key)})
 		if err != nil {
 			return "", err
 		}
 		for _, b := range all {
 			if b.ID != s.ID && b.Provisioning != tree.Deleted && s.cluster.Marked(b.Tags, b.Description) {
-				return fmt.Sprintf("Service %s has not left load balancer %s", who, b.ID), nil
+				return fmt.Sprintf("Service %s has not left load balancer %s", key, b.ID), nil
 			}
 		}
 	}
-	b, err := c.balancer(ctx, s.ID)
+	b, err := c.getBalancer(ctx, s.ID)
 	if err == nil {
 		b, err = inventory.New(c.Cloud).WithParts(ctx, b)
 	}
 	var nodes map[string]*v1.Node
 	if err == nil {
-		err = index(snapshot.New(snapshot.Options{Kubernetes: c.New, Paged: true}).Nodes(ctx), &nodes) // as they are now
+		err = index(snapshot.New(snapshot.Options{Kubernetes: c.New, Paged: true}).Nodes(ctx), &nodes) // read again: nodes may have joined
 	}
 	if err != nil {
 		return "", err
@@ -240,7 +252,7 @@ func (s awaitServices) checkCloud(ctx context.Context, c *Clients) (string, erro
 	return "", nil
 }
 
-// isOnNode reports whether an address is that of a node, or of a pod on one.
+// isOnNode reports whether an address belongs to one of the nodes, or is in the pod CIDR of one of them.
 func isOnNode(nodes map[string]*v1.Node, address string) bool {
 	for _, node := range nodes {
 		if slices.ContainsFunc(node.Status.Addresses, func(a v1.NodeAddress) bool { return a.Address == address }) ||
@@ -251,33 +263,38 @@ func isOnNode(nodes map[string]*v1.Node, address string) bool {
 	return false
 }
 
-// settleBalancer replaces the mark of arrival with the cluster's own.
-type settleBalancer struct {
-	*transfer
+// finalizeBalancerMark is the last step of a load balancer's move. It replaces the arrival mark with the new cluster's
+// regular mark.
+type finalizeBalancerMark struct {
+	*balancerTransfer
 	cluster   owner.Cluster
 	addresses []tree.FloatingIP
 }
 
-func (settleBalancer) String() string { return "mark the load balancer as this cluster's" }
+func (finalizeBalancerMark) String() string { return "mark the load balancer as this cluster's" }
 
-func (s settleBalancer) apply(ctx context.Context, c *Clients) error {
-	return c.change(ctx, s.ID, func(b *tree.Balancer) error {
+func (s finalizeBalancerMark) apply(ctx context.Context, c *Clients) error {
+	return c.updateBalancer(ctx, s.ID, func(b *tree.Balancer) error {
 		if !s.cluster.Marked(b.Tags, "") {
 			return errChanged
 		}
-		as, byAlias := s.cluster, owner.Cluster{Name: s.cluster.Name, Alias: s.cluster.Alias}
-		if slices.Contains(b.Tags, byAlias.Tag()) && !slices.Contains(b.Tags, as.Tag()) { // the controller manager may not read the UID
-			as = byAlias
+		identity, byAlias := s.cluster, owner.Cluster{Name: s.cluster.Name, Alias: s.cluster.Alias}
+		// A controller manager that is not allowed to read its cluster's UID marks resources with the alias. If it has done
+		// so here, the final marks must use the alias too.
+		if slices.Contains(b.Tags, byAlias.Tag()) && !slices.Contains(b.Tags, identity.Tag()) {
+			identity = byAlias
 			for _, f := range s.addresses {
-				if err := (markAddress{FloatingIP: f, description: describe(f, as, s.services[0])}).apply(ctx, c); err != nil {
+				if err := (markAddress{FloatingIP: f, description: describe(f, identity, s.services[0])}).apply(ctx, c); err != nil {
 					return err
 				}
 			}
 		}
-		tags := append(slices.DeleteFunc(b.Tags, func(tag string) bool { return owner.IdentityOfTag(tag) != "" }), as.Tag())
-		if as != byAlias && as.Alias != "" {
-			tags = append(tags, byAlias.Tag()) // tells the two clusters apart for a process that has lost the right to read its UID
+		tags := append(slices.DeleteFunc(b.Tags, func(tag string) bool { return owner.IdentityOfTag(tag) != "" }), identity.Tag())
+		if identity != byAlias && identity.Alias != "" {
+			// With the alias tag, a controller manager that later loses the permission to read its cluster's UID can still
+			// tell the two clusters apart.
+			tags = append(tags, byAlias.Tag())
 		}
-		return c.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{Description: new(as.NextBalancerDescription(s.services[0], b.Description)), Tags: tags})
+		return c.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{Description: new(identity.NextBalancerDescription(s.services[0], b.Description)), Tags: tags})
 	})
 }

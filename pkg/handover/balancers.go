@@ -21,8 +21,9 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// wanting returns the new cluster's Service with this namespace/name if it wants a load balancer, else nil.
-func (p *planner) wanting(key string) *v1.Service {
+// newServiceNeedingBalancer returns the new cluster's Service with this namespace/name. It returns nil if there is no
+// such Service, or if the Service does not need a load balancer from Underlay.
+func (p *planner) newServiceNeedingBalancer(key string) *v1.Service {
 	if s := p.New.Services[key]; s != nil && assign.Wants(s) {
 		return s
 	}
@@ -42,7 +43,9 @@ func (p *planner) floatingIPsOf(b *tree.Balancer) []tree.FloatingIP {
 	return slices.DeleteFunc(slices.Clone(p.FloatingIPs), func(f tree.FloatingIP) bool { return f.PortID == "" || f.PortID != b.Public().PortID })
 }
 
-func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
+// planBalancerMoves returns one Move for each load balancer that has a selected Service. The checks are skipped once a
+// load balancer has the new cluster's mark, so that an interrupted move can always be finished.
+func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move) {
 	for _, t := range transfers {
 		address := t.VIP.Address
 		for _, f := range p.floatingIPsOf(t.Balancer) {
@@ -52,14 +55,14 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 		for _, s := range t.services {
 			m.To = append(m.To, objectOf(s))
 		}
-		if !slices.ContainsFunc(m.To, p.chooses) || t.replaces(transfers) {
+		if !slices.ContainsFunc(m.To, p.chooses) || t.isRecreatedDuplicate(transfers) {
 			continue
 		}
-		if !t.arrived {
+		if !t.hasNewClusterMark {
 			m.Refused = cmp.Or(
-				p.refuseBalancer(t, transfers), p.refuseUnsafe(t), p.judgeBalancerOwner(t, transfers, &m),
-				p.judgeVolumes(&m), p.refuseServices(t),
-				p.judgePreviews(t, &m), p.judgeNetwork(t, &m), p.judgeAdmission(t, &m), p.judgePaths(&m),
+				p.checkBalancerMovable(t, transfers), p.checkOldClusterReleases(t), p.judgeBalancerOwner(t, transfers, &m),
+				p.judgeVolumes(&m), p.checkNewServices(t),
+				p.checkPreviews(t, &m), p.checkNetwork(t, &m), p.checkNodesAdmitBalancer(t, &m), p.checkPathsToPods(&m),
 			)
 		}
 		if m.Refused != "" {
@@ -72,57 +75,65 @@ func (p *planner) balancerMoves(transfers []*transfer) (moves []Move) {
 	return moves
 }
 
-// replaces reports whether the old cluster has made the load balancer for Services that have begun to move, as earlier
-// releases do.
-func (t *transfer) replaces(all []*transfer) bool {
-	return !t.begun && !slices.ContainsFunc(t.services, func(s owner.Service) bool {
-		return !slices.ContainsFunc(all, func(other *transfer) bool { return other.begun && slices.Contains(other.services, s) })
-	})
+// isRecreatedDuplicate reports whether all Services of this load balancer have another one that has begun to move. An
+// earlier release in the old cluster creates such a duplicate when it loses the original, and the duplicate must not
+// move.
+func (t *balancerTransfer) isRecreatedDuplicate(all []*balancerTransfer) bool {
+	notMovingYet := func(s owner.Service) bool {
+		return !slices.ContainsFunc(all, func(other *balancerTransfer) bool { return other.moveStarted && slices.Contains(other.services, s) })
+	}
+	return !t.moveStarted && !slices.ContainsFunc(t.services, notMovingYet)
 }
 
-// unseenMoves are the refusals for Services of the old cluster that show an address, but whose load balancer is not in
-// the project. moves are the others.
-func (p *planner) unseenMoves(moves []Move) (unseen []Move) {
+// refuseMissingBalancers returns a refused Move for each selected Service of the old cluster that has an address in its
+// status, but whose load balancer is not in the project. It skips the Services that already have one of the given
+// moves.
+func (p *planner) refuseMissingBalancers(moves []Move) (refused []Move) {
 	if p.Old == nil {
 		return nil
 	}
 	for key, service := range p.Old.Services {
-		id, o := spec.BalancerID(service), objectOf(serviceOf(key))
-		if id == "" || len(service.Status.LoadBalancer.Ingress) == 0 || !p.chooses(o) ||
-			slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool { return b.ID == id }) ||
-			slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.To, o) }) {
+		id, o := spec.BalancerID(service), objectOf(serviceFromKey(key))
+		hasBalancer := id != "" && len(service.Status.LoadBalancer.Ingress) > 0
+		if !hasBalancer || !p.chooses(o) {
 			continue
 		}
-		unseen = append(unseen, Move{
+		inProject := slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool { return b.ID == id })
+		hasMove := slices.ContainsFunc(moves, func(m Move) bool { return slices.Contains(m.To, o) })
+		if inProject || hasMove {
+			continue
+		}
+		refused = append(refused, Move{
 			To: []Object{o}, ID: id, What: "load balancer " + text.Short(id),
 			Refused: "these credentials see no such load balancer. Both clusters need one project and one region",
 		})
 	}
-	return unseen
+	return refused
 }
 
-// refuseBalancer returns why the load balancer itself cannot move, or "".
-func (p *planner) refuseBalancer(t *transfer, all []*transfer) string {
-	twin := slices.IndexFunc(all, func(other *transfer) bool {
-		return other != t && !other.replaces(all) && slices.ContainsFunc(other.services, func(s owner.Service) bool { return slices.Contains(t.services, s) })
+// checkBalancerMovable returns a refusal if a property of the load balancer itself prevents the move, or "".
+func (p *planner) checkBalancerMovable(t *balancerTransfer, all []*balancerTransfer) string {
+	sameService := slices.IndexFunc(all, func(other *balancerTransfer) bool {
+		return other != t && !other.isRecreatedDuplicate(all) && slices.ContainsFunc(other.services, func(s owner.Service) bool { return slices.Contains(t.services, s) })
 	})
 	switch {
 	case t.Tags == nil:
 		return "a handover needs tags, which came with Octavia API 2.5"
-	case t.creator() == "":
+	case t.ownerService() == "":
 		return fmt.Sprintf("no cluster created it, so none can hand it over. Delete the Services in the old cluster, or remove their listeners with underlay cleanup; then name it here in %s", spec.LoadBalancerID)
-	case t.stranger != "":
-		return fmt.Sprintf("it also serves %s. If that is of the old cluster under a former name, add --from %s", text.Short(t.stranger), text.Quote(owner.ClusterOfBalancerName(t.stranger)))
-	case twin >= 0:
-		return fmt.Sprintf("load balancer %s is for the same Service. It may be that of another cluster with the same name: give --from only the old cluster's ID. If both are the old cluster's, delete the one that does not serve", all[twin].ID)
+	case t.foreignService != "":
+		return fmt.Sprintf("it also serves %s. If that is of the old cluster under a former name, add --from %s", text.Short(t.foreignService), text.Quote(owner.ClusterOfBalancerName(t.foreignService)))
+	case sameService >= 0:
+		return fmt.Sprintf("load balancer %s is for the same Service. It may be that of another cluster with the same name: give --from only the old cluster's ID. If both are the old cluster's, delete the one that does not serve", all[sameService].ID)
 	case t.Provisioning == tree.Failed:
 		return "it is in ERROR and cannot be changed. Ask your OpenStack administrator to fail it over first"
 	}
 	return ""
 }
 
-// refuseUnsafe returns why the old cluster would not let go, or "".
-func (p *planner) refuseUnsafe(t *transfer) string {
+// checkOldClusterReleases returns a refusal if the old cluster might still change or delete the load balancer after the
+// move, or "".
+func (p *planner) checkOldClusterReleases(t *balancerTransfer) string {
 	if p.running != "" && identityOf(t.Balancer) == "" {
 		return p.notUnderlay()
 	}
@@ -131,19 +142,22 @@ func (p *planner) refuseUnsafe(t *transfer) string {
 		if old != nil && old.DeletionTimestamp != nil && !p.Revoked {
 			return fmt.Sprintf("the old cluster is deleting Service %s", s)
 		}
-		// Earlier releases go on sharing while they find their tag. They did not record what a Service shares.
-		current := old != nil && spec.ClaimOf(spec.Input{Service: old}).SharedWith != ""
-		if p.running != "" && s.String() != t.creator() && slices.Contains(t.Tags, p.New.BalancerName(s)) && !current {
+		// An earlier release keeps using a shared load balancer for as long as that has its Service's tag, which stays if
+		// both clusters have the same --cluster-name. Only current releases record on a Service what it shares.
+		isCurrentRelease := old != nil && spec.ClaimOf(spec.Input{Service: old}).SharedWith != ""
+		guestKeepsTag := s.String() != t.ownerService() && slices.Contains(t.Tags, p.New.BalancerName(s))
+		if p.running != "" && guestKeepsTag && !isCurrentRelease {
 			return fmt.Sprintf("%s under the same --cluster-name, and an earlier release of Underlay would go on sharing the load balancer for %s. Upgrade it and name it with --from-kubeconfig, %s", p.running, s, orRevoke)
 		}
 	}
 	return ""
 }
 
-// refuseServices returns why the new cluster's Services are not ready for the load balancer, or "".
-func (p *planner) refuseServices(t *transfer) string {
+// checkNewServices returns a refusal if the new cluster's Services are not ready to take over the load balancer, or "".
+func (p *planner) checkNewServices(t *balancerTransfer) string {
 	for _, s := range t.services {
-		o, service := objectOf(s), p.wanting(s.String())
+		o, service := objectOf(s), p.newServiceNeedingBalancer(s.String())
+		readyOnlyInOld := p.Old != nil && p.Old.hasReadyPod(s) && !p.New.hasReadyPod(s)
 		switch {
 		case !p.chooses(o):
 			return fmt.Sprintf("it also serves %s, which must move with it. Name that too", o)
@@ -151,19 +165,19 @@ func (p *planner) refuseServices(t *transfer) string {
 			return fmt.Sprintf("it is shared, and this cluster has no Service %s of type LoadBalancer. Create that first", s)
 		case service == nil && !p.names(o):
 			return fmt.Sprintf("this cluster has no Service %s of type LoadBalancer. Create it, or name %s to move the load balancer ahead of it", s, o)
-		case service != nil && p.keptByAnother(service, t):
+		case service != nil && p.hasUnmarkedBalancer(service, t):
 			return fmt.Sprintf("the load balancer that Service %s has here has no mark, so this cluster's controller manager is not Underlay. Move this cluster to Underlay first. To see that move, run: %s",
 				s, p.NewKubectl.complete("underlay migrate"))
-		case service != nil && p.Old != nil && p.Old.hasReadyPod(s) && !p.New.hasReadyPod(s) && !p.names(o):
+		case service != nil && readyOnlyInOld && !p.names(o):
 			return fmt.Sprintf("Service %s has ready pods in the old cluster and none here. Start them, or name %s to move it regardless", s, o)
 		}
 	}
 	return ""
 }
 
-// keptByAnother reports whether a Service of the new cluster has a load balancer, beside the one that moves, that
-// Underlay has not marked.
-func (p *planner) keptByAnother(service *v1.Service, t *transfer) bool {
+// hasUnmarkedBalancer reports whether a Service of the new cluster has a load balancer without a cluster mark, other
+// than the one that moves. That shows that the new cluster's controller manager is not Underlay.
+func (p *planner) hasUnmarkedBalancer(service *v1.Service, t *balancerTransfer) bool {
 	return slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool {
 		return b.ID != t.ID && b.ID == spec.BalancerID(service) && owner.IsUnmarked(b.Name, b.Description, b.Tags)
 	})
@@ -180,31 +194,31 @@ func (c *Cluster) readyEndpoints(s owner.Service) (ready []discovery.Endpoint) {
 	return ready
 }
 
-// judgePreviews notes what the new cluster would change that clients notice. It returns why it could not serve its
-// Services at the same address, or "".
-func (p *planner) judgePreviews(t *transfer, m *Move) string {
+// checkPreviews returns a refusal if the new cluster could not serve its Services with this load balancer at the same
+// address, or "". It adds a note for each change that clients would notice.
+func (p *planner) checkPreviews(t *balancerTransfer, m *Move) string {
 	if p.PreviewErr != nil {
 		return cloud.Text(p.PreviewErr)
 	}
 	for _, s := range t.services {
 		preview, exists := p.Previews[s.String()]
-		if !exists || p.wanting(s.String()) == nil {
+		if !exists || p.newServiceNeedingBalancer(s.String()) == nil {
 			continue
 		}
-		for _, one := range preview.Steps {
-			if p.changesAddress(t, one) {
-				return fmt.Sprintf("Service %s asks for another address here, or is internal in only one of the clusters. This cluster would: %s", s, one)
+		for _, planned := range preview.Steps {
+			if p.changesAddress(t, planned) {
+				return fmt.Sprintf("Service %s asks for another address here, or is internal in only one of the clusters. This cluster would: %s", s, planned)
 			}
-			noteEffect(t, one, m)
+			noteListenerChange(t, planned, m)
 		}
 		if preview.Err != nil {
 			return fmt.Sprintf("this cluster could not serve Service %s with it: %s", s, cloud.Text(preview.Err))
 		}
-		writesCertificate := slices.ContainsFunc(preview.Steps, func(one step.Step) bool { return len(plan.Refs(one)) > 0 })
-		if spec.HasCertificates(spec.Input{Service: p.wanting(s.String())}) && !writesCertificate && len(preview.Notices) > 0 {
+		writesCertificate := slices.ContainsFunc(preview.Steps, func(planned step.Step) bool { return len(plan.Refs(planned)) > 0 })
+		if spec.HasCertificates(spec.Input{Service: p.newServiceNeedingBalancer(s.String())}) && !writesCertificate && len(preview.Notices) > 0 {
 			return fmt.Sprintf("this cluster has no certificate for Service %s: %s", s, strings.Join(preview.Notices, "; "))
 		}
-		for _, b := range p.balancersHere(s) {
+		for _, b := range p.balancersInNewCluster(s) {
 			m.note("it replaces load balancer %s (VIP %s), which this cluster deletes once no Service uses it", b.ID, b.VIP.Address)
 		}
 		m.Notes = append(m.Notes, preview.Notices...)
@@ -215,7 +229,9 @@ func (p *planner) judgePreviews(t *transfer, m *Move) string {
 	return ""
 }
 
-func (p *planner) changesAddress(t *transfer, s step.Step) bool {
+// changesAddress reports whether a step of the new cluster's controller manager would give a Service another address,
+// or would take the address away from the load balancer that moves.
+func (p *planner) changesAddress(t *balancerTransfer, s step.Step) bool {
 	moving := func(id string) bool {
 		return slices.ContainsFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return f.ID == id })
 	}
@@ -232,7 +248,7 @@ func (p *planner) changesAddress(t *transfer, s step.Step) bool {
 	return false
 }
 
-func noteEffect(t *transfer, s step.Step, m *Move) {
+func noteListenerChange(t *balancerTransfer, s step.Step, m *Move) {
 	switch s := s.(type) {
 	case plan.CreateListener:
 		m.note("port %s is opened", s.Desired.Key())
@@ -247,54 +263,56 @@ func noteEffect(t *transfer, s step.Step, m *Move) {
 	}
 }
 
-// judgeNetwork notes that the load balancer is in another network than the nodes. It returns why it could not reach
-// them, or "": an amphora is plugged into the members' networks, while OVN needs one router.
-func (p *planner) judgeNetwork(t *transfer, m *Move) string {
-	nodes, routers := map[string]bool{}, map[string][]string{} // by network
+// checkNetwork adds a note if the load balancer is in a network that has none of the new cluster's nodes. It returns a
+// refusal if the load balancer could not reach the nodes from there, or "". That happens only with OVN, which needs
+// both networks on one router. An amphora is plugged into its members' networks.
+func (p *planner) checkNetwork(t *balancerTransfer, m *Move) string {
+	hasNewNodes, routers := map[string]bool{}, map[string][]string{} // both keyed by network ID
 	for _, port := range p.Ports {
 		switch {
 		case port.OfServer():
-			nodes[port.NetworkID] = nodes[port.NetworkID] || p.New.hasNode(port.DeviceID)
+			hasNewNodes[port.NetworkID] = hasNewNodes[port.NetworkID] || p.New.hasNode(port.DeviceID)
 		case strings.HasPrefix(port.DeviceOwner, "network:") && strings.Contains(port.DeviceOwner, "_interface"):
 			routers[port.NetworkID] = append(routers[port.NetworkID], port.DeviceID)
 		}
 	}
-	home := t.VIP.NetworkID
-	if nodes[home] {
+	vipNetwork := t.VIP.NetworkID
+	if hasNewNodes[vipNetwork] {
 		return ""
 	}
-	m.note("it stays in network %s, which has no node of this cluster: keep that network and its router", home)
-	for network, hasNodes := range nodes {
-		if hasNodes && slices.ContainsFunc(routers[network], func(id string) bool { return slices.Contains(routers[home], id) }) {
+	m.note("it stays in network %s, which has no node of this cluster: keep that network and its router", vipNetwork)
+	for network, hasNodes := range hasNewNodes {
+		if hasNodes && slices.ContainsFunc(routers[network], func(id string) bool { return slices.Contains(routers[vipNetwork], id) }) {
 			return ""
 		}
 	}
-	if t.Provider == tree.OVN && len(routers[home]) > 0 {
-		return fmt.Sprintf("the provider ovn could not reach this cluster's nodes from network %s. Connect both networks to one router", home)
+	if t.Provider == tree.OVN && len(routers[vipNetwork]) > 0 {
+		return fmt.Sprintf("the provider ovn could not reach this cluster's nodes from network %s. Connect both networks to one router", vipNetwork)
 	}
 	return ""
 }
 
-// balancerSteps returns the steps that are left.
-func (p *planner) balancerSteps(t *transfer, m *Move) (steps []Step) {
-	if t.arrived && !p.New.Awaits(t.Tags) {
+// balancerSteps returns the steps that remain to move the load balancer, in the order that the package comment
+// describes.
+func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
+	if t.hasNewClusterMark && !p.New.Awaits(t.Tags) {
 		return nil
 	}
 	addresses := slices.DeleteFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return !p.goesAlong(t, f) })
 	for i, f := range addresses {
-		if !isKept(f) && slices.ContainsFunc(t.services, p.keptItsAddress) {
-			addresses[i].Description = owner.KeptPrefix // describe goes by the prefix
+		if !isKept(f) && slices.ContainsFunc(t.services, p.hadKeepFloatingIP) {
+			addresses[i].Description = owner.KeptPrefix // makes floatingIPDescription mark the address as kept
 		}
 	}
 	replaced := p.replacedAddresses(t.services, t.ID)
 	keep := keepReplaced(replaced, m)
-	if t.arrived {
+	if t.hasNewClusterMark {
 		steps = keep
 	} else {
-		steps = t.partSteps()
+		steps = t.tagPartSteps()
 		steps = append(steps, markAddresses(addresses, p.New.Arrival(), t.services[0], "as moving")...)
 		steps = append(steps, keep...)
-		steps = append(steps, markBalancer{t})
+		steps = append(steps, markBalancerArriving{t})
 		for i, f := range addresses {
 			addresses[i].Description = describe(f, p.New.Arrival(), t.services[0])
 		}
@@ -302,10 +320,10 @@ func (p *planner) balancerSteps(t *transfer, m *Move) (steps []Step) {
 	steps = append(steps, markAddresses(addresses, p.New.Cluster, t.services[0], "as this cluster's")...)
 	for _, s := range t.services {
 		if old := p.oldService(s); old != nil && old.Annotations[handedOverAnnotation] == "" {
-			steps = append(steps, tellOldService{s, p.New.UID})
+			steps = append(steps, annotateOldService{s, p.New.UID})
 		}
 	}
-	if slices.ContainsFunc(t.services, func(s owner.Service) bool { return p.wanting(s.String()) == nil }) {
+	if slices.ContainsFunc(t.services, func(s owner.Service) bool { return p.newServiceNeedingBalancer(s.String()) == nil }) {
 		m.note("it keeps its old members until the Service exists here: create that, then run this command again")
 		return steps
 	}
@@ -313,24 +331,24 @@ func (p *planner) balancerSteps(t *transfer, m *Move) (steps []Step) {
 	for _, r := range replaced {
 		steps = append(steps, ifIdle{r.setAside()})
 	}
-	return append(steps, settleBalancer{t, p.New.Cluster, addresses})
+	return append(steps, finalizeBalancerMark{t, p.New.Cluster, addresses})
 }
 
-// keptItsAddress reports whether a Service has keep-floatingip in the old cluster. Its address stays kept, whatever the
-// Service here says.
-func (p *planner) keptItsAddress(s owner.Service) bool {
+// hadKeepFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. Its floating IP is
+// then marked as kept, even if the new cluster's Service lacks the annotation.
+func (p *planner) hadKeepFloatingIP(s owner.Service) bool {
 	old := p.oldService(s)
 	return old != nil && spec.DesiredForDeletion(spec.Input{Service: old}).KeepFloatingIP
 }
 
-func (t *transfer) partSteps() (steps []Step) {
+func (t *balancerTransfer) tagPartSteps() (steps []Step) {
 	for _, l := range t.Listeners {
-		if tag := t.partTags[l.ID]; tag != "" {
-			steps = append(steps, tagPart{balancerID: t.ID, id: l.ID, listener: true, tags: append(slices.Clone(l.Tags), tag)})
+		if tag := t.newPartTags[l.ID]; tag != "" {
+			steps = append(steps, tagPart{balancerID: t.ID, id: l.ID, isListener: true, tags: append(slices.Clone(l.Tags), tag)})
 		}
 	}
 	for _, pool := range t.AllPools() {
-		if tag := t.partTags[pool.ID]; tag != "" {
+		if tag := t.newPartTags[pool.ID]; tag != "" {
 			steps = append(steps, tagPart{balancerID: t.ID, id: pool.ID, tags: append(slices.Clone(pool.Tags), tag)})
 		}
 	}

@@ -80,14 +80,14 @@ func (p *planner) serverWithVolume(clusters ...string) string {
 }
 
 // signOfLife returns why the old cluster may still reach the cloud: it answers, or one of its servers exists.
-func (p *planner) signOfLife(transfers []*transfer) string {
+func (p *planner) signOfLife(transfers []*balancerTransfer) string {
 	switch {
 	case p.Revoked:
 		return ""
 	case p.Old != nil:
 		return "the old cluster runs"
 	}
-	balancers := lists.Map(transfers, func(t *transfer) *tree.Balancer { return t.Balancer })
+	balancers := lists.Map(transfers, func(t *balancerTransfer) *tree.Balancer { return t.Balancer })
 	if server := cmp.Or(p.serverBehind(balancers...), p.serverWithVolume(p.oldNames()...)); server != "" {
 		return "server " + server + " of the old cluster, or of another with its name, still exists"
 	}
@@ -154,7 +154,7 @@ func (p *planner) judgeVolumeOwner(vol *volumeState, m *Move) string {
 
 // judgeBalancerOwner notes that a load balancer serves servers which the request does not account for. It returns a
 // refusal if the operator may have meant another cluster, unless a Service on the load balancer is named.
-func (p *planner) judgeBalancerOwner(t *transfer, all []*transfer, m *Move) string {
+func (p *planner) judgeBalancerOwner(t *balancerTransfer, all []*balancerTransfer, m *Move) string {
 	server, byName := p.serverBehind(t.Balancer), identityOf(t.Balancer) == ""
 	proven := p.Old != nil && (!byName || p.Old.usesBalancer(t.ID))
 	if server == "" || proven {
@@ -163,7 +163,7 @@ func (p *planner) judgeBalancerOwner(t *transfer, all []*transfer, m *Move) stri
 	rivals := p.thirdClusters(func(b *tree.Balancer) bool {
 		return clusterNameOf(b) == clusterNameOf(t.Balancer) || t.services[0].MatchesBalancerName(b.Name)
 	})
-	isDead := func(other *transfer) bool { return p.serverBehind(other.Balancer) == "" }
+	isDead := func(other *balancerTransfer) bool { return p.serverBehind(other.Balancer) == "" }
 	why := fmt.Sprintf("its member, server %s, still exists, so its cluster may not be lost", server)
 	switch {
 	case p.Old != nil:

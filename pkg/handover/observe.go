@@ -198,7 +198,7 @@ func (c *Clients) readNetwork(ctx context.Context, read *snapshot.Snapshot, s *S
 		if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 			continue
 		}
-		if p.concerns(b) || p.isNamesake(b) {
+		if p.isPartOfHandover(b) || p.isNamesake(b) {
 			if b, err = parts.WithParts(ctx, b); err != nil {
 				return err
 			}

@@ -10,18 +10,20 @@ import (
 	"underlay/pkg/explain"
 )
 
-// judgePaths notes where explain finds that the new cluster loses connections behind the load balancer of a move's
-// Services. It returns a refusal if none would get through, unless the old cluster is lost and serves nobody either.
-// A Service without a ready pod has no path yet; refuseServices judges that.
-func (p *planner) judgePaths(m *Move) string {
+// checkPathsToPods adds a note for each fault that package explain finds between the new cluster's nodes and the pods
+// of a move's Services. It returns a refusal if no connection would get through, unless the old cluster is lost and
+// therefore serves nobody either.
+//
+// It skips a Service without a ready pod, which has no path to check yet. checkNewServices handles that case.
+func (p *planner) checkPathsToPods(m *Move) string {
 	for _, o := range m.To {
-		if !p.New.hasReadyPod(serviceOf(o.key())) {
+		if !p.New.hasReadyPod(serviceFromKey(o.key())) {
 			continue
 		}
-		if why := p.whyUnjudged(); why != "" {
+		if why := p.surveyGap(); why != "" {
 			m.note("the path to the pods of Service %s is not fully checked: %s", o.key(), why)
 		}
-		for _, hop := range p.outagesOf(o) {
+		for _, hop := range p.outagesBehindBalancer(o) {
 			why := fmt.Sprintf("Service %s is %s in this cluster (%s: %s). %s", o.key(), hop.State, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
 			if lost := p.Old == nil && p.running == ""; lost || hop.State != explain.Broken {
 				m.note("%s", why)
@@ -33,8 +35,8 @@ func (p *planner) judgePaths(m *Move) string {
 	return ""
 }
 
-// whyUnjudged returns what explain could not read, or "".
-func (p *planner) whyUnjudged() string {
+// surveyGap returns why package explain could not check the whole path to the pods, or "" if no read has failed.
+func (p *planner) surveyGap() string {
 	if p.SurveyErr != nil {
 		return p.SurveyErr.Error()
 	}
@@ -47,8 +49,9 @@ func (p *planner) whyUnjudged() string {
 	return ""
 }
 
-// outagesOf returns the faults of a Service that another load balancer does not end.
-func (p *planner) outagesOf(o Object) []explain.Hop {
+// outagesBehindBalancer returns the faults between a Service's nodes and its pods. These remain whichever load balancer
+// the Service uses.
+func (p *planner) outagesBehindBalancer(o Object) []explain.Hop {
 	if p.Survey == nil {
 		return nil
 	}

@@ -64,9 +64,9 @@ func Plan(s *State, r *Request) Moves {
 	}
 	p.allVolumes = p.collectVolumeStates()
 	p.volumeMoves = p.planVolumeMoves()
-	network := slices.Concat(p.balancerMoves(transfers), p.addressMoves(transfers))
+	network := slices.Concat(p.planBalancerMoves(transfers), p.addressMoves(transfers))
 	plan := Moves{
-		All:   slices.Concat(network, p.unseenMoves(network), p.volumeMoves),
+		All:   slices.Concat(network, p.refuseMissingBalancers(network), p.volumeMoves),
 		Notes: slices.Concat(p.directionWarnings(), p.guesses(network), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),
 	}
 	slices.SortStableFunc(plan.All, func(a, b Move) int {
@@ -151,7 +151,7 @@ func (p *planner) unclaimedHints() (hints []string) {
 // several clusters may have that name.
 func (p *planner) balancerHints() (hints []string) {
 	for _, b := range p.Balancers {
-		if id, name := identityOf(b), clusterNameOf(b); !p.concerns(b) && id != "" && !p.New.Marked(b.Tags, b.Description) && p.isOld(name) {
+		if id, name := identityOf(b), clusterNameOf(b); !p.isPartOfHandover(b) && id != "" && !p.New.Marked(b.Tags, b.Description) && p.isOld(name) {
 			hints = append(hints, fmt.Sprintf("Cluster %s is named %s. To move its load balancers, add --from %s.", text.Short(id), text.Short(name), text.Quote(id)))
 		}
 	}

@@ -24,8 +24,8 @@ type replacedAddress struct {
 	service owner.Service
 }
 
-// balancersHere returns the load balancers that a Service uses in the new cluster.
-func (p *planner) balancersHere(s owner.Service) []*tree.Balancer {
+// balancersInNewCluster returns the load balancers that a Service uses in the new cluster.
+func (p *planner) balancersInNewCluster(s owner.Service) []*tree.Balancer {
 	service := p.New.Services[s.String()]
 	return lists.Filter(p.Balancers, func(b *tree.Balancer) bool {
 		named := service != nil && spec.BalancerID(service) == b.ID
@@ -39,7 +39,7 @@ func (p *planner) balancersHere(s owner.Service) []*tree.Balancer {
 func (p *planner) replacedAddresses(services []owner.Service, arriving string) (replaced []replacedAddress) {
 	users := map[string]owner.Service{} // by VIP port
 	for _, s := range services {
-		for _, b := range p.balancersHere(s) {
+		for _, b := range p.balancersInNewCluster(s) {
 			if b.ID != arriving && b.Public().PortID != "" {
 				users[b.Public().PortID] = s
 			}
@@ -58,7 +58,7 @@ func (p *planner) replacedAddresses(services []owner.Service, arriving string) (
 			continue
 		}
 		r := replacedAddress{f, p.New.Cluster, described}
-		if attached && p.wanting(described.String()) == nil {
+		if attached && p.newServiceNeedingBalancer(described.String()) == nil {
 			r.service = user
 		}
 		if marked && owner.DescribedCluster(f.Description) == "" { // the controller manager may not read the UID

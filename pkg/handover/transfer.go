@@ -13,23 +13,30 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// transfer is a load balancer of the old cluster, with the marks that make it the new one's.
-type transfer struct {
+// balancerTransfer is a load balancer that moves to the new cluster, together with the name, description and tags that
+// will mark it as that cluster's.
+type balancerTransfer struct {
 	*tree.Balancer
-	// services are those on it. The one that it was created for is the first, unless that is gone from both clusters.
+	// services are the Services that use the load balancer. The first is the one that it was created for, unless that
+	// Service no longer exists in either cluster.
 	services []owner.Service
-	// stranger is the name of a Service of a third cluster on it, or "".
-	stranger string
-	// arrived: it has the new cluster's mark, or that of arrival. begun: so has its floating IP, at least.
-	arrived, begun bool
-	// name, description and tags are what it is to have; partTags is a tag to add, by the ID of a listener or pool.
-	name, description string
-	tags              []string
-	partTags          map[string]string
+	// foreignService is set if a Service of a third cluster also uses the load balancer. It is the name under which that
+	// Service's listener or pool is tagged or named.
+	foreignService string
+	// hasNewClusterMark is true if the load balancer already has the new cluster's mark or its arrival mark.
+	hasNewClusterMark bool
+	// moveStarted is true if the load balancer has such a mark, or at least its floating IP has the arrival mark.
+	moveStarted bool
+	// newName, newDescription and newTags are the values that the load balancer gets when it moves.
+	newName, newDescription string
+	newTags                 []string
+	// newPartTags has the tag to add to a listener or pool so that the new cluster recognizes it, keyed by its ID.
+	newPartTags map[string]string
 }
 
-// concerns reports whether a load balancer is the old cluster's or serves it, or came from there.
-func (p *planner) concerns(b *tree.Balancer) bool {
+// isPartOfHandover reports whether a load balancer belongs to the old cluster, serves one of its Services, or has
+// already moved from there to the new cluster.
+func (p *planner) isPartOfHandover(b *tree.Balancer) bool {
 	if p.New.Marked(b.Tags, b.Description) {
 		return slices.ContainsFunc(p.oldNames(), func(name string) bool { return slices.Contains(b.Tags, owner.FromTag(name)) })
 	}
@@ -42,7 +49,7 @@ func (p *planner) concerns(b *tree.Balancer) bool {
 	return p.isOld(clusterNameOf(b)) || slices.ContainsFunc(b.Tags, func(tag string) bool { return p.isOld(owner.ClusterOfBalancerName(tag)) })
 }
 
-// usesBalancer reports whether a Service of the cluster names a load balancer.
+// usesBalancer reports whether a Service of the cluster has this load balancer ID in its annotations.
 func (c *Cluster) usesBalancer(id string) bool {
 	for _, s := range c.Services {
 		if spec.BalancerID(s) == id {
@@ -52,111 +59,119 @@ func (c *Cluster) usesBalancer(id string) bool {
 	return false
 }
 
-// transfers returns one for each load balancer that concerns the handover and has a Service.
-func (p *planner) transfers() (all []*transfer) {
+// transfers returns a balancerTransfer for each load balancer that is part of the handover and has at least one
+// Service.
+func (p *planner) transfers() (all []*balancerTransfer) {
 	for _, b := range p.Balancers {
-		if !p.concerns(b) {
+		if !p.isPartOfHandover(b) {
 			continue
 		}
-		t := &transfer{Balancer: b, arrived: p.New.Marked(b.Tags, b.Description), partTags: map[string]string{}}
-		t.begun = t.arrived || slices.ContainsFunc(p.floatingIPsOf(b), func(f tree.FloatingIP) bool { return p.New.Arrival().Marked(nil, f.Description) })
-		if p.findServices(t); len(t.services) > 0 {
-			p.chooseTags(t)
+		t := &balancerTransfer{Balancer: b, hasNewClusterMark: p.New.Marked(b.Tags, b.Description), newPartTags: map[string]string{}}
+		t.moveStarted = t.hasNewClusterMark || slices.ContainsFunc(p.floatingIPsOf(b), func(f tree.FloatingIP) bool { return p.New.Arrival().Marked(nil, f.Description) })
+		if p.findServicesAndPartTags(t); len(t.services) > 0 {
+			p.setNewMarks(t)
 			all = append(all, t)
 		}
 	}
 	return all
 }
 
-func serviceOf(key string) owner.Service {
+func serviceFromKey(key string) owner.Service {
 	namespace, name, _ := strings.Cut(key, "/")
 	return owner.Service{Namespace: namespace, Name: name}
 }
 
-// creator returns the Service that the load balancer was created for, as namespace/name; "" if a user created it.
-func (t *transfer) creator() string {
+// ownerService returns the Service that the load balancer was created for, as namespace/name. It returns "" if a user
+// created the load balancer.
+func (t *balancerTransfer) ownerService() string {
 	_, described := owner.ParseDescription(t.Description)
 	return cmp.Or(owner.ServiceOfBalancerName(t.Name), described)
 }
 
-// findServices finds the Services on a load balancer, and the parts that the new cluster would not recognize as theirs.
-// It keeps its name if that has the Service's: the controller manager knows its parts by that, as after a change of
-// --cluster-name.
-func (p *planner) findServices(t *transfer) {
-	creator := t.creator()
-	if t.name = t.Name; owner.ServiceOfBalancerName(t.Name) == "" && creator != "" {
-		t.name = p.New.BalancerName(serviceOf(creator))
+// findServicesAndPartTags sets t.services, t.foreignService and t.newName, and chooses a tag for each listener and pool
+// that the new cluster would not recognize as belonging to its Service.
+//
+// The load balancer keeps its name if that contains the name of its Service. The controller manager then recognizes the
+// listeners and pools by that name, as it does after a change of --cluster-name.
+func (p *planner) findServicesAndPartTags(t *balancerTransfer) {
+	ownerService := t.ownerService()
+	if t.newName = t.Name; owner.ServiceOfBalancerName(t.Name) == "" && ownerService != "" {
+		t.newName = p.New.BalancerName(serviceFromKey(ownerService))
 	}
-	recognized := []string{owner.ClusterOfBalancerName(t.name), p.New.Name}
-	known := slices.Concat(recognized, p.From, []string{clusterNameOf(t.Balancer)})
-	under := func(clusters []string) func(string) bool {
+	recognizedClusters := []string{owner.ClusterOfBalancerName(t.newName), p.New.Name}
+	oldOrNewClusters := slices.Concat(recognizedClusters, p.From, []string{clusterNameOf(t.Balancer)})
+	inClusters := func(clusters []string) func(string) bool {
 		return func(name string) bool { return slices.Contains(clusters, owner.ClusterOfBalancerName(name)) }
 	}
-	var keys []string
-	part := func(id string, names []string) {
-		key := creator
-		switch at := slices.IndexFunc(names, under(known)); {
+	var serviceKeys []string
+	addPart := func(id string, names []string) {
+		key := ownerService
+		switch at := slices.IndexFunc(names, inClusters(oldOrNewClusters)); {
 		case len(names) == 0:
 			return
 		case at >= 0:
 			key = owner.ServiceOfBalancerName(names[at])
-		case creator == "" || !owner.IsLegacyBalancerName(names[0]):
-			t.stranger, key = names[0], owner.ServiceOfBalancerName(names[0])
+		case ownerService == "" || !owner.IsLegacyBalancerName(names[0]):
+			t.foreignService, key = names[0], owner.ServiceOfBalancerName(names[0])
 		}
-		if keys = append(keys, key); !slices.ContainsFunc(names, under(recognized)) {
-			t.partTags[id] = p.New.BalancerName(serviceOf(key))
+		if serviceKeys = append(serviceKeys, key); !slices.ContainsFunc(names, inClusters(recognizedClusters)) {
+			t.newPartTags[id] = p.New.BalancerName(serviceFromKey(key))
 		}
 	}
 	for _, l := range t.Listeners {
-		part(l.ID, owner.ServicesOfPart(l.Tags, l.Name))
+		addPart(l.ID, owner.ServicesOfPart(l.Tags, l.Name))
 	}
 	for _, pool := range t.AllPools() {
-		part(pool.ID, owner.ServicesOfPart(pool.Tags, pool.Name))
+		addPart(pool.ID, owner.ServicesOfPart(pool.Tags, pool.Name))
 	}
-	slices.Sort(keys)
-	if creator != "" && (len(keys) == 0 || slices.Contains(keys, creator) || p.wanting(creator) != nil) {
-		t.services = append(t.services, serviceOf(creator))
+	slices.Sort(serviceKeys)
+	ownerUsesIt := len(serviceKeys) == 0 || slices.Contains(serviceKeys, ownerService)
+	if ownerService != "" && (ownerUsesIt || p.newServiceNeedingBalancer(ownerService) != nil) {
+		t.services = append(t.services, serviceFromKey(ownerService))
 	}
-	for _, key := range slices.Compact(keys) {
-		if key != creator && key != "" {
-			t.services = append(t.services, serviceOf(key))
+	for _, key := range slices.Compact(serviceKeys) {
+		if key != ownerService && key != "" {
+			t.services = append(t.services, serviceFromKey(key))
 		}
 	}
 }
 
-// chooseTags replaces the marks of the old cluster and its Services. Tags of users stay.
-func (p *planner) chooseTags(t *transfer) {
-	t.description = p.New.NextBalancerDescription(t.services[0], t.Description)
-	t.tags = []string{p.New.Arrival().Tag()}
+// setNewMarks sets t.newDescription and t.newTags. The tags of the old cluster and its Services are replaced with the
+// arrival mark, the tags of the new cluster's Services, and tags that record where the load balancer came from. Tags
+// that users have added are kept.
+func (p *planner) setNewMarks(t *balancerTransfer) {
+	t.newDescription = p.New.NextBalancerDescription(t.services[0], t.Description)
+	t.newTags = []string{p.New.Arrival().Tag()}
 	for _, name := range append(p.oldNames(), identityOf(t.Balancer)) {
 		if name != "" {
-			t.tags = append(t.tags, owner.FromTag(name))
+			t.newTags = append(t.newTags, owner.FromTag(name))
 		}
 	}
 	for _, s := range t.services {
-		t.tags = append(t.tags, p.New.BalancerName(s))
+		t.newTags = append(t.newTags, p.New.BalancerName(s))
 	}
 	for _, tag := range t.Tags {
 		switch id := owner.IdentityOfTag(tag); {
 		case id != "":
 			if _, arriving := owner.Destination(id); !arriving {
-				t.tags = append(t.tags, owner.FromTag(id))
+				t.newTags = append(t.newTags, owner.FromTag(id))
 			}
-		case tag == owner.FromTag(p.New.UID), tag == owner.FromTag(p.New.Alias): // it returns
-		case !strings.HasPrefix(tag, owner.ServicePrefix), tag == t.name && t.services[0].MatchesBalancerName(tag):
-			t.tags = append(t.tags, tag)
+		case tag == owner.FromTag(p.New.UID), tag == owner.FromTag(p.New.Alias): // dropped: it is moving back to that cluster
+		case !strings.HasPrefix(tag, owner.ServicePrefix), tag == t.newName && t.services[0].MatchesBalancerName(tag):
+			t.newTags = append(t.newTags, tag)
 		}
 	}
-	slices.Sort(t.tags)
-	t.tags = slices.Compact(t.tags)
+	slices.Sort(t.newTags)
+	t.newTags = slices.Compact(t.newTags)
 }
 
-// preview asks the new cluster's own planner what it would do with the load balancers.
-func (c *Clients) preview(ctx context.Context, transfers []*transfer) (map[string]loadbalancer.Preview, error) {
-	after := afterwards{Cloud: c.Cloud, balancers: map[string]*transfer{}}
+// preview returns what the new cluster's controller manager would do for each Service if the load balancers had already
+// moved, keyed by namespace/name. It makes no write.
+func (c *Clients) preview(ctx context.Context, transfers []*balancerTransfer) (map[string]loadbalancer.Preview, error) {
+	after := cloudAfterHandover{Cloud: c.Cloud, balancers: map[string]*balancerTransfer{}}
 	for _, t := range transfers {
-		movable := t.creator() != "" && t.Tags != nil
-		if movable && !t.arrived && !t.replaces(transfers) {
+		movable := t.ownerService() != "" && t.Tags != nil
+		if movable && !t.hasNewClusterMark && !t.isRecreatedDuplicate(transfers) {
 			after.balancers[t.ID] = t
 		}
 	}
@@ -171,26 +186,27 @@ func (c *Clients) preview(ctx context.Context, transfers []*transfer) (map[strin
 	return byService, err
 }
 
-// afterwards reads the cloud as it will be once some load balancers have their new marks.
-type afterwards struct {
+// cloudAfterHandover wraps a cloudapi.Cloud, and returns the given load balancers with the names, descriptions and tags
+// that they will have after the handover.
+type cloudAfterHandover struct {
 	cloudapi.Cloud
-	balancers map[string]*transfer
+	balancers map[string]*balancerTransfer
 }
 
 // LoadBalancers implements cloudapi.Cloud.
-func (a afterwards) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
+func (a cloudAfterHandover) LoadBalancers(ctx context.Context, query cloudapi.BalancerQuery) ([]tree.Balancer, error) {
 	query.Tag = ""
 	all, err := a.Cloud.LoadBalancers(ctx, query)
 	for i := range all {
 		if t := a.balancers[all[i].ID]; t != nil {
-			all[i].Name, all[i].Description, all[i].Tags = t.name, t.description, t.tags
+			all[i].Name, all[i].Description, all[i].Tags = t.newName, t.newDescription, t.newTags
 		}
 	}
 	return all, err
 }
 
 // Listeners implements cloudapi.Cloud.
-func (a afterwards) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
+func (a cloudAfterHandover) Listeners(ctx context.Context, balancerID string) ([]tree.Listener, error) {
 	all, err := a.Cloud.Listeners(ctx, balancerID)
 	for i, l := range all {
 		all[i].Tags = a.tagsOf(l.BalancerID, l.ID, l.Tags)
@@ -199,7 +215,7 @@ func (a afterwards) Listeners(ctx context.Context, balancerID string) ([]tree.Li
 }
 
 // Pools implements cloudapi.Cloud.
-func (a afterwards) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
+func (a cloudAfterHandover) Pools(ctx context.Context, balancerID string) ([]tree.Pool, error) {
 	all, err := a.Cloud.Pools(ctx, balancerID)
 	for i, p := range all {
 		all[i].Tags = a.tagsOf(p.BalancerID, p.ID, p.Tags)
@@ -207,9 +223,9 @@ func (a afterwards) Pools(ctx context.Context, balancerID string) ([]tree.Pool, 
 	return all, err
 }
 
-func (a afterwards) tagsOf(balancerID, partID string, tags []string) []string {
-	if t := a.balancers[balancerID]; t != nil && t.partTags[partID] != "" {
-		return append(slices.Clone(tags), t.partTags[partID])
+func (a cloudAfterHandover) tagsOf(balancerID, partID string, tags []string) []string {
+	if t := a.balancers[balancerID]; t != nil && t.newPartTags[partID] != "" {
+		return append(slices.Clone(tags), t.newPartTags[partID])
 	}
 	return tags
 }
