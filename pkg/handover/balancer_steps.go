@@ -284,7 +284,7 @@ func (s finalizeBalancerMark) apply(ctx context.Context, c *Clients) error {
 		if slices.Contains(b.Tags, byAlias.Tag()) && !slices.Contains(b.Tags, identity.Tag()) {
 			identity = byAlias
 			for _, f := range s.addresses {
-				if err := (markAddress{FloatingIP: f, description: describe(f, identity, s.services[0])}).apply(ctx, c); err != nil {
+				if err := (markAddress{FloatingIP: f, description: floatingIPDescription(f, identity, s.services[0])}).apply(ctx, c); err != nil {
 					return err
 				}
 			}

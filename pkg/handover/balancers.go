@@ -298,26 +298,26 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	if t.hasNewClusterMark && !p.New.Awaits(t.Tags) {
 		return nil
 	}
-	addresses := slices.DeleteFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return !p.goesAlong(t, f) })
+	addresses := slices.DeleteFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return !p.movesWithBalancer(t, f) })
 	for i, f := range addresses {
-		if !isKept(f) && slices.ContainsFunc(t.services, p.hadKeepFloatingIP) {
+		if !isMarkedAsKept(f) && slices.ContainsFunc(t.services, p.hadKeepFloatingIP) {
 			addresses[i].Description = owner.KeptPrefix // makes floatingIPDescription mark the address as kept
 		}
 	}
 	replaced := p.replacedAddresses(t.services, t.ID)
-	keep := keepReplaced(replaced, m)
+	keep := keepReplacedSteps(replaced, m)
 	if t.hasNewClusterMark {
 		steps = keep
 	} else {
 		steps = t.tagPartSteps()
-		steps = append(steps, markAddresses(addresses, p.New.Arrival(), t.services[0], "as moving")...)
+		steps = append(steps, markAddressSteps(addresses, p.New.Arrival(), t.services[0], "as moving")...)
 		steps = append(steps, keep...)
 		steps = append(steps, markBalancerArriving{t})
 		for i, f := range addresses {
-			addresses[i].Description = describe(f, p.New.Arrival(), t.services[0])
+			addresses[i].Description = floatingIPDescription(f, p.New.Arrival(), t.services[0])
 		}
 	}
-	steps = append(steps, markAddresses(addresses, p.New.Cluster, t.services[0], "as this cluster's")...)
+	steps = append(steps, markAddressSteps(addresses, p.New.Cluster, t.services[0], "as this cluster's")...)
 	for _, s := range t.services {
 		if old := p.oldService(s); old != nil && old.Annotations[handedOverAnnotation] == "" {
 			steps = append(steps, annotateOldService{s, p.New.UID})
@@ -329,7 +329,7 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	}
 	steps = append(steps, awaitServices{t, p.New.Cluster})
 	for _, r := range replaced {
-		steps = append(steps, ifIdle{r.setAside()})
+		steps = append(steps, markIfUnattached{r.markAsReplaced()})
 	}
 	return append(steps, finalizeBalancerMark{t, p.New.Cluster, addresses})
 }

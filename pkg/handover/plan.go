@@ -64,7 +64,7 @@ func Plan(s *State, r *Request) Moves {
 	}
 	p.allVolumes = p.collectVolumeStates()
 	p.volumeMoves = p.planVolumeMoves()
-	network := slices.Concat(p.planBalancerMoves(transfers), p.addressMoves(transfers))
+	network := slices.Concat(p.planBalancerMoves(transfers), p.planAddressMoves(transfers))
 	plan := Moves{
 		All:   slices.Concat(network, p.refuseMissingBalancers(network), p.volumeMoves),
 		Notes: slices.Concat(p.directionWarnings(), p.guesses(network), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),

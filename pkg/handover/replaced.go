@@ -13,13 +13,15 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// The floating IP that a Service has in the new cluster may be the one that clients use: the contexts may be swapped. It
-// is marked as kept before anything replaces it, and set aside afterwards.
+// A handover does not let the new cluster release the floating IP that a Service had there before. If the operator has
+// swapped the two contexts by mistake, that is the address that clients use. It is therefore marked as kept before
+// anything replaces it, and marked as replaced afterwards.
 
-// replacedAddress is a floating IP of the new cluster that a Service gives up.
+// replacedAddress is a floating IP of the new cluster that its Service stops using because of the handover.
 type replacedAddress struct {
 	tree.FloatingIP
-	// cluster and service are whose it is. On a shared load balancer that may be another Service, which stays there.
+	// cluster and service are the owner to write into the floating IP's description. If the load balancer is shared,
+	// service may be another Service, which stays on that load balancer.
 	cluster owner.Cluster
 	service owner.Service
 }
@@ -34,34 +36,34 @@ func (p *planner) balancersInNewCluster(s owner.Service) []*tree.Balancer {
 	})
 }
 
-// replacedAddresses returns the floating IPs that the new cluster has made for the Services. arriving is the ID of the
-// load balancer or the floating IP that replaces them.
+// replacedAddresses returns the floating IPs that the new cluster has allocated for the Services. arriving is the ID of
+// the load balancer or the floating IP that replaces them.
 func (p *planner) replacedAddresses(services []owner.Service, arriving string) (replaced []replacedAddress) {
-	users := map[string]owner.Service{} // by VIP port
+	serviceByVIPPort := map[string]owner.Service{}
 	for _, s := range services {
 		for _, b := range p.balancersInNewCluster(s) {
 			if b.ID != arriving && b.Public().PortID != "" {
-				users[b.Public().PortID] = s
+				serviceByVIPPort[b.Public().PortID] = s
 			}
 		}
 	}
 	for _, f := range p.FloatingIPs {
 		marked := p.New.Marked(nil, f.Description)
 		foreign := owner.HasClusterMark(f.Description) && !marked
-		if f.ID == arriving || !isManaged(f) || foreign {
+		if f.ID == arriving || !isManagedFloatingIP(f) || foreign {
 			continue
 		}
-		user, attached := users[f.PortID]
+		attachedTo, attached := serviceByVIPPort[f.PortID]
 		described, _ := p.serviceOfAddress(f)
-		idle := f.PortID == "" && marked && slices.Contains(services, described)
-		if !attached && !idle {
+		unattachedOfService := f.PortID == "" && marked && slices.Contains(services, described)
+		if !attached && !unattachedOfService {
 			continue
 		}
 		r := replacedAddress{f, p.New.Cluster, described}
 		if attached && p.newServiceNeedingBalancer(described.String()) == nil {
-			r.service = user
+			r.service = attachedTo
 		}
-		if marked && owner.DescribedCluster(f.Description) == "" { // the controller manager may not read the UID
+		if marked && owner.DescribedCluster(f.Description) == "" { // marked by alias, as when the UID cannot be read
 			r.cluster.UID = ""
 		}
 		replaced = append(replaced, r)
@@ -69,11 +71,12 @@ func (p *planner) replacedAddresses(services []owner.Service, arriving string) (
 	return replaced
 }
 
-// keepReplaced returns the steps after which no controller manager releases the addresses.
-func keepReplaced(replaced []replacedAddress, m *Move) (steps []Step) {
+// keepReplacedSteps returns the steps that mark the replaced floating IPs as kept, so that no controller manager
+// releases them.
+func keepReplacedSteps(replaced []replacedAddress, m *Move) (steps []Step) {
 	for _, r := range replaced {
-		if !isKept(r.FloatingIP) {
-			steps = append(steps, unlessGone{markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service), "as kept"}})
+		if !isMarkedAsKept(r.FloatingIP) {
+			steps = append(steps, markIfExists{markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service), "as kept"}})
 		}
 		if r.PortID != "" {
 			m.note("%s, the address that the Service has here now, stops leading to it. That floating IP is kept in the project", r.Address)
@@ -82,18 +85,21 @@ func keepReplaced(replaced []replacedAddress, m *Move) (steps []Step) {
 	return steps
 }
 
-func isKept(f tree.FloatingIP) bool { return strings.HasPrefix(f.Description, owner.KeptPrefix) }
+func isMarkedAsKept(f tree.FloatingIP) bool {
+	return strings.HasPrefix(f.Description, owner.KeptPrefix)
+}
 
-// setAside keeps the address for a name that no Service can have. A Service that is created again takes any floating IP
-// that is kept for it, and must find the one that has moved.
-func (r replacedAddress) setAside() markAddress {
+// markAsReplaced returns the step that keeps the floating IP under a name that no Service can have. A recreated Service
+// takes any floating IP that is kept under its name, and it must find the one that has moved, not this one.
+func (r replacedAddress) markAsReplaced() markAddress {
 	return markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service.Replaced()), "as replaced"}
 }
 
-// ifIdle marks a floating IP unless it still leads somewhere, as to the Services that stay on a shared load balancer.
-type ifIdle struct{ markAddress }
+// markIfUnattached is a markAddress step that does nothing if the floating IP is still attached to a port. That happens
+// if other Services stay on its shared load balancer.
+type markIfUnattached struct{ markAddress }
 
-func (s ifIdle) apply(ctx context.Context, c *Clients) error {
+func (s markIfUnattached) apply(ctx context.Context, c *Clients) error {
 	all, err := c.Cloud.FloatingIPs(ctx, "")
 	if err != nil {
 		return err
@@ -104,10 +110,11 @@ func (s ifIdle) apply(ctx context.Context, c *Clients) error {
 	return s.markAddress.apply(ctx, c)
 }
 
-// unlessGone marks a floating IP that its Service may have released since the plan.
-type unlessGone struct{ markAddress }
+// markIfExists is a markAddress step that succeeds if the floating IP no longer exists. Its Service may have released
+// it since the plan.
+type markIfExists struct{ markAddress }
 
-func (s unlessGone) apply(ctx context.Context, c *Clients) error {
+func (s markIfExists) apply(ctx context.Context, c *Clients) error {
 	if err := s.markAddress.apply(ctx, c); !errors.Is(err, cloud.ErrNotFound) {
 		return err
 	}
