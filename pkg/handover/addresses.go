@@ -69,8 +69,8 @@ func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move)
 		case alreadyMoved && (requested || p.names(m.To[0])): // reported as a finished move
 		case !p.addressBelongsToOld(f), attachedElsewhere:
 			continue
-		case !owner.HasClusterMark(f.Description) && p.running != "":
-			m.Refused = p.notUnderlay()
+		case !owner.HasClusterMark(f.Description) && p.oldClusterActivity != "":
+			m.Refused = p.refuseUnmarked()
 		case hasMovingBalancer || slices.ContainsFunc(moves, func(other Move) bool { return other.To[0] == m.To[0] && len(other.Steps) > 0 }):
 			p.addAddressSteps(f, s, nil, &m)
 		default:
@@ -152,10 +152,10 @@ func (p *planner) serviceOfAddress(f tree.FloatingIP) (owner.Service, bool) {
 func (p *planner) addressBelongsToOld(f tree.FloatingIP) bool {
 	if !owner.HasClusterMark(f.Description) {
 		name, _ := owner.ParseDescription(owner.AsCreated(f.Description))
-		return p.isOld(name)
+		return p.identifiesOld(name)
 	}
 	to, moving := owner.Destination(owner.DescribedCluster(f.Description))
-	return moving && to.UID == p.New.UID || slices.ContainsFunc(p.oldNames(), func(id string) bool {
+	return moving && to.UID == p.New.UID || slices.ContainsFunc(p.oldIdentifiers(), func(id string) bool {
 		return owner.Cluster{UID: id, Alias: id}.Marked(nil, f.Description)
 	})
 }

@@ -60,7 +60,7 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 		}
 		if !t.hasNewClusterMark {
 			m.Refused = cmp.Or(
-				p.checkBalancerMovable(t, transfers), p.checkOldClusterReleases(t), p.judgeBalancerOwner(t, transfers, &m),
+				p.checkBalancerMovable(t, transfers), p.checkOldClusterReleases(t), p.checkBalancerOwner(t, transfers, &m),
 				p.judgeVolumes(&m), p.checkNewServices(t),
 				p.checkPreviews(t, &m), p.checkNetwork(t, &m), p.checkNodesAdmitBalancer(t, &m), p.checkPathsToPods(&m),
 			)
@@ -134,8 +134,8 @@ func (p *planner) checkBalancerMovable(t *balancerTransfer, all []*balancerTrans
 // checkOldClusterReleases returns a refusal if the old cluster might still change or delete the load balancer after the
 // move, or "".
 func (p *planner) checkOldClusterReleases(t *balancerTransfer) string {
-	if p.running != "" && identityOf(t.Balancer) == "" {
-		return p.notUnderlay()
+	if p.oldClusterActivity != "" && clusterIDOf(t.Balancer) == "" {
+		return p.refuseUnmarked()
 	}
 	for _, s := range t.services {
 		old := p.oldService(s)
@@ -146,8 +146,8 @@ func (p *planner) checkOldClusterReleases(t *balancerTransfer) string {
 		// both clusters have the same --cluster-name. Only current releases record on a Service what it shares.
 		isCurrentRelease := old != nil && spec.ClaimOf(spec.Input{Service: old}).SharedWith != ""
 		guestKeepsTag := s.String() != t.ownerService() && slices.Contains(t.Tags, p.New.BalancerName(s))
-		if p.running != "" && guestKeepsTag && !isCurrentRelease {
-			return fmt.Sprintf("%s under the same --cluster-name, and an earlier release of Underlay would go on sharing the load balancer for %s. Upgrade it and name it with --from-kubeconfig, %s", p.running, s, orRevoke)
+		if p.oldClusterActivity != "" && guestKeepsTag && !isCurrentRelease {
+			return fmt.Sprintf("%s under the same --cluster-name, and an earlier release of Underlay would go on sharing the load balancer for %s. Upgrade it and name it with --from-kubeconfig, %s", p.oldClusterActivity, s, adviceToRevoke)
 		}
 	}
 	return ""

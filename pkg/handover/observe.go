@@ -112,7 +112,7 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 			return nil, fmt.Errorf("read the old cluster: %w; if it is lost, name it with --from alone", err)
 		}
 	}
-	if newPlanner(s, r).isOld(s.New.UID) {
+	if newPlanner(s, r).identifiesOld(s.New.UID) {
 		return nil, fmt.Errorf("the old cluster is this one, %s: run the command with the kubeconfig of the new cluster", s.New.UID)
 	}
 	for _, err := range []error{c.readNetwork(ctx, read, s, r), readVolumes(ctx, read, s)} {
@@ -198,7 +198,7 @@ func (c *Clients) readNetwork(ctx context.Context, read *snapshot.Snapshot, s *S
 		if b.Provisioning == tree.Deleted || b.Provisioning == tree.PendingDelete {
 			continue
 		}
-		if p.isPartOfHandover(b) || p.isNamesake(b) {
+		if p.isPartOfHandover(b) || p.hasOldNameButNotID(b) {
 			if b, err = parts.WithParts(ctx, b); err != nil {
 				return err
 			}

@@ -25,7 +25,7 @@ func (p *planner) checkPathsToPods(m *Move) string {
 		}
 		for _, hop := range p.outagesBehindBalancer(o) {
 			why := fmt.Sprintf("Service %s is %s in this cluster (%s: %s). %s", o.key(), hop.State, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
-			if lost := p.Old == nil && p.running == ""; lost || hop.State != explain.Broken {
+			if lost := p.Old == nil && p.oldClusterActivity == ""; lost || hop.State != explain.Broken {
 				m.note("%s", why)
 			} else if refusal := p.unlessNamed(o, m, why, "Correct that"); refusal != "" {
 				return fmt.Sprintf("%s. To see the fix, run: %s", refusal, p.NewKubectl.complete(text.Commandf("underlay explain %s", o.key())))

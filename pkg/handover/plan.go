@@ -57,17 +57,17 @@ type Moves struct {
 func Plan(s *State, r *Request) Moves {
 	p := newPlanner(s, r)
 	transfers := p.transfers()
-	p.running = p.signOfLife(transfers)
-	p.namesakes = map[string]string{}
+	p.oldClusterActivity = p.findOldClusterActivity(transfers)
+	p.nameConflicts = map[string]string{}
 	for _, name := range r.From {
-		p.namesakes[name] = p.namesake(name)
+		p.nameConflicts[name] = p.findNameConflict(name)
 	}
 	p.allVolumes = p.collectVolumeStates()
 	p.volumeMoves = p.planVolumeMoves()
-	network := slices.Concat(p.planBalancerMoves(transfers), p.planAddressMoves(transfers))
+	networkMoves := slices.Concat(p.planBalancerMoves(transfers), p.planAddressMoves(transfers))
 	plan := Moves{
-		All:   slices.Concat(network, p.refuseMissingBalancers(network), p.volumeMoves),
-		Notes: slices.Concat(p.directionWarnings(), p.guesses(network), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),
+		All:   slices.Concat(networkMoves, p.refuseMissingBalancers(networkMoves), p.volumeMoves),
+		Notes: slices.Concat(p.directionWarnings(), p.uncertaintyNotes(networkMoves), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),
 	}
 	slices.SortStableFunc(plan.All, func(a, b Move) int {
 		return cmp.Or(-cmp.Compare(a.To[0].Kind, b.To[0].Kind), cmp.Compare(a.To[0].key(), b.To[0].key()), cmp.Compare(a.ID, b.ID))
@@ -80,22 +80,25 @@ func Plan(s *State, r *Request) Moves {
 	return plan
 }
 
+// planner holds the inputs of Plan, and the intermediate results that several checks need.
 type planner struct {
 	*State
 	*Request
-	// running is what shows that the old cluster may still reach the cloud, or "".
-	running string
-	// namesakes has, for each name in From, what shows that another cluster may have it; or "".
-	namesakes map[string]string
-	// allVolumes are the volumes of the project, volumeMoves the moves of the chosen ones.
+	// oldClusterActivity is the reason to assume that the old cluster can still change cloud resources, or "" if there is
+	// none.
+	oldClusterActivity string
+	// nameConflicts has, for each name in Request.From, the evidence that another cluster may have the same name, or "".
+	nameConflicts map[string]string
+	// allVolumes has the state of every volume, selected or not. volumeMoves has the moves of the selected ones.
 	allVolumes  []*volumeState
 	volumeMoves []Move
 }
 
 func newPlanner(s *State, r *Request) *planner { return &planner{State: s, Request: r} }
 
-// oldNames are the IDs and names by which the old cluster is known.
-func (p *planner) oldNames() []string {
+// oldIdentifiers returns the IDs and names of the old cluster: those in the request and, if the cluster is reachable,
+// its UID and alias.
+func (p *planner) oldIdentifiers() []string {
 	all := slices.Clone(p.From)
 	if p.Old != nil {
 		all = append(all, p.Old.UID, p.Old.Alias)
@@ -103,38 +106,41 @@ func (p *planner) oldNames() []string {
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
 
-func (p *planner) isOld(name string) bool { return slices.Contains(p.oldNames(), name) }
+func (p *planner) identifiesOld(name string) bool { return slices.Contains(p.oldIdentifiers(), name) }
 
-// orRevoke ends the advice of a refusal that protects against the old cluster.
-const orRevoke = "or revoke its credentials and add --old-credentials-revoked"
+// adviceToRevoke is the end of each refusal that the operator can override by revoking the old cluster's credentials.
+const adviceToRevoke = "or revoke its credentials and add --old-credentials-revoked"
 
-// notUnderlay is the refusal of an object without a mark while the old cluster may run.
-func (p *planner) notUnderlay() string {
-	advice := p.running + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Move it to Underlay first, " + orRevoke
-	if p.Old == nil { // no flag is known that leads there
+// refuseUnmarked returns the refusal for a resource that has no cluster mark while the old cluster may still be
+// running. That cluster's controller manager is not Underlay, and would take the resource back.
+func (p *planner) refuseUnmarked() string {
+	advice := p.oldClusterActivity + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Move it to Underlay first, " + adviceToRevoke
+	if p.Old == nil { // without the old cluster's kubeconfig, there is no command to suggest
 		return advice
 	}
 	return fmt.Sprintf("%s. To see that move, run: %s", advice, p.OldKubectl.complete("underlay migrate"))
 }
 
-// guesses says where the plan rests on less than facts. network are the moves of addresses.
-func (p *planner) guesses(network []Move) (notes []string) {
+// uncertaintyNotes returns notes about the parts of the plan that rest on assumptions: volumes that were selected only
+// by a cluster name, and workloads that could not be listed.
+func (p *planner) uncertaintyNotes(networkMoves []Move) (notes []string) {
 	for _, vol := range p.chosenVolumes() {
 		name := vol.Metadata[block.MetadataCluster]
-		byName := p.isOld(name) && !isID(name) && !p.isOld(vol.ClusterID())
+		byName := p.identifiesOld(name) && !isUUID(name) && !p.identifiesOld(vol.ClusterID())
 		if byName && vol.oldPV == nil {
 			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each PVC.", text.Short(name)))
 		}
 	}
 	for _, c := range []*Cluster{&p.New, p.Old} {
-		if c != nil && c.WorkloadsErr != nil && len(network) > 0 {
+		if c != nil && c.WorkloadsErr != nil && len(networkMoves) > 0 {
 			notes = append(notes, fmt.Sprintf("Which volumes the Services need is not fully checked: %s.", c.WorkloadsErr))
 		}
 	}
 	return lists.Unique(notes)
 }
 
-// unclaimedHints names the volumes of a living old cluster that stay behind because no claim has them.
+// unclaimedHints returns a note for each volume that stays in a reachable old cluster because its PersistentVolume has
+// no PVC.
 func (p *planner) unclaimedHints() (hints []string) {
 	for _, vol := range p.allVolumes {
 		unclaimed := vol.oldPV != nil && !vol.claimedInOld && vol.Status != block.StatusGone
@@ -147,42 +153,48 @@ func (p *planner) unclaimedHints() (hints []string) {
 	return lists.Unique(hints)
 }
 
-// balancerHints names what the operator may have meant too. A name never chooses objects that have the ID of a cluster:
+// balancerHints suggests further values for --from, for load balancers that have the old cluster's name but are marked
+// with an ID that the request lacks. A name alone never selects a resource that is marked with a cluster ID, because
 // several clusters may have that name.
 func (p *planner) balancerHints() (hints []string) {
 	for _, b := range p.Balancers {
-		if id, name := identityOf(b), clusterNameOf(b); !p.isPartOfHandover(b) && id != "" && !p.New.Marked(b.Tags, b.Description) && p.isOld(name) {
+		id, name := clusterIDOf(b), clusterNameOf(b)
+		markedByOther := id != "" && !p.New.Marked(b.Tags, b.Description)
+		if markedByOther && p.identifiesOld(name) && !p.isPartOfHandover(b) {
 			hints = append(hints, fmt.Sprintf("Cluster %s is named %s. To move its load balancers, add --from %s.", text.Short(id), text.Short(name), text.Quote(id)))
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(hints)))
 }
 
-// volumeHints names the volumes that an interrupted handover has left between the clusters and, if the request matches
-// none of a lost cluster, the names that volumes have. The CSI driver's name of a cluster is independent of all others.
+// volumeHints suggests further values for --from. It reports the volumes that an interrupted handover from another
+// source has left unfinished, and those of another cluster with the old cluster's name. If the request matches no
+// volume of a lost cluster, it lists the cluster names that volumes do have, because the CSI driver's --cluster is
+// independent of the cluster's other names.
 func (p *planner) volumeHints() (hints []string) {
-	here, chosen := pvsByVolumeID(p.New.Volumes), p.chosenVolumes()
-	named := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
-		return p.isOld(v.Metadata[block.MetadataCluster]) || p.isOld(v.Metadata[metadataFromName])
+	newPVs, chosen := pvsByVolumeID(p.New.Volumes), p.chosenVolumes()
+	oldVolumesIdentified := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
+		return p.identifiesOld(v.Metadata[block.MetadataCluster]) || p.identifiesOld(v.Metadata[metadataFromName])
 	})
 	for _, v := range p.Volumes {
 		ofThirdCluster := p.ownedByOtherCluster(v) && v.ClusterID() != p.New.UID
 		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFromName]; {
-		case here[v.ID] != nil, slices.ContainsFunc(chosen, func(vol *volumeState) bool { return vol.ID == v.ID }):
-		case v.Holder() == p.newPVNameFor(v.ID) && from != "" && !p.isOld(from):
+		case newPVs[v.ID] != nil, slices.ContainsFunc(chosen, func(vol *volumeState) bool { return vol.ID == v.ID }):
+		case v.Holder() == p.newPVNameFor(v.ID) && from != "" && !p.identifiesOld(from):
 			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
-		case p.Old == nil && p.isOld(name) && ofThirdCluster:
+		case p.Old == nil && p.identifiesOld(name) && ofThirdCluster:
 			hints = append(hints, fmt.Sprintf("Cluster %s has volumes named %s too. To move those, add --from %s.", text.Short(v.ClusterID()), text.Short(name), text.Quote(v.ClusterID())))
-		case v.ClusterID() != "" && (p.isOld(v.ClusterID()) || p.ownedByOtherCluster(v)): // its ID has decided
-		case !named && name != "" && name != p.New.UID:
+		case v.ClusterID() != "" && (p.identifiesOld(v.ClusterID()) || p.ownedByOtherCluster(v)): // the cluster ID settles who owns it
+		case !oldVolumesIdentified && name != "" && name != p.New.UID:
 			hints = append(hints, fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name)))
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(hints)))
 }
 
-// identityOf returns the UID or alias of the cluster that has a load balancer, or is getting it; "" for none.
-func identityOf(b *tree.Balancer) string {
+// clusterIDOf returns the UID or alias of the cluster that owns a load balancer, or to which it is moving. It returns
+// "" if the load balancer has no cluster mark.
+func clusterIDOf(b *tree.Balancer) string {
 	id := owner.MarkedCluster(b.Tags, b.Description)
 	if to, ok := owner.Destination(id); ok {
 		return to.UID
@@ -193,7 +205,7 @@ func identityOf(b *tree.Balancer) string {
 	return id
 }
 
-// clusterNameOf returns the name of the cluster that has a load balancer, or "".
+// clusterNameOf returns the cluster name in a load balancer's description or name, or "".
 func clusterNameOf(b *tree.Balancer) string {
 	described, _ := owner.ParseDescription(b.Description)
 	return cmp.Or(described, owner.ClusterOfBalancerName(b.Name))

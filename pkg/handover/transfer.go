@@ -38,15 +38,15 @@ type balancerTransfer struct {
 // already moved from there to the new cluster.
 func (p *planner) isPartOfHandover(b *tree.Balancer) bool {
 	if p.New.Marked(b.Tags, b.Description) {
-		return slices.ContainsFunc(p.oldNames(), func(name string) bool { return slices.Contains(b.Tags, owner.FromTag(name)) })
+		return slices.ContainsFunc(p.oldIdentifiers(), func(name string) bool { return slices.Contains(b.Tags, owner.FromTag(name)) })
 	}
-	if id := identityOf(b); id != "" {
-		return p.isOld(id)
+	if id := clusterIDOf(b); id != "" {
+		return p.identifiesOld(id)
 	}
 	if p.Old != nil && p.Old.usesBalancer(b.ID) {
 		return true
 	}
-	return p.isOld(clusterNameOf(b)) || slices.ContainsFunc(b.Tags, func(tag string) bool { return p.isOld(owner.ClusterOfBalancerName(tag)) })
+	return p.identifiesOld(clusterNameOf(b)) || slices.ContainsFunc(b.Tags, func(tag string) bool { return p.identifiesOld(owner.ClusterOfBalancerName(tag)) })
 }
 
 // usesBalancer reports whether a Service of the cluster has this load balancer ID in its annotations.
@@ -142,7 +142,7 @@ func (p *planner) findServicesAndPartTags(t *balancerTransfer) {
 func (p *planner) setNewMarks(t *balancerTransfer) {
 	t.newDescription = p.New.NextBalancerDescription(t.services[0], t.Description)
 	t.newTags = []string{p.New.Arrival().Tag()}
-	for _, name := range append(p.oldNames(), identityOf(t.Balancer)) {
+	for _, name := range append(p.oldIdentifiers(), clusterIDOf(t.Balancer)) {
 		if name != "" {
 			t.newTags = append(t.newTags, owner.FromTag(name))
 		}

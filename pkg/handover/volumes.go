@@ -113,7 +113,7 @@ func (p *planner) planVolumeMoves() (moves []Move) {
 			m.To[0] = Object{Kind: Volume, Name: vol.ID}
 		}
 		if vol.Holder() != vol.newPVName {
-			m.Refused = cmp.Or(p.checkVolumeMovable(vol, chosen), p.checkVolumeNotInUse(vol), checkNoDuplicatePV(vol, vol.newPV), p.judgeVolumeOwner(vol, &m))
+			m.Refused = cmp.Or(p.checkVolumeMovable(vol, chosen), p.checkVolumeNotInUse(vol), checkNoDuplicatePV(vol, vol.newPV), p.checkVolumeOwner(vol, &m))
 		}
 		if m.Refused == "" {
 			p.addVolumeSteps(vol, &m)
@@ -139,14 +139,14 @@ func (p *planner) isChosen(vol *volumeState) bool {
 	}
 	markedAsOld := p.hasOldClusterMetadata(vol.Volume) && !p.ownedByOtherCluster(vol.Volume)
 	ofLostCluster := p.Old == nil && vol.newPV == nil && markedAsOld
-	moveStarted := vol.Holder() == vol.newPVName && (p.isOld(vol.Metadata[metadataFromName]) || p.isOld(vol.Metadata[metadataFromID]))
+	moveStarted := vol.Holder() == vol.newPVName && (p.identifiesOld(vol.Metadata[metadataFromName]) || p.identifiesOld(vol.Metadata[metadataFromID]))
 	fromOldCluster := vol.claimedInOld || ofLostCluster || moveStarted
 	return fromOldCluster && p.chooses(vol.claim)
 }
 
 // hasOldClusterMetadata reports whether the metadata of a volume has the old cluster's ID or name.
 func (p *planner) hasOldClusterMetadata(v block.Volume) bool {
-	return p.isOld(v.ClusterID()) || p.isOld(v.Metadata[block.MetadataCluster])
+	return p.identifiesOld(v.ClusterID()) || p.identifiesOld(v.Metadata[block.MetadataCluster])
 }
 
 // ownedByOtherCluster reports whether the cluster ID in a volume's metadata shows that a cluster other than the old one
@@ -154,11 +154,11 @@ func (p *planner) hasOldClusterMetadata(v block.Volume) bool {
 // --from gives an ID to compare with and the volume's cluster name is not itself an ID.
 func (p *planner) ownedByOtherCluster(v block.Volume) bool {
 	id := v.ClusterID()
-	if id == "" || v.Holder() != "" || p.isOld(id) {
+	if id == "" || v.Holder() != "" || p.identifiesOld(id) {
 		return false
 	}
-	namedByID := isID(v.Metadata[block.MetadataCluster]) // Magnum uses a UUID as the cluster's name
-	return id == p.New.UID || slices.ContainsFunc(p.From, isID) && !namedByID
+	namedByID := isUUID(v.Metadata[block.MetadataCluster]) // Magnum uses a UUID as the cluster's name
+	return id == p.New.UID || slices.ContainsFunc(p.From, isUUID) && !namedByID
 }
 
 // collectVolumeStates returns the state of each volume in the project. It adds, with block.StatusGone, the volumes that
@@ -244,8 +244,8 @@ func (p *planner) checkVolumeNotInUse(vol *volumeState) string {
 		return "the old cluster is deleting it"
 	case busyReason(vol.Volume) != "":
 		return busyReason(vol.Volume)
-	case p.Old == nil && p.running != "" && !createdByHandoverAwareDriver(vol.Volume):
-		return p.running + ", and its CSI driver may be one that would delete the volume with its PVC. Name that cluster with --from-kubeconfig, " + orRevoke
+	case p.Old == nil && p.oldClusterActivity != "" && !createdByHandoverAwareDriver(vol.Volume):
+		return p.oldClusterActivity + ", and its CSI driver may be one that would delete the volume with its PVC. Name that cluster with --from-kubeconfig, " + adviceToRevoke
 	}
 	return ""
 }
