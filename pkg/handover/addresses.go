@@ -120,7 +120,7 @@ func (p *planner) addAddressSwitchSteps(f tree.FloatingIP, s owner.Service, serv
 	var request []Step
 	if spec.AskedAddress(service) != f.Address {
 		request = []Step{requestAddress{s, f.Address}}
-		m.Refused = cmp.Or(p.judgeVolumes(m), p.checkPathsToPods(m))
+		m.Refused = cmp.Or(p.checkServiceVolumes(m), p.checkPathsToPods(m))
 	}
 	if m.Refused != "" {
 		return

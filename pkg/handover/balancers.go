@@ -61,7 +61,7 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 		if !t.hasNewClusterMark {
 			m.Refused = cmp.Or(
 				p.checkBalancerMovable(t, transfers), p.checkOldClusterReleases(t), p.checkBalancerOwner(t, transfers, &m),
-				p.judgeVolumes(&m), p.checkNewServices(t),
+				p.checkServiceVolumes(&m), p.checkNewServices(t),
 				p.checkPreviews(t, &m), p.checkNetwork(t, &m), p.checkNodesAdmitBalancer(t, &m), p.checkPathsToPods(&m),
 			)
 		}

@@ -106,7 +106,7 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 		return nil, fmt.Errorf("read this cluster: %w", err)
 	}
 	s.New.Name = c.Name
-	s.New.WorkloadsErr = cmp.Or(s.New.readPods(ctx, read), s.New.readTemplates(ctx, read))
+	s.New.WorkloadsErr = cmp.Or(s.New.readPods(ctx, read), s.New.readPodTemplates(ctx, read))
 	if c.Old != nil {
 		if s.Old, err = readOldCluster(ctx, snapshot.New(snapshot.Options{Kubernetes: c.Old, Whole: true, Paged: true})); err != nil {
 			return nil, fmt.Errorf("read the old cluster: %w; if it is lost, name it with --from alone", err)
@@ -159,7 +159,7 @@ func readOldCluster(ctx context.Context, read *snapshot.Snapshot) (*Cluster, err
 	if err != nil {
 		return nil, err
 	}
-	c.WorkloadsErr = c.readTemplates(ctx, read)
+	c.WorkloadsErr = c.readPodTemplates(ctx, read)
 	return &c, c.readPods(ctx, read)
 }
 

@@ -357,7 +357,7 @@ func (p *planner) reportDeletedClaim(pv *v1.PersistentVolume, claim *v1.Persiste
 
 // noteVolumeRisks adds notes about the risks that remain after the volume has moved.
 func (p *planner) noteVolumeRisks(vol *volumeState, m *Move) {
-	if p.isUnmounted(vol) {
+	if p.isUnmountedInNew(vol) {
 		m.note("no pod, Deployment or StatefulSet here mounts this PVC")
 	}
 	if !p.Revoked && !createdByHandoverAwareDriver(vol.Volume) {

@@ -15,14 +15,15 @@ import (
 	"underlay/internal/snapshot"
 )
 
-// Workload is a pod, or the template of pods, with the claims that it mounts. Templates count because the pods of a
-// volume are stopped while it moves.
+// Workload is a pod, or the pod template of a Deployment or StatefulSet, together with the PVCs that it mounts.
+// Templates are included because the pods that use a volume are stopped while it moves.
 type Workload struct {
-	// Name has the kind, as in "StatefulSet db".
+	// Name is the kind and the name of the object, such as "StatefulSet db".
 	Name      string
 	Namespace string
 	Labels    map[string]string
-	// Claims are names. Prefixes are those of a StatefulSet's claims, which end with the ordinal of their pod.
+	// Claims are the names of the PVCs in the pod spec. Prefixes are the names of a StatefulSet's generated PVCs without
+	// the pod's ordinal at the end.
 	Claims, Prefixes []string
 }
 
@@ -46,7 +47,7 @@ func (c *Cluster) addWorkload(kind string, meta *metav1.ObjectMeta, podLabels ma
 	}
 }
 
-// readPods sets Users, and adds the pods that have not ended to Workloads.
+// readPods sets c.Users, and adds each pod that mounts a PVC and has not terminated to c.Workloads.
 func (c *Cluster) readPods(ctx context.Context, read *snapshot.Snapshot) error {
 	c.Users = map[string]string{}
 	pods := read.Pods(ctx, metav1.NamespaceAll, nil)
@@ -67,8 +68,9 @@ func (c *Cluster) readPods(ctx context.Context, read *snapshot.Snapshot) error {
 	return pods.Err
 }
 
-// readTemplates adds StatefulSets and Deployments to Workloads, as far as they can be listed.
-func (c *Cluster) readTemplates(ctx context.Context, read *snapshot.Snapshot) error {
+// readPodTemplates adds the StatefulSets and Deployments that mount a PVC to c.Workloads. If one kind cannot be listed,
+// it still adds the other, and returns the error.
+func (c *Cluster) readPodTemplates(ctx context.Context, read *snapshot.Snapshot) error {
 	sets, deployments := read.StatefulSets(ctx), read.Deployments(ctx)
 	for _, set := range lists.Pointers(sets.Value) {
 		prefixes := lists.Map(set.Spec.VolumeClaimTemplates, func(claim v1.PersistentVolumeClaim) string { return claim.Name + "-" + set.Name + "-" })
@@ -80,7 +82,8 @@ func (c *Cluster) readTemplates(ctx context.Context, read *snapshot.Snapshot) er
 	return cmp.Or(sets.Err, deployments.Err)
 }
 
-// workloadsIn returns those of a namespace. A cluster that is lost (nil) has none.
+// workloadsIn returns the cluster's workloads in a namespace. It returns none for a nil Cluster, which stands for a
+// lost one.
 func (c *Cluster) workloadsIn(namespace string) []Workload {
 	if c == nil {
 		return nil
@@ -93,9 +96,10 @@ func (c *Cluster) mounts(claim Object) bool {
 	return c != nil && slices.ContainsFunc(c.Workloads, func(w Workload) bool { return w.mounts(claim) })
 }
 
-// judgeVolumes makes the move of an address wait for the volumes of its Services' namespaces: the pods behind a Service
-// often keep their data in others. It returns why clients would not reach those data, or "".
-func (p *planner) judgeVolumes(m *Move) string {
+// checkServiceVolumes makes the move of a load balancer or floating IP wait for the volumes in its Services'
+// namespaces. It returns a refusal if clients would reach pods that lack the old data, or "". It considers the whole
+// namespace, because the pods behind a Service often keep their data in other pods, such as a database.
+func (p *planner) checkServiceVolumes(m *Move) string {
 	for _, o := range m.To {
 		if len(p.Unread) > 0 && len(p.New.workloadsIn(o.Namespace))+len(p.Old.workloadsIn(o.Namespace)) > 0 {
 			m.note("pods in the namespace of Service %s use PVCs, whose volumes could not be checked", o.key())
@@ -104,7 +108,7 @@ func (p *planner) judgeVolumes(m *Move) string {
 			if vol.claim.Namespace != o.Namespace {
 				continue
 			}
-			if refusal := p.judgeVolume(o, vol, m); refusal != "" {
+			if refusal := p.checkServiceVolume(o, vol, m); refusal != "" {
 				return refusal
 			}
 		}
@@ -112,49 +116,52 @@ func (p *planner) judgeVolumes(m *Move) string {
 	return ""
 }
 
-func (p *planner) judgeVolume(service Object, vol *volumeState, m *Move) string {
+// checkServiceVolume does the work of checkServiceVolumes for one Service and one volume.
+func (p *planner) checkServiceVolume(service Object, vol *volumeState, m *Move) string {
 	move := lists.First(p.volumeMoves, func(move Move) bool { return move.To[0] == vol.claim && move.Refused == "" })
 	if move != nil && !p.claimDeletedAfterMove(vol) {
 		m.After = append(m.After, move.ID)
-		return p.judgeUnmounted(service, vol, m)
+		return p.checkRenamedWorkload(service, vol, m)
 	}
 	refused := slices.ContainsFunc(p.volumeMoves, func(move Move) bool { return move.ID == vol.ID && move.Refused != "" })
 	needed := refused || p.New.mounts(vol.claim) || p.Old.mounts(vol.claim)
-	if !needed || !p.staysBehind(vol) {
+	if !needed || !p.mayHoldUnmovedData(vol) {
 		return ""
 	}
 	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that PVC does not move", service.key(), vol.claim, vol.ID)
 	return p.unlessNamed(service, m, why, "Move the volume first")
 }
 
-// isUnmounted reports whether the new cluster is known to have no workload for the claim of a volume.
-func (p *planner) isUnmounted(vol *volumeState) bool {
+// isUnmountedInNew reports whether it is certain that no workload of the new cluster mounts the volume's PVC.
+func (p *planner) isUnmountedInNew(vol *volumeState) bool {
 	return p.New.WorkloadsErr == nil && !p.New.mounts(vol.claim)
 }
 
-// judgeUnmounted returns a refusal if a volume that was in use moves to a claim that nothing mounts, while a workload
-// beside it gets none of the old data: that workload was probably renamed, and would start empty.
-func (p *planner) judgeUnmounted(service Object, vol *volumeState, m *Move) string {
+// checkRenamedWorkload returns a refusal if no workload of the new cluster mounts the PVC of a volume that was in use,
+// while another workload in the namespace mounts only PVCs that get no old data. That workload was probably renamed,
+// and would start with empty volumes.
+func (p *planner) checkRenamedWorkload(service Object, vol *volumeState, m *Move) string {
 	wasUsed := p.Old == nil || p.Old.mounts(vol.claim) || len(p.Old.workloadsIn(service.Namespace)) == 0
-	if !wasUsed || !p.isUnmounted(vol) {
+	if !wasUsed || !p.isUnmountedInNew(vol) {
 		return ""
 	}
-	empty := lists.First(p.New.workloadsIn(service.Namespace), func(w Workload) bool {
+	withoutData := lists.First(p.New.workloadsIn(service.Namespace), func(w Workload) bool {
 		return !slices.ContainsFunc(p.allVolumes, func(other *volumeState) bool {
 			return w.mounts(other.claim) && (p.isChosen(other) || other.Holder() == other.newPVName)
 		})
 	})
-	if empty == nil {
+	if withoutData == nil {
 		return ""
 	}
-	why := fmt.Sprintf("nothing here mounts %s, and %s has PVCs of other names, so it gets none of the old data", vol.claim, empty.Name)
+	why := fmt.Sprintf("nothing here mounts %s, and %s has PVCs of other names, so it gets none of the old data", vol.claim, withoutData.Name)
 	return p.unlessNamed(service, m, why, "Make it use that PVC")
 }
 
-// staysBehind reports whether a volume that this plan does not move may have the old cluster's data for its claim. Of a
-// lost cluster that is any volume for a claim of the name: --from may lack the name that its CSI driver had.
-func (p *planner) staysBehind(vol *volumeState) bool {
-	if p.hasData(vol) {
+// mayHoldUnmovedData reports whether a volume that this plan does not move may hold the old cluster's data for its PVC.
+// If the old cluster is lost, any volume for a PVC of that name counts, unless it is the new cluster's own, because
+// --from may lack the name that the old CSI driver used.
+func (p *planner) mayHoldUnmovedData(vol *volumeState) bool {
+	if p.newClaimHasOldData(vol) {
 		return false
 	}
 	if p.Old != nil {
@@ -163,8 +170,9 @@ func (p *planner) staysBehind(vol *volumeState) bool {
 	return vol.newPV == nil || vol.Holder() != ""
 }
 
-// hasData reports whether the new cluster's claim has the volume, or another that was handed over in its place.
-func (p *planner) hasData(vol *volumeState) bool {
+// newClaimHasOldData reports whether the new cluster's PVC of that name is bound to this volume, or to another volume
+// that was handed over in its place.
+func (p *planner) newClaimHasOldData(vol *volumeState) bool {
 	claim := p.New.Claims[vol.claim.key()]
 	if claim == nil {
 		return false
