@@ -54,7 +54,7 @@ func markAddressSteps(all []tree.FloatingIP, c owner.Cluster, s owner.Service, p
 func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move) {
 	for _, f := range p.FloatingIPs {
 		s, found := p.serviceOfAddress(f)
-		if !found || !p.chooses(objectOf(s)) {
+		if !found || !p.selects(objectOf(s)) {
 			continue
 		}
 		m := Move{To: []Object{objectOf(s)}, ID: f.ID, What: "floating IP " + f.Address}
@@ -66,7 +66,7 @@ func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move)
 		usedByNewService := !hasMovingBalancer && requested && spec.ShownAddress(service) == f.Address
 		attachedElsewhere := f.PortID != "" && !usedByNewService
 		switch {
-		case alreadyMoved && (requested || p.names(m.To[0])): // reported as a finished move
+		case alreadyMoved && (requested || p.isNamed(m.To[0])): // reported as a finished move
 		case !p.addressBelongsToOld(f), attachedElsewhere:
 			continue
 		case !owner.HasClusterMark(f.Description) && p.oldClusterActivity != "":

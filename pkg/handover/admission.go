@@ -41,7 +41,7 @@ func (p *planner) checkNodesForService(t *balancerTransfer, s owner.Service, ser
 	steps := p.Previews[s.String()].Steps
 	pools := poolsAfter(t.Balancer, steps)
 	if p.lacksMembers(service, pools) {
-		return p.unlessNamed(objectOf(s), m, fmt.Sprintf("no node of this cluster would be a member for Service %s", s), "Add a node that can serve")
+		return p.refuseUnlessNamed(objectOf(s), m, fmt.Sprintf("no node of this cluster would be a member for Service %s", s), "Add a node that can serve")
 	}
 	if p.GroupsErr != nil {
 		m.note("whether the nodes admit the load balancer is not checked: %s", cloud.Text(p.GroupsErr))
@@ -64,11 +64,11 @@ func (p *planner) checkNodesForService(t *balancerTransfer, s owner.Service, ser
 	if len(hop.Fix) > 0 {
 		fix = ". To open the nodes, run: " + strings.Join(hop.Fix, " && ")
 	}
-	if p.names(objectOf(s)) {
+	if p.isNamed(objectOf(s)) {
 		m.note("%s%s", why, fix)
 		return ""
 	}
-	return p.unlessNamed(objectOf(s), m, why, "Open the nodes") + fix
+	return p.refuseUnlessNamed(objectOf(s), m, why, "Open the nodes") + fix
 }
 
 // lacksMembers reports whether the pool for one of the Service's NodePorts would have no member in the new cluster.

@@ -8,18 +8,18 @@ import (
 	"underlay/internal/text"
 )
 
-// A note or a refusal that has a command ends with "run: " and the command. The command names its cluster: both
-// clusters have claims of the same name.
+// If a note or a refusal suggests a command, it ends with "run: " and that command. The command includes the flags that
+// select its cluster, because both clusters have PVCs with the same names.
 
-// Kubectl has the flags with which kubectl reaches a cluster; "" for its default.
+// Kubectl has the values of the flags with which kubectl reaches a cluster. An empty field means kubectl's default.
 type Kubectl struct{ Kubeconfig, Context string }
 
 func (k Kubectl) command(format text.Command, args ...any) text.Command {
-	return k.complete(text.Commandf("kubectl "+format, args...))
+	return k.withFlags(text.Commandf("kubectl "+format, args...))
 }
 
-// complete adds the flags to a command of kubectl or underlay.
-func (k Kubectl) complete(command text.Command) text.Command {
+// withFlags appends --kubeconfig and --context, where they are set, to a kubectl or underlay command.
+func (k Kubectl) withFlags(command text.Command) text.Command {
 	if k.Kubeconfig != "" {
 		command += text.Commandf(" --kubeconfig %s", k.Kubeconfig)
 	}
@@ -56,9 +56,10 @@ func (p *planner) adviseDeletingClaim(claim *v1.PersistentVolumeClaim) string {
 		p.NewKubectl.retainCommand(claim.Spec.VolumeName), remove)
 }
 
-// unlessNamed returns the refusal for a risk. Naming the object accepts the risk, which is then a note.
-func (p *planner) unlessNamed(o Object, m *Move, risk, remedy string) string {
-	if p.names(o) {
+// refuseUnlessNamed returns a refusal that describes a risk and its remedy. An operator accepts the risk by naming the
+// object explicitly. In that case the function adds the risk to m as a note, and returns "".
+func (p *planner) refuseUnlessNamed(o Object, m *Move, risk, remedy string) string {
+	if p.isNamed(o) {
 		m.note("%s", risk)
 		return ""
 	}

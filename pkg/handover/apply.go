@@ -19,22 +19,22 @@ import (
 // parallelMoves is how many moves are applied at a time.
 const parallelMoves = 16
 
-// Apply runs the steps of all moves, and returns for each move why it did not finish, or nil. A step that fails ends
-// its move and those that come after it (Move.After), and no other. progress is called after each step, never
-// concurrently.
+// Apply runs the steps of all moves, and returns one error for each move, which is nil if the move finished. A failed
+// step stops its own move and the moves that depend on it (Move.After), but no others. progress is called after each
+// step, and never concurrently.
 func (c *Clients) Apply(ctx context.Context, moves []Move, progress func(*Move, Step, error)) []error {
 	failures, ended := make([]error, len(moves)), make([]chan struct{}, len(moves))
-	var free, waiting []int
+	var independent, dependent []int
 	for i := range moves {
 		ended[i] = make(chan struct{})
 		if len(moves[i].After) == 0 {
-			free = append(free, i)
+			independent = append(independent, i)
 		} else {
-			waiting = append(waiting, i)
+			dependent = append(dependent, i)
 		}
 	}
 	awaitVolumes := func(m *Move) error {
-		for _, i := range free {
+		for _, i := range independent {
 			if !slices.Contains(m.After, moves[i].ID) {
 				continue
 			}
@@ -46,7 +46,8 @@ func (c *Clients) Apply(ctx context.Context, moves []Move, progress func(*Move, 
 		return nil
 	}
 	var mu sync.Mutex
-	order := slices.Concat(free, waiting) // so no worker waits for a move that has no worker
+	// The independent moves start first, so that no worker waits for a move that has no worker yet.
+	order := slices.Concat(independent, dependent)
 	workqueue.ParallelizeUntil(context.WithoutCancel(ctx), parallelMoves, len(order), func(n int) {
 		i := order[n]
 		defer close(ended[i])
@@ -68,30 +69,31 @@ func (c *Clients) Apply(ctx context.Context, moves []Move, progress func(*Move, 
 	return failures
 }
 
-// The pauses between two looks at something that is awaited.
+// The delay between two checks in pollUntilDone grows from firstPollDelay to maxPollDelay.
 const (
-	firstPause   = 500 * time.Millisecond
-	longestPause = 4 * time.Second
+	firstPollDelay = 500 * time.Millisecond
+	maxPollDelay   = 4 * time.Second
 )
 
-// await calls check until it returns "", or an error other than an outage of the cloud. Otherwise check returns what is
-// still missing, which the error has if ctx ends first.
-func await(ctx context.Context, check func() (string, error)) error {
-	missing := "no answer"
+// pollUntilDone calls check repeatedly until it returns "" or an error. Errors that indicate an outage of the cloud are
+// retried. Any other string from check describes what is still pending, and becomes part of the error if ctx ends
+// first.
+func pollUntilDone(ctx context.Context, check func() (string, error)) error {
+	pending := "no answer"
 	for try := 0; ; try++ {
-		switch now, err := check(); {
-		case err == nil && now == "":
+		switch result, err := check(); {
+		case err == nil && result == "":
 			return nil
 		case err == nil:
-			missing = now
+			pending = result
 		case ctx.Err() != nil:
 		case errors.Is(err, cloud.ErrUnavailable):
-			missing = cloud.Text(err)
+			pending = cloud.Text(err)
 		default:
 			return err
 		}
-		if poll.Sleep(ctx, backoff.Delay(firstPause, longestPause, try)) != nil {
-			return fmt.Errorf("%s: %w", missing, context.Cause(ctx))
+		if poll.Sleep(ctx, backoff.Delay(firstPollDelay, maxPollDelay, try)) != nil {
+			return fmt.Errorf("%s: %w", pending, context.Cause(ctx))
 		}
 	}
 }

@@ -45,7 +45,7 @@ func (c *Clients) getBalancer(ctx context.Context, id string) (*tree.Balancer, e
 // waits until Octavia has applied the change. It calls write again if Octavia reports that the load balancer is busy.
 func (c *Clients) updateBalancer(ctx context.Context, id string, write func(*tree.Balancer) error) error {
 	written := false
-	return await(ctx, func() (string, error) {
+	return pollUntilDone(ctx, func() (string, error) {
 		b, err := c.getBalancer(ctx, id)
 		switch {
 		case err != nil:
@@ -178,7 +178,7 @@ type awaitServices struct {
 func (awaitServices) String() string { return "wait until it serves this cluster" }
 
 func (s awaitServices) apply(ctx context.Context, c *Clients) error {
-	err := await(ctx, func() (string, error) {
+	err := pollUntilDone(ctx, func() (string, error) {
 		for _, service := range s.services {
 			if waiting, err := s.pendingOnService(ctx, c, service); waiting != "" || err != nil {
 				return waiting, err
@@ -235,7 +235,7 @@ func (s awaitServices) pendingInCloud(ctx context.Context, c *Clients) (string, 
 	}
 	var nodes map[string]*v1.Node
 	if err == nil {
-		err = index(snapshot.New(snapshot.Options{Kubernetes: c.New, Paged: true}).Nodes(ctx), &nodes) // read again: nodes may have joined
+		err = indexByKey(snapshot.New(snapshot.Options{Kubernetes: c.New, Paged: true}).Nodes(ctx), &nodes) // read again: nodes may have joined
 	}
 	if err != nil {
 		return "", err

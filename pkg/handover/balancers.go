@@ -55,7 +55,7 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 		for _, s := range t.services {
 			m.To = append(m.To, objectOf(s))
 		}
-		if !slices.ContainsFunc(m.To, p.chooses) || t.isRecreatedDuplicate(transfers) {
+		if !slices.ContainsFunc(m.To, p.selects) || t.isRecreatedDuplicate(transfers) {
 			continue
 		}
 		if !t.hasNewClusterMark {
@@ -95,7 +95,7 @@ func (p *planner) refuseMissingBalancers(moves []Move) (refused []Move) {
 	for key, service := range p.Old.Services {
 		id, o := spec.BalancerID(service), objectOf(serviceFromKey(key))
 		hasBalancer := id != "" && len(service.Status.LoadBalancer.Ingress) > 0
-		if !hasBalancer || !p.chooses(o) {
+		if !hasBalancer || !p.selects(o) {
 			continue
 		}
 		inProject := slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool { return b.ID == id })
@@ -159,16 +159,16 @@ func (p *planner) checkNewServices(t *balancerTransfer) string {
 		o, service := objectOf(s), p.newServiceNeedingBalancer(s.String())
 		readyOnlyInOld := p.Old != nil && p.Old.hasReadyPod(s) && !p.New.hasReadyPod(s)
 		switch {
-		case !p.chooses(o):
+		case !p.selects(o):
 			return fmt.Sprintf("it also serves %s, which must move with it. Name that too", o)
 		case service == nil && len(t.services) > 1:
 			return fmt.Sprintf("it is shared, and this cluster has no Service %s of type LoadBalancer. Create that first", s)
-		case service == nil && !p.names(o):
+		case service == nil && !p.isNamed(o):
 			return fmt.Sprintf("this cluster has no Service %s of type LoadBalancer. Create it, or name %s to move the load balancer ahead of it", s, o)
 		case service != nil && p.hasUnmarkedBalancer(service, t):
 			return fmt.Sprintf("the load balancer that Service %s has here has no mark, so this cluster's controller manager is not Underlay. Move this cluster to Underlay first. To see that move, run: %s",
-				s, p.NewKubectl.complete("underlay migrate"))
-		case service != nil && readyOnlyInOld && !p.names(o):
+				s, p.NewKubectl.withFlags("underlay migrate"))
+		case service != nil && readyOnlyInOld && !p.isNamed(o):
 			return fmt.Sprintf("Service %s has ready pods in the old cluster and none here. Start them, or name %s to move it regardless", s, o)
 		}
 	}

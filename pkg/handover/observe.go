@@ -26,7 +26,8 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// Storage is what a handover needs of Cinder. The methods are those of the CSI driver's controller.Cloud.
+// Storage is the part of the Cinder API that a handover needs. Its methods are a subset of the CSI driver's
+// controller.Cloud.
 type Storage interface {
 	Volume(ctx context.Context, id string) (block.Volume, error)
 	VolumePage(ctx context.Context, marker string, limit int) ([]block.Volume, string, error)
@@ -34,24 +35,27 @@ type Storage interface {
 	SetMetadata(ctx context.Context, id string, metadata map[string]string) error
 }
 
-// Clients reach the cloud and both clusters.
+// Clients holds the API clients for the cloud and for both clusters.
 type Clients struct {
 	Cloud   cloudapi.Cloud
 	Storage Storage
-	// Old is nil if that cluster is lost.
+	// New and Old are the clients of the two clusters. Old is nil if the old cluster is lost.
 	New, Old kubernetes.Interface
 	// Name is the --cluster-name of the new cluster.
 	Name string
-	// Preview returns what the new cluster's controller manager would do in a cloud.
+	// Preview returns the steps that the new cluster's controller manager would take for its Services, given that view of
+	// the cloud.
 	Preview func(context.Context, cloudapi.Cloud) ([]loadbalancer.Preview, error)
-	// Survey asks explain about the new cluster's Services. If it is nil, their way to the pods is not judged.
+	// Survey runs the checks of package explain on the new cluster's Services. If it is nil, the plan does not check the
+	// path from the nodes to the pods.
 	Survey func(context.Context) (*explain.Survey, error)
-	// Snapshot reads the new cluster and the cloud, for a caller that shares these reads. It serves one Observe, and
-	// may be nil.
+	// Snapshot caches the reads of the new cluster and the cloud, so that the caller can reuse them. It must be used for
+	// only one call of Observe. If it is nil, Observe creates its own.
 	Snapshot *snapshot.Snapshot
 }
 
-// Cluster is what a plan knows of a cluster. Objects of a namespace are by namespace/name, others by name.
+// Cluster holds the objects of one cluster that a plan depends on. The maps are keyed by namespace/name for namespaced
+// objects, and by name for all others.
 type Cluster struct {
 	owner.Cluster
 	Namespaces map[string]*v1.Namespace
@@ -61,41 +65,44 @@ type Cluster struct {
 	Volumes    map[string]*v1.PersistentVolume
 	Claims     map[string]*v1.PersistentVolumeClaim
 	Classes    map[string]*storagev1.StorageClass
-	// Users has a pod of each claim that one uses.
+	// Users maps the namespace/name of each PVC that is in use to the name of one pod that uses it.
 	Users map[string]string
-	// Workloads are those that mount a claim. WorkloadsErr is why some may be missing.
+	// Workloads are the workloads that mount a PVC. If WorkloadsErr is not nil, the list may be incomplete.
 	Workloads    []Workload
 	WorkloadsErr error
 }
 
-// State is all that a plan depends on.
+// State is everything that Plan needs to know about both clusters and the cloud.
 type State struct {
 	New Cluster
-	// Old is nil if that cluster is lost.
+	// Old is nil if the old cluster is lost.
 	Old *Cluster
-	// Balancers are those of the project; those with the old cluster's ID or name have their parts.
+	// Balancers are all load balancers of the project. Only those with the old cluster's ID or name include their
+	// listeners and pools.
 	Balancers   []*tree.Balancer
 	FloatingIPs []tree.FloatingIP
 	Ports       []tree.Port
 	Volumes     []block.Volume
 	Snapshots   []block.Snapshot
 	Backups     []block.Backup
-	// Subnets and Groups are read if a load balancer is to move. GroupsErr is why one of them is unknown.
+	// Subnets and Groups are read only if a load balancer is going to move. GroupsErr is the error if either could not be
+	// read.
 	Subnets   []tree.Subnet
 	Groups    []tree.SecurityGroup
 	GroupsErr error
-	// Previews say what the new cluster would do for its Services once it has the load balancers, by namespace/name.
-	// PreviewErr is why that is unknown.
+	// Previews has what the new cluster's controller manager would do for each Service once the load balancers have
+	// moved, keyed by namespace/name. PreviewErr is the error if that could not be computed.
 	Previews   map[string]loadbalancer.Preview
 	PreviewErr error
-	// Survey is what explain says of the new cluster, if an address is to move. SurveyErr is why that is unknown.
+	// Survey is the result of package explain's checks of the new cluster. They run only if a load balancer or a floating
+	// IP is going to move. SurveyErr is the error if they failed.
 	Survey    *explain.Survey
 	SurveyErr error
-	// Unread are the kinds of objects that the credentials may not list, each with the reason.
+	// Unread has one error for each kind of cloud resource that the credentials are not allowed to list.
 	Unread []error
 }
 
-// Observe reads the state. It writes nothing.
+// Observe reads the state of both clusters and the cloud. It makes no write.
 func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 	s, read := &State{}, c.Snapshot
 	if read == nil {
@@ -123,7 +130,7 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 			return nil, err
 		}
 	}
-	if c.Survey != nil && slices.ContainsFunc(Plan(s, r).All, movesAddress) {
+	if c.Survey != nil && slices.ContainsFunc(Plan(s, r).All, hasServiceSteps) {
 		s.Survey, s.SurveyErr = c.Survey(ctx)
 	}
 	return s, nil
@@ -131,13 +138,13 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 
 func readCluster(ctx context.Context, read *snapshot.Snapshot) (c Cluster, err error) {
 	for _, list := range []func() error{
-		func() error { return index(read.Namespaces(ctx), &c.Namespaces) },
-		func() error { return index(read.Nodes(ctx), &c.Nodes) },
-		func() error { return index(read.Services(ctx, metav1.NamespaceAll), &c.Services) },
-		func() error { return index(read.AllEndpoints(ctx), &c.Endpoints) },
-		func() error { return index(read.PersistentVolumes(ctx), &c.Volumes) },
-		func() error { return index(read.Claims(ctx, metav1.NamespaceAll), &c.Claims) },
-		func() error { return index(read.Classes(ctx), &c.Classes) },
+		func() error { return indexByKey(read.Namespaces(ctx), &c.Namespaces) },
+		func() error { return indexByKey(read.Nodes(ctx), &c.Nodes) },
+		func() error { return indexByKey(read.Services(ctx, metav1.NamespaceAll), &c.Services) },
+		func() error { return indexByKey(read.AllEndpoints(ctx), &c.Endpoints) },
+		func() error { return indexByKey(read.PersistentVolumes(ctx), &c.Volumes) },
+		func() error { return indexByKey(read.Claims(ctx, metav1.NamespaceAll), &c.Claims) },
+		func() error { return indexByKey(read.Classes(ctx), &c.Classes) },
 	} {
 		if err := list(); err != nil {
 			return c, err
@@ -163,8 +170,8 @@ func readOldCluster(ctx context.Context, read *snapshot.Snapshot) (*Cluster, err
 	return &c, c.readPods(ctx, read)
 }
 
-// index stores a list by the keys of Cluster.
-func index[T any, P interface {
+// indexByKey stores the listed objects in a new map, with the keys that Cluster uses. It returns the error of the list.
+func indexByKey[T any, P interface {
 	*T
 	metav1.Object
 }](listed snapshot.Result[[]T], into *map[string]*T) error {
@@ -175,7 +182,8 @@ func index[T any, P interface {
 	return listed.Err
 }
 
-// readNetwork reads ports, floating IPs and load balancers. It sets the last two only if it can read both.
+// readNetwork reads the ports, floating IPs and load balancers into s, and computes s.Previews. It sets the floating
+// IPs and the load balancers only if it can read both.
 func (c *Clients) readNetwork(ctx context.Context, read *snapshot.Snapshot, s *State, r *Request) (err error) {
 	ports := read.Ports(ctx)
 	if ports.Err != nil {
@@ -233,11 +241,12 @@ func readVolumes(ctx context.Context, read *snapshot.Snapshot, s *State) error {
 		return volumes.Err
 	}
 	snapshots := read.VolumeSnapshots(ctx)
-	// A temporary volume has the metadata of the volume that is being backed up, and the old cluster deletes it.
+	// Skip the temporary volumes of running backups. They have the same metadata as the volume that is being backed up,
+	// and the old cluster deletes them.
 	s.Volumes, s.Snapshots = lists.Filter(volumes.Value, func(v block.Volume) bool { return !v.IsTemporary() }), snapshots.Value
-	if snapshots.Err != nil && !errors.Is(snapshots.Err, cloud.ErrDenied) { // they only make a note
+	if snapshots.Err != nil && !errors.Is(snapshots.Err, cloud.ErrDenied) { // snapshots are only needed for a note
 		return snapshots.Err
 	}
-	s.Backups = read.Backups(ctx).Value // they only make a note, and many clouds have none
+	s.Backups = read.Backups(ctx).Value // errors are ignored: backups are only needed for a note, and many clouds lack them
 	return nil
 }

@@ -157,7 +157,7 @@ func (p *planner) checkVolumeOwner(vol *volumeState, m *Move) string {
 		return ""
 	}
 	m.note("%s. Names are not unique, so this volume may be that of another cluster", conflict)
-	if p.names(vol.claim) || p.names(volume) {
+	if p.isNamed(vol.claim) || p.isNamed(volume) {
 		return ""
 	}
 	return fmt.Sprintf("its owner is known only by name. If it is the old cluster's, name %s", volume)
@@ -189,7 +189,7 @@ func (p *planner) checkBalancerOwner(t *balancerTransfer, all []*balancerTransfe
 		m.note("%s", why)
 		return ""
 	}
-	return p.unlessNamed(m.To[0], m, why, "Check --from")
+	return p.refuseUnlessNamed(m.To[0], m, why, "Check --from")
 }
 
 // directionWarnings warns that the operator may have swapped the two contexts, if the new cluster is older than the old

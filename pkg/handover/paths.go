@@ -27,8 +27,8 @@ func (p *planner) checkPathsToPods(m *Move) string {
 			why := fmt.Sprintf("Service %s is %s in this cluster (%s: %s). %s", o.key(), hop.State, finding.Label(hop.Hop), hop.Evidence, strings.TrimSuffix(hop.Cause, "."))
 			if lost := p.Old == nil && p.oldClusterActivity == ""; lost || hop.State != explain.Broken {
 				m.note("%s", why)
-			} else if refusal := p.unlessNamed(o, m, why, "Correct that"); refusal != "" {
-				return fmt.Sprintf("%s. To see the fix, run: %s", refusal, p.NewKubectl.complete(text.Commandf("underlay explain %s", o.key())))
+			} else if refusal := p.refuseUnlessNamed(o, m, why, "Correct that"); refusal != "" {
+				return fmt.Sprintf("%s. To see the fix, run: %s", refusal, p.NewKubectl.withFlags(text.Commandf("underlay explain %s", o.key())))
 			}
 		}
 	}

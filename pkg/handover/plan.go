@@ -14,24 +14,26 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// Step is one write, or a wait for its effect. It checks first that what the plan saw still holds.
+// Step is one write, or a wait for the effect of a write. The steps that transfer the ownership of a load balancer or a
+// volume first check that it has not changed since the plan.
 type Step interface {
 	step.Step
 	apply(ctx context.Context, c *Clients) error
 }
 
-// Move is the handover of one load balancer, floating IP or volume. Without steps or a refusal it is done.
+// Move is the handover of one load balancer, floating IP or volume. A Move that has neither steps nor a refusal is
+// already complete.
 type Move struct {
-	// To are the Services or the claim that get it.
+	// To has the Services or the PVC that receive the resource.
 	To []Object
-	// ID is that of the object in the cloud, What describes it.
+	// ID is the resource's ID in OpenStack, and What describes the resource to the operator.
 	ID, What string
 	Steps    []Step
-	// After are the IDs of the volumes that move first. If one of those moves fails, this one does not begin.
+	// After has the IDs of the volumes that must move first. If one of those moves fails, this one does not begin.
 	After []string
 	// Notes are consequences that the operator should know.
 	Notes []string
-	// Refused is why it does not move, and what to do about that. It has no steps then.
+	// Refused explains why the resource cannot move, and what to do about it. A refused Move has no steps.
 	Refused string
 }
 
@@ -41,19 +43,19 @@ func (m *Move) note(format string, args ...any) {
 	}
 }
 
-// movesAddress reports whether something is left to do for a Service.
-func movesAddress(m Move) bool { return m.To[0].Kind == Service && len(m.Steps) > 0 }
+// hasServiceSteps reports whether m moves a load balancer or a floating IP to a Service, and still has steps to run.
+func hasServiceSteps(m Move) bool { return m.To[0].Kind == Service && len(m.Steps) > 0 }
 
-// Moves is a plan. Its moves are independent of each other, but for Move.After.
+// Moves is the plan of a handover. Its moves are independent of each other, except as Move.After says.
 type Moves struct {
 	All []Move
-	// Notes are about the plan as a whole, and about what was not chosen.
+	// Notes concern the plan as a whole, or resources that the request does not select.
 	Notes []string
-	// Missing are objects that were named, and of which the old cluster has nothing.
+	// Missing has the objects that the operator has named, but for which the old cluster has no resource.
 	Missing []Object
 }
 
-// Plan returns what is left to do.
+// Plan returns the moves that the request selects, each with its remaining steps. It makes no API call.
 func Plan(s *State, r *Request) Moves {
 	p := newPlanner(s, r)
 	transfers := p.transfers()
@@ -118,13 +120,13 @@ func (p *planner) refuseUnmarked() string {
 	if p.Old == nil { // without the old cluster's kubeconfig, there is no command to suggest
 		return advice
 	}
-	return fmt.Sprintf("%s. To see that move, run: %s", advice, p.OldKubectl.complete("underlay migrate"))
+	return fmt.Sprintf("%s. To see that move, run: %s", advice, p.OldKubectl.withFlags("underlay migrate"))
 }
 
 // uncertaintyNotes returns notes about the parts of the plan that rest on assumptions: volumes that were selected only
 // by a cluster name, and workloads that could not be listed.
 func (p *planner) uncertaintyNotes(networkMoves []Move) (notes []string) {
-	for _, vol := range p.chosenVolumes() {
+	for _, vol := range p.selectedVolumes() {
 		name := vol.Metadata[block.MetadataCluster]
 		byName := p.identifiesOld(name) && !isUUID(name) && !p.identifiesOld(vol.ClusterID())
 		if byName && vol.oldPV == nil {
@@ -144,7 +146,7 @@ func (p *planner) uncertaintyNotes(networkMoves []Move) (notes []string) {
 func (p *planner) unclaimedHints() (hints []string) {
 	for _, vol := range p.allVolumes {
 		unclaimed := vol.oldPV != nil && !vol.claimedInOld && vol.Status != block.StatusGone
-		omitted := vol.newPV == nil && p.chooses(vol.claim) && !p.isChosen(vol)
+		omitted := vol.newPV == nil && p.selects(vol.claim) && !p.isSelected(vol)
 		if unclaimed && omitted {
 			hints = append(hints, fmt.Sprintf("PersistentVolume %s of the old cluster (%s) has no PVC, and stays behind, so underlay cleanup --delete-volumes may delete its volume. To move it, name volume/%s.",
 				vol.oldPV.Name, vol.describeUnclaimedPV(), vol.ID))
@@ -172,14 +174,14 @@ func (p *planner) balancerHints() (hints []string) {
 // volume of a lost cluster, it lists the cluster names that volumes do have, because the CSI driver's --cluster is
 // independent of the cluster's other names.
 func (p *planner) volumeHints() (hints []string) {
-	newPVs, chosen := pvsByVolumeID(p.New.Volumes), p.chosenVolumes()
+	newPVs, selected := pvsByVolumeID(p.New.Volumes), p.selectedVolumes()
 	oldVolumesIdentified := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
 		return p.identifiesOld(v.Metadata[block.MetadataCluster]) || p.identifiesOld(v.Metadata[metadataFromName])
 	})
 	for _, v := range p.Volumes {
 		ofThirdCluster := p.ownedByOtherCluster(v) && v.ClusterID() != p.New.UID
 		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFromName]; {
-		case newPVs[v.ID] != nil, slices.ContainsFunc(chosen, func(vol *volumeState) bool { return vol.ID == v.ID }):
+		case newPVs[v.ID] != nil, slices.ContainsFunc(selected, func(vol *volumeState) bool { return vol.ID == v.ID }):
 		case v.Holder() == p.newPVNameFor(v.ID) && from != "" && !p.identifiesOld(from):
 			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
 		case p.Old == nil && p.identifiesOld(name) && ofThirdCluster:

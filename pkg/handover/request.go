@@ -11,38 +11,40 @@ import (
 	"underlay/pkg/config"
 )
 
-// Request is what the operator asks for.
+// Request describes which resources the operator wants to move, and from which cluster.
 type Request struct {
-	// From are what the old cluster is known by: its ID, its --cluster-name, and its CSI driver's --cluster.
+	// From has the identifiers of the old cluster. Each is its ID, its --cluster-name, or its CSI driver's --cluster.
 	From []string
-	// Objects are the chosen ones; none chooses all in Namespace, or with "" in all namespaces.
+	// Objects are the objects that the operator has named. If there are none, the request selects all objects in
+	// Namespace, or in all namespaces if Namespace is "".
 	Objects   []Object
 	Namespace string
-	// StorageClass is that of all new claims; "" leaves the choice to the plan.
+	// StorageClass is the class for all new PVCs. If it is "", the plan chooses a class for each.
 	StorageClass string
-	// Revoked: the old cluster cannot reach the cloud, now or later.
+	// Revoked is true if the operator confirms that the old cluster's credentials are revoked, so that it cannot reach
+	// the cloud now or later.
 	Revoked bool
-	// NewKubectl and OldKubectl are for the commands in notes and refusals.
+	// NewKubectl and OldKubectl have the flags that select each cluster in the commands that notes and refusals suggest.
 	NewKubectl, OldKubectl Kubectl
 }
 
-// Kind is a kind of object that can be chosen.
+// Kind is a kind of object that the operator can name in a request.
 type Kind string
 
-// The kinds.
+// These are the values of Kind.
 const (
 	Service Kind = "service"
 	Claim   Kind = "pvc"
 	Volume  Kind = "volume"
 )
 
-// Object is a Service, a claim, or a volume by its ID, which has no namespace.
+// Object identifies a Service, a PVC or a Cinder volume. For a volume, Name is its ID and Namespace is empty.
 type Object struct {
 	Kind            Kind
 	Namespace, Name string
 }
 
-// String is what ParseObject reads.
+// String returns the object in the format that ParseObject accepts.
 func (o Object) String() string {
 	if o.Kind == Volume {
 		return "volume/" + o.Name
@@ -52,12 +54,13 @@ func (o Object) String() string {
 
 func (o Object) key() string { return o.Namespace + "/" + o.Name }
 
-var kinds = map[string]Kind{
+var kindsByName = map[string]Kind{
 	"service": Service, "services": Service, "svc": Service,
 	"pvc": Claim, "claim": Claim, "persistentvolumeclaim": Claim, "persistentvolumeclaims": Claim,
 }
 
-// ParseObject reads service/NAME, pvc/NAME, either with NAMESPACE/NAME, and volume/ID.
+// ParseObject parses service/NAME, pvc/NAME or volume/ID. A NAME may have the form NAMESPACE/NAME, and is otherwise in
+// the given namespace.
 func ParseObject(arg, namespace string) (Object, error) {
 	kind, name, _ := strings.Cut(arg, "/")
 	if id, ok := config.ParseUUID(name); ok && strings.EqualFold(kind, string(Volume)) {
@@ -66,7 +69,7 @@ func ParseObject(arg, namespace string) (Object, error) {
 	if before, after, ok := strings.Cut(name, "/"); ok {
 		namespace, name = before, after
 	}
-	o := Object{kinds[strings.ToLower(kind)], namespace, name}
+	o := Object{kindsByName[strings.ToLower(kind)], namespace, name}
 	if o.Kind == "" || !o.valid() {
 		return Object{}, fmt.Errorf("%q is none of service/NAME, pvc/NAME and volume/ID", text.Short(arg))
 	}
@@ -77,9 +80,10 @@ func (o Object) valid() bool {
 	return len(validation.IsDNS1123Label(o.Namespace))+len(validation.IsDNS1123Subdomain(o.Name)) == 0
 }
 
-// names reports whether the operator has named the object itself.
-func (r *Request) names(o Object) bool { return slices.Contains(r.Objects, o) }
+// isNamed reports whether the operator has named the object explicitly, as opposed to selecting its whole namespace.
+func (r *Request) isNamed(o Object) bool { return slices.Contains(r.Objects, o) }
 
-func (r *Request) chooses(o Object) bool {
-	return r.names(o) || len(r.Objects) == 0 && (r.Namespace == "" || r.Namespace == o.Namespace)
+// selects reports whether the request includes the object, either by name or through its namespace.
+func (r *Request) selects(o Object) bool {
+	return r.isNamed(o) || len(r.Objects) == 0 && (r.Namespace == "" || r.Namespace == o.Namespace)
 }

@@ -159,7 +159,7 @@ type awaitBinding struct {
 func (awaitBinding) String() string { return "wait until the PVC is bound" }
 
 func (b awaitBinding) apply(ctx context.Context, c *Clients) error {
-	return await(ctx, func() (string, error) {
+	return pollUntilDone(ctx, func() (string, error) {
 		claim, err := c.New.CoreV1().PersistentVolumeClaims(b.claim.Namespace).Get(ctx, b.claim.Name, metav1.GetOptions{})
 		switch {
 		case err != nil:

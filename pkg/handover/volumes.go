@@ -106,14 +106,14 @@ func isHandedOverPV(pv *v1.PersistentVolume) bool {
 
 // planVolumeMoves returns one Move for each selected volume.
 func (p *planner) planVolumeMoves() (moves []Move) {
-	chosen := p.chosenVolumes()
-	for _, vol := range chosen {
+	selected := p.selectedVolumes()
+	for _, vol := range selected {
 		m := Move{To: []Object{vol.claim}, ID: vol.ID, What: fmt.Sprintf("volume %s, %d GiB", vol.ID, vol.SizeGiB)}
 		if !vol.claim.valid() {
 			m.To[0] = Object{Kind: Volume, Name: vol.ID}
 		}
 		if vol.Holder() != vol.newPVName {
-			m.Refused = cmp.Or(p.checkVolumeMovable(vol, chosen), p.checkVolumeNotInUse(vol), checkNoDuplicatePV(vol, vol.newPV), p.checkVolumeOwner(vol, &m))
+			m.Refused = cmp.Or(p.checkVolumeMovable(vol, selected), p.checkVolumeNotInUse(vol), checkNoDuplicatePV(vol, vol.newPV), p.checkVolumeOwner(vol, &m))
 		}
 		if m.Refused == "" {
 			p.addVolumeSteps(vol, &m)
@@ -123,25 +123,25 @@ func (p *planner) planVolumeMoves() (moves []Move) {
 	return moves
 }
 
-// chosenVolumes returns the volumes that the request selects.
-func (p *planner) chosenVolumes() []*volumeState { return lists.Filter(p.allVolumes, p.isChosen) }
+// selectedVolumes returns the volumes that the request selects.
+func (p *planner) selectedVolumes() []*volumeState { return lists.Filter(p.allVolumes, p.isSelected) }
 
-// isChosen reports whether the request selects a volume. A volume that is named by its ID is always selected. Otherwise
+// isSelected reports whether the request selects a volume. A volume that is named by its ID is always selected. Otherwise
 // the request must select its PVC, and the volume must be bound in the old cluster, have the ID or name of a lost old
 // cluster, or have begun to move here. A volume whose PersistentVolume is Released is selected only if the operator
 // names the volume or its former PVC.
-func (p *planner) isChosen(vol *volumeState) bool {
+func (p *planner) isSelected(vol *volumeState) bool {
 	switch {
-	case p.names(Object{Kind: Volume, Name: vol.ID}):
+	case p.isNamed(Object{Kind: Volume, Name: vol.ID}):
 		return true
 	case vol.oldPV != nil && !vol.claimedInOld:
-		return p.names(vol.claim) && p.Old.Claims[vol.claim.key()] == nil
+		return p.isNamed(vol.claim) && p.Old.Claims[vol.claim.key()] == nil
 	}
 	markedAsOld := p.hasOldClusterMetadata(vol.Volume) && !p.ownedByOtherCluster(vol.Volume)
 	ofLostCluster := p.Old == nil && vol.newPV == nil && markedAsOld
 	moveStarted := vol.Holder() == vol.newPVName && (p.identifiesOld(vol.Metadata[metadataFromName]) || p.identifiesOld(vol.Metadata[metadataFromID]))
 	fromOldCluster := vol.claimedInOld || ofLostCluster || moveStarted
-	return fromOldCluster && p.chooses(vol.claim)
+	return fromOldCluster && p.selects(vol.claim)
 }
 
 // hasOldClusterMetadata reports whether the metadata of a volume has the old cluster's ID or name.

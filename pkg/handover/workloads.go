@@ -129,7 +129,7 @@ func (p *planner) checkServiceVolume(service Object, vol *volumeState, m *Move) 
 		return ""
 	}
 	why := fmt.Sprintf("the pods behind Service %s may use %s, and volume %s of that PVC does not move", service.key(), vol.claim, vol.ID)
-	return p.unlessNamed(service, m, why, "Move the volume first")
+	return p.refuseUnlessNamed(service, m, why, "Move the volume first")
 }
 
 // isUnmountedInNew reports whether it is certain that no workload of the new cluster mounts the volume's PVC.
@@ -147,14 +147,14 @@ func (p *planner) checkRenamedWorkload(service Object, vol *volumeState, m *Move
 	}
 	withoutData := lists.First(p.New.workloadsIn(service.Namespace), func(w Workload) bool {
 		return !slices.ContainsFunc(p.allVolumes, func(other *volumeState) bool {
-			return w.mounts(other.claim) && (p.isChosen(other) || other.Holder() == other.newPVName)
+			return w.mounts(other.claim) && (p.isSelected(other) || other.Holder() == other.newPVName)
 		})
 	})
 	if withoutData == nil {
 		return ""
 	}
 	why := fmt.Sprintf("nothing here mounts %s, and %s has PVCs of other names, so it gets none of the old data", vol.claim, withoutData.Name)
-	return p.unlessNamed(service, m, why, "Make it use that PVC")
+	return p.refuseUnlessNamed(service, m, why, "Make it use that PVC")
 }
 
 // mayHoldUnmovedData reports whether a volume that this plan does not move may hold the old cluster's data for its PVC.
