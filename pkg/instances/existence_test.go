@@ -1,6 +1,7 @@
 package instances_test
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -156,6 +157,15 @@ func TestScattered404s(t *testing.T) {
 			time.Sleep(period)
 		}},
 		{"ten minutes", func(w *lifecycle, _ *v1.Node) { time.Sleep(10 * time.Minute) }},
+		{"an unreadable project", func(w *lifecycle, node *v1.Node) {
+			time.Sleep(period)
+			w.cloud.AddFault(simulator.Fault{Match: "GET /servers", Kind: simulator.FailBefore, Status: http.StatusForbidden})
+			if got := w.ask(node); got != broken {
+				w.Errorf("while the project is unreadable: %+v, want %+v", got, broken)
+			}
+			w.cloud.ClearFaults()
+			time.Sleep(period)
+		}},
 		{"an error", func(w *lifecycle, node *v1.Node) {
 			time.Sleep(period)
 			w.cloud.AddFault(simulator.Fault{Match: getServer, Kind: simulator.FailBefore, Status: http.StatusServiceUnavailable})
@@ -196,6 +206,60 @@ func TestList_Contradicts404(t *testing.T) {
 	})
 }
 
+// editedList changes the cloud's lists of servers.
+type editedList struct {
+	instances.Cloud
+	edit func(*instances.Server)
+}
+
+func (e *editedList) Servers(ctx context.Context, maxAge time.Duration) ([]instances.Server, error) {
+	servers, err := e.Cloud.Servers(ctx, maxAge)
+	servers = slices.Clone(servers)
+	for n := range servers {
+		e.edit(&servers[n])
+	}
+	return servers, err
+}
+
+// After two 404s for the server of a Node without a provider ID, a fresh list has the last word. The cached list is
+// from before the change, so it still matches the Node with its former server.
+func TestExistence_FinalList(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(w *lifecycle, id string, list *editedList)
+		want   answer
+	}{
+		"lacks the server": {func(w *lifecycle, id string, _ *editedList) { w.cloud.DeleteServer(id) }, gone},
+		"fails": {func(w *lifecycle, id string, _ *editedList) {
+			w.cloud.DeleteServer(id)
+			w.cloud.AddFault(simulator.Fault{Match: getServers, Kind: simulator.FailBefore, Status: http.StatusServiceUnavailable})
+		}, broken},
+		"has two servers with the Node's name": {func(w *lifecycle, id string, _ *editedList) {
+			w.cloud.DeleteServer(id)
+			w.cloud.Boot("n1")
+			w.cloud.Boot("n1")
+		}, alive},
+		"has the server under another name": {func(w *lifecycle, _ string, list *editedList) {
+			list.edit = func(s *instances.Server) { s.Name, s.Hostname = "renamed", "renamed" }
+			w.cloud.AddFault(simulator.Fault{Match: getServer, Kind: simulator.FailBefore, Status: http.StatusNotFound})
+		}, alive},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newLifecycle(t, nil)
+				list := &editedList{Cloud: w.client, edit: func(*instances.Server) {}}
+				w.inst = instances.New(list, w.list, w.writer, w, w.inst.Options)
+				s, node := w.cloud.Boot("n1"), w.node("n1", ready(v1.ConditionUnknown))
+				w.passes(1)
+				tt.change(w, s.ID, list)
+				w.passes(1)
+				if got := w.ask(node); got != tt.want {
+					t.Errorf("at the second 404: %+v, want %+v", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
 // TestExistence_ErrorIsNotGone: every other answer leaves the question open, also
 // when the server really is gone.
 func TestExistence_ErrorIsNotGone(t *testing.T) {
@@ -209,8 +273,8 @@ func TestExistence_ErrorIsNotGone(t *testing.T) {
 				w.cloud.AddFault(simulator.Fault{Match: getServer, Kind: simulator.FailBefore, Status: status})
 				for range 4 {
 					time.Sleep(period)
-					if got := w.ask(node); got != broken {
-						t.Errorf("%+v, want %+v", got, broken)
+					if exists, err := w.inst.InstanceExists(w.ctx, node); !exists || err == nil {
+						t.Errorf("exists = %t, error = %v; want true and an error", exists, err)
 					}
 				}
 				w.cloud.ClearFaults()
@@ -307,6 +371,9 @@ func TestHalfVanish(t *testing.T) {
 		// The operator deletes most of them by hand: the rest is few enough.
 		for _, node := range lost[:35] {
 			w.forget(node)
+		}
+		if got := w.passes(1); got != nil {
+			t.Errorf("removed %v after one 404; the time under the brake must not count", got)
 		}
 		if got := w.passes(4); len(got) != 15 {
 			t.Errorf("%d removed after that, want the remaining 15: %v", len(got), got)

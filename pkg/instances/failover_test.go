@@ -158,6 +158,7 @@ func TestFailover_Conditions(t *testing.T) {
 		"off by default":   func(c *failoverCluster, _ *v1.Node) { c.again() },
 		"powering on":      novaReplaces(`task_state":null`, `task_state":"powering-on"`),
 		"guest runs":       novaReplaces(`power_state":4`, `power_state":1`),
+		"status unknown":   novaReplaces(`"status":"SHUTOFF"`, `"status":"UNKNOWN"`),
 		"no task_state":    novaReplaces("task_state", "hidden"),
 		"no vm_state":      novaReplaces("vm_state", "hidden"),
 		"no power_state":   novaReplaces("power_state", "hidden"),

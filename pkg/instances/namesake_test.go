@@ -13,13 +13,14 @@ func TestNamesake_OtherCluster(t *testing.T) {
 		w := newLifecycle(t, nil)
 		_, first := w.joined("node-1")
 		theirs := w.cloud.Boot("node-3")
+		w.cloud.SetServerStatus(theirs.ID, "SHUTOFF")
 		w.describe(first) // the shared list has theirs now
 		time.Sleep(10 * time.Second)
 
 		ours := w.cloud.Boot("node-3")
 		node := w.node("node-3", systemUUID(ours.ID), tainted)
-		if exists := w.ask(node); !exists.exists {
-			t.Errorf("got %+v before it is initialized", exists)
+		if got := w.ask(node); got != alive {
+			t.Errorf("before it is initialized: got %+v, want %+v", got, alive)
 		}
 		if got, want := w.describe(node).ProviderID, "openstack:///"+ours.ID; got != want {
 			t.Errorf("got %s, want %s; theirs is %s", got, want, theirs.ID)
