@@ -16,10 +16,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"underlay/internal/owner"
+	"underlay/internal/step"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/skip"
+	"underlay/pkg/explain"
+	"underlay/pkg/handover"
+	"underlay/pkg/loadbalancer"
 	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
 	simulator "underlay/sandbox/openstack"
 )
@@ -259,10 +264,37 @@ func TestBalancer_OfAnotherControllerManager(t *testing.T) {
 	}
 }
 
+// dropBalancer stops the cluster and deletes the load balancer of its Service web. The floating IP remains.
+func (c *cluster) dropBalancer() {
+	c.stop()
+	c.cloud.DeleteLoadBalancer(c.balancerID("web"))
+}
+
+// breakPathToPods gives the new cluster's Service web a ready pod that no connection reaches.
+func breakPathToPods(s *handover.State) {
+	s.New.Endpoints["shop/web-1"] = &discovery.EndpointSlice{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Labels: map[string]string{discovery.LabelServiceName: "web"}},
+		Endpoints:  []discovery.Endpoint{{Addresses: []string{"10.244.0.5"}}},
+	}
+	s.Survey = &explain.Survey{Services: []explain.ServiceSurvey{{
+		Service: s.New.Services["shop/web"], Outages: []explain.Hop{{Hop: "pods", State: explain.Broken}},
+	}}}
+}
+
 func TestBalancer_Refusals(t *testing.T) {
 	share := func(w *fixture) {
 		w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web"))
 		w.next.serve("web", 80)
+	}
+	edited := func(edit func(*handover.State)) func(*fixture, *command) {
+		return func(w *fixture, c *command) { w.next.serve("web", 80); c.edit = edit }
+	}
+	// previewing makes the new cluster plan one step. It has no resources, so those in the state are the old cluster's.
+	previewing := func(planned func(*handover.State) step.Step) func(*fixture, *command) {
+		return func(w *fixture, c *command) {
+			w.next.stop()
+			edited(func(s *handover.State) { s.Previews["shop/web"] = loadbalancer.Preview{Steps: []step.Step{planned(s)}} })(w, c)
+		}
 	}
 	for want, prepare := range map[string]func(w *fixture, c *command){
 		"is internal in only one": func(w *fixture, _ *command) { w.next.serve("web", 80, internalKey, "true") },
@@ -309,8 +341,29 @@ func TestBalancer_Refusals(t *testing.T) {
 			w.next.stop()
 			w.cloud.EditLoadBalancer(w.next.balancerID("web"), simulator.Attributes{"tags": []string{"kube_service_blue_shop_web"}, "description": "Kubernetes external service shop/web from cluster blue"})
 		},
-		"missing: [service/shop/api]": func(w *fixture, c *command) { *c = w.only(*c, "service/api") },
-		"is this one":                 func(w *fixture, c *command) { c.from = w.next },
+		"it is shared": func(w *fixture, c *command) { share(w); *c = w.only(*c, "service/web", "service/guest") },
+		"needs tags": edited(func(s *handover.State) {
+			for _, b := range s.Balancers {
+				b.Tags = nil
+			}
+		}),
+		"no preview":                  edited(func(s *handover.State) { s.PreviewErr = errors.New("no preview") }),
+		"would: delete load balancer": previewing(func(s *handover.State) step.Step { return plan.DeleteLoadBalancer{ID: s.Balancers[0].ID} }),
+		"This cluster would":          previewing(func(s *handover.State) step.Step { return plan.DeleteFloatingIP{ID: s.FloatingIPs[0].ID} }),
+		"is broken in this cluster":   edited(breakPathToPods),
+		"run: underlay explain":       func(w *fixture, c *command) { w.old.dropBalancer(); edited(breakPathToPods)(w, c) },
+		"Both clusters need one project": func(w *fixture, _ *command) {
+			w.old.stop()
+			w.cloud.SetLoadBalancerStatus(w.old.balancerID("web"), "PENDING_DELETE")
+		},
+		"would take this back": func(w *fixture, c *command) {
+			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, Description: owner.FloatingIPPrefix + "shop/api from cluster blue"})
+			c.From = []string{"blue"}
+			*c = w.only(*c, "service/api")
+		},
+		"missing: [service/shop/mail]": func(w *fixture, c *command) { w.old.dropBalancer(); *c = w.only(*c, "service/mail") },
+		"missing: [service/shop/api]":  func(w *fixture, c *command) { *c = w.only(*c, "service/api") },
+		"is this one":                  func(w *fixture, c *command) { c.from = w.next },
 	} {
 		t.Run(want, func(t *testing.T) {
 			withWeb(t, "blue", func(w *fixture, _ string) {
@@ -343,11 +396,75 @@ func TestBalancer_InternalStaysInternal(t *testing.T) {
 }
 
 func TestBalancer_ChangedAfterThePlan(t *testing.T) {
-	withWeb(t, "green", func(w *fixture, _ string) {
-		w.next.serve("web", 80)
-		o := w.run(command{from: w.old, between: func() { w.old.serve("guest", 81, "load-balancer-id", w.old.balancerID("web")) }})
-		w.wantWords(o, "has changed since it was read")
-	})
+	const changed = "has changed since it was read"
+	for name, tt := range map[string]struct {
+		after  string // the step that precedes the change
+		change func(w *fixture, id string)
+		want   string
+	}{
+		"another Service shares it": {want: changed, change: func(w *fixture, id string) { w.old.serve("guest", 81, "load-balancer-id", id) }},
+		"it fails":                  {want: "is in ERROR", change: func(w *fixture, id string) { w.old.stop(); w.cloud.SetLoadBalancerStatus(id, "ERROR") }},
+		"another cluster takes it": {after: "wait until it serves", want: changed, change: func(w *fixture, id string) {
+			w.next.stop()
+			w.cloud.EditLoadBalancer(id, simulator.Attributes{"tags": []string{owner.Cluster{UID: otherClusterID}.Tag()}})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWeb(t, "green", func(w *fixture, _ string) {
+				w.next.serve("web", 80)
+				id := w.old.balancerID("web")
+				w.wantWords(w.run(command{from: w.old}.after(tt.after, func() { tt.change(w, id) })), tt.want)
+			})
+		})
+	}
+}
+
+// The floating IP is on the load balancer that moves, and another is on the one that it replaces.
+func TestAddress_OfOthersIsNotMarked(t *testing.T) {
+	for name, description := range map[string]string{
+		"a user's":          "the shop's address",
+		"a third cluster's": owner.Cluster{Name: "red", UID: otherClusterID}.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "web"}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWeb(t, "green", func(w *fixture, _ string) {
+				w.next.serve("web", 80)
+				o := w.run(command{from: w.old, dry: true, edit: func(s *handover.State) {
+					for _, f := range pointers(s.FloatingIPs) {
+						f.Description = description
+					}
+				}})
+				if w.wantWords(o, "take the load balancer"); strings.Contains(o.String(), "mark floating IP") {
+					w.Errorf("got %s", o)
+				}
+			})
+		})
+	}
+}
+
+// The old cluster has an unattached floating IP for the Service, which must not replace the Service's address.
+func TestAddress_OnlyReserved(t *testing.T) {
+	for name, prepare := range map[string]func(*fixture){
+		"a load balancer moves too": func(w *fixture) {
+			kept := owner.Cluster{Name: "blue", UID: w.old.uid}.KeptFloatingIPDescription(owner.Service{Namespace: "shop", Name: "web"})
+			w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, Description: kept})
+			w.next.serve("web", 80)
+		},
+		"the Service requests another": func(w *fixture) {
+			w.old.dropBalancer()
+			w.next.serve("web", 80, "load-balancer-ip", w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID}).Address)
+		},
+		"the Service is internal": func(w *fixture) { w.old.dropBalancer(); w.next.serve("web", 80, internalKey, "true") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withWeb(t, "green", func(w *fixture, _ string) {
+				prepare(w)
+				o := w.run(command{from: w.old, dry: true})
+				if w.wantWords(o, "serves nothing yet"); strings.Contains(o.String(), "with load-balancer-ip") {
+					w.Errorf("got %s", o)
+				}
+			})
+		})
+	}
 }
 
 func TestBalancer_GuestKeepsFormerID(t *testing.T) {

@@ -244,6 +244,24 @@ type command struct {
 	dry       bool
 	killAfter int
 	between   func()
+	// edit changes the observed state before the plan, for cases that are hard to simulate.
+	edit func(*handover.State)
+	// afterStep runs after each step.
+	afterStep func(handover.Step)
+}
+
+// after makes the command call change after the step whose text has this prefix or, if the prefix is "", after the plan.
+func (c command) after(prefix string, change func()) command {
+	if prefix == "" {
+		c.between = change
+		return c
+	}
+	c.afterStep = func(s handover.Step) {
+		if strings.HasPrefix(s.String(), prefix) {
+			change()
+		}
+	}
+	return c
 }
 
 // outcome is a plan, and what became of it.
@@ -279,6 +297,9 @@ func (fx *fixture) run(c command) outcome {
 	if err != nil {
 		return outcome{err: err}
 	}
+	if c.edit != nil {
+		c.edit(state)
+	}
 	o := outcome{Moves: handover.Plan(state, &c.Request)}
 	if p.writes > 0 {
 		fx.Errorf("the plan made %d writes", p.writes)
@@ -287,7 +308,11 @@ func (fx *fixture) run(c command) outcome {
 		c.between()
 	}
 	if !c.dry {
-		o.err = errors.Join(clients.Apply(ctx, o.All, func(*handover.Move, handover.Step, error) {})...)
+		o.err = errors.Join(clients.Apply(ctx, o.All, func(_ *handover.Move, s handover.Step, _ error) {
+			if c.afterStep != nil {
+				c.afterStep(s)
+			}
+		})...)
 	}
 	o.writes = p.writes
 	return o

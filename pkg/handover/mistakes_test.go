@@ -95,6 +95,9 @@ func TestReplacedAddress_StillServesItsOwner(t *testing.T) {
 		w.next.serve("web", 80, "load-balancer-id", w.next.balancerID("api"))
 		address := w.next.address("api")
 		w.move(command{from: w.old}, address)
+		if slices.ContainsFunc(w.cloud.FloatingIPs(), func(f simulator.FloatingIPState) bool { return strings.Contains(f.Description, "(replaced)") }) {
+			w.Errorf("an address in use is marked as replaced: %+v", w.cloud.FloatingIPs())
+		}
 		w.cloud.DeleteLoadBalancer(w.next.balancerID("api"))
 		pass(3 * time.Minute)
 		w.next.wantServed("api", address)

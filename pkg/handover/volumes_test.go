@@ -2,6 +2,7 @@ package handover_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 
 	"underlay/internal/cloud"
 	"underlay/internal/testing/kubetest"
@@ -297,10 +300,33 @@ func TestVolume_ModesWithoutTheOldCluster(t *testing.T) {
 	})
 }
 
+// otherClusterID is the ID of a cluster that is neither the old nor the new one.
+const otherClusterID = "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13"
+
+func (fx *fixture) setMetadata(volume, key, value string) {
+	store := storage.New(fx.client(fx.cloud.Transport()).Session(), storage.Options{})
+	fx.check(store.SetMetadata(fx.Context(), volume, map[string]string{key: value}))
+}
+
+// beginDeletingClaim deletes a claim that a finalizer keeps.
+func (c *cluster) beginDeletingClaim(name string) {
+	kubetest.Update(c.T, c.kube.CoreV1().PersistentVolumeClaims("shop"), name, func(pvc *v1.PersistentVolumeClaim) {
+		pvc.Finalizers = []string{"kubernetes.io/pvc-protection"}
+	})
+	c.dropClaim(name)
+}
+
 func TestVolume_Refusals(t *testing.T) {
 	pending := func(size string, mode v1.PersistentVolumeAccessMode) func(*fixture, string, *command) {
 		return func(w *fixture, _ string, _ *command) {
 			kubetest.Create(w.T, w.next.kube.CoreV1().PersistentVolumeClaims("shop"), claim("data", size, mode))
+		}
+	}
+	pendingWith := func(change func(*v1.PersistentVolumeClaim)) func(*fixture, string, *command) {
+		return func(w *fixture, _ string, _ *command) {
+			pvc := claim("data", "1Gi", v1.ReadWriteOncePod)
+			change(pvc)
+			kubetest.Create(w.T, w.next.kube.CoreV1().PersistentVolumeClaims("shop"), pvc)
 		}
 	}
 	for want, prepare := range map[string]func(w *fixture, volume string, c *command){
@@ -330,6 +356,43 @@ func TestVolume_Refusals(t *testing.T) {
 			w.earlier("logs")
 			*c = w.only(from("blue"), "pvc/logs")
 		},
+		"is deleting it": func(w *fixture, _ string, _ *command) { w.old.beginDeletingClaim("data") },
+		"the old cluster is deleting": func(w *fixture, _ string, _ *command) {
+			_, pv := w.old.claimed("data")
+			volumes := w.old.kube.CoreV1().PersistentVolumes()
+			kubetest.Update(w.T, volumes, pv.Name, func(pv *v1.PersistentVolume) { pv.Finalizers = []string{"kubernetes.io/pv-protection"} })
+			w.check(volumes.Delete(w.Context(), pv.Name, metav1.DeleteOptions{}))
+		},
+		"still deleting its PVC": func(w *fixture, volume string, c *command) {
+			pending("1Gi", v1.ReadWriteOncePod)(w, volume, c)
+			w.next.beginDeletingClaim("data")
+		},
+		"is getting a new volume": pendingWith(func(pvc *v1.PersistentVolumeClaim) {
+			pvc.Annotations = map[string]string{"volume.kubernetes.io/storage-provisioner": block.DriverName}
+		}),
+		"has volumeMode Block": pendingWith(func(pvc *v1.PersistentVolumeClaim) { pvc.Spec.VolumeMode = new(v1.PersistentVolumeBlock) }),
+		"pod cache-0": func(w *fixture, _ string, c *command) {
+			w.old.provision("cache-0-scratch", xfs)
+			kubetest.Create(w.T, w.old.kube.CoreV1().Pods("shop"), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "cache-0"}, Spec: v1.PodSpec{
+				Volumes: []v1.Volume{{Name: "scratch", VolumeSource: v1.VolumeSource{Ephemeral: &v1.EphemeralVolumeSource{}}}},
+			}})
+			*c = w.only(*c, "pvc/cache-0-scratch")
+		},
+		"read the old cluster": func(w *fixture, _ string, _ *command) {
+			w.old.kube.PrependReactor("list", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+				return true, nil, apierrors.NewForbidden(v1.Resource("pods"), "", errors.New("no right"))
+			})
+		},
+		"of the old cluster, or of another with its name, still exists": func(w *fixture, volume string, c *command) {
+			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume)
+			w.earlier("logs")
+			*c = w.only(from("blue"), "pvc/logs")
+			c.edit = func(s *handover.State) { s.Ports = nil }
+		},
+		"more than one cluster is named blue": func(w *fixture, _ string, c *command) {
+			w.setMetadata(w.earlier("logs"), block.MetadataClusterID, otherClusterID)
+			*c = from("blue", w.old.uid)
+		},
 		"is still attached to server": func(w *fixture, volume string, c *command) {
 			c.between = func() { w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume) }
 		},
@@ -339,6 +402,103 @@ func TestVolume_Refusals(t *testing.T) {
 				c := command{from: w.old}
 				prepare(w, volume, &c)
 				w.refuse(c, want)
+			})
+		})
+	}
+}
+
+func TestVolume_NotSelected(t *testing.T) {
+	for name, prepare := range map[string]func(w *fixture, c *command){
+		"in another namespace": func(_ *fixture, c *command) { c.Namespace = "mail" },
+		"released, and another PVC has the name": func(w *fixture, c *command) {
+			w.old.retainAndRelease("data")
+			kubetest.Create(w.T, w.old.kube.CoreV1().PersistentVolumeClaims("shop"), claim("data", "1Gi", v1.ReadWriteOnce))
+			*c = w.only(*c, "pvc/data")
+		},
+		"with the old name and the new cluster's ID": func(w *fixture, c *command) {
+			w.setMetadata(w.earlier("logs"), block.MetadataClusterID, w.next.uid)
+			*c = w.only(from("blue"), "pvc/logs")
+		},
+		"with the name of a reachable cluster that does not use it": func(w *fixture, c *command) {
+			w.earlier("logs")
+			c.From = []string{"blue"}
+			*c = w.only(*c, "pvc/logs")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withData(t, func(w *fixture, _ string) {
+				c := command{from: w.old}
+				prepare(w, &c)
+				if o := w.run(c); o.err != nil || len(o.All) > 0 {
+					w.Errorf("got %s, want no move", o)
+				}
+			})
+		})
+	}
+}
+
+func TestVolume_ChangedAfterThePlan(t *testing.T) {
+	const changed, marked = "has changed since it was read", "mark the volume"
+	giveAway := func(w *fixture, volume string) { w.setMetadata(volume, block.MetadataHolder, "pv-"+volume+"-other") }
+	for name, tt := range map[string]struct {
+		lost   bool
+		after  string // the step that precedes the change
+		change func(w *fixture, volume string)
+		want   string
+		writes int
+	}{
+		"another cluster takes it":              {lost: true, change: giveAway, want: changed},
+		"another cluster takes it after a mark": {after: marked, change: giveAway, want: changed, writes: 2},
+		"it is attached after the mark": {after: marked, want: "still attached", writes: 2, change: func(w *fixture, volume string) {
+			w.cloud.AttachVolumeOutOfBand(w.old.servers[0].ID, volume)
+		}},
+		"another handover unbinds it": {want: changed, change: func(w *fixture, _ string) {
+			w.run(command{from: w.old, to: w.newCluster("red"), killAfter: 1})
+		}},
+		"its PersistentVolume is released": {want: changed, change: func(w *fixture, _ string) { w.old.retainAndRelease("data") }},
+		"its PersistentVolume is recreated": {want: changed, change: func(w *fixture, _ string) {
+			_, pv := w.old.claimed("data")
+			kubetest.Recreate(w.T, w.old.kube.CoreV1().PersistentVolumes(), pv.Name, func(pv *v1.PersistentVolume) { pv.UID = "another" })
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withData(t, func(w *fixture, volume string) {
+				c := command{from: w.old}
+				if tt.lost {
+					c = from("blue")
+				}
+				o := w.run(c.after(tt.after, func() { tt.change(w, volume) }))
+				if w.wantWords(o, tt.want); o.writes != tt.writes {
+					w.Errorf("got %d writes, want %d: %s", o.writes, tt.writes, o)
+				}
+			})
+		})
+	}
+}
+
+// The node plugin never formats a volume whose context has an origin.
+func TestVolume_OriginPreventsFormatting(t *testing.T) {
+	for name, tt := range map[string]struct {
+		edit func(*block.Volume)
+		want string
+	}{
+		"created empty":   {func(*block.Volume) {}, ""},
+		"from a snapshot": {func(v *block.Volume) { v.SourceSnapshotID = "daily" }, block.OriginVolume},
+		"encrypted":       {func(v *block.Volume) { v.Encrypted = true }, block.OriginVolume},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withData(t, func(w *fixture, _ string) {
+				w.earlier("logs")
+				c := w.only(from("blue"), "pvc/logs")
+				c.edit = func(s *handover.State) {
+					for _, v := range pointers(s.Volumes) {
+						tt.edit(v)
+					}
+				}
+				w.move(c)
+				if _, pv := w.next.claimed("logs"); pv.Spec.CSI.VolumeAttributes[block.ContextOrigin] != tt.want {
+					w.Errorf("got the context %v, want the origin %q", pv.Spec.CSI.VolumeAttributes, tt.want)
+				}
 			})
 		})
 	}

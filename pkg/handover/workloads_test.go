@@ -63,6 +63,11 @@ func TestService_StaysWithItsVolumes(t *testing.T) {
 		"a released volume": func(w *fixture, _ *command) { w.old.retainAndRelease("data"); w.old.declareDatabase() },
 		"a lost cluster":    func(w *fixture, c *command) { faster(w); w.old.lose(); *c = from(w.old.uid, "blue") },
 		"only its ID":       func(w *fixture, c *command) { faster(w); w.old.lose(); *c = from(w.old.uid) },
+		"its PVC was deleted after the move": func(w *fixture, c *command) {
+			w.move(w.only(*c, "pvc/data"))
+			w.next.retainAndRelease("data")
+			w.next.declareDatabase()
+		},
 		"an idle address": func(w *fixture, _ *command) {
 			faster(w)
 			w.old.stop()
@@ -159,7 +164,7 @@ func TestVolume_OfLostClusterByID(t *testing.T) {
 				store := storage.New(w.client(w.cloud.Transport()).Session(), storage.Options{})
 				w.check(store.SetMetadata(w.Context(), volume, map[string]string{block.MetadataClusterID: w.old.uid}))
 				w.cloud.AddVolume(simulator.VolumeSpec{Metadata: map[string]string{
-					block.MetadataCluster: "blue", block.MetadataClusterID: "7c1f3a52-9d0e-4b6a-8f11-2a4c6e8b0d13",
+					block.MetadataCluster: "blue", block.MetadataClusterID: otherClusterID,
 					"csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": "data",
 				}})
 				w.old.lose()
