@@ -154,7 +154,9 @@ func (f *claimFacts) unschedulable(excludesNodes bool) string {
 		c := podCondition(p, v1.PodScheduled)
 		inOtherZone := zoneConflict.MatchString(c.Message) && (excludesNodes || len(snapshot.ClaimsOf(p)) == 1)
 		notProvided := noStorage.MatchString(c.Message) && !f.bound()
-		if c.Status == v1.ConditionFalse && (inOtherZone || notProvided || strings.Contains(c.Message, "max volume count")) {
+		nodesAreFull := strings.Contains(c.Message, "max volume count")
+		becauseOfVolume := inOtherZone || notProvided || nodesAreFull
+		if c.Status == v1.ConditionFalse && becauseOfVolume {
 			return c.Message
 		}
 	}

@@ -153,8 +153,11 @@ func (f *claimFacts) checkServer() Hop {
 // create the VolumeAttachment again.
 func (f *claimFacts) releaseFromRemovedNode(name string) []text.Command {
 	fix := []text.Command{"kubectl get volumeattachments"}
-	switch a, v := f.requestFor(name), f.volume.Value; {
-	case a == nil || a.DeletionTimestamp != nil || v == nil || len(v.Attachments) > 0 || f.pods.Err != nil:
+	a, v := f.requestFor(name), f.volume.Value
+	deletable := a != nil && a.DeletionTimestamp == nil
+	detachedInCinder := v != nil && len(v.Attachments) == 0
+	switch {
+	case !deletable || !detachedInCinder || f.pods.Err != nil:
 		return fix
 	case f.podOn(name) != nil:
 		return append(fix, "# Kubernetes removes the pods of the node within a minute. Then run explain again")

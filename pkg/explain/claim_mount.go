@@ -30,7 +30,9 @@ func (f *claimFacts) mountHop() Hop {
 	attached := f.attachment.Value != nil && f.attachment.Value.Status.Attached
 	holder := f.podOn(f.node())
 	away := first(starting, func(p *v1.Pod) bool { return p.Spec.NodeName != f.node() })
-	if v := f.volume.Value; holder != nil && away != nil && attached && v != nil && !v.Multiattach { // Kubernetes says so in one event, which expires
+	podsOnTwoNodes := holder != nil && away != nil
+	onlyOneServer := f.volume.Value != nil && !f.volume.Value.Multiattach
+	if podsOnTwoNodes && attached && onlyOneServer { // Kubernetes says so in one event, which expires
 		if f.checkServer().State == Broken { // the first pod is only left over
 			return affected(hopMount, "waiting for the volume: "+podNames(starting), "")
 		}
@@ -114,7 +116,8 @@ func (f *claimFacts) namesOtherVolume(p *v1.Pod, message string) bool {
 	}
 	listed := unmountedVolumes.FindStringSubmatch(message)
 	return listed != nil && !slices.ContainsFunc(p.Spec.Volumes, func(v v1.Volume) bool {
-		isClaim := v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == f.name || v.Ephemeral != nil && p.Name+"-"+v.Name == f.name
-		return isClaim && slices.Contains(strings.Fields(listed[1]), v.Name)
+		namesClaim := v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == f.name
+		generatesClaim := v.Ephemeral != nil && p.Name+"-"+v.Name == f.name
+		return (namesClaim || generatesClaim) && slices.Contains(strings.Fields(listed[1]), v.Name)
 	})
 }

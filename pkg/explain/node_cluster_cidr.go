@@ -22,9 +22,11 @@ const causeRulesForPlugin = "Without a tunnel, the nodes' security groups must a
 // usesClusterCIDR reports whether the pods of a node may have any address of the cluster CIDRs. Without
 // allow-cluster-cidr, that holds for a node that works without a pod CIDR.
 func (f *nodeFacts) usesClusterCIDR(node *v1.Node) bool {
-	route := f.config.Route
-	if route.AllowClusterCIDR || !route.AddressPairsOnly || route.OnLink || len(podCIDRs(node)) > 0 {
-		return route.AllowClusterCIDR
+	if f.config.Route.AllowClusterCIDR {
+		return true
+	}
+	if !f.pluginRoutes() || len(podCIDRs(node)) > 0 {
+		return false
 	}
 	waitsForPodCIDR := slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
 		return c.Type == v1.NodeNetworkUnavailable && c.Status == v1.ConditionTrue && c.Reason == "NoRouteCreated"

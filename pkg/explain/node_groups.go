@@ -140,17 +140,24 @@ func (f *nodeFacts) nodeToNode(self, other *peer, direction string) Hop {
 	own := f.filters[self.port.ID]
 	between := neutron.Flow{Direction: direction, Remote: other.address, RemoteGroups: other.port.SecurityGroupIDs}
 	v, failed, _ := own.CheckAll(between)
-	switch {
-	case v == neutron.Admitted:
+	if v == neutron.Admitted {
 		return Hop{}
+	}
+	mayTunnel := !f.routed() && own.MayTunnel(between)
+	switch {
 	case v == neutron.Unseen:
 		return unchecked(hopGroups, unseenGroups)
-	case !f.routed() && own.MayTunnel(between) && (f.usesClusterCIDR(other.node) || f.config.Route.AddressPairsOnly && f.hasClusterPair(other.port)):
+	case mayTunnel && f.sendsFromClusterCIDR(other):
 		return pluginRuleHop(f.refusal(hopGroups, self, failed, other.subnet, causeNodesIn))
-	case !f.routed() && own.MayTunnel(between):
+	case mayTunnel:
 		return unchecked(hopGroups, "only some ports are open between the nodes, and the ports that the network plugin needs are unknown")
 	}
 	return f.refusal(hopGroups, self, failed, other.subnet, causeNodesIn).degradedIf(f.routed() && !f.bare[self.port.ID])
+}
+
+// sendsFromClusterCIDR reports whether a node is set up to send from any address of the cluster CIDRs, without a tunnel.
+func (f *nodeFacts) sendsFromClusterCIDR(p *peer) bool {
+	return f.usesClusterCIDR(p.node) || f.config.Route.AddressPairsOnly && f.hasClusterPair(p.port)
 }
 
 // podsToNode is nodeToNode for the pods of the other node.

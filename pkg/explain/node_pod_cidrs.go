@@ -126,7 +126,7 @@ func (f *nodeFacts) strayPods(all []podAddress) []podAddress {
 // security groups of an address outside the cluster CIDRs are checked here, because no other hop does.
 func (f *nodeFacts) passesWithoutRoute(address netip.Prefix) bool {
 	_, port := f.nextHop(address)
-	if !f.config.Route.AddressPairsOnly || f.config.Route.OnLink || port == nil || !port.Carries(address) {
+	if !f.pluginRoutes() || port == nil || !port.Carries(address) {
 		return false
 	}
 	filter := f.filters[port.ID]

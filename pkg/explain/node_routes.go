@@ -21,6 +21,11 @@ const defaultRouteLimit = 30
 // routed reports whether the packets for pods cross a router.
 func (f *nodeFacts) routed() bool { return f.config.Route.Present && !f.config.Route.AddressPairsOnly }
 
+// pluginRoutes reports whether the network plugin routes between the nodes, so that neither the router nor on-link routes do.
+func (f *nodeFacts) pluginRoutes() bool {
+	return f.config.Route.AddressPairsOnly && !f.config.Route.OnLink
+}
+
 // router returns the one that has a route for the node's pods, else for those of another node, else the first, or nil.
 func (f *nodeFacts) router() *neutron.RouterState {
 	all := f.routers.Value
