@@ -91,6 +91,7 @@ func (c *cinder) services() []*service {
 	c.registerBackups(table)
 	c.registerGroups(table)
 	c.registerGroupSnapshots(table)
+	c.registerTransfers(table)
 	routes := compile(table)
 	created := func(kind, name string, project bool) *service {
 		return &service{

@@ -194,12 +194,27 @@ func (c *cinder) resetStatus(r *request, v *cinderVolume, raw json.RawMessage) (
 	if err := json.Unmarshal(raw, &wanted); err != nil {
 		return nil, errCinderBody
 	}
-	if wanted.Attached != "" {
-		return nil, cinderErrorf(http.StatusNotImplemented, "The simulated OpenStack does not support the attribute \"attach_status\" of os-reset_status.")
+	attachments := c.attachmentsOf(v)
+	switch {
+	case !slices.Contains([]string{"", "attached", "detached"}, wanted.Attached):
+		return nil, badCinderField("attach_status", wanted.Attached+" is not one of ['attached', 'detached']")
+	case wanted.Status == cinderInUse && len(attachments) == 0:
+		return nil, cinderErrorf(http.StatusBadRequest, "Cannot reset-state to in-use because volume does not have any attachments.")
 	}
 	if wanted.Status != "" {
 		c.forgetWork(v)
 		c.transitionTo(v, wanted.Status)
+		connected := slices.ContainsFunc(attachments, func(a *cinderAttachment) bool { return !a.attachedAt.IsZero() })
+		v.markedDetached = wanted.Status == cinderInUse && !connected
+	}
+	switch wanted.Attached {
+	case "attached":
+		v.markedDetached = false
+	case "detached": // changes only the database, so Nova keeps its record of each attachment
+		v.markedDetached = v.Status == cinderInUse
+		for _, a := range attachments {
+			c.release(a)
+		}
 	}
 	switch wanted.Migration {
 	case "":
@@ -239,7 +254,7 @@ func (c *cinder) unreserve(_ *request, v *cinderVolume, _ json.RawMessage) (any,
 
 // beginDetaching marks a volume in use as one that is let go of.
 func (c *cinder) beginDetaching(v *cinderVolume) error {
-	if v.Status != cinderInUse {
+	if v.Status != cinderInUse || v.markedDetached {
 		return invalidVolume("Unable to detach volume. Volume status must be 'in-use' and attach_status must be 'attached' to detach.")
 	}
 	c.transitionTo(v, cinderDetaching)

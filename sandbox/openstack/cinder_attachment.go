@@ -125,7 +125,7 @@ func (c *cinder) connect(a *cinderAttachment, connector map[string]any) {
 
 // complete is attachment_complete: the volume is in use.
 func (c *cinder) complete(a *cinderAttachment) {
-	a.Status, a.attachedAt = cinderAttached, c.now()
+	a.Status, a.attachedAt, a.volume.markedDetached = cinderAttached, c.now(), false
 	c.transitionTo(a.volume, cinderInUse)
 }
 

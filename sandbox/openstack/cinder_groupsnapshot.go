@@ -22,6 +22,7 @@ func (c *cinder) registerGroupSnapshots(t routeTable) {
 		return map[string]any{"group_snapshot": c.groupSnapshotDetail(r, n)}, nil
 	}))
 	c.on(t, "DELETE /group_snapshots/{id}", 14, http.StatusAccepted, c.oneGroupSnapshot(c.deleteGroupSnapshot))
+	c.on(t, "POST /group_snapshots/{id}/action", 19, http.StatusAccepted, c.oneGroupSnapshot(c.resetGroupSnapshot))
 }
 
 func (c *cinder) oneGroupSnapshot(run func(r *request, n *cinderGroupSnapshot) (any, error)) cinderOperation {
@@ -134,6 +135,22 @@ func (c *cinder) deleteGroupSnapshot(_ *request, n *cinderGroupSnapshot) (any, e
 		c.transitionTo(part, cinderDeleting)
 	}
 	c.later(n, c.pace.Snapshot, func() { c.dropGroupSnapshot(n) })
+	return accepted(nil)
+}
+
+// resetGroupSnapshot is an admin's. It leaves the parts as they are (cinder/group/api.py, reset_group_snapshot_status).
+func (c *cinder) resetGroupSnapshot(r *request, n *cinderGroupSnapshot) (any, error) {
+	var wanted struct {
+		Status string `json:"status"`
+	}
+	if err := r.decode("reset_status", &wanted); err != nil || wanted.Status == "" {
+		return nil, badCinderField("reset_status", "'status' is a required property")
+	}
+	if !r.Token.Admin {
+		return nil, cinderPolicy("group:reset_group_snapshot_status")
+	}
+	c.forgetWork(n)
+	c.transitionTo(n, wanted.Status)
 	return accepted(nil)
 }
 

@@ -124,6 +124,10 @@ type cinderVolume struct {
 	content string
 	// truncated: the file of the volume is shorter than its size.
 	truncated bool
+	// markedDetached: attach_status is "detached", although an administrator has reset the status to in-use.
+	markedDetached bool
+	// transferID is the ID of the transfer that the volume awaits, or "".
+	transferID string
 }
 
 // cinderAttachment ties a volume to a server. Its status is "reserved",

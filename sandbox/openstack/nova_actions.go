@@ -53,6 +53,8 @@ func (n *nova) act(r *request, s *server) response {
 			return response{Status: http.StatusAccepted}
 		case "os-resetState":
 			return n.reset(r, s, raw)
+		case "evacuate":
+			return n.evacuate(r, s, raw)
 		}
 		known, ok := actions[name]
 		switch {
@@ -94,7 +96,7 @@ func (n *nova) rebooted(s *server, raw json.RawMessage) {
 
 // unsimulatedActions are the actions that only a real server has.
 var unsimulatedActions = []string{
-	"addFixedIp", "removeFixedIp", "changePassword", "confirmResize", "createBackup", "createImage", "evacuate", "migrate",
+	"addFixedIp", "removeFixedIp", "changePassword", "confirmResize", "createBackup", "createImage", "migrate",
 	"os-getConsoleOutput", "os-migrateLive", "rebuild", "resetNetwork", "resize", "revertResize", "injectNetworkInfo",
 }
 

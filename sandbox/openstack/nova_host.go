@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"encoding/json"
 	"net/http"
 	"slices"
 	"time"
@@ -20,8 +21,8 @@ type hostOutage struct {
 //
 //   - The server keeps its status, and its host_status is UNKNOWN.
 //   - Nova refuses a detachment with 409. An attachment fails with 500, because the host does not respond.
-//   - A request to stop the server is accepted, and ends only when the service is back. Other actions that need the
-//     host are not simulated.
+//   - A request to stop the server is accepted, and ends only when the service is back. An administrator can
+//     evacuate the server. Other actions that need the host are not simulated.
 //   - A deletion removes the server from the database and frees its volumes. GuestHasDisk remains true for them until
 //     the service is back.
 func (c *Cloud) SetComputeServiceDown(serverID string, down bool) {
@@ -68,6 +69,29 @@ func (s *server) moveWithoutHost(a action) response {
 	}
 	s.outage.stopping, s.Updated = true, time.Now()
 	return response{Status: http.StatusAccepted}
+}
+
+// evacuate moves a server with its ports and volumes to a working host. Since microversion 2.95 it leaves the server
+// stopped (nova/api/openstack/compute/evacuate.py).
+func (n *nova) evacuate(r *request, s *server, raw json.RawMessage) response {
+	switch vm := states[s.status()].vm; {
+	case !isEmptyValue(raw):
+		return actionNotSimulated("evacuate with arguments")
+	case !r.Token.Admin:
+		return novaError(http.StatusForbidden, "Policy doesn't allow os_compute_api:os-evacuate to be performed.")
+	case !slices.Contains([]string{"active", "stopped", "error"}, vm):
+		return novaError(http.StatusConflict, "Cannot 'evacuate' instance "+s.ID+" while it is in vm_state "+vm)
+	case s.outage == nil:
+		return novaError(http.StatusBadRequest, "Compute service of "+s.Host+" is still in use.")
+	}
+	status := "ACTIVE"
+	if r.since(95) || s.status() == "SHUTOFF" {
+		status = "SHUTOFF"
+	}
+	s.outage, s.hostStatus, s.volumesBusyUntil = nil, "", time.Time{}
+	s.Host += "-spare"
+	n.setStatus(s, status)
+	return response{Status: http.StatusOK}
 }
 
 // hostTimeout is the response to a call that waits for a compute host that is down (nova/api/openstack/wsgi.py,
