@@ -83,7 +83,8 @@ func LeaveGroup(groupID, volumeID string) Remedy {
 
 // StopPods is for a change that Cinder makes only to a detached volume.
 func StopPods() Remedy {
-	return remedy(0, "stop the Pods that use the PVC until the operation finishes, for example with `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
+	return remedy(0, "stop the Pods that use the PVC until the operation finishes; if their StatefulSet has whenScaled: Delete, first change that to Retain, "+
+		"or Kubernetes deletes the PVC; then run, for example, `kubectl -n NAMESPACE scale statefulset NAME --replicas=0`")
 }
 
 // ChangeClass is for a retype that Cinder has given up.
@@ -91,19 +92,22 @@ func ChangeClass() Remedy {
 	return remedy(0, "give the PVC another volumeAttributesClassName: `kubectl -n NAMESPACE edit pvc NAME`")
 }
 
+// movePod moves a Pod that cannot start. It ends the cordon, because the node still works for other Pods.
+const movePod = "run `kubectl cordon NODE`, delete the Pod, and when it runs on another node, run `kubectl uncordon NODE`"
+
 // NovaRefuses is for an attachment that Nova rejects as invalid, as between availability zones.
 func NovaRefuses() Remedy {
-	return remedy(0, "run the Pod on a node that can attach the volume: `kubectl cordon NODE`, then delete the Pod")
+	return remedy(0, "to use a node that can attach the volume, %s", movePod)
 }
 
 // AttachFails is for an attachment that Nova gives up or does not answer, again and again.
 func AttachFails(serverID string) Remedy {
-	return remedy(repeatedly, "send your OpenStack administrator the output of `openstack server event list %s`; to use another node, run `kubectl cordon NODE` and delete the Pod", serverID)
+	return remedy(repeatedly, "send your OpenStack administrator the output of `openstack server event list %s`; to use another node, %s", serverID, movePod)
 }
 
 // ServerFull is for a server that takes no more disks.
 func ServerFull(serverID string) Remedy {
-	return remedy(briefly, "set node-volume-attach-limit to what `openstack server volume list %s` shows; to use another node now, run `kubectl cordon NODE` and delete the Pod", serverID)
+	return remedy(briefly, "set node-volume-attach-limit to what `openstack server volume list %s` shows; to use another node now, %s", serverID, movePod)
 }
 
 // DetachRefused is for a detachment that Nova refuses although neither server nor volume shows a reason.

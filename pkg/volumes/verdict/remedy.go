@@ -161,8 +161,8 @@ func OfServer(s block.Server) Remedy {
 		return remedy(0, "run `openstack server resume %s`", s.ID)
 	case s.Status == block.ServerRescue:
 		return remedy(0, "run `openstack server unrescue %s`", s.ID)
-	case s.Status == block.ServerError:
-		return remedy(0, "run `openstack server reboot --hard %s`; if that fails, deleting it frees its volumes, but %s", s.ID, hypervisor.DeletionWarning)
+	case s.Status == block.ServerError: // the guest may still run, for example after a failed migration
+		return remedy(0, "drain the node if it is still Ready, and run `openstack server reboot --hard %s`; if that fails, deleting it frees its volumes, but %s", s.ID, hypervisor.DeletionWarning)
 	case s.Status == block.ServerBuild:
 		return remedy(2*slowly, "if Nova is no longer building the server, send your OpenStack administrator the output of `openstack server event list %s`", s.ID)
 	case s.TaskState == "powering-off": // Nova accepts a request to stop a server whose hypervisor is down
@@ -196,8 +196,9 @@ func ofCopy(kind, id string, status block.SnapshotStatus, sizeGiB int64) Remedy 
 	switch status {
 	case block.SnapshotGone, block.SnapshotAvailable:
 		return Remedy{}
-	case block.SnapshotError:
-		return remedy(0, "delete its VolumeSnapshot with `kubectl -n NAMESPACE delete volumesnapshot NAME`, and use another one")
+	case block.SnapshotError: // the snapshot controller keeps a VolumeSnapshot while a PVC is being restored from it
+		return remedy(0, "delete any Pending PVC that has its VolumeSnapshot as data source, run `kubectl -n NAMESPACE delete volumesnapshot NAME`, "+
+			"and restore from another VolumeSnapshot")
 	case block.SnapshotErrorDeleting:
 		return remedy(0, "your OpenStack administrator can remove the cause and run `%s error %s`", set, id)
 	case block.SnapshotBackingUp, block.SnapshotRestoring:
