@@ -10,7 +10,8 @@ import (
 func hypervisorDownHop(evidence string, s *instances.Server) Hop {
 	return broken(hopServer, evidence+", but its hypervisor is down",
 		"Nova cannot reach the hypervisor, so it cannot stop the server, or attach or detach volumes. The server may still be running. To recover, "+hypervisor.Advice(s.ID)+".",
-		"# your OpenStack administrator can run this after the host is powered off:", text.Commandf("openstack server evacuate %s", s.ID))
+		"# your OpenStack administrator can run this after the host is powered off:", text.Commandf("openstack server evacuate %s", s.ID),
+		"# that rebuilds a local root disk from the image. Since OpenStack 2023.1 it leaves the server stopped, so run explain again")
 }
 
 // hiddenHypervisorNote returns a sentence, after a space, for a silent node whose server Nova shows as running. It returns

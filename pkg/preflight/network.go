@@ -59,7 +59,9 @@ func (p *project) extensions() Result {
 			"# ask your OpenStack administrator for it, or let the network plugin route: address-pairs-only=true in [Route]")
 	case !has.AddressPairs:
 		return result(Warning, "Neutron lacks allowed-address-pairs, so ports with port security drop the packets of pods",
-			"# turn port security off on the port of each node:", "# openstack port set --no-security-group --disable-port-security PORT")
+			"# turn port security off on the port of each node. The node then accepts all traffic, and rules with its group",
+			"# as remote group no longer match it, so first allow the nodes by their subnet wherever such a rule admits them:",
+			"# openstack port set --no-security-group --disable-port-security PORT")
 	case p.needsRouter():
 		return result(OK, "extraroute, allowed-address-pairs")
 	}
