@@ -1,0 +1,184 @@
+package advice
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"math/big"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/owner"
+	"underlay/internal/telemetry"
+	"underlay/internal/testing/kubetest"
+	"underlay/pkg/loadbalancer"
+	"underlay/pkg/loadbalancer/spec"
+	simulator "underlay/sandbox/openstack"
+)
+
+var (
+	thisCluster = owner.Cluster{Name: clusterName, UID: clusterID}
+	// lostCluster no longer exists.
+	lostCluster = owner.Cluster{Name: "green", UID: "7d1f3c52-9a4e-4a43-8a43-f0c4f2b0a222"}
+	apiService  = owner.Service{Namespace: namespace, Name: "api"}
+)
+
+// balancerRows are for the events about Services, and for what explain prints about them.
+var balancerRows = []row{
+	{name: "floating IP that stays after its Service", steps: []string{"floating ip delete"}, create: func(w *world) problem {
+		w.startManager()
+		address := w.keptFloatingIP(thisCluster)
+		w.expose("api", func(s *v1.Service) { s.Spec.LoadBalancerIP = address })
+		w.await("api is served", func() bool { return w.serves("api", 80) })
+		w.must(w.api.CoreV1().Services(namespace).Delete(w.t.Context(), "api", metav1.DeleteOptions{}))
+		return problem{message: w.event("FloatingIPKept"), ended: func() bool { return w.floatingIP(address).ID == "" }, noChoice: true}
+	}},
+	{name: "floating IP on a load balancer of a lost cluster", steps: []string{"floating ip unset --port"}, create: func(w *world) problem {
+		name := lostCluster.BalancerName(apiService)
+		b := w.cloud.AddLoadBalancer(simulator.Attributes{
+			"name": name, "description": lostCluster.BalancerDescription(apiService), "tags": []string{name, lostCluster.Tag()}, "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0],
+		})
+		address := w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: b.VIPPortID, Description: lostCluster.FloatingIPDescription(apiService)}).Address
+		w.startManager()
+		w.expose("api", func(s *v1.Service) { s.Spec.LoadBalancerIP = address })
+		condition := func() string {
+			conditions := kubetest.Get(w.t, w.api.CoreV1().Services(namespace), "api").Status.Conditions
+			if ready := meta.FindStatusCondition(conditions, loadbalancer.ConditionReady); ready != nil {
+				return ready.Message
+			}
+			return ""
+		}
+		w.pass(tick)
+		return problem{message: condition, ended: func() bool { return w.serves("api", 80) }, noChoice: true}
+	}},
+	{name: "load balancer that serves but accepts no update", steps: []string{"kubectl annotate service"}, create: func(w *world) problem {
+		w.startManager("disable-auto-replace=true")
+		w.cloud.StopAmphoraAgent(w.balancer("web").ID)
+		w.changeService("web", func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, v1.ServicePort{Name: "admin", Port: 81}) })
+		return problem{message: w.event(spec.Replace + "="), ended: func() bool { return w.serves("web", 81) }, noChoice: true}
+	}},
+	{name: "listener that allows other clients", steps: []string{"listener unset --wait --allowed-cidrs"}, endsAlone: true, create: func(w *world) problem {
+		w.startManager()
+		w.expose("api", nil)
+		w.await("api is served", func() bool { return w.serves("api", 80) })
+		w.pass(tick)
+		w.cloud.EditLoadBalancer(w.balancer("api").Listeners[0].ID, simulator.Attributes{"allowed_cidrs": []string{"10.9.9.9/32"}})
+		return problem{
+			message: func() string { return w.brokenHop(w.reader().Service(w.t.Context(), namespace, "api")) },
+			ended:   func() bool { return w.serves("api", 80) }, noChoice: true,
+		}
+	}},
+	{name: "old certificate that Underlay may not delete", steps: []string{"openstack secret delete"}, create: leftoverCertificate},
+	{name: "security group that is no longer managed", steps: []string{"allow the load balancer", "port unset --security-group", "delete the group"}, create: leftoverGroup},
+}
+
+// keptFloatingIP allocates a floating IP that a cluster has kept for the Service api, and returns its address.
+func (w *world) keptFloatingIP(cluster owner.Cluster) string {
+	return w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, Description: cluster.KeptFloatingIPDescription(apiService)}).Address
+}
+
+func leftoverCertificate(w *world) problem {
+	secrets := w.api.CoreV1().Secrets(namespace)
+	kubetest.Create(w.t, secrets, &v1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "tls"}, Type: v1.SecretTypeTLS, Data: w.newCertificate()})
+	w.startManager()
+	w.expose("api", func(s *v1.Service) {
+		s.Annotations[spec.Prefix+"tls-secrets"], s.Spec.Ports[0].Port = "tls", 443
+	})
+	w.await("api is served", func() bool { return w.serves("api", 443) })
+	old := w.balancer("api").Listeners[0].TLSContainerRef
+	w.keep("the Service api", func() bool {
+		return w.serves("api", 443) && w.hasSecret(w.balancer("api").Listeners[0].TLSContainerRef)
+	})
+	w.refuse("DELETE /v1/secrets/*", http.StatusForbidden)
+	kubetest.Update(w.t, secrets, "tls", func(s *v1.Secret) { s.Data = w.newCertificate() })
+	return problem{message: w.event("CertificateLeft"), ended: func() bool { return !w.hasSecret(old) }, noChoice: true}
+}
+
+func (w *world) hasSecret(ref string) bool {
+	_, id, _ := strings.Cut(ref, "/secrets/")
+	return w.send(barbican, http.MethodGet, "secrets/"+id, nil, nil) == nil
+}
+
+// newCertificate returns the data of a TLS Secret.
+func (w *world) newCertificate() map[string][]byte {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	w.must(err)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{"shop.example"}, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 3, 0)}
+	public, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	w.must(err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	w.must(err)
+	return map[string][]byte{
+		v1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: public}),
+		v1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+	}
+}
+
+// leftoverGroup turns manage-security-groups off. The command is in the advice that is declared with the event.
+func leftoverGroup(w *world) problem {
+	w.startManager()
+	w.stopManager()
+	w.runManager()
+	isOfService := func(g simulator.SecurityGroupState) bool { return strings.HasPrefix(g.Name, "lb-sg-") }
+	group := lists.First(w.cloud.SecurityGroups(), isOfService).ID
+	declared := lists.First(spec.Events, func(e telemetry.Event) bool { return e.Reason == spec.SecurityGroupStays })
+	return problem{
+		message: func() string {
+			if message := w.event(spec.SecurityGroupStays)(); message != "" {
+				return message + "\n" + declared.Advice
+			}
+			return ""
+		},
+		ended:  func() bool { return !slices.ContainsFunc(w.cloud.SecurityGroups(), isOfService) },
+		values: map[string][]string{"GROUP": {group}, "PORT": w.nodePorts()},
+		byHand: map[string]func(){
+			"allow the load balancer": func() {
+				w.cloud.AllowIngress(simulator.IngressSpec{From: netip.MustParsePrefix("10.0.0.0/16"), Protocol: "tcp", PortMin: 30000, PortMax: 32767})
+			},
+			"delete the group": func() { w.run("openstack security group delete " + group) },
+		},
+	}
+}
+
+func (w *world) nodePorts() []string {
+	return []string{w.servers[firstNode].PortIDs[0], w.servers[secondNode].PortIDs[0], w.servers[healthyNode].PortIDs[0]}
+}
+
+// networkRows are for the events about pod routes.
+var networkRows = []row{
+	{name: "route of another cluster", steps: []string{"router remove route"}, create: conflictingRoute},
+	{name: "address pair for the cluster CIDR removed", steps: []string{"port set --allowed-address"}, create: func(w *world) problem {
+		port := w.servers[firstNode].PortIDs[0]
+		w.cloud.SetAddressPairs(port, simulator.AddressPairState{IPAddress: clusterCIDR.String()})
+		w.startManager()
+		w.pass(time.Minute)
+		w.cloud.SetAddressPairs(port)
+		return problem{message: w.event("AddressPairRemoved"), noChoice: true, ended: func() bool {
+			return slices.ContainsFunc(w.cloud.Port(port).AllowedAddressPairs, func(p simulator.AddressPairState) bool { return p.IPAddress == clusterCIDR.String() })
+		}}
+	}},
+}
+
+// addForeignRoute routes a CIDR to a new server that is not a node, and returns the server's ID.
+func (w *world) addForeignRoute(cidr string) string {
+	server := w.cloud.Boot("foreign")
+	w.cloud.SetAddressPairs(server.PortIDs[0], simulator.AddressPairState{IPAddress: cidr})
+	w.cloud.SetRoutes(w.cloud.RouterID, append(w.cloud.Router(w.cloud.RouterID).Routes, simulator.RouteState{Destination: cidr, NextHop: server.Addresses[0]}))
+	return server.ID
+}
+
+func conflictingRoute(w *world) problem {
+	w.addForeignRoute(podCIDR(0))
+	w.startManager()
+	return problem{message: w.event("would conflict"), ended: func() bool { return w.hasRoute(podCIDR(0), firstNode) }, noChoice: true}
+}
