@@ -29,7 +29,11 @@ type conflict struct {
 }
 
 // describe returns a message that explains the conflict and how to resolve it.
-func (c conflict) describe(routerID string) string {
+func (c conflict) describe(actual *Actual) string {
+	routerID, remove := actual.Router.ID, "unset"
+	if actual.atomicRoutes {
+		remove = "remove route"
+	}
 	target := fmt.Sprintf("%s (port %s), which is not a node of this cluster", c.foreignRoute.nextHop, c.portID)
 	if c.portID == "" {
 		target = fmt.Sprintf("%s, whose port is not visible to these credentials", c.foreignRoute.nextHop)
@@ -39,8 +43,8 @@ func (c conflict) describe(routerID string) string {
 			routerID, c.foreignRoute.prefix, target)
 	}
 	return fmt.Sprintf("router %s already routes %s to %s, and the two routes would conflict; use a cluster CIDR that no other cluster on "+
-		"the router uses, or, if that route is no longer needed, remove it: openstack router remove route --route destination=%s,gateway=%s %s",
-		routerID, c.foreignRoute.prefix, target, c.foreignRoute.prefix, c.foreignRoute.nextHop, routerID)
+		"the router uses, or, if that route is no longer needed, remove it: openstack router %s --route destination=%s,gateway=%s %s",
+		routerID, c.foreignRoute.prefix, target, remove, c.foreignRoute.prefix, c.foreignRoute.nextHop, routerID)
 }
 
 // withholdConflicting replaces each desired route with a Problem if it is missing and conflicts with a foreign route. A
@@ -102,7 +106,7 @@ func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRo
 	if len(d.conflicts) == first {
 		return false
 	}
-	d.Problems = append(d.Problems, newProblem(desired.Node, desired.CIDR, conflictError(d.conflicts[first].describe(actual.Router.ID))))
+	d.Problems = append(d.Problems, newProblem(desired.Node, desired.CIDR, conflictError(d.conflicts[first].describe(actual))))
 	return true
 }
 

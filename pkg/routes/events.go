@@ -166,7 +166,7 @@ func (c *Controller) recordForeignRoutes(obs *observation) {
 	for _, t := range obs.desired.conflicts {
 		withheld[t.foreignRoute] = true
 		if !t.removed {
-			c.recordEvent(obs.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.foreignRoute), conflictMessage(t.cidr, t.describe(obs.actual.Router.ID)))
+			c.recordEvent(obs.nodes[t.node], eventForeignNextHop, fmt.Sprint(t.cidr, t.foreignRoute), conflictMessage(t.cidr, t.describe(&obs.actual)))
 		}
 	}
 	for _, t := range obs.assessment.contested {

@@ -221,6 +221,7 @@ func (s *snapshot) toObservation(clusterCIDRs []netip.Prefix) *observation {
 	actual := Actual{
 		Router: s.router, PairsOnly: s.pairsOnly, FilterPorts: s.features.AddressPairs, Written: s.ledger.routes,
 		attached: attached, ports: s.ports, nextHops: s.nextHops, pastConflicts: s.conflicts.withoutExpired(s.router),
+		atomicRoutes: s.features.AtomicRoutes,
 	}
 	desired.keepWorkingRoutes(&actual)
 	desired.withholdConflicting(&actual)

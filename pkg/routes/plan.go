@@ -26,6 +26,8 @@ type Actual struct {
 	ports         *portIndex
 	nextHops      nextHopLookup
 	pastConflicts conflictHistory
+	// atomicRoutes is true if Neutron has the extraroute-atomic extension, which `openstack router remove route` needs.
+	atomicRoutes bool
 }
 
 // enforcesPairs reports whether the port drops the packets that its address pairs do not allow. port may be nil.

@@ -157,6 +157,10 @@ func (w *world) nodePorts() []string {
 // networkRows are for the events about pod routes.
 var networkRows = []row{
 	{name: "route of another cluster", steps: []string{"router remove route"}, create: conflictingRoute},
+	{name: "route of another cluster, without extraroute-atomic", steps: []string{"router unset --route"}, create: func(w *world) problem {
+		w.cloud.SetExtension("extraroute-atomic", false)
+		return conflictingRoute(w)
+	}},
 	{name: "address pair for the cluster CIDR removed", steps: []string{"port set --allowed-address"}, create: func(w *world) problem {
 		port := w.servers[firstNode].PortIDs[0]
 		w.cloud.SetAddressPairs(port, simulator.AddressPairState{IPAddress: clusterCIDR.String()})
