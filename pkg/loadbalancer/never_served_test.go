@@ -1,6 +1,7 @@
 package loadbalancer_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -204,5 +205,51 @@ func TestNeverStarted_KeepsAllocatedFloatingIP(t *testing.T) {
 		if w.wantServedAt(address, "web"); w.balancer("web").AvailabilityZone != "east" {
 			t.Errorf("got zone %q, want east", w.balancer("web").AvailabilityZone)
 		}
+	})
+}
+
+// The first load balancers of many Services fail, and then Octavia works again.
+func TestNeverStarted_ManyRecoverTogether(t *testing.T) {
+	const services = 20
+	for name, change := range map[string]func(w *fixture, i int) func(*v1.Service){
+		"fixed address": func(_ *fixture, i int) func(*v1.Service) {
+			return func(s *v1.Service) { internal(s); s.Spec.LoadBalancerIP = fmt.Sprint("10.0.7.", i+1) }
+		},
+		"port-id": func(w *fixture, _ int) func(*v1.Service) {
+			return annotate("port-id", w.cloud.AddPort(simulator.PortSpec{NetworkID: w.cloud.Nodes.ID}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				w := newFixture(t, 2)
+				w.conf += "network-id=" + w.cloud.Nodes.ID + "\n"
+				w.cloud.FailLoadBalancerCreates(services)
+				defer w.start().end()
+				var names []string
+				for i := range services {
+					names = append(names, fmt.Sprint("web", i))
+					w.service(names[i], change(w, i))
+				}
+				w.within(5*time.Minute, "all Services have an address", func() bool {
+					return !slices.ContainsFunc(names, func(name string) bool { return len(w.get(name).Status.LoadBalancer.Ingress) == 0 })
+				})
+			})
+		})
+	}
+}
+
+// The plain port of the Service does not need Barbican.
+func TestNeverStarted_RecreatedWhileBarbicanHangs(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		w.issue("web", year)
+		w.cloud.FailLoadBalancerCreates(1)
+		p := w.start()
+		w.service("shop", secured("web"), tcp(80), tcp(443))
+		pass(10 * time.Second)
+		w.cloud.AddFault(simulator.Fault{Match: "GET /v1/secrets*", Kind: simulator.Hang})
+		w.within(10*time.Minute, "the Service has an address", func() bool { return len(w.get("shop").Status.LoadBalancer.Ingress) > 0 })
+		p.end()
+		pass(10 * time.Minute) // a request outlasts its caller
 	})
 }

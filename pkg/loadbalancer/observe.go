@@ -13,6 +13,7 @@ import (
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/assign"
+	"underlay/pkg/loadbalancer/certificates"
 	"underlay/pkg/loadbalancer/internal/health"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/retry"
@@ -44,6 +45,8 @@ type observation struct {
 	intent  spec.Intent
 	actual  tree.Actual
 	desired tree.Desired
+	// certificates is the Set from which actual.Certificates was read.
+	certificates *certificates.Set
 	// children summarizes the state of the load balancer's listeners, pools, members and health monitors.
 	children retry.Parts
 	// notices are the warnings to record as events on the Service.

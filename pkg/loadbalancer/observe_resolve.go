@@ -25,6 +25,7 @@ const optionalReadTimeout = 15 * time.Second
 // readCertificates reads the Service's certificates in Barbican. If the Service names no Secret, they are needed only to
 // delete them.
 func (observed *observation) readCertificates(ctx context.Context, set *certificates.Set) (err error) {
+	observed.certificates = set
 	if len(observed.intent.Secrets()) == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, optionalReadTimeout)

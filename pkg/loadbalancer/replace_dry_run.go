@@ -76,7 +76,11 @@ func (c *Controller) simulateRecreation(ctx context.Context, rs *replacementSpec
 			continue
 		}
 		next := &observation{kube: current.kube, assigned: grant, actual: grant.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}
-		if err := c.buildDesiredState(ctx, c.newServiceState(current.kube.Service), next); err != nil {
+		state := c.newServiceState(current.kube.Service)
+		if rs.neverServed { // simulated at every reconcile, so reuse the Service's cached certificates and backoff
+			state.certificates = *current.certificates
+		}
+		if err := c.buildDesiredState(ctx, state, next); err != nil {
 			return nil, serviceWouldBreakError(current, err)
 		}
 		if err := next.blockingError(); err != nil {
