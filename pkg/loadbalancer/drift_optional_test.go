@@ -112,6 +112,41 @@ func TestSlowBarbican_ServiceIsDeleted(t *testing.T) {
 	})
 }
 
+func TestSlowBarbican_UnusedCertificatesAreDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		slowResponses(w, "/v1/secrets", 20*time.Second)
+		w.issue("web", year)
+		w.issue("api", year)
+		p := w.start()
+		w.service("shop", secured("web, api"), tcp(80), tcp(443))
+		w.settle(5 * time.Minute)
+		w.change("shop", func(s *v1.Service) { delete(s.Annotations, prefix+"port.443.tls-secrets") })
+		w.within(15*time.Minute, "the certificates are deleted", func() bool { return len(w.stored()) == 0 })
+		p.end()
+		pass(10 * time.Minute)
+	})
+}
+
+// The first listing has the certificate, and the Service is deleted before a resync gets that result.
+func TestSlowBarbican_DeletedCertificateIsNoOrphan(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		log := w.recordLog()
+		slowResponses(w, "/v1/secrets", 2*time.Second)
+		w.issue("web", year)
+		p := w.start()
+		w.service("shop", secured("web"), tcp(80), tcp(443))
+		pass(time.Minute)
+		w.delete("shop")
+		pass(10 * time.Minute)
+		if got := containing(log(), "has no Service"); len(got) > 0 {
+			t.Errorf("got %q with %d certificates in Barbican", got, len(w.stored()))
+		}
+		p.end()
+	})
+}
+
 func TestSlowNeutron_OptionalListIsRefreshed(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixture(t, 0, configured("internal-lb=true"))

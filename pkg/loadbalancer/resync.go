@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/klog/v2"
 
 	"underlay/internal/backoff"
@@ -122,11 +123,10 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	}
 	c.enqueueAll(request{priority: priorityBackground, since: began}) // before Barbican, which most repairs do not need
 	again := slices.ContainsFunc(slices.Collect(maps.Keys(reported)), func(o assign.Orphan) bool { return o.Kind == assign.OrphanCertificate })
-	stored := c.certificateLister.latest(ctx, func() []tree.Certificate { return c.certificateCensus.Take(ctx, cluster, again) })
-	services := slices.Clone(c.listServices())
+	stored := c.certificateLister.latest(ctx, func() []tree.Certificate { return c.listUnusedCertificates(ctx, cluster, again) })
+	services := c.servicesWithResources()
 	var served []signals.Served
 	for _, s := range c.states.summaries() {
-		services = append(services, s.service) // the resources of a deleted Service are not orphans during its cleanup
 		served = append(served, signals.Served{Service: spec.ServiceOf(s.service), BalancerID: s.balancerID, Certificates: s.certificates})
 	}
 	orphans := assign.Orphans(cluster, services, assign.Objects{Balancers: c.inventory.WithKnownParts(balancers), FloatingIPs: lists.Values(addresses), Groups: lists.Values(groups), Certificates: stored})
@@ -139,4 +139,13 @@ func (c *Controller) resync(ctx context.Context, reported map[assign.Orphan]bool
 	}
 	signals.UpdateGauges(balancers, served, orphans)
 	return all, nil
+}
+
+// servicesWithResources returns all Services, and the deleted ones whose cleanup is still in progress.
+func (c *Controller) servicesWithResources() []*v1.Service {
+	services := slices.Clone(c.listServices())
+	for _, s := range c.states.summaries() {
+		services = append(services, s.service)
+	}
+	return services
 }

@@ -2,9 +2,12 @@ package loadbalancer
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
+	"underlay/internal/owner"
+	"underlay/pkg/loadbalancer/assign"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -35,4 +38,16 @@ func (l *certificateLister) latest(ctx context.Context, list func() []tree.Certi
 	case <-ctx.Done():
 	}
 	return l.last
+}
+
+// listUnusedCertificates lists the cluster's certificates that no Service used when the listing began. A later resync may
+// get the result. By then, a Service may have been deleted with its certificates, which must not count as orphans.
+func (c *Controller) listUnusedCertificates(ctx context.Context, cluster owner.Cluster, again bool) []tree.Certificate {
+	services := c.servicesWithResources()
+	stored := c.certificateCensus.Take(ctx, cluster, again)
+	unused := map[string]bool{}
+	for _, orphan := range assign.Orphans(cluster, services, assign.Objects{Certificates: stored}) {
+		unused[orphan.ID] = true
+	}
+	return slices.DeleteFunc(stored, func(cert tree.Certificate) bool { return !unused[cert.Ref] })
 }

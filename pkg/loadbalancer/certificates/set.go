@@ -43,6 +43,8 @@ type Set struct {
 	// stored caches the Service's certificates in Barbican. listed is true while that cache is valid.
 	stored []tree.Certificate
 	listed bool
+	// listing is the request that was still running when its caller's deadline passed, or nil.
+	listing *listing
 	// pending holds the certificates that await upload to Barbican, keyed by their placeholder reference.
 	pending map[string]pendingCertificate
 	// otherNamespaceOwners maps a certificate reference to the Service in another namespace that owns the certificate.
@@ -69,7 +71,7 @@ func (s *Set) Stored(ctx context.Context, cluster owner.Cluster, expected bool) 
 	if err := s.Memory.Held(listBackoffKey); err != nil {
 		return nil, err
 	}
-	all, err := s.Barbican.StoredCertificates(ctx, owner.CertificateName(s.Service))
+	all, err := s.list(ctx)
 	if err != nil {
 		err = fmt.Errorf("list certificates in Barbican: %w", err)
 		s.Memory.Hold(listBackoffKey, err, barbicanBackoff(err))
