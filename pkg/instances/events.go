@@ -50,6 +50,11 @@ var (
 		Meaning: "internal-network-name or public-network-name matches none of the server's networks. This Node keeps its addresses, but new Nodes would not get any from that network.",
 		Advice:  "Correct the name in [Networking] of cloud.conf, and restart the controller manager.",
 	})
+	eventZoneLabelKept = declareEvent(telemetry.Event{
+		Reason: "NodeZoneLabelKept", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Expired,
+		Meaning: "The Node's zone label differs from its server's availability zone. Underlay keeps the label, because you may have set it. This is reported once.",
+		Advice:  "If you did not set the label, run the command in the message.",
+	})
 	eventNodeIPNotOnServer = declareEvent(telemetry.Event{
 		Reason: "NodeIPNotOnServer", Type: v1.EventTypeWarning, Object: "Node", Until: telemetry.Initialized,
 		Meaning: "The kubelet's --node-ip is not an address of the server, so the Node's addresses cannot be set.",

@@ -136,6 +136,8 @@ func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Serve
 		return
 	}
 	if outdated := i.outdatedLabels(ctx, node, server); len(outdated) > 0 {
+		// serverZoneLabel is written once, when a zone label first counts as the operator's. That may be a wrong guess.
+		zoneKept := outdated[serverZoneLabel] != "" && outdated[v1.LabelTopologyZone] == "" && labelIsOutdated(node, v1.LabelTopologyZone, server.Zone)
 		if err := i.writer.SetLabels(ctx, node, outdated); err != nil {
 			if i.events.Due(node, HostLabel, "") {
 				klog.FromContext(ctx).Error(err, "Cannot update the node's labels from its server", "node", node.Name, "labels", outdated)
@@ -143,6 +145,11 @@ func (i *Instances) syncLabels(ctx context.Context, node *v1.Node, server *Serve
 			return
 		}
 		klog.FromContext(ctx).V(2).Info("Updated the node's labels from its server", "node", node.Name, "labels", outdated)
+		if zoneKept {
+			i.recordEvent(ctx, node, eventZoneLabelKept, "The zone label %s is kept, although the server is in zone %s. If you did not set the label, run: "+
+				"kubectl label node %s --overwrite %s=%[2]s %[5]s=%[2]s",
+				node.Labels[v1.LabelTopologyZone], server.Zone, node.Name, v1.LabelFailureDomainBetaZone, v1.LabelTopologyZone)
+		}
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -2,6 +2,8 @@ package instances_test
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -224,6 +226,32 @@ func TestLabels_HostJoinsZone(t *testing.T) {
 			if z.describe(z.node); z.node.Labels[v1.LabelTopologyZone] != zone {
 				t.Errorf("got %v, want zone %s", z.node.Labels, zone)
 			}
+		}
+	})
+}
+
+// After a restart, a host that has joined another zone looks like a label that an operator has set.
+func TestLabels_KeptZoneIsReportedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		z := newDisks(t).addZonedNode("n1")
+		reports := func() []string {
+			return slices.DeleteFunc(slices.Clone(z.events), func(e string) bool { return !strings.Contains(e, "NodeZoneLabelKept") })
+		}
+		z.move("nova", "first")
+		z.wantZone(t, "after a migration", "nova")
+		z.move("east", "first")
+		z.wantZone(t, "after the host has joined a zone", "nova")
+		z.wantZone(t, "after another restart", "nova")
+		const command = "kubectl label node n1 --overwrite failure-domain.beta.kubernetes.io/zone=east topology.kubernetes.io/zone=east"
+		if got := reports(); len(got) != 1 || !strings.Contains(got[0], command) {
+			t.Fatalf("got the events %q, want one with %q", got, command)
+		}
+		z.setZone("east")
+		z.wantZone(t, "after the command", "east")
+		z.move("west", "second")
+		z.wantZone(t, "after a move to another zone", "west")
+		if got := reports(); len(got) != 1 {
+			t.Errorf("got the events %q, want no second one", got)
 		}
 	})
 }
