@@ -38,11 +38,12 @@ func floatingIPDescription(f tree.FloatingIP, c owner.Cluster, s owner.Service) 
 	return c.FloatingIPDescription(s)
 }
 
-// markAddressSteps returns a step for each floating IP that is not yet marked as belonging to Service s of cluster c.
-func markAddressSteps(all []tree.FloatingIP, c owner.Cluster, s owner.Service, purpose string) (steps []Step) {
+// stepsToSetFloatingIPOwner returns a step for each floating IP that is not yet marked as belonging to Service s of
+// cluster c.
+func stepsToSetFloatingIPOwner(all []tree.FloatingIP, c owner.Cluster, s owner.Service, purpose string) (steps []Step) {
 	for _, f := range all {
 		if description := floatingIPDescription(f, c, s); description != f.Description {
-			steps = append(steps, markAddress{f, description, purpose})
+			steps = append(steps, setFloatingIPOwner{f, description, purpose})
 		}
 	}
 	return steps
@@ -67,10 +68,10 @@ func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move)
 		attachedElsewhere := f.PortID != "" && !usedByNewService
 		switch {
 		case alreadyMoved && (requested || p.isNamed(m.To[0])): // reported as a finished move
-		case !p.addressBelongsToOld(f), attachedElsewhere:
+		case !p.addressBelongsToOldCluster(f), attachedElsewhere:
 			continue
 		case !owner.HasClusterMark(f.Description) && p.oldClusterActivity != "":
-			m.Refused = p.refuseUnmarked()
+			m.Refused = p.refuseUnmarkedResource()
 		case hasMovingBalancer || slices.ContainsFunc(moves, func(other Move) bool { return other.To[0] == m.To[0] && len(other.Steps) > 0 }):
 			p.addAddressSteps(f, s, nil, &m)
 		default:
@@ -96,7 +97,7 @@ func (p *planner) addAddressSteps(f tree.FloatingIP, s owner.Service, service *v
 		m.Notes, m.After = nil, nil
 		return
 	}
-	m.Steps = append(m.Steps, markAddress{f, p.New.KeptFloatingIPDescription(s), "as kept by this cluster"})
+	m.Steps = append(m.Steps, setFloatingIPOwner{f, p.New.KeptFloatingIPDescription(s), "as kept by this cluster"})
 }
 
 // canAttachAddress reports whether the new cluster's controller manager would attach a floating IP if the Service
@@ -126,7 +127,7 @@ func (p *planner) addAddressSwitchSteps(f tree.FloatingIP, s owner.Service, serv
 		return
 	}
 	replaced := p.replacedAddresses([]owner.Service{s}, f.ID)
-	m.Steps = slices.Concat(keepReplacedSteps(replaced, m), request)
+	m.Steps = slices.Concat(stepsToKeepReplacedAddresses(replaced, m), request)
 	for _, r := range replaced {
 		m.Steps = append(m.Steps, r.markAsReplaced())
 	}
@@ -147,12 +148,12 @@ func (p *planner) serviceOfAddress(f tree.FloatingIP) (owner.Service, bool) {
 	return owner.Service{}, false
 }
 
-// addressBelongsToOld reports whether the description of a floating IP has the old cluster's ID or name, or the arrival
-// mark of an unfinished handover to the new cluster.
-func (p *planner) addressBelongsToOld(f tree.FloatingIP) bool {
+// addressBelongsToOldCluster reports whether the description of a floating IP has the old cluster's ID or name, or the
+// arrival mark of an unfinished handover to the new cluster.
+func (p *planner) addressBelongsToOldCluster(f tree.FloatingIP) bool {
 	if !owner.HasClusterMark(f.Description) {
 		name, _ := owner.ParseDescription(owner.AsCreated(f.Description))
-		return p.identifiesOld(name)
+		return p.identifiesOldCluster(name)
 	}
 	to, moving := owner.Destination(owner.DescribedCluster(f.Description))
 	return moving && to.UID == p.New.UID || slices.ContainsFunc(p.oldIdentifiers(), func(id string) bool {

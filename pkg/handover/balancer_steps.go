@@ -80,22 +80,22 @@ func annotateService(ctx context.Context, client kubernetes.Interface, s owner.S
 	return err
 }
 
-// tagPart is the step that adds a tag to a listener or a pool, so that the new cluster recognizes it as belonging to
-// its Service.
-type tagPart struct {
+// tagListenerOrPool is the step that adds a tag to a listener or a pool, so that the new cluster recognizes it as
+// belonging to its Service.
+type tagListenerOrPool struct {
 	balancerID, id string
 	isListener     bool
 	tags           []string
 }
 
-func (p tagPart) String() string {
+func (p tagListenerOrPool) String() string {
 	if p.isListener {
 		return "tag listener " + p.id
 	}
 	return "tag pool " + p.id
 }
 
-func (p tagPart) apply(ctx context.Context, c *Clients) error {
+func (p tagListenerOrPool) apply(ctx context.Context, c *Clients) error {
 	return c.updateBalancer(ctx, p.balancerID, func(*tree.Balancer) error {
 		if p.isListener {
 			return c.Cloud.UpdateListener(ctx, p.id, cloudapi.ListenerChange{Tags: p.tags})
@@ -104,16 +104,16 @@ func (p tagPart) apply(ctx context.Context, c *Clients) error {
 	})
 }
 
-// markAddress is the step that writes the description of a floating IP, which records its owner. purpose is only used
-// in the step's text.
-type markAddress struct {
+// setFloatingIPOwner is the step that writes the description of a floating IP, which records its owner. purpose is only
+// used in the step's text.
+type setFloatingIPOwner struct {
 	tree.FloatingIP
 	description, purpose string
 }
 
-func (a markAddress) String() string { return "mark floating IP " + a.Address + " " + a.purpose }
+func (a setFloatingIPOwner) String() string { return "mark floating IP " + a.Address + " " + a.purpose }
 
-func (a markAddress) apply(ctx context.Context, c *Clients) error {
+func (a setFloatingIPOwner) apply(ctx context.Context, c *Clients) error {
 	_, err := c.Cloud.UpdateFloatingIP(ctx, a.ID, nil, &a.description)
 	return err
 }
@@ -284,7 +284,7 @@ func (s finalizeBalancerMark) apply(ctx context.Context, c *Clients) error {
 		if slices.Contains(b.Tags, byAlias.Tag()) && !slices.Contains(b.Tags, identity.Tag()) {
 			identity = byAlias
 			for _, f := range s.addresses {
-				if err := (markAddress{FloatingIP: f, description: floatingIPDescription(f, identity, s.services[0])}).apply(ctx, c); err != nil {
+				if err := (setFloatingIPOwner{FloatingIP: f, description: floatingIPDescription(f, identity, s.services[0])}).apply(ctx, c); err != nil {
 					return err
 				}
 			}

@@ -60,7 +60,7 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 		}
 		if !t.hasNewClusterMark {
 			m.Refused = cmp.Or(
-				p.checkBalancerMovable(t, transfers), p.checkOldClusterReleases(t), p.checkBalancerOwner(t, transfers, &m),
+				p.checkBalancerMovable(t, transfers), p.checkOldClusterWillNotInterfere(t), p.checkBalancerOwner(t, transfers, &m),
 				p.checkServiceVolumes(&m), p.checkNewServices(t),
 				p.checkPreviews(t, &m), p.checkNetwork(t, &m), p.checkNodesAdmitBalancer(t, &m), p.checkPathsToPods(&m),
 			)
@@ -131,11 +131,11 @@ func (p *planner) checkBalancerMovable(t *balancerTransfer, all []*balancerTrans
 	return ""
 }
 
-// checkOldClusterReleases returns a refusal if the old cluster might still change or delete the load balancer after the
-// move, or "".
-func (p *planner) checkOldClusterReleases(t *balancerTransfer) string {
+// checkOldClusterWillNotInterfere returns a refusal if the old cluster might still change or delete the load balancer
+// after the move, or "".
+func (p *planner) checkOldClusterWillNotInterfere(t *balancerTransfer) string {
 	if p.oldClusterActivity != "" && clusterIDOf(t.Balancer) == "" {
-		return p.refuseUnmarked()
+		return p.refuseUnmarkedResource()
 	}
 	for _, s := range t.services {
 		old := p.oldService(s)
@@ -145,8 +145,8 @@ func (p *planner) checkOldClusterReleases(t *balancerTransfer) string {
 		// An earlier release keeps using a shared load balancer for as long as that has its Service's tag, which stays if
 		// both clusters have the same --cluster-name. Only current releases record on a Service what it shares.
 		isCurrentRelease := old != nil && spec.ClaimOf(spec.Input{Service: old}).SharedWith != ""
-		guestKeepsTag := s.String() != t.ownerService() && slices.Contains(t.Tags, p.New.BalancerName(s))
-		if p.oldClusterActivity != "" && guestKeepsTag && !isCurrentRelease {
+		sharingServiceKeepsTag := s.String() != t.ownerService() && slices.Contains(t.Tags, p.New.BalancerName(s))
+		if p.oldClusterActivity != "" && sharingServiceKeepsTag && !isCurrentRelease {
 			return fmt.Sprintf("%s under the same --cluster-name, and an earlier release of Underlay would go on sharing the load balancer for %s. Upgrade it and name it with --from-kubeconfig, %s", p.oldClusterActivity, s, adviceToRevoke)
 		}
 	}
@@ -300,24 +300,24 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	}
 	addresses := slices.DeleteFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return !p.movesWithBalancer(t, f) })
 	for i, f := range addresses {
-		if !isMarkedAsKept(f) && slices.ContainsFunc(t.services, p.hadKeepFloatingIP) {
+		if !isMarkedAsKept(f) && slices.ContainsFunc(t.services, p.oldServiceKeepsFloatingIP) {
 			addresses[i].Description = owner.KeptPrefix // makes floatingIPDescription mark the address as kept
 		}
 	}
 	replaced := p.replacedAddresses(t.services, t.ID)
-	keep := keepReplacedSteps(replaced, m)
+	keep := stepsToKeepReplacedAddresses(replaced, m)
 	if t.hasNewClusterMark {
 		steps = keep
 	} else {
-		steps = t.tagPartSteps()
-		steps = append(steps, markAddressSteps(addresses, p.New.Arrival(), t.services[0], "as moving")...)
+		steps = t.stepsToTagListenersAndPools()
+		steps = append(steps, stepsToSetFloatingIPOwner(addresses, p.New.Arrival(), t.services[0], "as moving")...)
 		steps = append(steps, keep...)
 		steps = append(steps, markBalancerArriving{t})
 		for i, f := range addresses {
 			addresses[i].Description = floatingIPDescription(f, p.New.Arrival(), t.services[0])
 		}
 	}
-	steps = append(steps, markAddressSteps(addresses, p.New.Cluster, t.services[0], "as this cluster's")...)
+	steps = append(steps, stepsToSetFloatingIPOwner(addresses, p.New.Cluster, t.services[0], "as this cluster's")...)
 	for _, s := range t.services {
 		if old := p.oldService(s); old != nil && old.Annotations[handedOverAnnotation] == "" {
 			steps = append(steps, annotateOldService{s, p.New.UID})
@@ -329,27 +329,27 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	}
 	steps = append(steps, awaitServices{t, p.New.Cluster})
 	for _, r := range replaced {
-		steps = append(steps, markIfUnattached{r.markAsReplaced()})
+		steps = append(steps, setOwnerIfUnattached{r.markAsReplaced()})
 	}
 	return append(steps, finalizeBalancerMark{t, p.New.Cluster, addresses})
 }
 
-// hadKeepFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. Its floating IP is
-// then marked as kept, even if the new cluster's Service lacks the annotation.
-func (p *planner) hadKeepFloatingIP(s owner.Service) bool {
+// oldServiceKeepsFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. Its
+// floating IP is then marked as kept, even if the new cluster's Service lacks the annotation.
+func (p *planner) oldServiceKeepsFloatingIP(s owner.Service) bool {
 	old := p.oldService(s)
 	return old != nil && spec.DesiredForDeletion(spec.Input{Service: old}).KeepFloatingIP
 }
 
-func (t *balancerTransfer) tagPartSteps() (steps []Step) {
+func (t *balancerTransfer) stepsToTagListenersAndPools() (steps []Step) {
 	for _, l := range t.Listeners {
-		if tag := t.newPartTags[l.ID]; tag != "" {
-			steps = append(steps, tagPart{balancerID: t.ID, id: l.ID, isListener: true, tags: append(slices.Clone(l.Tags), tag)})
+		if tag := t.newListenerAndPoolTags[l.ID]; tag != "" {
+			steps = append(steps, tagListenerOrPool{balancerID: t.ID, id: l.ID, isListener: true, tags: append(slices.Clone(l.Tags), tag)})
 		}
 	}
 	for _, pool := range t.AllPools() {
-		if tag := t.newPartTags[pool.ID]; tag != "" {
-			steps = append(steps, tagPart{balancerID: t.ID, id: pool.ID, tags: append(slices.Clone(pool.Tags), tag)})
+		if tag := t.newListenerAndPoolTags[pool.ID]; tag != "" {
+			steps = append(steps, tagListenerOrPool{balancerID: t.ID, id: pool.ID, tags: append(slices.Clone(pool.Tags), tag)})
 		}
 	}
 	return steps

@@ -119,7 +119,7 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 			return nil, fmt.Errorf("read the old cluster: %w; if it is lost, name it with --from alone", err)
 		}
 	}
-	if newPlanner(s, r).identifiesOld(s.New.UID) {
+	if newPlanner(s, r).identifiesOldCluster(s.New.UID) {
 		return nil, fmt.Errorf("the old cluster is this one, %s: run the command with the kubeconfig of the new cluster", s.New.UID)
 	}
 	for _, err := range []error{c.readNetwork(ctx, read, s, r), readVolumes(ctx, read, s)} {

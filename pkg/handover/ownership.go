@@ -106,7 +106,7 @@ func (p *planner) findOldClusterActivity(transfers []*balancerTransfer) string {
 func (p *planner) otherClusterIDs(matches func(*tree.Balancer) bool) (ids []string) {
 	for _, b := range lists.Filter(p.Balancers, matches) {
 		id := clusterIDOf(b)
-		if id != "" && !p.identifiesOld(id) && !p.New.Marked(b.Tags, b.Description) {
+		if id != "" && !p.identifiesOldCluster(id) && !p.New.Marked(b.Tags, b.Description) {
 			ids = append(ids, id)
 		}
 	}
@@ -121,7 +121,7 @@ func isUUID(name string) bool {
 // hasOldNameButNotID reports whether a load balancer has the old cluster's name, but is not marked with the ID of the
 // old or the new cluster.
 func (p *planner) hasOldNameButNotID(b *tree.Balancer) bool {
-	return p.identifiesOld(clusterNameOf(b)) && !p.identifiesOld(clusterIDOf(b)) && !p.New.Marked(b.Tags, b.Description)
+	return p.identifiesOldCluster(clusterNameOf(b)) && !p.identifiesOldCluster(clusterIDOf(b)) && !p.New.Marked(b.Tags, b.Description)
 }
 
 // findNameConflict returns a description of the evidence that a cluster other than the old one may have this name, or
@@ -137,7 +137,7 @@ func (p *planner) findNameConflict(name string) string {
 	ids := p.otherClusterIDs(func(b *tree.Balancer) bool { return clusterNameOf(b) == name })
 	for _, v := range p.Volumes {
 		id := v.ClusterID()
-		third := id != "" && id != p.New.UID && !p.identifiesOld(id)
+		third := id != "" && id != p.New.UID && !p.identifiesOldCluster(id)
 		if third && v.Metadata[block.MetadataCluster] == name {
 			ids = lists.Unique(append(ids, id))
 		}
@@ -153,7 +153,7 @@ func (p *planner) findNameConflict(name string) string {
 // that case it also returns a refusal, unless the operator has named the volume or its PVC.
 func (p *planner) checkVolumeOwner(vol *volumeState, m *Move) string {
 	conflict, volume := p.nameConflicts[vol.Metadata[block.MetadataCluster]], Object{Kind: Volume, Name: vol.ID}
-	if conflict == "" || vol.oldPV != nil || p.identifiesOld(vol.ClusterID()) {
+	if conflict == "" || vol.oldPV != nil || p.identifiesOldCluster(vol.ClusterID()) {
 		return ""
 	}
 	m.note("%s. Names are not unique, so this volume may be that of another cluster", conflict)

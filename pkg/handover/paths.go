@@ -20,7 +20,7 @@ func (p *planner) checkPathsToPods(m *Move) string {
 		if !p.New.hasReadyPod(serviceFromKey(o.key())) {
 			continue
 		}
-		if why := p.surveyGap(); why != "" {
+		if why := p.incompleteSurveyReason(); why != "" {
 			m.note("the path to the pods of Service %s is not fully checked: %s", o.key(), why)
 		}
 		for _, hop := range p.outagesBehindBalancer(o) {
@@ -35,8 +35,9 @@ func (p *planner) checkPathsToPods(m *Move) string {
 	return ""
 }
 
-// surveyGap returns why package explain could not check the whole path to the pods, or "" if no read has failed.
-func (p *planner) surveyGap() string {
+// incompleteSurveyReason returns why package explain could not check the whole path to the pods, or "" if no read has
+// failed.
+func (p *planner) incompleteSurveyReason() string {
 	if p.SurveyErr != nil {
 		return p.SurveyErr.Error()
 	}

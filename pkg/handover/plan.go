@@ -69,7 +69,7 @@ func Plan(s *State, r *Request) Moves {
 	networkMoves := slices.Concat(p.planBalancerMoves(transfers), p.planAddressMoves(transfers))
 	plan := Moves{
 		All:   slices.Concat(networkMoves, p.refuseMissingBalancers(networkMoves), p.volumeMoves),
-		Notes: slices.Concat(p.directionWarnings(), p.uncertaintyNotes(networkMoves), p.balancerHints(), p.volumeHints(), p.unclaimedHints()),
+		Notes: slices.Concat(p.directionWarnings(), p.uncertaintyNotes(networkMoves), p.balancerHints(), p.volumeHints(), p.unclaimedVolumeHints()),
 	}
 	slices.SortStableFunc(plan.All, func(a, b Move) int {
 		return cmp.Or(-cmp.Compare(a.To[0].Kind, b.To[0].Kind), cmp.Compare(a.To[0].key(), b.To[0].key()), cmp.Compare(a.ID, b.ID))
@@ -108,14 +108,16 @@ func (p *planner) oldIdentifiers() []string {
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
 
-func (p *planner) identifiesOld(name string) bool { return slices.Contains(p.oldIdentifiers(), name) }
+func (p *planner) identifiesOldCluster(name string) bool {
+	return slices.Contains(p.oldIdentifiers(), name)
+}
 
 // adviceToRevoke is the end of each refusal that the operator can override by revoking the old cluster's credentials.
 const adviceToRevoke = "or revoke its credentials and add --old-credentials-revoked"
 
-// refuseUnmarked returns the refusal for a resource that has no cluster mark while the old cluster may still be
+// refuseUnmarkedResource returns the refusal for a resource that has no cluster mark while the old cluster may still be
 // running. That cluster's controller manager is not Underlay, and would take the resource back.
-func (p *planner) refuseUnmarked() string {
+func (p *planner) refuseUnmarkedResource() string {
 	advice := p.oldClusterActivity + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Move it to Underlay first, " + adviceToRevoke
 	if p.Old == nil { // without the old cluster's kubeconfig, there is no command to suggest
 		return advice
@@ -128,7 +130,7 @@ func (p *planner) refuseUnmarked() string {
 func (p *planner) uncertaintyNotes(networkMoves []Move) (notes []string) {
 	for _, vol := range p.selectedVolumes() {
 		name := vol.Metadata[block.MetadataCluster]
-		byName := p.identifiesOld(name) && !isUUID(name) && !p.identifiesOld(vol.ClusterID())
+		byName := p.identifiesOldCluster(name) && !isUUID(name) && !p.identifiesOldCluster(vol.ClusterID())
 		if byName && vol.oldPV == nil {
 			notes = append(notes, fmt.Sprintf("Volumes are chosen by the name %s, which other clusters may have too. Check each PVC.", text.Short(name)))
 		}
@@ -141,9 +143,9 @@ func (p *planner) uncertaintyNotes(networkMoves []Move) (notes []string) {
 	return lists.Unique(notes)
 }
 
-// unclaimedHints returns a note for each volume that stays in a reachable old cluster because its PersistentVolume has
-// no PVC.
-func (p *planner) unclaimedHints() (hints []string) {
+// unclaimedVolumeHints returns a note for each volume that stays in a reachable old cluster because its
+// PersistentVolume has no PVC.
+func (p *planner) unclaimedVolumeHints() (hints []string) {
 	for _, vol := range p.allVolumes {
 		unclaimed := vol.oldPV != nil && !vol.claimedInOld && vol.Status != block.StatusGone
 		omitted := vol.newPV == nil && p.selects(vol.claim) && !p.isSelected(vol)
@@ -162,7 +164,7 @@ func (p *planner) balancerHints() (hints []string) {
 	for _, b := range p.Balancers {
 		id, name := clusterIDOf(b), clusterNameOf(b)
 		markedByOther := id != "" && !p.New.Marked(b.Tags, b.Description)
-		if markedByOther && p.identifiesOld(name) && !p.isPartOfHandover(b) {
+		if markedByOther && p.identifiesOldCluster(name) && !p.isPartOfHandover(b) {
 			hints = append(hints, fmt.Sprintf("Cluster %s is named %s. To move its load balancers, add --from %s.", text.Short(id), text.Short(name), text.Quote(id)))
 		}
 	}
@@ -176,17 +178,17 @@ func (p *planner) balancerHints() (hints []string) {
 func (p *planner) volumeHints() (hints []string) {
 	newPVs, selected := pvsByVolumeID(p.New.Volumes), p.selectedVolumes()
 	oldVolumesIdentified := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
-		return p.identifiesOld(v.Metadata[block.MetadataCluster]) || p.identifiesOld(v.Metadata[metadataFromName])
+		return p.identifiesOldCluster(v.Metadata[block.MetadataCluster]) || p.identifiesOldCluster(v.Metadata[metadataFromName])
 	})
 	for _, v := range p.Volumes {
 		ofThirdCluster := p.ownedByOtherCluster(v) && v.ClusterID() != p.New.UID
 		switch name, from := v.Metadata[block.MetadataCluster], v.Metadata[metadataFromName]; {
 		case newPVs[v.ID] != nil, slices.ContainsFunc(selected, func(vol *volumeState) bool { return vol.ID == v.ID }):
-		case v.Holder() == p.newPVNameFor(v.ID) && from != "" && !p.identifiesOld(from):
+		case v.Holder() == p.newPVNameFor(v.ID) && from != "" && !p.identifiesOldCluster(from):
 			hints = append(hints, fmt.Sprintf("Volume %s has begun to move here. To finish that, add --from %s.", v.ID, text.Quote(from)))
-		case p.Old == nil && p.identifiesOld(name) && ofThirdCluster:
+		case p.Old == nil && p.identifiesOldCluster(name) && ofThirdCluster:
 			hints = append(hints, fmt.Sprintf("Cluster %s has volumes named %s too. To move those, add --from %s.", text.Short(v.ClusterID()), text.Short(name), text.Quote(v.ClusterID())))
-		case v.ClusterID() != "" && (p.identifiesOld(v.ClusterID()) || p.ownedByOtherCluster(v)): // the cluster ID settles who owns it
+		case v.ClusterID() != "" && (p.identifiesOldCluster(v.ClusterID()) || p.ownedByOtherCluster(v)): // the cluster ID settles who owns it
 		case !oldVolumesIdentified && name != "" && name != p.New.UID:
 			hints = append(hints, fmt.Sprintf("Volumes have only the name of their cluster. To move those of %s, add --from %s.", text.Short(name), text.Quote(name)))
 		}

@@ -71,12 +71,12 @@ func (p *planner) replacedAddresses(services []owner.Service, arriving string) (
 	return replaced
 }
 
-// keepReplacedSteps returns the steps that mark the replaced floating IPs as kept, so that no controller manager
-// releases them.
-func keepReplacedSteps(replaced []replacedAddress, m *Move) (steps []Step) {
+// stepsToKeepReplacedAddresses returns the steps that mark the replaced floating IPs as kept, so that no controller
+// manager releases them.
+func stepsToKeepReplacedAddresses(replaced []replacedAddress, m *Move) (steps []Step) {
 	for _, r := range replaced {
 		if !isMarkedAsKept(r.FloatingIP) {
-			steps = append(steps, markIfExists{markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service), "as kept"}})
+			steps = append(steps, setOwnerIfExists{setFloatingIPOwner{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service), "as kept"}})
 		}
 		if r.PortID != "" {
 			m.note("%s, the address that the Service has here now, stops leading to it. That floating IP is kept in the project", r.Address)
@@ -91,15 +91,15 @@ func isMarkedAsKept(f tree.FloatingIP) bool {
 
 // markAsReplaced returns the step that keeps the floating IP under a name that no Service can have. A recreated Service
 // takes any floating IP that is kept under its name, and it must find the one that has moved, not this one.
-func (r replacedAddress) markAsReplaced() markAddress {
-	return markAddress{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service.Replaced()), "as replaced"}
+func (r replacedAddress) markAsReplaced() setFloatingIPOwner {
+	return setFloatingIPOwner{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service.Replaced()), "as replaced"}
 }
 
-// markIfUnattached is a markAddress step that does nothing if the floating IP is still attached to a port. That happens
-// if other Services stay on its shared load balancer.
-type markIfUnattached struct{ markAddress }
+// setOwnerIfUnattached is a setFloatingIPOwner step that does nothing if the floating IP is still attached to a port.
+// That happens if other Services stay on its shared load balancer.
+type setOwnerIfUnattached struct{ setFloatingIPOwner }
 
-func (s markIfUnattached) apply(ctx context.Context, c *Clients) error {
+func (s setOwnerIfUnattached) apply(ctx context.Context, c *Clients) error {
 	all, err := c.Cloud.FloatingIPs(ctx, "")
 	if err != nil {
 		return err
@@ -107,15 +107,15 @@ func (s markIfUnattached) apply(ctx context.Context, c *Clients) error {
 	if !slices.ContainsFunc(all, func(f tree.FloatingIP) bool { return f.ID == s.ID && f.PortID == "" }) {
 		return nil
 	}
-	return s.markAddress.apply(ctx, c)
+	return s.setFloatingIPOwner.apply(ctx, c)
 }
 
-// markIfExists is a markAddress step that succeeds if the floating IP no longer exists. Its Service may have released
-// it since the plan.
-type markIfExists struct{ markAddress }
+// setOwnerIfExists is a setFloatingIPOwner step that succeeds if the floating IP no longer exists. Its Service may have
+// released it since the plan.
+type setOwnerIfExists struct{ setFloatingIPOwner }
 
-func (s markIfExists) apply(ctx context.Context, c *Clients) error {
-	if err := s.markAddress.apply(ctx, c); !errors.Is(err, cloud.ErrNotFound) {
+func (s setOwnerIfExists) apply(ctx context.Context, c *Clients) error {
+	if err := s.setFloatingIPOwner.apply(ctx, c); !errors.Is(err, cloud.ErrNotFound) {
 		return err
 	}
 	return nil

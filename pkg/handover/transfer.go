@@ -30,8 +30,9 @@ type balancerTransfer struct {
 	// newName, newDescription and newTags are the values that the load balancer gets when it moves.
 	newName, newDescription string
 	newTags                 []string
-	// newPartTags has the tag to add to a listener or pool so that the new cluster recognizes it, keyed by its ID.
-	newPartTags map[string]string
+	// newListenerAndPoolTags has the tag to add to a listener or pool so that the new cluster recognizes it, keyed by its
+	// ID.
+	newListenerAndPoolTags map[string]string
 }
 
 // isPartOfHandover reports whether a load balancer belongs to the old cluster, serves one of its Services, or has
@@ -41,12 +42,12 @@ func (p *planner) isPartOfHandover(b *tree.Balancer) bool {
 		return slices.ContainsFunc(p.oldIdentifiers(), func(name string) bool { return slices.Contains(b.Tags, owner.FromTag(name)) })
 	}
 	if id := clusterIDOf(b); id != "" {
-		return p.identifiesOld(id)
+		return p.identifiesOldCluster(id)
 	}
 	if p.Old != nil && p.Old.usesBalancer(b.ID) {
 		return true
 	}
-	return p.identifiesOld(clusterNameOf(b)) || slices.ContainsFunc(b.Tags, func(tag string) bool { return p.identifiesOld(owner.ClusterOfBalancerName(tag)) })
+	return p.identifiesOldCluster(clusterNameOf(b)) || slices.ContainsFunc(b.Tags, func(tag string) bool { return p.identifiesOldCluster(owner.ClusterOfBalancerName(tag)) })
 }
 
 // usesBalancer reports whether a Service of the cluster has this load balancer ID in its annotations.
@@ -66,10 +67,10 @@ func (p *planner) transfers() (all []*balancerTransfer) {
 		if !p.isPartOfHandover(b) {
 			continue
 		}
-		t := &balancerTransfer{Balancer: b, hasNewClusterMark: p.New.Marked(b.Tags, b.Description), newPartTags: map[string]string{}}
+		t := &balancerTransfer{Balancer: b, hasNewClusterMark: p.New.Marked(b.Tags, b.Description), newListenerAndPoolTags: map[string]string{}}
 		t.moveStarted = t.hasNewClusterMark || slices.ContainsFunc(p.floatingIPsOf(b), func(f tree.FloatingIP) bool { return p.New.Arrival().Marked(nil, f.Description) })
-		if p.findServicesAndPartTags(t); len(t.services) > 0 {
-			p.setNewMarks(t)
+		if p.findServicesAndMissingTags(t); len(t.services) > 0 {
+			p.setNewDescriptionAndTags(t)
 			all = append(all, t)
 		}
 	}
@@ -88,12 +89,12 @@ func (t *balancerTransfer) ownerService() string {
 	return cmp.Or(owner.ServiceOfBalancerName(t.Name), described)
 }
 
-// findServicesAndPartTags sets t.services, t.foreignService and t.newName, and chooses a tag for each listener and pool
-// that the new cluster would not recognize as belonging to its Service.
+// findServicesAndMissingTags sets t.services, t.foreignService and t.newName, and chooses a tag for each listener and
+// pool that the new cluster would not recognize as belonging to its Service.
 //
 // The load balancer keeps its name if that contains the name of its Service. The controller manager then recognizes the
 // listeners and pools by that name, as it does after a change of --cluster-name.
-func (p *planner) findServicesAndPartTags(t *balancerTransfer) {
+func (p *planner) findServicesAndMissingTags(t *balancerTransfer) {
 	ownerService := t.ownerService()
 	if t.newName = t.Name; owner.ServiceOfBalancerName(t.Name) == "" && ownerService != "" {
 		t.newName = p.New.BalancerName(serviceFromKey(ownerService))
@@ -104,7 +105,7 @@ func (p *planner) findServicesAndPartTags(t *balancerTransfer) {
 		return func(name string) bool { return slices.Contains(clusters, owner.ClusterOfBalancerName(name)) }
 	}
 	var serviceKeys []string
-	addPart := func(id string, names []string) {
+	addListenerOrPool := func(id string, names []string) {
 		key := ownerService
 		switch at := slices.IndexFunc(names, inClusters(oldOrNewClusters)); {
 		case len(names) == 0:
@@ -115,14 +116,14 @@ func (p *planner) findServicesAndPartTags(t *balancerTransfer) {
 			t.foreignService, key = names[0], owner.ServiceOfBalancerName(names[0])
 		}
 		if serviceKeys = append(serviceKeys, key); !slices.ContainsFunc(names, inClusters(recognizedClusters)) {
-			t.newPartTags[id] = p.New.BalancerName(serviceFromKey(key))
+			t.newListenerAndPoolTags[id] = p.New.BalancerName(serviceFromKey(key))
 		}
 	}
 	for _, l := range t.Listeners {
-		addPart(l.ID, owner.ServicesOfPart(l.Tags, l.Name))
+		addListenerOrPool(l.ID, owner.ServicesOfPart(l.Tags, l.Name))
 	}
 	for _, pool := range t.AllPools() {
-		addPart(pool.ID, owner.ServicesOfPart(pool.Tags, pool.Name))
+		addListenerOrPool(pool.ID, owner.ServicesOfPart(pool.Tags, pool.Name))
 	}
 	slices.Sort(serviceKeys)
 	ownerUsesIt := len(serviceKeys) == 0 || slices.Contains(serviceKeys, ownerService)
@@ -136,10 +137,10 @@ func (p *planner) findServicesAndPartTags(t *balancerTransfer) {
 	}
 }
 
-// setNewMarks sets t.newDescription and t.newTags. The tags of the old cluster and its Services are replaced with the
-// arrival mark, the tags of the new cluster's Services, and tags that record where the load balancer came from. Tags
-// that users have added are kept.
-func (p *planner) setNewMarks(t *balancerTransfer) {
+// setNewDescriptionAndTags sets t.newDescription and t.newTags. The tags of the old cluster and its Services are
+// replaced with the arrival mark, the tags of the new cluster's Services, and tags that record where the load balancer
+// came from. Tags that users have added are kept.
+func (p *planner) setNewDescriptionAndTags(t *balancerTransfer) {
 	t.newDescription = p.New.NextBalancerDescription(t.services[0], t.Description)
 	t.newTags = []string{p.New.Arrival().Tag()}
 	for _, name := range append(p.oldIdentifiers(), clusterIDOf(t.Balancer)) {
@@ -223,9 +224,9 @@ func (a cloudAfterHandover) Pools(ctx context.Context, balancerID string) ([]tre
 	return all, err
 }
 
-func (a cloudAfterHandover) tagsOf(balancerID, partID string, tags []string) []string {
-	if t := a.balancers[balancerID]; t != nil && t.newPartTags[partID] != "" {
-		return append(slices.Clone(tags), t.newPartTags[partID])
+func (a cloudAfterHandover) tagsOf(balancerID, listenerOrPoolID string, tags []string) []string {
+	if t := a.balancers[balancerID]; t != nil && t.newListenerAndPoolTags[listenerOrPoolID] != "" {
+		return append(slices.Clone(tags), t.newListenerAndPoolTags[listenerOrPoolID])
 	}
 	return tags
 }

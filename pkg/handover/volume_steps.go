@@ -17,10 +17,10 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// verifyVolumeFree reads the volume again before a write. It returns an error if another handover has taken the volume
-// since the plan, or if the volume is busy. A volume that has already moved may be busy, because the new cluster uses
-// it.
-func (c *Clients) verifyVolumeFree(ctx context.Context, vol *volumeState) error {
+// verifyVolumeStillMovable reads the volume again before a write. It returns an error if another handover has taken the
+// volume since the plan, or if the volume is busy. A volume that has already moved may be busy, because the new cluster
+// uses it.
+func (c *Clients) verifyVolumeStillMovable(ctx context.Context, vol *volumeState) error {
 	current, err := c.Storage.Volume(ctx, vol.ID)
 	switch {
 	case err != nil:
@@ -48,7 +48,7 @@ type unbindOldPV struct {
 func (unbindOldPV) String() string { return "retain its old PersistentVolume, and unbind the old PVC" }
 
 func (o unbindOldPV) apply(ctx context.Context, c *Clients) error {
-	if err := c.verifyVolumeFree(ctx, o.volumeState); err != nil {
+	if err := c.verifyVolumeStillMovable(ctx, o.volumeState); err != nil {
 		return err
 	}
 	volumes := c.Old.CoreV1().PersistentVolumes()
@@ -70,18 +70,18 @@ func (o unbindOldPV) apply(ctx context.Context, c *Clients) error {
 	})
 }
 
-// markVolume is the step that transfers the ownership of a volume, by writing the new cluster into its metadata. It
-// writes the cluster's UID in place of a name, because both clusters' CSI drivers may have the same --cluster, and
-// `underlay cleanup` selects volumes by that name.
-type markVolume struct {
+// setCinderVolumeOwner is the step that transfers the ownership of a volume, by writing the new cluster into its
+// metadata. It writes the cluster's UID in place of a name, because both clusters' CSI drivers may have the same
+// --cluster, and `underlay cleanup` selects volumes by that name.
+type setCinderVolumeOwner struct {
 	*volumeState
 	newClusterUID string
 }
 
-func (markVolume) String() string { return "mark the volume as this cluster's" }
+func (setCinderVolumeOwner) String() string { return "mark the volume as this cluster's" }
 
-func (v markVolume) apply(ctx context.Context, c *Clients) error {
-	if err := c.verifyVolumeFree(ctx, v.volumeState); err != nil {
+func (v setCinderVolumeOwner) apply(ctx context.Context, c *Clients) error {
+	if err := c.verifyVolumeStillMovable(ctx, v.volumeState); err != nil {
 		return err
 	}
 	return c.Storage.SetMetadata(ctx, v.ID, map[string]string{

@@ -139,14 +139,14 @@ func (p *planner) isSelected(vol *volumeState) bool {
 	}
 	markedAsOld := p.hasOldClusterMetadata(vol.Volume) && !p.ownedByOtherCluster(vol.Volume)
 	ofLostCluster := p.Old == nil && vol.newPV == nil && markedAsOld
-	moveStarted := vol.Holder() == vol.newPVName && (p.identifiesOld(vol.Metadata[metadataFromName]) || p.identifiesOld(vol.Metadata[metadataFromID]))
+	moveStarted := vol.Holder() == vol.newPVName && (p.identifiesOldCluster(vol.Metadata[metadataFromName]) || p.identifiesOldCluster(vol.Metadata[metadataFromID]))
 	fromOldCluster := vol.claimedInOld || ofLostCluster || moveStarted
 	return fromOldCluster && p.selects(vol.claim)
 }
 
 // hasOldClusterMetadata reports whether the metadata of a volume has the old cluster's ID or name.
 func (p *planner) hasOldClusterMetadata(v block.Volume) bool {
-	return p.identifiesOld(v.ClusterID()) || p.identifiesOld(v.Metadata[block.MetadataCluster])
+	return p.identifiesOldCluster(v.ClusterID()) || p.identifiesOldCluster(v.Metadata[block.MetadataCluster])
 }
 
 // ownedByOtherCluster reports whether the cluster ID in a volume's metadata shows that a cluster other than the old one
@@ -154,7 +154,7 @@ func (p *planner) hasOldClusterMetadata(v block.Volume) bool {
 // --from gives an ID to compare with and the volume's cluster name is not itself an ID.
 func (p *planner) ownedByOtherCluster(v block.Volume) bool {
 	id := v.ClusterID()
-	if id == "" || v.Holder() != "" || p.identifiesOld(id) {
+	if id == "" || v.Holder() != "" || p.identifiesOldCluster(id) {
 		return false
 	}
 	namedByID := isUUID(v.Metadata[block.MetadataCluster]) // Magnum uses a UUID as the cluster's name
@@ -314,7 +314,7 @@ func (p *planner) addVolumeSteps(vol *volumeState, m *Move) {
 		return
 	}
 	if vol.Holder() != vol.newPVName {
-		m.Steps = append(m.Steps, markVolume{vol, p.New.UID})
+		m.Steps = append(m.Steps, setCinderVolumeOwner{vol, p.New.UID})
 	}
 	if pv == nil {
 		m.Steps = append(m.Steps, createPV{desiredPV})
@@ -357,7 +357,7 @@ func (p *planner) reportDeletedClaim(pv *v1.PersistentVolume, claim *v1.Persiste
 
 // noteVolumeRisks adds notes about the risks that remain after the volume has moved.
 func (p *planner) noteVolumeRisks(vol *volumeState, m *Move) {
-	if p.isUnmountedInNew(vol) {
+	if p.noNewWorkloadMounts(vol) {
 		m.note("no pod, Deployment or StatefulSet here mounts this PVC")
 	}
 	if !p.Revoked && !createdByHandoverAwareDriver(vol.Volume) {

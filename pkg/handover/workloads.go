@@ -132,8 +132,8 @@ func (p *planner) checkServiceVolume(service Object, vol *volumeState, m *Move) 
 	return p.refuseUnlessNamed(service, m, why, "Move the volume first")
 }
 
-// isUnmountedInNew reports whether it is certain that no workload of the new cluster mounts the volume's PVC.
-func (p *planner) isUnmountedInNew(vol *volumeState) bool {
+// noNewWorkloadMounts reports whether it is certain that no workload of the new cluster mounts the volume's PVC.
+func (p *planner) noNewWorkloadMounts(vol *volumeState) bool {
 	return p.New.WorkloadsErr == nil && !p.New.mounts(vol.claim)
 }
 
@@ -142,7 +142,7 @@ func (p *planner) isUnmountedInNew(vol *volumeState) bool {
 // and would start with empty volumes.
 func (p *planner) checkRenamedWorkload(service Object, vol *volumeState, m *Move) string {
 	wasUsed := p.Old == nil || p.Old.mounts(vol.claim) || len(p.Old.workloadsIn(service.Namespace)) == 0
-	if !wasUsed || !p.isUnmountedInNew(vol) {
+	if !wasUsed || !p.noNewWorkloadMounts(vol) {
 		return ""
 	}
 	withoutData := lists.First(p.New.workloadsIn(service.Namespace), func(w Workload) bool {
