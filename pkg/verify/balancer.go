@@ -23,8 +23,9 @@ const (
 	addressAnnotation = "loadbalancer.openstack.org/load-balancer-address"
 )
 
-// checkBalancer sends requests from this machine through a load balancer to the server pods. Requests from a pod would
-// prove nothing, because kube-proxy would deliver them without the load balancer.
+// checkBalancer tests a load balancer by sending requests through it to the server pods. The requests come from the
+// host that runs this command. Requests from a pod would prove nothing, because kube-proxy would deliver them without
+// the load balancer.
 func (r *run) checkBalancer(ctx context.Context) {
 	r.setState(CheckBalancer, Running, "waiting for an address")
 	address, err := r.createService(ctx)

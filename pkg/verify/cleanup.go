@@ -24,8 +24,8 @@ const (
 	namespaceDeleteTimeout = 30 * time.Second
 )
 
-// cleanUp removes the objects of this run and of the abandoned ones, and reports whether nothing is left in the cloud or
-// on the nodes.
+// cleanUp removes the objects of this run, and those in abandoned, which earlier runs left when they were killed. It
+// reports whether nothing is left in the cloud or on the nodes.
 func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 	r.setState(CheckCleanup, Running, "deleting %s", r.scope.describeRoot())
 	ctx, cancel := context.WithCancel(ctx)
@@ -94,8 +94,8 @@ func (r *run) noteWhatIsLeft() {
 	r.addNote("See what is left with `kubectl describe namespace %s`. Kubernetes continues the deletion once the namespace is Terminating; until then the next run removes it.", r.scope.namespace)
 }
 
-// removal tracks the deletion of one run's objects. It deletes them directly, because the namespace controller would
-// first wait five seconds.
+// removal tracks the deletion of one run's objects. It deletes each object itself, because the namespace controller
+// waits five seconds before it empties a deleted namespace.
 type removal struct {
 	*run
 	target            runScope
@@ -103,12 +103,13 @@ type removal struct {
 	// deleting is true once the deletion has begun. namespaceStuck is true if the run's namespace is empty but still
 	// exists after namespaceDeleteTimeout.
 	deleting, namespaceStuck bool
-	// snapshotsGone is true once the snapshots and the copy of their class are deleted. unfinishedRestore is true if the
-	// deletion began while Cinder was restoring a snapshot.
+	// snapshotsGone is true once the snapshots and the run's copy of the VolumeSnapshotClass are deleted.
+	// unfinishedRestore is true if the deletion began while Cinder was restoring a snapshot.
 	snapshotsGone, unfinishedRestore bool
 }
 
-// advance deletes what is not being deleted yet, and returns what is still there.
+// advance requests the deletion of each object that is not being deleted yet, and returns descriptions of the objects
+// that still exist.
 func (m *removal) advance(ctx context.Context) []string {
 	if m.waitsForProvisioning(ctx) {
 		return []string{"the volume, once it exists"}
@@ -145,9 +146,9 @@ func (m *removal) awaitNamespace(ctx context.Context) []string {
 	return []string{"the namespace"}
 }
 
-// deleteAccount deletes the root object in a shared namespace. It comes last, so that the next run can find what remains
-// if this cleanup is killed. The root object owns the copied Secrets, so Kubernetes deletes those of another run, whose
-// names are not known here.
+// deleteAccount deletes the ServiceAccount that represents a run in a namespace that existed before it. The account is
+// deleted last, because a later run needs it to find the leftovers if this cleanup is killed. The names of another
+// run's copied Secrets are not known here, but the account owns these Secrets, so Kubernetes deletes them.
 func (m *removal) deleteAccount(ctx context.Context) []string {
 	core := m.Kubernetes.CoreV1()
 	if m.target == m.scope {
@@ -163,7 +164,7 @@ func (m *removal) deleteAccount(ctx context.Context) []string {
 }
 
 // mayHave reports whether the run that is being removed may have the objects of an optional check. For this run, that
-// depends on whether the check was requested. An abandoned run may have had any check.
+// depends on whether the check was requested. The options of a killed run are unknown, so it may have had any check.
 func (m *removal) mayHave(requested bool) bool { return requested || m.target != m.scope }
 
 // waitsForProvisioning reports whether the removal should wait because Cinder may be creating the volume. Otherwise the
@@ -182,7 +183,7 @@ func (m *removal) waitsForProvisioning(ctx context.Context) bool {
 func isAbsent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
 
 // The following methods return the names of what still exists. They ignore a failed deletion, because the next call
-// repeats it, and so does Kubernetes once the root object is deleted.
+// repeats it, and so does Kubernetes once the run's namespace or ServiceAccount is deleted.
 
 // deleteBalancer deletes the Service. Its finalizer keeps the Service until its load balancer and floating IP are gone,
 // so only the Service has to be watched.

@@ -23,7 +23,7 @@ func (m *removal) waitsForRestore(ctx context.Context) bool {
 		return false
 	}
 	if claim.Annotations[provisionerAnnotation] == "" {
-		// The scheduler may be about to start the restore.
+		// The restore has not begun, but it will as soon as the scheduler chooses a node for the claim's pod.
 		return time.Since(m.began) < podDeleteTimeout
 	}
 	if m.restoreWaitReason(ctx, m.target).refused {
@@ -36,8 +36,9 @@ func (m *removal) waitsForRestore(ctx context.Context) bool {
 	return withinTimeout
 }
 
-// deleteSnapshotsAndClass deletes the VolumeSnapshots, and then the copy of their class, and returns what still exists.
-// The class goes last, because the sidecar needs it to finish a snapshot that is being taken.
+// deleteSnapshotsAndClass deletes the VolumeSnapshots, and then the run's copy of the VolumeSnapshotClass. It returns
+// descriptions of what still exists. The class is deleted last, because csi-snapshotter needs it to finish a snapshot
+// that is being taken.
 func (m *removal) deleteSnapshotsAndClass(ctx context.Context) []string {
 	if !m.mayHave(m.SnapshotClass != "") || m.Dynamic == nil || m.snapshotsGone {
 		return nil

@@ -38,7 +38,8 @@ func diagnose(o *observation, f *facts) []Finding {
 	return lists.Map(d.findings.All(), toReportFinding)
 }
 
-// add records a cause for a check. n may be nil.
+// add records the finding f as a cause of a failed check. n is the affected node, or nil if the cause concerns no
+// particular node.
 func (d *diagnosis) add(check string, n *node, evidence string, f Finding) {
 	found := finding.Finding{Check: check, State: string(Failed), Reason: string(f.Reason), Evidence: []string{evidence}, Cause: f.Cause, Fix: f.Fix}
 	if n != nil {
@@ -47,8 +48,9 @@ func (d *diagnosis) add(check string, n *node, evidence string, f Finding) {
 	d.findings.Add(check+": "+f.Cause, found)
 }
 
-// findingFromHop converts the cause that package explain has found at a hop of its chain into a Finding. It drops the
-// advice to run underlay verify.
+// findingFromHop converts a fault that package explain has found into a Finding. A hop is one component that package
+// explain checks, such as a port or a route. The advice to run underlay verify is dropped, because the user is already
+// running it.
 func findingFromHop(hop *explain.Hop) Finding {
 	f := Finding{Reason: VisibleInAPI, Cause: hop.Cause}
 	for _, line := range hop.Fix {
@@ -59,9 +61,9 @@ func findingFromHop(hop *explain.Hop) Finding {
 	return f
 }
 
-// findingFromRunObjectHop is like findingFromHop for the run's own Service or claim. It drops the kubectl commands for
-// the run's namespace, because these objects are deleted before anybody reads the fix. The evidence is the text of the
-// failure, without its details if the cause already contains them.
+// findingFromRunObjectHop is like findingFromHop, for a fault of the Service or the PVC that the run has created. It
+// drops the kubectl commands for the run's namespace, because the run deletes its objects before anybody reads the fix.
+// evidence is the text in failure, without the details that the finding's cause already contains.
 func (d *diagnosis) findingFromRunObjectHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
 	f = findingFromHop(hop)
 	f.Fix = lists.Filter(f.Fix, func(line text.Command) bool {
@@ -73,7 +75,8 @@ func (d *diagnosis) findingFromRunObjectHop(hop *explain.Hop, failure string) (f
 	return f, failure
 }
 
-// brokenHop returns the broken hop of a chain, or nil. The chain may be nil.
+// brokenHop returns the component that package explain has found to be broken. It returns nil if there is none, or if
+// chain is nil.
 func brokenHop(chain *explain.Chain) *explain.Hop {
 	if chain == nil {
 		return nil

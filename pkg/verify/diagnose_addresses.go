@@ -12,9 +12,10 @@ import (
 	"underlay/internal/text"
 )
 
-// reportPodsOutsideCIDR checks whether each path of a fault has a node at one end whose pods have addresses outside its
-// pod CIDRs. If so, and no other cause is proven, it records these nodes and returns true. They need not include the
-// fault's node, because a healthy node seems to receive nothing if only such pods send to it.
+// reportPodsOutsideCIDR looks for nodes whose pods have addresses outside the node's pod CIDRs. If each failed path of
+// the fault starts or ends at such a node, and no other cause is proven, it records a finding for these nodes and
+// returns true. fault.node need not be among them, because a healthy node seems to receive nothing if only such pods
+// send to it.
 func (d *diagnosis) reportPodsOutsideCIDR(fault nodeFault) bool {
 	ipv6 := fault.paths[0].ipv6()
 	var outsideCIDR []*node
@@ -29,7 +30,7 @@ func (d *diagnosis) reportPodsOutsideCIDR(fault nodeFault) bool {
 		return false
 	}
 	if slices.Contains(outsideCIDR, fault.node) {
-		outsideCIDR = []*node{fault.node} // the others may have a tunnel that works
+		outsideCIDR = []*node{fault.node} // the other nodes may have a tunnel that works
 	}
 	for _, n := range outsideCIDR {
 		d.faultyNodes[n] = true
@@ -50,8 +51,8 @@ func (d *diagnosis) hasPodsOutsideCIDR(n *node, ipv6 bool) bool {
 	return address.IsValid() && !n.podCIDR(address).IsValid()
 }
 
-// hasProvenCause reports whether the API or a trace shows the cause of a fault. Pod addresses outside the pod CIDRs are
-// only a likely cause, because the network plugin may be able to deliver their packets.
+// hasProvenCause reports whether the API or a traceroute shows the cause of a fault. Pod addresses outside the pod
+// CIDRs are only a likely cause, because the network plugin may be able to deliver their packets.
 func (d *diagnosis) hasProvenCause(fault nodeFault) bool {
 	if d.hopAtFault(fault) != nil {
 		return true
@@ -64,9 +65,9 @@ func (d *diagnosis) hasProvenCause(fault nodeFault) bool {
 	return blocked && len(requests) == len(fault.paths) && d.senderHasPair(requests[0])
 }
 
-// reportMissingPairs records the nodes at either end of a failed path whose ports drop the pod addresses from a network
-// plugin's own IPAM, and returns the paths that this explains. It does so only in clusters that rely on address pairs for
-// such addresses.
+// reportMissingPairs records a finding for each node whose port lacks an allowed address pair for its pods, and returns
+// the failed paths that this explains. It considers only pod addresses outside the node's pod CIDRs, which a network
+// plugin assigns with its own IPAM. It does nothing unless the cluster relies on address pairs for such addresses.
 func (d *diagnosis) reportMissingPairs() (explained map[*path]bool) {
 	explained = map[*path]bool{}
 	if d.onLink || !d.routesOff && !slices.ContainsFunc(d.nodes, d.hasPairForOwnIPAM) {
@@ -86,7 +87,8 @@ func (d *diagnosis) reportMissingPairs() (explained map[*path]bool) {
 	return explained
 }
 
-// hasPairForOwnIPAM reports whether the node's port allows an address of its pods outside its pod CIDRs.
+// hasPairForOwnIPAM reports whether the node's port has an allowed address pair for a pod address that is outside the
+// node's pod CIDRs. Such an address comes from the network plugin's own IPAM.
 func (d *diagnosis) hasPairForOwnIPAM(n *node) bool {
 	return slices.ContainsFunc(n.serverIPs, func(address netip.Addr) bool {
 		port, _ := d.port(n, address.Is6())

@@ -16,12 +16,13 @@ import (
 const (
 	verifyCommand     text.Command = "underlay verify"
 	otherNamespaceFix text.Command = "# or use a namespace that allows the probes: --namespace NAME"
-	// maxSelectedNodes bounds the nodes that a suggested selector names.
+	// maxSelectedNodes is the largest number of nodes that a suggested --selector names.
 	maxSelectedNodes = 12
 )
 
-// refusalCause returns the finding for a refused object, such as "the probes". It names what has refused the object, and
-// suggests the flags with which it would be admitted.
+// refusalCause returns the finding for an object that the API server has refused to create. object is its name in the
+// text, such as "the probes". The finding names the policy, quota or permission at fault, and suggests flags with which
+// the object would be admitted.
 func (d *diagnosis) refusalCause(refused *refusal, object string) Finding {
 	switch refused.source {
 	case byQuota, byLimitRange:
@@ -45,7 +46,8 @@ func (d *diagnosis) refusalCause(refused *refusal, object string) Finding {
 	}
 }
 
-// A policy's message is free text. These patterns match the words that suggest that a flag could satisfy the policy.
+// A policy's message is free text. These patterns look for words in it that show which flag of underlay verify could
+// satisfy the policy.
 var (
 	asksForResources   = regexp.MustCompile(`(?i)\b(limits?|requests|resources|cpu|memory)\b`)
 	asksForTolerations = regexp.MustCompile(`(?i)tolerat`)
@@ -115,10 +117,11 @@ func (d *diagnosis) limitsCause(refused *refusal, object string) Finding {
 	return f
 }
 
-// fitProbesFix returns the command with which the namespace admits the probes of as many nodes as possible, or nil if no
-// flags would help.
+// fitProbesFix returns an underlay verify command whose probe pods fit the namespace's quotas and LimitRanges, and
+// which covers as many nodes as possible. It returns nil if no flags would help.
 func (d *diagnosis) fitProbesFix(refused *refusal) []text.Command {
-	// Whether a quota with scopes applies to the probes is known only if it has refused them.
+	// A quota with scopes applies only to some pods. Count it only if it has refused the probes, which proves that it
+	// applies to them.
 	applying := namespaceLimits{limitRanges: d.limits.limitRanges, quotas: lists.Filter(d.limits.quotas, func(q v1.ResourceQuota) bool {
 		return q.Name == refused.name || len(q.Spec.Scopes) == 0 && q.Spec.ScopeSelector == nil
 	})}

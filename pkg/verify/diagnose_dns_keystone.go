@@ -61,7 +61,7 @@ func (d *diagnosis) diagnoseKeystone() {
 }
 
 // outsideNameCause explains why Keystone's name is not resolved although the cluster's DNS resolves Services. The
-// cluster's DNS forwards such names to the name servers of its node.
+// cluster's DNS forwards queries for names outside the cluster to the name servers of its node.
 func (d *diagnosis) outsideNameCause(result lookupResult) Finding {
 	ipv6 := !firstInFamily(result.from.serverIPs, false).IsValid()
 	_, subnetID := d.port(result.from, ipv6)

@@ -67,8 +67,8 @@ func (d *diagnosis) egressCause(w egressAttempts, p *path, someConnect bool) Fin
 	return d.missingSNATCause(w, p, r, ipv6, someConnect)
 }
 
-// repliedFromOutside reports whether the trace has a reply from beyond the router, which shows that the packets had a
-// source address that can be replied to. The first hop is the sender's node, and the second is the router. A distributed
+// repliedFromOutside reports whether the trace has a reply from beyond the router, which shows that hosts outside can
+// reply to the packets' source address. The first hop is the sender's node, and the second is the router. A distributed
 // router adds a third hop, the host that does its SNAT.
 func (d *diagnosis) repliedFromOutside(t probe.Trace, r *router) bool {
 	inside := 2
@@ -112,9 +112,9 @@ func (d *diagnosis) missingSNATCause(w egressAttempts, p *path, r *router, ipv6,
 	return f
 }
 
-// masqueradeFix returns the commands that create the rules of manifests/node/masquerade.nft. These masquerade all pod
-// traffic except that to other pods and, unless the routes are on-link, that to the nodes' subnets. DNS queries to the
-// nodes' subnets are masqueraded too.
+// masqueradeFix returns the commands that create the rules of manifests/node/masquerade.nft. The rules masquerade all
+// traffic from pods, with two exceptions. Traffic to other pods is never masqueraded. Traffic to the nodes' subnets is
+// masqueraded only if it is a DNS query, or if the cluster uses on-link routes.
 func (d *diagnosis) masqueradeFix(n *node, ipv6 bool) []text.Command {
 	cidr := rangeContaining(d.clusterCIDRs, firstInFamily(n.serverIPs, ipv6))
 	if !cidr.IsValid() {

@@ -8,8 +8,8 @@ func onLinkCheckCommand(n *node) text.Command {
 	return text.Commandf("ssh %s sudo sh /etc/underlay/pods-on-link.sh", n.Name)
 }
 
-// onLinkUnreachableCause returns the cause for a node with on-link routes whose pods receive nothing, although the API
-// shows no fault.
+// onLinkUnreachableCause returns the finding for a node whose pods receive nothing, although the API shows no fault. It
+// applies to clusters that use the routes of `underlay node-config --on-link`.
 func onLinkUnreachableCause(n *node) Finding {
 	return Finding{Reason: OnLinkUnreachable,
 		Cause: "On-link routes do not lead to the node's pods. Most often the node does not answer ARP for its pods' gateway, because of kube-proxy's strictARP (arp_ignore). " +
@@ -17,8 +17,8 @@ func onLinkUnreachableCause(n *node) Finding {
 		Fix: []text.Command{"# every node needs the files of underlay node-config --on-link. This checks one:", onLinkCheckCommand(n)}}
 }
 
-// onLinkRoutesMissingCause returns the cause for a node with on-link routes whose pods' packets arrive nowhere, although
-// the API shows no fault.
+// onLinkRoutesMissingCause returns the finding for a node whose pods cannot send to any other node, although the API
+// shows no fault. It applies to clusters that use the routes of `underlay node-config --on-link`.
 func onLinkRoutesMissingCause(n *node) Finding {
 	return Finding{Reason: OnLinkRoutesMissing,
 		Cause: "Most likely the node lacks its on-link routes, and sends packets for pods to the router, which has none. Otherwise its firewall drops them.",

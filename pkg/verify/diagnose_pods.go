@@ -70,8 +70,9 @@ var symptoms = map[faultKind]string{
 	dropsOutboundRequests: "its pods' replies arrive, and their requests do not",
 }
 
-// diagnoseNodeFault records the cause of a node's fault. It prefers a cause that is proven at the node itself, then the
-// faults that the APIs show at the other ends of its paths, and guesses a likely cause only for the remaining paths.
+// diagnoseNodeFault records the cause of a node's fault. It first looks for a proven cause at the node itself. Without
+// one, it checks whether the APIs show a fault at either end of each failed path. It guesses a likely cause only for
+// the paths that remain unexplained.
 func (d *diagnosis) diagnoseNodeFault(fault nodeFault) {
 	f, evidence, proven := d.provenCause(fault)
 	if !proven {
@@ -90,8 +91,8 @@ func (fault nodeFault) lostRequests() []*path {
 	return lists.Filter(fault.paths, func(p *path) bool { return p.to == fault.node && !p.requestArrived })
 }
 
-// provenCause returns the cause that the API or a trace shows at the fault's node. proven is false if there is none, but
-// evidence is always set.
+// provenCause returns the cause that the API or a traceroute shows at fault.node. proven is false if they show none,
+// but evidence is always set.
 func (d *diagnosis) provenCause(fault nodeFault) (f Finding, evidence string, proven bool) {
 	n, ipv6 := fault.node, fault.paths[0].ipv6()
 	evidence = symptoms[fault.kind]
@@ -108,8 +109,9 @@ func (d *diagnosis) provenCause(fault nodeFault) (f Finding, evidence string, pr
 	case routed && t.misrouted != "" && fault.kind == dropsAllInbound:
 		return d.routeCause(n, ipv6, t), t.misrouted, true
 	}
-	// Check the security groups only if all lost packets are requests, since a missing rule for requests cannot explain a
-	// lost reply, and only if there is no tunnel, which hides the packets from them.
+	// Check the security groups only if all lost packets are requests, because a missing rule for requests cannot explain
+	// a lost reply. Also skip the check if there may be a tunnel, because security groups cannot see the packets inside
+	// it.
 	if len(requests) == len(fault.paths) && (routed || d.senderHasPair(requests[0])) {
 		f, proven = d.blockedByGroups(requests[0], "udp")
 	}
@@ -130,20 +132,21 @@ func (d *diagnosis) likelyCause(fault nodeFault) Finding {
 	return d.inboundLossCause(fault, routed)
 }
 
-// hopsByFaultKind lists the hops of a node that can cause each kind of fault, as package explain names them.
+// hopsByFaultKind lists, for each kind of packet loss, the components of a node's network that can cause it. The names
+// are those of the hops in package explain.
 var hopsByFaultKind = map[faultKind][]string{
 	dropsAllInbound:  {"server", "port", "router", "route", "quota", "address pairs"},
 	dropsAllOutbound: {"server", "port", "address pairs", "quota"},
 }
 
-// hopAtFault returns the first hop of the node that is faulty according to the API and that can cause this kind of fault,
-// or nil.
+// hopAtFault returns the first component of the node's network, such as its port or its route, that package explain has
+// found faulty. It considers only components that can cause fault.kind, and returns nil if none is faulty.
 func (d *diagnosis) hopAtFault(fault nodeFault) *explain.Hop {
 	return d.faultyHop(fault.node, hopsByFaultKind[fault.kind])
 }
 
 // usesRouterRoute reports whether packets for the node's pods follow a static route of the router. If the router is not
-// known, it goes by the node's NetworkUnavailable condition.
+// known, it checks whether the node's NetworkUnavailable condition has the reason RouteCreated.
 func (d *diagnosis) usesRouterRoute(n *node, ipv6 bool) bool {
 	cidr := n.podCIDR(firstInFamily(n.serverIPs, ipv6))
 	if d.routesOff || !cidr.IsValid() {
@@ -157,8 +160,8 @@ func (d *diagnosis) usesRouterRoute(n *node, ipv6 bool) bool {
 	})
 }
 
-// senderHasPair reports whether the sender's port has an address pair for its pods' addresses. That suggests that there
-// is no tunnel, which would need no such pair.
+// senderHasPair reports whether the sender's port has an allowed address pair for its pods' addresses. If so, the pods
+// probably use no tunnel, because a tunnel needs no such pair.
 func (d *diagnosis) senderHasPair(p *path) bool {
 	port, _ := d.port(p.from, p.ipv6())
 	return port != nil && neutron.PairsCover(port.AddressPairs, hostPrefix(p.source()))

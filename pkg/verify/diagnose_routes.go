@@ -9,16 +9,16 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// traceSummary is what the traceroutes of the lost requests to one node show.
+// traceSummary summarizes the traceroutes that the senders ran after their requests to one node were lost.
 type traceSummary struct {
-	// passesRouter is true if the router has reported an expired packet, so it has some route for it. reachesNode is true
-	// if the destination node has reported one too.
+	// passesRouter is true if the router has replied that a packet's TTL expired, which shows that it has some route for
+	// the packet. reachesNode is true if the destination node has sent such a reply too.
 	passesRouter, reachesNode bool
-	// misrouted describes where the router has sent the packets instead, or is "". staleRoute is true if a wrong route is
-	// the reason, rather than a missing one.
+	// misrouted describes where the router has sent the packets if not to the destination node, and is otherwise "".
+	// staleRoute is true if a wrong route is the reason, rather than a missing one.
 	misrouted  string
 	staleRoute bool
-	// wrongNode is the node that receives the packets instead, or nil.
+	// wrongNode is the node that receives the packets in place of the destination node, or nil.
 	wrongNode *node
 }
 
@@ -55,14 +55,15 @@ func (d *diagnosis) summarizeTrace(p *path) traceSummary {
 	case t.misrouted != "":
 	case noRoute.IsValid() && d.nodeWithAddress(noRoute) == nil:
 		t.misrouted = fmt.Sprintf("the router (%s) reports that it has no route to its pods", noRoute)
-	// Linux limits its ICMP errors, and the attempts to connect may have used them up before the trace.
+	// Linux limits the rate of its ICMP errors, so the traceroute may get no "host unreachable" after the TCP attempts
+	// got theirs. The TCP result therefore counts too.
 	case noHost.IsValid() && d.nodeWithAddress(noHost) == nil, t.passesRouter && p.TCP == probe.Unreachable:
 		t.misrouted, t.staleRoute = "the router sends its pods' packets to a next hop that does not answer", true
 	}
 	return t
 }
 
-// nodeWithAddress returns the node that has an address, as its own or in its pod CIDR, or nil.
+// nodeWithAddress returns the node whose internal IPs or pod CIDRs include the address, or nil.
 func (d *diagnosis) nodeWithAddress(address netip.Addr) *node {
 	for _, n := range d.nodes {
 		if address.IsValid() && (slices.Contains(n.internalIPs(), address) || n.podCIDR(address).IsValid()) {

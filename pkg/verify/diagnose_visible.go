@@ -11,13 +11,15 @@ import (
 // before the diagnosis names a cause that no API shows, such as a stopped agent, it checks each failed path for faults
 // that the APIs show at either end.
 
-// These are the hops that packets pass on their way to a node or to its pods, as package explain names them.
+// These are the components that packets pass on their way to a node or to its pods. The names are those of the hops in
+// package explain.
 var (
 	hopsToNode = []string{"server", "port"}
 	hopsToPods = []string{"server", "port", "router", "route", "address pairs"}
 )
 
-// faultyHop returns the first of the named hops of a node that is broken, else the first that is degraded, or nil.
+// faultyHop looks at the results of package explain for the node's hops with the given names. It returns the first
+// broken hop. If none is broken, it returns the first degraded hop, or nil.
 func (f *facts) faultyHop(n *node, names []string) *explain.Hop {
 	chain := f.chains[n.Name]
 	if chain == nil {
@@ -33,8 +35,8 @@ func (f *facts) faultyHop(n *node, names []string) *explain.Hop {
 	return nil
 }
 
-// reportVisibleFault looks for a fault that the APIs show on a path that got no answer. If there is one, it records the
-// fault and returns true.
+// reportVisibleFault checks whether the Kubernetes and OpenStack APIs show a fault that explains why a path got no
+// answer. If there is one, it records the fault and returns true.
 func (d *diagnosis) reportVisibleFault(check string, p *path, protocol string) bool {
 	atReceiver := hopsToPods
 	if p.toNode() {

@@ -16,7 +16,7 @@ import (
 )
 
 // The DNS and Keystone checks run by default. A cluster may deliberately have no DNS, or block access to Keystone. So
-// these checks fail only if that can be ruled out, and otherwise give a warning.
+// these checks fail only if the failure cannot be deliberate, and otherwise give a warning.
 
 const (
 	// knownService is the name of a Service that every cluster has. The pod's search domains add the cluster's domain.
@@ -32,7 +32,7 @@ const (
 	dnsUnknown clusterDNS = iota
 	// dnsAbsent means that there is no DNS Service, or that its Deployment is scaled to zero.
 	dnsAbsent
-	// dnsStarting means that no pod of the Deployment is available.
+	// dnsStarting means that no pod of the DNS Deployment is available.
 	dnsStarting
 	dnsPresent
 )
@@ -46,8 +46,8 @@ type lookupResult struct {
 func (result lookupResult) serviceLookupFailed() bool { return result.Service != "" }
 func (result lookupResult) keystoneFailed() bool      { return result.Keystone.TCP != "" }
 
-// triedKeystone reports whether the result says anything about Keystone. It does not if Keystone's name was not resolved
-// while the cluster's DNS does not work at all.
+// triedKeystone reports whether the result says anything about Keystone. If the pod could resolve neither a Service nor
+// Keystone's name, the result shows only that the cluster's DNS does not work.
 func (result lookupResult) triedKeystone() bool {
 	return !result.serviceLookupFailed() || result.KeystoneName == ""
 }
@@ -113,8 +113,8 @@ func (r *run) readDNS(ctx context.Context) clusterDNS {
 	return dnsPresent
 }
 
-// setConclusiveChecks reports the DNS and Keystone checks that have passed or are skipped. The others stay Running,
-// because the facts of the diagnosis decide between a failure and a warning.
+// setConclusiveChecks sets the final state of the DNS and Keystone checks if they have passed or are skipped. Otherwise
+// they stay Running, because the choice between Failed and Warning depends on facts that the diagnosis reads later.
 func (r *run) setConclusiveChecks() {
 	for _, c := range r.observed.dnsAndKeystoneChecks(&facts{options: r.Options}) {
 		if c.State == Failed || c.State == Warning {
@@ -124,7 +124,7 @@ func (r *run) setConclusiveChecks() {
 	}
 }
 
-// dnsAndKeystoneChecks returns the results of the DNS and Keystone checks. It is pure.
+// dnsAndKeystoneChecks returns the results of the DNS and Keystone checks. It has no side effects.
 func (o *observation) dnsAndKeystoneChecks(f *facts) []Check {
 	checks := []Check{o.dnsCheck(f)}
 	if keystone := f.options.Keystone; keystone != nil {

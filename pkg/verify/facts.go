@@ -37,7 +37,8 @@ type facts struct {
 	routesOff    bool
 	onLink       bool
 	clusterCIDRs []netip.Prefix
-	// options are the run's options, from which a fix derives new flags. limits is read only if an object was refused.
+	// options are the run's options, which are needed to suggest changed flags in a fix. limits is read only if the API
+	// server has refused to create an object.
 	options Options
 	limits  namespaceLimits
 	// ports has the nodes' ports by address, and routers has the routers by subnet ID. mtus and backends are keyed by
@@ -81,11 +82,12 @@ const (
 // is reports whether the router, which may be nil, is known to be of one of the kinds.
 func (r *router) is(kinds ...routerKind) bool { return r != nil && slices.Contains(kinds, r.kind) }
 
-// defaultRouterKinds gives, for each backend, the kind of a router whose interfaces are neither distributed nor highly
-// available.
+// defaultRouterKinds maps each Neutron backend to the kind of router to assume if the router's interfaces are neither
+// distributed nor highly available.
 var defaultRouterKinds = map[neutron.Backend]routerKind{neutron.UnknownBackend: ovnOrLegacy, neutron.OVN: ovn, neutron.Agents: legacy}
 
-// port returns the port with the node's address, or nil, and the subnet of that address.
+// port returns the Neutron port that has the node's internal IP in the given address family, and the ID of that
+// address's subnet. The port is nil if it is not known.
 func (f *facts) port(n *node, ipv6 bool) (port *neutron.Port, subnetID string) {
 	address := firstInFamily(n.internalIPs(), ipv6)
 	if port = f.ports[address]; port != nil {

@@ -21,13 +21,14 @@ import (
 const (
 	// factsTimeout bounds the time for reading all facts.
 	factsTimeout = 20 * time.Second
-	// maxExplained bounds the nodes that are passed to the Explainer. If more nodes fail, they most likely share a few
-	// causes.
+	// maxExplained is the largest number of nodes that are passed to the Explainer. If more nodes fail, they most likely
+	// share a few causes.
 	maxExplained = 32
 )
 
-// newStateSnapshot returns the snapshot of the APIs from which the facts are read, and the Explainer to use. If that is
-// an *explain.Reader, it is made to read through the same snapshot, so that both see the same state of the cloud.
+// newStateSnapshot returns the cache through which the diagnosis reads the APIs, and the Explainer to use. If the
+// Explainer is an *explain.Reader, it is made to read through the same cache, so that the diagnosis and the Explainer
+// see the same state of the cloud.
 func (v *Verifier) newStateSnapshot() (*snapshot.Snapshot, Explainer) {
 	full, isFull := v.Cloud.(snapshot.Cloud)
 	if !isFull {
@@ -92,8 +93,9 @@ func (f *facts) readChains(ctx context.Context, explainer Explainer, observed *o
 	all.Wait()
 }
 
-// readCloud reads the nodes' ports, security groups, subnets and routers, and keeps what it could read after an error. It
-// uses api directly for the data that the snapshot lacks because no other command needs it.
+// readCloud reads the nodes' ports, security groups, subnets and routers, and keeps what it could read after an error.
+// Most reads go through source. Only this command needs MTUs and the owners of router interfaces, so source has no
+// methods for them, and they are read from api.
 func (f *facts) readCloud(ctx context.Context, source *snapshot.Snapshot, api Cloud, nodes []*node) error {
 	f.ports = map[netip.Addr]*neutron.Port{}
 	f.routers = map[string][]*router{}
@@ -136,8 +138,8 @@ func (f *facts) readCloud(ctx context.Context, source *snapshot.Snapshot, api Cl
 	return cmp.Or(problems...)
 }
 
-// findPorts stores the port for each InternalIP of the nodes. It prefers a port of the server in the provider ID, because
-// another network of the project may have the same address.
+// findPorts stores the port for each InternalIP of the nodes. It prefers a port of the server that the node's provider
+// ID names, because another network of the project may have the same address.
 func (f *facts) findPorts(ports *neutron.PortIndex, nodes []*node) {
 	for _, n := range nodes {
 		for _, address := range n.internalIPs() {

@@ -25,7 +25,7 @@ func (f *facts) filterOf(port *neutron.Port) *neutron.Filter {
 }
 
 // permanentGroup returns the first security group of a port that does not belong to a load balancer, or "". A load
-// balancer's group is no place for a fix, because it is deleted with the load balancer.
+// balancer's group is a bad place for a suggested rule, because the group is deleted with the load balancer.
 func (f *facts) permanentGroup(port *neutron.Port) string {
 	return cmp.Or(lists.Filter(port.SecurityGroupIDs, func(id string) bool {
 		return !strings.HasPrefix(f.groups[id].Name, owner.SecurityGroupPrefix)
@@ -44,7 +44,7 @@ func (f *facts) noRuleFix(packet packetAtPort, port, peer *neutron.Port) []text.
 	return []text.Command{"# the port has no security group; this prints the commands for one:", text.Commandf("underlay explain node %s", packet.at.Name)}
 }
 
-// askForClusterCIDR replaces the commands of a fix that needs the cluster CIDR, if that is unknown.
+// askForClusterCIDR is printed in place of a fix's commands if they need the cluster CIDR and it is unknown.
 const askForClusterCIDR text.Command = "# for the commands, run this again with the range of all pods: --cluster-cidr CIDR"
 
 // rangeContaining returns the first range that contains the address, or an invalid prefix if none does.
@@ -67,8 +67,8 @@ func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
 	return advice.Allow(flow, group, f.groups[group].Name)
 }
 
-// packetAtPort is a request or a reply as it passes the port of the node at. peer is the node at the other end of the
-// path.
+// packetAtPort is a request or a reply as it passes the Neutron port of one node. The field at is that node, and peer
+// is the node at the other end of the path.
 type packetAtPort struct {
 	at, peer *node
 	flow     neutron.Flow
@@ -80,7 +80,7 @@ func hostPrefix(address netip.Addr) netip.Prefix { return netip.PrefixFrom(addre
 // requestAtReceiver returns a path's request as the receiver's port sees it.
 func (f *facts) requestAtReceiver(p *path, protocol string) packetAtPort {
 	source := p.source()
-	if f.onLink && p.toNode() { // such packets are masqueraded
+	if f.onLink && p.toNode() { // with on-link routes, packets from a pod to a node are masqueraded
 		source = firstInFamily(p.from.internalIPs(), p.ipv6())
 	}
 	return packetAtPort{at: p.to, peer: p.from, flow: neutron.FlowTo(protocol, int(p.address.Port()), hostPrefix(source))}
@@ -112,7 +112,8 @@ type groupDrop struct {
 	peerAtFault bool
 }
 
-// dropAt returns why the security groups of a port drop a packet, or nil if they do not or cannot be read.
+// dropAt returns why the security groups on the port of packet.at drop the packet. It returns nil if they admit the
+// packet or cannot be read.
 func (f *facts) dropAt(packet packetAtPort) *groupDrop {
 	remote := packet.flow.Remote.Addr()
 	port, _ := f.port(packet.at, remote.Is6())
@@ -149,8 +150,8 @@ func (f *facts) dropAt(packet packetAtPort) *groupDrop {
 	return &groupDrop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: packet.missingRuleCause(verdict), Fix: f.noRuleFix(packet, port, peer)}}
 }
 
-// admittingGroup returns a security group of the port such that the port would admit the flow if the remote end were in
-// that group. It returns "" if there is none.
+// admittingGroup returns one of the port's security groups that the remote end could join to get the flow admitted. It
+// returns "" if no group would help.
 func admittingGroup(groups *neutron.Filter, flow neutron.Flow, port *neutron.Port) string {
 	for _, id := range port.SecurityGroupIDs {
 		flow.RemoteGroups = []string{id}
@@ -174,7 +175,8 @@ func (packet packetAtPort) missingRuleCause(verdict neutron.Verdict) string {
 	return "No security group rule on the node's port allows traffic from pod IPs."
 }
 
-// blockedByGroups returns the cause if the receiver's security groups explain the loss of a request, or may do so.
+// blockedByGroups reports whether the receiver's security groups drop a path's request, or may drop it. If so, it also
+// returns the finding.
 func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
 	if dropped := f.dropAt(f.requestAtReceiver(p, protocol)); dropped != nil && !dropped.peerAtFault {
 		return dropped.Finding, true

@@ -18,8 +18,8 @@ type Image struct {
 	// Program is the path, in the image, of the controller manager or the CSI driver. Both can run as the probe.
 	Program    string
 	PullPolicy v1.PullPolicy
-	// PullSecrets are copied into the run's namespace. So are the pull secrets of the ServiceAccount Account, if that is
-	// set.
+	// PullSecrets are copied into the run's namespace. If Account names a ServiceAccount, its pull secrets are copied
+	// too.
 	PullSecrets []types.NamespacedName
 	Account     types.NamespacedName
 }
@@ -48,8 +48,9 @@ func ImagesOf(workloads ...*migration.Running) []Image {
 	return images
 }
 
-// ImagesNamed returns one Image for each program that the named image may contain, the more likely program first. They
-// use the pull policy and the pull secrets of the first image in cluster, if there is one.
+// ImagesNamed returns one Image for each program that the named image may contain, the more likely program first.
+// cluster has the images that the cluster already runs. The results take their pull policy and pull secrets from
+// cluster[0], if it exists.
 func ImagesNamed(name string, cluster []Image) []Image {
 	var like Image
 	if len(cluster) > 0 {

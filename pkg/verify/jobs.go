@@ -26,8 +26,8 @@ type job struct {
 func (j *job) running() bool { return j.result == nil && j.err == nil }
 func (j *job) queued() bool  { return quotaIsFull(j.err) }
 
-// runJobs runs probes of one role until each has a result or an error, and calls progress with the number that are done.
-// A probe that exceeds a quota is queued, and starts when other probes have ended.
+// runJobs runs probes of one role until each has a result or an error, and calls progress with the number of finished
+// probes. A probe that exceeds a quota is queued, and starts when other probes have ended.
 func (r *run) runJobs(ctx context.Context, podRole role, jobs []*job, timeout time.Duration, progress func(done int)) {
 	forEachParallel(jobs, func(j *job) { j.err = r.createPod(ctx, j.pod) })
 	r.awaitJobs(ctx, podRole, jobs, timeout, progress)

@@ -12,18 +12,19 @@ import (
 	"underlay/pkg/migration"
 )
 
-// Keystone is the target of the Keystone check. Its address is the only one outside the cluster that every cluster on
-// OpenStack is configured with.
+// Keystone describes the Keystone endpoint that the probes connect to. It is a good test of egress, because it is the
+// only outside address that every cluster on OpenStack is configured with.
 type Keystone struct {
 	// Address is Keystone's HOST:PORT. If it is empty, the check is skipped, and Unchecked says why.
 	Address, Unchecked string
-	// Needed is true if the CSI controller reaches Keystone in the same way as any other pod, so that it fails if the
-	// probes do.
+	// Needed is true if the CSI controller reaches Keystone in the same way as any other pod. If the probes cannot reach
+	// Keystone, the CSI controller then cannot either.
 	Needed bool
 }
 
-// KeystoneOf returns the Keystone for an auth-url, which is "" if it is unknown. manager and driver may be nil. If driver
-// is given, it must authenticate at this URL.
+// KeystoneOf returns the Keystone endpoint for authURL, which is "" if the URL is unknown. manager and driver are the
+// running controller manager and CSI driver, and either may be nil. If driver is given, it must authenticate at
+// authURL.
 func KeystoneOf(authURL string, manager, driver *migration.Running) *Keystone {
 	parsed, err := url.Parse(authURL)
 	switch {

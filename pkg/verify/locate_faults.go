@@ -30,8 +30,8 @@ type nodeFault struct {
 	paths []*path
 }
 
-// deliveredTraffic records which kinds of packets have arrived at the pods of a node, and which from them have arrived
-// elsewhere.
+// deliveredTraffic records whether any request or reply has arrived at a node's pods (requestIn, replyIn), and whether
+// any from its pods has arrived at another node (requestOut, replyOut).
 type deliveredTraffic struct{ requestIn, replyIn, requestOut, replyOut bool }
 
 // locateFaults finds a small set of node faults that explains the failed paths, and also returns the failed paths that no
@@ -66,7 +66,8 @@ func locateFaults(paths []*path, reachesNodes map[*node]bool) (faults []nodeFaul
 		}
 	}
 	// On a path between two pods, a missing route to one node looks the same as a missing address pair on the other node.
-	// But only the missing pair also keeps pods from reaching other nodes' addresses, so that symptom ranks first.
+	// But only the missing pair also keeps the node's pods from reaching the addresses of other nodes. So a fault with
+	// that symptom ranks first.
 	rank := func(fault *nodeFault) int {
 		if fault.kind == dropsAllOutbound && !reachesNodes[fault.node] && len(reachesNodes) > 0 {
 			return -1
@@ -101,7 +102,7 @@ func locateFaults(paths []*path, reachesNodes map[*node]bool) (faults []nodeFaul
 
 // possibleFaults returns the faults that would explain a failed path, and that no other path disproves.
 func possibleFaults(p *path, passed map[*node]*deliveredTraffic) []nodeFault {
-	sender, receiver := p.from, p.to // of the packet that was lost
+	sender, receiver := p.from, p.to // the two ends of the packet that was lost
 	if p.requestArrived {
 		sender, receiver = receiver, sender
 	}
@@ -139,8 +140,8 @@ func (o *observation) nodeFaults() (all []nodeFault, unexplained []*path) {
 	return all, unexplained
 }
 
-// nodesToExplain returns the nodes to pass to the Explainer. suspects, which come first, are the nodes that are not ready
-// or have a fault. peers are the other nodes at either end of a failed path.
+// nodesToExplain returns the nodes to pass to the Explainer. suspects are the nodes that are not ready or have a fault,
+// and should be passed first. peers are the other nodes at either end of a failed path.
 func (o *observation) nodesToExplain() (suspects, peers []*node) {
 	asked := map[*node]bool{}
 	ask := func(into *[]*node, n *node) {

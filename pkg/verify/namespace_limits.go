@@ -18,9 +18,10 @@ func (r *run) listQuotas(ctx context.Context, namespace string) []v1.ResourceQuo
 	return list.Items
 }
 
-// readNamespaceLimits returns those LimitRanges and quotas of the run's namespace that can be read, without the run's own
-// usage. In the run's own namespace all usage is the run's, so it is cleared. The quotas of a shared namespace were read
-// before the first probe started.
+// readNamespaceLimits returns the LimitRanges and ResourceQuotas of the namespace in which the probes run, and omits
+// any that cannot be read. The usage in the quotas must not include the probes. If the run has created the namespace,
+// nothing else uses it, so the usage is cleared. If the namespace already existed, the function returns the quotas as
+// they were before the first probe started.
 func (r *run) readNamespaceLimits(ctx context.Context) namespaceLimits {
 	l := namespaceLimits{quotas: r.quotasBefore}
 	if !r.scope.shared() {
@@ -36,7 +37,7 @@ func (r *run) readNamespaceLimits(ctx context.Context) namespaceLimits {
 }
 
 // noteNetworkPolicies adds a note that names the NetworkPolicies that select the probes, and reports whether there are
-// any. A probe cannot tell whether a policy or a fault has dropped its packets.
+// any. The note is needed because a probe cannot tell whether a policy or a fault has dropped its packets.
 func (r *run) noteNetworkPolicies(policies []networking.NetworkPolicy) (applies bool) {
 	var names []string
 	for i := range policies {

@@ -11,9 +11,8 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// receiversOf returns the indexes of the nodes that the i-th of n nodes sends to: itself, the next node, and one about
-// halfway through the list. The distant node is included because nodes with adjacent names often share a zone or a
-// subnet.
+// receiversOf returns the indexes of the nodes that node i of n sends to: i itself, the next index, and an index about
+// n/2 further on. The distant node is included because nodes with adjacent names often share a zone or a subnet.
 func receiversOf(i, n int) []int {
 	return appendNew(nil, i, (i+1)%n, (i+max(2, (n-1)/2))%n)
 }

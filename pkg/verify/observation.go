@@ -11,8 +11,8 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-// path is the result of probing one address from a pod on the node from. The address belongs to the node to, or to a pod
-// on it. For an address outside the cluster, to is nil.
+// path is the result of probing one address from a pod. The field from is the node of that pod. The field to is the
+// node that has the address or runs the pod with that address, and is nil for an address outside the cluster.
 type path struct {
 	from, to *node
 	address  netip.AddrPort
@@ -61,7 +61,7 @@ type observation struct {
 	// tried only if a pod got no answer.
 	egressFromHere, keystoneFromHere probe.Failure
 	balancer, volume                 checkOutcome
-	// volumeNode is the node that has read the volume.
+	// volumeNode is the node that has read the test file back in the volume check.
 	volumeNode *node
 	snapshot   snapshotOutcome
 }
@@ -94,7 +94,7 @@ func (o *checkOutcome) recordFailure(err error, object string) {
 	o.refusedObject = object
 }
 
-// hasRefusal reports whether the API server has not admitted an object.
+// hasRefusal reports whether the API server has refused to create any object of the run.
 func (o *observation) hasRefusal() bool {
 	ofNode := slices.ContainsFunc(o.nodes, func(n *node) bool { return n.refusal != nil })
 	return ofNode || o.balancer.refusal != nil || o.volume.refusal != nil || refusalOf(o.snapshot.err) != nil
@@ -168,8 +168,8 @@ func (o *observation) networkChecks() []Check {
 	}
 }
 
-// usablePodPaths returns the paths to pods on which a further check can be based. If there are several nodes but no
-// usable path leaves its node, it returns nil, because such paths say nothing about the network between the nodes.
+// usablePodPaths returns the paths to pods for which usable is true. It returns nil if there are several nodes but each
+// usable path stays within one node, because such paths say nothing about the network between the nodes.
 func (o *observation) usablePodPaths(usable func(*path) bool) []*path {
 	paths := lists.Filter(o.podPaths, usable)
 	if len(o.nodesWithServer()) > 1 && !slices.ContainsFunc(paths, func(p *path) bool { return !p.sameNode() }) {

@@ -40,9 +40,9 @@ func (r *run) createPodPrerequisites(ctx context.Context) error {
 	return nil
 }
 
-// neededPullSecrets returns the pull secrets of the options and of the images. Other users can read a shared namespace,
-// so a secret is copied there only if the user has named it. The pull secrets of that namespace's default ServiceAccount
-// are used in place of the others.
+// neededPullSecrets returns the pull secrets of the options and of the images. A namespace that existed before the run
+// can be read by other users, so a secret is copied there only if the options name it. In such a namespace, the pull
+// secrets of its default ServiceAccount replace the images' secrets from other namespaces.
 func (r *run) neededPullSecrets(ctx context.Context) []types.NamespacedName {
 	var found []types.NamespacedName
 	for _, image := range r.Images {
@@ -56,8 +56,8 @@ func (r *run) neededPullSecrets(ctx context.Context) []types.NamespacedName {
 	return appendNew(slices.Clone(r.PullSecrets), found...)
 }
 
-// pullSecretsOf returns the pull secrets of a ServiceAccount, whose name may be empty. It ignores errors, because a
-// secret that is missing as a result is reported when the image pull fails.
+// pullSecretsOf returns the pull secrets of a ServiceAccount, whose name may be empty. It ignores errors: if an image
+// needs one of these secrets, its pull fails, and that failure is reported.
 func (r *run) pullSecretsOf(ctx context.Context, account types.NamespacedName) []types.NamespacedName {
 	if account.Name == "" {
 		return nil

@@ -46,7 +46,7 @@ const (
 	// task.
 	probeTimeout     = 5 * time.Second
 	maxProbeDuration = 20 * time.Second
-	// probeUser is the user of the controller manager's image.
+	// probeUser is the UID that the probes run as. The controller manager's image uses the same UID.
 	probeUser int64 = 65532
 )
 
@@ -209,7 +209,8 @@ func (r *run) latestWarnings(ctx context.Context) map[string]string {
 	return r.latestWarningsIn(ctx, r.scope.namespace, func(reason string) bool { return reason != "MissingClusterDNS" })
 }
 
-// latestWarningsIn is like latestWarnings for any namespace, and considers only the events whose reason include accepts.
+// latestWarningsIn is like latestWarnings for any namespace, and considers only the events for which
+// include(event.Reason) is true.
 func (r *run) latestWarningsIn(ctx context.Context, namespace string, include func(reason string) bool) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

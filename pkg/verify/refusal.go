@@ -25,7 +25,7 @@ const (
 	byOther admissionSource = "admission"
 )
 
-// refusal is the API server's answer to an object that it does not admit.
+// refusal describes why the API server has refused to create an object.
 type refusal struct {
 	source admissionSource
 	// name is the name of the quota, the policy, the webhook or the Pod Security level. It is "" if the API server's
@@ -44,7 +44,7 @@ func (r *refusal) describeSource() string { return strings.TrimSpace(string(r.so
 // k8s.io/pod-security-admission.
 var refusalPatterns = []struct {
 	source admissionSource
-	// pattern captures the refusal's name, and then its message.
+	// pattern has two groups, which capture the values for refusal.name and refusal.message.
 	pattern *regexp.Regexp
 }{
 	{byWebhook, regexp.MustCompile(`(?s)admission webhook "([^"]*)" denied the request:? ?(.*)`)},
@@ -52,7 +52,8 @@ var refusalPatterns = []struct {
 	{byPodSecurity, regexp.MustCompile(`(?s)violates PodSecurity "([^"]*)": (.*)`)},
 	{byQuota, regexp.MustCompile(`(?s)(?:exceeded|failed|status unknown for) quota: ([^\s,:]+)[,:] (.*)`)},
 	{byLimitRange, regexp.MustCompile(`(?s)is forbidden: \[?()(.*(?:usage|request ratio) per (?:Container|Pod|PersistentVolumeClaim) is .*?)\]?$`)},
-	// Validation refuses a request above the default limit of a LimitRange.
+	// A LimitRange can add a default limit that is below the pod's request. The API server's validation then rejects the
+	// pod with this message.
 	{byLimitRange, regexp.MustCompile(`(?s)is invalid: \[?()(.*resources\.requests.* must be less than or equal to .*?)\]?$`)},
 	{byRights, regexp.MustCompile(`(?s)is forbidden: ()(User .* cannot create .*)`)},
 }
@@ -99,8 +100,8 @@ func createWithRetry[T any](ctx context.Context, call func(context.Context, T, m
 	}
 }
 
-// adviceForRootObject returns the advice to append to the error if the root object was refused, and "" for any other
-// error.
+// adviceForRootObject returns the advice to append to err if the API server has refused to create the run's namespace
+// or ServiceAccount. It returns "" for any other error.
 func adviceForRootObject(err error) string {
 	switch refused := refusalOf(err); {
 	case refused == nil:

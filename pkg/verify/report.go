@@ -28,7 +28,8 @@ const (
 // State is the state of a check, or the result of a run.
 type State string
 
-// These are the states. A finished run has no check that is Waiting or Running. Incomplete applies only to a whole run.
+// These are the values of State. A finished run has no check that is Waiting or Running. Incomplete applies only to a
+// whole run.
 const (
 	Waiting State = "waiting"
 	Running State = "running"
@@ -51,7 +52,7 @@ type Check struct {
 // Reason is the machine-readable identifier of a cause.
 type Reason string
 
-// These are the reasons. VisibleInAPI stands for every cause that `underlay explain` finds.
+// These are the values of Reason. VisibleInAPI stands for every cause that `underlay explain` finds.
 const (
 	VisibleInAPI     Reason = "VisibleInAPI"
 	ImageUnusable    Reason = "ImageUnusable"

@@ -45,7 +45,7 @@ var probeResourceNeeds = []resourceNeed{
 	{name: v1.ResourceEphemeralStorage, preferredLimit: 64 * mebibyte * 1000, minLimit: mebibyte * 1000, unit: mebibyte * 1000, format: resource.BinarySI},
 }
 
-// namespaceLimits are the LimitRanges and ResourceQuotas of the run's namespace. The Used of each quota excludes the
+// namespaceLimits are the LimitRanges and ResourceQuotas of the run's namespace. Status.Used of each quota excludes the
 // run's own objects.
 type namespaceLimits struct {
 	limitRanges []v1.LimitRange
@@ -101,8 +101,9 @@ func (l namespaceLimits) boundsOf(n resourceNeed, pods int64) resourceBounds {
 	return b
 }
 
-// choose returns the limit within the bounds that is closest to the preferred one, and the smallest request that goes
-// with it. fits is false if the bounds allow too little.
+// choose returns a request and a limit for one resource of a probe. The limit is as close to n.preferredLimit as the
+// bounds allow, and the request is the smallest that they allow with this limit. fits is false if the bounds allow too
+// little.
 func (b resourceBounds) choose(n resourceNeed) (request, limit int64, fits bool) {
 	limit = min(max(n.preferredLimit, b.minRequest), b.maxLimit)
 	if byRequest := float64(b.maxRequest) * b.ratio; byRequest < float64(limit) {
@@ -135,8 +136,9 @@ func (l namespaceLimits) fit(pods int64) (desired v1.ResourceRequirements, fits 
 	return desired, true
 }
 
-// resourceFlags returns the --requests and --limits flags that give the probes the desired resources, each with a leading
-// space. It returns "" if the probes already have them. Each flag also repeats the other values that the user gave it.
+// resourceFlags returns the --requests and --limits flags that give the probes the desired resources, each with a
+// leading space. It returns "" if the probes already have them. If the user has already set other resources with one of
+// these flags, the returned flag keeps these values.
 func (o *Options) resourceFlags(desired v1.ResourceRequirements) text.Command {
 	actual := o.resources()
 	return resourceFlag(" --requests", o.Requests, actual.Requests, desired.Requests) + resourceFlag(" --limits", o.Limits, actual.Limits, desired.Limits)

@@ -46,8 +46,8 @@ type Options struct {
 	// DefaultSnapshotTimeout.
 	SnapshotClass   string
 	SnapshotTimeout time.Duration
-	// PodTimeout is how long a probe may take to start; Timeout how long the load balancer or the volume may take to
-	// work, and to be deleted.
+	// PodTimeout is how long a probe may take to start. Timeout is how long the load balancer or the volume may take to
+	// become usable, and also how long it may take to be deleted.
 	PodTimeout, Timeout time.Duration
 	// ClusterCIDRs are used in the commands that a finding suggests. They are empty if they are unknown.
 	ClusterCIDRs []netip.Prefix
@@ -77,15 +77,15 @@ type Verifier struct {
 	RoutesOff bool
 	// OnLink is true if pod traffic uses the routes of `underlay node-config --on-link`.
 	OnLink bool
-	// AllowClusterCIDR is [Route] allow-cluster-cidr.
+	// AllowClusterCIDR is the value of allow-cluster-cidr in the [Route] section of the cloud config.
 	AllowClusterCIDR bool
 	// Progress is called with all checks after each change. The calls do not overlap.
 	Progress func([]Check)
-	// GiveUp, when it is closed, ends the cleanup's wait for deleted objects to disappear. Kubernetes continues to delete
+	// Closing GiveUp makes the cleanup stop waiting for deleted objects to disappear. Kubernetes continues to delete
 	// them.
 	GiveUp <-chan struct{}
 
-	// greet and connect are how this machine contacts the load balancer and the egress address.
+	// greet and connect contact the load balancer and the egress address from the host that runs this command.
 	greet   func(ctx context.Context, address string) (probe.Greeting, error)
 	connect func(ctx context.Context, address string, timeout time.Duration) (probe.Failure, netip.AddrPort)
 }
@@ -96,13 +96,13 @@ type run struct {
 	Options
 	scope   runScope
 	rootUID types.UID
-	// quotasBefore are the ResourceQuotas of a shared namespace, as they were before the run created anything.
+	// quotasBefore are the ResourceQuotas of Options.Namespace, as they were before the run created anything.
 	quotasBefore []v1.ResourceQuota
 	// class is the StorageClass for the volume check, or nil without that check.
 	class         *storagev1.StorageClass
 	snapshotClass *snapshotClass
-	// pullSecrets are the Secrets that the probes use to pull their images. copiedSecrets names those of them that the
-	// run has created.
+	// pullSecrets are the Secrets that the probes use to pull their images. copiedSecrets names the pull secrets that the
+	// run has copied into its namespace.
 	pullSecrets   []v1.LocalObjectReference
 	copiedSecrets []string
 	// observed holds the results. Checks that run in parallel write different fields, so it needs no lock.
@@ -176,8 +176,8 @@ func (o *Options) initialChecks() []Check {
 // requestTimeout bounds a step that waits only for the API server.
 const requestTimeout = 30 * time.Second
 
-// prepare reads what the run needs, and then creates the root object. That comes last, so that an error leaves nothing to
-// clean up.
+// prepare reads what the run needs, and then creates the run's first object, which is its namespace or its
+// ServiceAccount. The creation comes last, so that an error leaves nothing to clean up.
 func (r *run) prepare(ctx context.Context) error {
 	if err := r.CheckOverrides(); err != nil {
 		return err
@@ -316,8 +316,8 @@ func (r *run) addNote(format string, args ...any) {
 	r.report.Notes = appendNew(r.report.Notes, text.Message(fmt.Sprintf(format, args...)))
 }
 
-// pollUntil calls done until it returns true, and reports whether that happened within the timeout. The pause between two
-// calls grows with the number of nodes, because the lists that done reads grow too.
+// pollUntil calls done until it returns true, and reports whether that happened within the timeout. The pause between
+// two calls grows with the number of nodes, because done lists more objects in a larger cluster.
 func (r *run) pollUntil(ctx context.Context, timeout time.Duration, done func(context.Context) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -24,8 +24,9 @@ const (
 	managerName    = "underlay-verify"
 	managedByLabel = "app.kubernetes.io/managed-by"
 	instanceLabel  = "app.kubernetes.io/instance"
-	// heartbeatAnnotation is an annotation on the root object that a run changes every heartbeatPeriod. If it stays the
-	// same for heartbeatTimeout, the run was killed. This needs no comparison of clocks.
+	// heartbeatAnnotation is an annotation on a run's namespace or ServiceAccount. The run changes its value every
+	// heartbeatPeriod. If the value stays the same for heartbeatTimeout, other runs conclude that the run was killed.
+	// Watching for a change works even if the clocks of the runs differ.
 	heartbeatAnnotation = "underlay-verify/heartbeat"
 	heartbeatPeriod     = 3 * time.Second
 	heartbeatTimeout    = 15 * time.Second
@@ -35,8 +36,8 @@ const (
 func ReservedLabels() []string { return []string{managedByLabel, instanceLabel, roleLabel} }
 
 // runScope identifies a run and the namespace of its objects. Each run has a root object, which is created first, is
-// named after the run's ID and carries the heartbeat. The root object is the run's own namespace or, in a shared
-// namespace, the probes' ServiceAccount.
+// named after the run's ID and carries the heartbeat. If the run creates a namespace, that namespace is the root
+// object. If it uses an existing namespace, the probes' ServiceAccount is the root object.
 type runScope struct {
 	id, namespace string
 }
@@ -81,8 +82,8 @@ func (s runScope) describeRoot() string {
 	return "namespace " + s.id
 }
 
-// objectMeta returns the metadata for an object of the run. In a shared namespace the root object is its owner, so that
-// Kubernetes deletes whatever the cleanup misses.
+// objectMeta returns the metadata for an object of the run. In a namespace that existed before the run, the run's
+// ServiceAccount owns the object, so that Kubernetes deletes whatever the cleanup misses.
 func (r *run) objectMeta(name string) metav1.ObjectMeta {
 	meta := metav1.ObjectMeta{
 		Name:        name,
@@ -95,8 +96,9 @@ func (r *run) objectMeta(name string) metav1.ObjectMeta {
 	return meta
 }
 
-// classMeta returns the metadata for the run's copy of a StorageClass or VolumeSnapshotClass. Classes are cluster-scoped,
-// so the root object can own the copy only if it is a namespace.
+// classMeta returns the metadata for the run's copy of a StorageClass or VolumeSnapshotClass. Classes are
+// cluster-scoped, so a ServiceAccount cannot own the copy. The copy gets an owner only if the run has created a
+// namespace.
 func (r *run) classMeta() metav1.ObjectMeta {
 	meta := r.objectMeta(r.scope.id)
 	meta.OwnerReferences = nil
@@ -111,7 +113,7 @@ func (r *run) createRootObject(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Do not cancel the request, because it could still create the root object after the cleanup has run.
+	// Do not cancel the request, because it could still create the object after the cleanup has run.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	id := managerName + "-" + rand.String(5)
@@ -186,8 +188,8 @@ func (r *run) otherHeartbeats(ctx context.Context) map[string]string {
 	return beats
 }
 
-// listRootObjects lists the root objects of the same kind as this run's: the ServiceAccounts of runs in the shared
-// namespace, or else the namespaces of runs.
+// listRootObjects lists the objects that carry the heartbeats of runs. If this run uses an existing namespace, these
+// are the runs' ServiceAccounts in that namespace. Otherwise they are the namespaces that runs have created.
 func (r *run) listRootObjects(ctx context.Context) ([]metav1.ObjectMeta, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -24,8 +24,8 @@ type node struct {
 	imageIndex int
 	// serverIPs are the addresses of the node's server pod. They are set once the pod is ready.
 	serverIPs []netip.Addr
-	// problem says why the node has no server pod, or why its sender has no result. imageAtFault is true if the reason is
-	// that no image could be pulled or started.
+	// problem says why the node has no server pod, or why its sender pod has no result. imageAtFault is true if the
+	// reason is that no image could be pulled or started.
 	problem      string
 	imageAtFault bool
 	// refusal is set if the problem is that the API server has not admitted a probe.
@@ -72,8 +72,8 @@ func firstInFamily(all []netip.Addr, ipv6 bool) netip.Addr {
 	return netip.Addr{}
 }
 
-// pullFailureTimeout is how long pulls of the last image may fail before the node is given up. The kubelet retries a pull
-// after ten seconds.
+// pullFailureTimeout is how long pulls of the last image may fail before the run stops waiting for the node's server
+// pod. The kubelet retries a pull after ten seconds.
 const pullFailureTimeout = 20 * time.Second
 
 // pendingServer is a server pod that is not ready yet.
@@ -81,7 +81,8 @@ type pendingServer struct {
 	*node
 	index int
 	pod   *v1.Pod
-	// firstFailure is the failure of the first image, which was the most likely to work and so is the one to report.
+	// firstFailure says why the first image failed. If all images fail, this failure is reported, because the first image
+	// was the most likely to work.
 	firstFailure string
 }
 
@@ -144,7 +145,8 @@ func (r *run) createServer(ctx context.Context, s *pendingServer) {
 // unusable and there is another image to try, and otherwise records any failure.
 func (r *run) advanceServer(ctx context.Context, s *pendingServer, pullTimedOut bool) {
 	status := probeContainerStatus(s.pod)
-	// The container also terminates if its program has no probe and rejects the flag, or if the image lacks the program.
+	// An image is also unusable if its container has terminated. That happens if the image lacks the program, or if the
+	// program has no probe and rejects probe.Flag.
 	unusable := pullFailed(s.pod) || status.State.Terminated != nil && s.pod.Status.Message == ""
 	failure, next := r.Images[s.imageIndex].Name+": "+describePodState(s.pod), s.imageIndex+1
 	for pullFailed(s.pod) && next < len(r.Images) && r.Images[next].Name == r.Images[s.imageIndex].Name {

@@ -40,11 +40,12 @@ type snapshotOutcome struct {
 	imageWithoutZeros string
 }
 
-// snapshotCheck restores a snapshot of the run's volume, after the volume has changed and a later snapshot was deleted.
-// If the class requests incremental backups, it first restores the later one too.
+// snapshotCheck holds the state of the snapshot check. The check takes a snapshot of the run's volume, changes the
+// data, and takes a second snapshot. It then deletes the second snapshot, restores the first, and compares the data. If
+// the class requests incremental backups, it also restores the second snapshot before deleting it.
 type snapshotCheck struct {
 	*run
-	// writer is the node that has written the file, and blocks are the numbers of the blocks that it wrote.
+	// writer is the node that has written the test file, and blocks are the numbers of the blocks that it wrote.
 	writer *node
 	blocks []int64
 	// zeroed is true if changeData has overwritten blocks with zeros.
@@ -103,7 +104,8 @@ func (c *snapshotCheck) steps() []snapshotStep {
 		{"copy the class", objectSnapshotClass, c.copyClass},
 		{"write data", objectProbes, c.writeData},
 		{"take the first snapshot", objectSnapshot, c.takeFirst},
-		// If the snapshot is a backup, it is still in progress here, and must not include this change.
+		// If the first snapshot is a Cinder backup, it is still in progress during this step. That tests that the backup
+		// does not include later changes.
 		{"change the data", objectProbes, c.changeData},
 		{"finish the first snapshot", objectSnapshot, c.finishFirst},
 		{"take the second snapshot", objectSnapshot, c.takeSecond},
@@ -138,8 +140,8 @@ func (c *snapshotCheck) copyClass(ctx context.Context) error {
 	return c.snapshotClasses().create(ctx, &class)
 }
 
-// A probe of an older release ignores Sparse and Blocks. It writes and compares a small file instead, whose content is
-// also derived from Task.Run.
+// writeData writes the data that the first snapshot must preserve. A probe of an older release ignores Sparse and
+// Blocks. It writes and compares a small file instead, whose content is also derived from Task.Run.
 
 func (c *snapshotCheck) writeData(ctx context.Context) error {
 	task := probe.Task{Write: sparsePath, Sparse: true}
@@ -251,7 +253,7 @@ func (c *snapshotCheck) compareSecond(ctx context.Context) error {
 }
 
 // compareRestored waits for the restored volume, and runs a probe that compares its data. It creates the pod before it
-// waits, because the StorageClass may provision only for a consumer.
+// waits, because the StorageClass may create the volume only once a pod uses the claim.
 func (c *snapshotCheck) compareRestored(ctx context.Context, task probe.Task) error {
 	nodes := c.restoreNodes(ctx)
 	j := &job{pod: c.newVolumePod(roleComparer, c.scope.restoredClaim(), task, nodes)}
@@ -287,18 +289,20 @@ func (c *snapshotCheck) compareRestored(ctx context.Context, task probe.Task) er
 	return nil
 }
 
-// restoreNodes returns the candidate nodes for the restored volume. The writer comes first, so that newVolumePod keeps
-// only the nodes with the writer's image, which can read its file.
+// restoreNodes returns the candidate nodes for the restored volume. The node that wrote the file comes first, because
+// newVolumePod keeps only the nodes that use the same image as the first. Another image might not be able to read the
+// file.
 func (c *snapshotCheck) restoreNodes(ctx context.Context) []*node {
 	if mode := c.class.VolumeBindingMode; mode != nil && *mode == storagev1.VolumeBindingWaitForFirstConsumer {
 		return []*node{c.writer} // a snapshot can be restored only in the zone of its volume
 	}
-	// The provisioner chooses the zone.
+	// With immediate binding the provisioner chooses the volume's zone, so the pod may have to run on any node.
 	others := lists.Filter(c.nodesWithDriver(ctx), func(n *node) bool { return n != c.writer })
 	return append([]*node{c.writer}, others...)
 }
 
-// await polls until a step is done. It fails after the snapshot timeout, or sooner if the driver keeps refusing.
+// await polls until a step is done. It fails after the snapshot timeout, or sooner if the CSI driver keeps returning
+// errors that a retry cannot resolve.
 func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (done bool, why waitReason, err error)) error {
 	var latest waitReason
 	var failure error
@@ -319,7 +323,7 @@ func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (d
 			failure = errors.New(why.message)
 			return true
 		}
-		sleep(ctx, time.Second) // these steps take minutes
+		sleep(ctx, time.Second) // poll less often, because the steps of the snapshot check take minutes
 		return false
 	}) {
 		return failure

@@ -11,8 +11,9 @@ import (
 	"underlay/pkg/routes"
 )
 
-// snapshotAdapter implements snapshot.Cloud with a Cloud, whose released interface has fewer methods. It supports only
-// the methods that readCloud needs; the embedded interface is nil.
+// snapshotAdapter adapts this package's Cloud interface to snapshot.Cloud, which has more methods. They cannot be added
+// to Cloud, because that is a released API. The adapter implements only the methods that readCloud needs. Any other
+// method panics, because the embedded snapshot.Cloud is nil.
 type snapshotAdapter struct {
 	snapshot.Cloud
 	cloud Cloud

@@ -118,7 +118,8 @@ func (c customResource[T]) create(ctx context.Context, object *T) error {
 	return err
 }
 
-// readSnapshotClass returns the class that the options name, if it is one of the Cinder driver.
+// readSnapshotClass returns the VolumeSnapshotClass that the options name. It fails if the class does not belong to the
+// Cinder driver.
 func (r *run) readSnapshotClass(ctx context.Context) (*snapshotClass, error) {
 	if r.Dynamic == nil {
 		return nil, errors.New("the snapshot check needs a dynamic client")
@@ -151,9 +152,9 @@ func (r *run) unknownSnapshotClass(ctx context.Context) error {
 }
 
 // deleteSnapshots deletes VolumeSnapshots of a run, and reports whether they and their VolumeSnapshotContents are gone.
-// The sidecar keeps a content until the driver has deleted the snapshot in Cinder. If this user may not list contents, it
-// relies on the VolumeSnapshot's finalizer, which waits for the same deletion. Callers poll it, which retries failed
-// requests.
+// csi-snapshotter keeps a VolumeSnapshotContent until the driver has deleted the snapshot in Cinder. If the user may
+// not list VolumeSnapshotContents, the function relies on the VolumeSnapshot's finalizer, which waits for the same
+// deletion. It does not retry failed requests, because its callers poll it.
 func (v *Verifier) deleteSnapshots(ctx context.Context, namespace string, names ...string) (gone bool, err error) {
 	snapshots := v.volumeSnapshots(namespace)
 	gone = true

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// refusalTimeout is how long the CSI driver may keep refusing a step before the check fails. The sidecars retry several
-// times within it.
+// refusalTimeout is how long the CSI driver may keep returning one of refusalCodes before the snapshot check fails. The
+// CSI sidecars retry several times within this time.
 const refusalTimeout = time.Minute
 
 // waitReason says why a step of the snapshot check is not done yet. Its message is "" if nothing is known.
@@ -19,8 +19,8 @@ type waitReason struct {
 	refused bool
 }
 
-// driverError matches a gRPC status in a sidecar's message, which is the only trace of the driver's response in the
-// Kubernetes API. csi-snapshotter puts the status in quotes, and csi-provisioner does not.
+// driverError matches a gRPC status in an error message of a CSI sidecar. Such a message is the only record of the
+// driver's response in the Kubernetes API. csi-snapshotter puts the status in quotes, and csi-provisioner does not.
 var driverError = regexp.MustCompile(`(?s)("?)rpc error: code = (\w+) desc = (.*)`)
 
 // refusalCodes are the gRPC codes after which the CSI specification requires the caller to correct something before it
@@ -43,15 +43,16 @@ func parseWaitReason(message string) waitReason {
 	return waitReason{message: description, refused: slices.Contains(refusalCodes, code)}
 }
 
-// waitReason returns the error in a snapshot's status. The sidecar leaves an error there until the snapshot is ready, so
-// an error from before the snapshot was taken does not count as a refusal.
+// waitReason returns the error in a snapshot's status. csi-snapshotter leaves an error there until the snapshot is
+// ready, even if a retry has succeeded. An error that is older than CreationTime must have been overcome, because the
+// snapshot was taken afterwards. So such an error is not reported as permanent.
 func (s *snapshotStatus) waitReason() waitReason {
 	why := parseWaitReason(s.Error.Message)
 	why.refused = why.refused && !s.Error.Time.Before(s.CreationTime)
 	return why
 }
 
-// restoreWaitReason returns the provisioner's latest error for a run's restored claim.
+// restoreWaitReason returns the provisioner's latest error for the PVC into which a run restores its snapshot.
 func (r *run) restoreWaitReason(ctx context.Context, scope runScope) waitReason {
 	return parseWaitReason(r.latestWarningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaim()])
 }

@@ -23,7 +23,7 @@ const (
 	claimName = "data"
 	mountPath = "/data"
 	filePath  = mountPath + "/verify"
-	// maxCandidateNodes bounds the nodes in the node affinity of a pod that uses the volume.
+	// maxCandidateNodes is the largest number of nodes in the node affinity of a pod that uses the volume.
 	maxCandidateNodes = 50
 	// provisionerAnnotation is set on a claim once the provisioner is asked for its volume.
 	provisionerAnnotation = "volume.kubernetes.io/storage-provisioner"
@@ -133,8 +133,9 @@ func (r *run) nodesWithDriver(ctx context.Context) []*node {
 	return filterOrAll(r.observed.nodesWithServer(), func(n *node) bool { return registered[n.Name] })
 }
 
-// createClaim copies the StorageClass, and creates a claim of the copy. The original class might retain the volume, or
-// bind the claim to an existing PersistentVolume with somebody's data, which the cleanup would then release.
+// createClaim copies the StorageClass, and creates a PVC that uses the copy. The copy is needed because the original
+// class might retain the volume, or bind the claim to an existing PersistentVolume with somebody's data, which the
+// cleanup would then release.
 func (r *run) createClaim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -147,7 +148,8 @@ func (r *run) createClaim(ctx context.Context) error {
 	return r.claimVolume(ctx, r.scope.claimName(), nil)
 }
 
-// claimVolume creates a claim of the run's class. source may be nil.
+// claimVolume creates a PVC that uses the run's copy of the StorageClass. source is the snapshot to restore, or nil for
+// an empty volume.
 func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLocalObjectReference) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -166,8 +168,8 @@ func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLoca
 	return nil
 }
 
-// newVolumePod returns a probe pod that mounts the claim. It may run on any of the nodes that use the same image as the
-// first. The scheduler chooses among them, because it knows in which zones the class can have volumes.
+// newVolumePod returns a probe pod that mounts the claim. The pod may run on any of the given nodes that uses the same
+// image as nodes[0]. The scheduler chooses among them, because it knows in which zones the class can have volumes.
 func (r *run) newVolumePod(podRole role, claim string, task probe.Task, nodes []*node) *v1.Pod {
 	nodes = lists.Filter(nodes, func(n *node) bool { return n.imageIndex == nodes[0].imageIndex })
 	nodes = nodes[:min(len(nodes), maxCandidateNodes)]

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Outward holds the results for Task.Service and Task.Keystone.
+// Outward holds the results of the DNS check (Task.Service) and of the Keystone check (Task.Keystone).
 type Outward struct {
 	// Service and KeystoneName say how the two lookups failed, and are "" after a success. Refused means that the name
 	// server refused the query. Timeout also covers a name server that got no answer from its own upstream servers.

@@ -2,8 +2,8 @@
 // it, so it imports nothing of Kubernetes. It needs no privileges.
 //
 // A probe gets its Task as an argument and leaves its Result as the container's termination message, which the kubelet
-// reports even while pods have no network. The tool and the image may be of different releases: add fields, and never
-// change the meaning of one.
+// reports even while pods have no network. The underlay command and the probe's image may be of different releases. So
+// Task and Result may get new fields, but an existing field must never change its meaning.
 package probe
 
 import (
@@ -50,11 +50,12 @@ type Task struct {
 	// Write is the path of a file to write, and Read the path of a file to compare. The content is derived from Run.
 	Write string `json:"write,omitempty"`
 	Read  string `json:"read,omitempty"`
-	// Sparse makes Write a large file of which only some blocks of 1 MiB are written, so that the device has both filled
-	// and empty ranges. The probe chooses the blocks unless Blocks has their numbers. With Read, only Blocks are compared.
+	// Sparse makes the probe create a large file at Write and fill only some of its 1 MiB blocks, so that the device has
+	// both filled and empty ranges. Blocks has the numbers of the blocks to write; if it is empty, the probe chooses
+	// them. With Read, the probe compares only the blocks in Blocks.
 	Sparse bool    `json:"sparse,omitempty"`
 	Blocks []int64 `json:"blocks,omitempty"`
-	// Zeros makes every second block in the list a block of zeros.
+	// Zeros makes every second block in Blocks a block of zeros.
 	Zeros bool `json:"zeros,omitempty"`
 }
 
@@ -65,7 +66,8 @@ type Result struct {
 	Egress Path   `json:"egress,omitzero"`
 	// Outward is nil if the task has neither Service nor Keystone, or if the probe is too old to know them.
 	Outward *Outward `json:"outward,omitempty"`
-	// Answered is true if the server pod at Task.Ask has answered, and Arrivals is its answer.
+	// Answered is true if the server pod at Task.Ask has answered, and Arrivals lists the senders from which that server
+	// has received datagrams.
 	Answered bool      `json:"answered,omitempty"`
 	Arrivals []Arrival `json:"arrivals,omitempty"`
 	// FileError is why the file could not be written, or was not read back.
@@ -104,8 +106,8 @@ type Path struct {
 
 // Trace is the result of a traceroute.
 type Trace struct {
-	// Hops are the addresses that reported an expired packet, nearest first. A hop that did not reply has the zero
-	// address.
+	// Hops are the addresses that reported that a packet's TTL expired, nearest first. A hop that did not reply has the
+	// zero address.
 	Hops []netip.Addr `json:"hops,omitempty"`
 	// NoRoute is the address that reported "network unreachable", and NoHost the address that reported "host
 	// unreachable", which means that its next hop does not answer.

@@ -25,8 +25,9 @@ const (
 	sizesPerRound = 16
 )
 
-// retry calls try until it succeeds or the timeout ends, because a network plugin may need a moment to set up a new pod.
-// It returns "" or the last failure, and prefers any other failure to Timeout.
+// retry calls try until it succeeds or the timeout ends, because a network plugin may need a moment to set up a new
+// pod. It returns "" after a success. Otherwise it returns the last failure other than Timeout, because that says more,
+// or Timeout if there was no other.
 func retry(ctx context.Context, timeout time.Duration, try func(context.Context) error) Failure {
 	return retryWith(ctx, timeout, failureOf, try)
 }
@@ -65,7 +66,8 @@ func failureOf(err error) Failure {
 	return Timeout
 }
 
-// Connect opens a TCP connection and closes it. After a failure it also returns the address that it tried, if it knows.
+// Connect opens a TCP connection and closes it. After a failure it also returns the address that it tried, if that is
+// known.
 func Connect(ctx context.Context, address string, timeout time.Duration) (failure Failure, tried netip.AddrPort) {
 	failure = retry(ctx, timeout, func(ctx context.Context) error {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -198,8 +200,8 @@ func searchLargestSize(passes, lost int, send func(sizes []int) int) {
 	}
 }
 
-// awaitAcknowledgment returns the largest datagram length that the server acknowledges within wait. It returns early once
-// that length reaches enough.
+// awaitAcknowledgment returns the largest datagram length that the server acknowledges within wait. It returns early
+// once the server acknowledges a length of at least enough bytes.
 func awaitAcknowledgment(conn *net.UDPConn, enough int, wait time.Duration) int {
 	_ = conn.SetReadDeadline(time.Now().Add(wait)) // this fails only on a closed socket, and then the read fails too
 	largest, buffer := 0, make([]byte, 16)

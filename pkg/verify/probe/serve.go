@@ -14,17 +14,20 @@ import (
 	"time"
 )
 
-// Greeting is a server's answer to GET /. Behind a load balancer anybody can read it.
+// Greeting is a server's answer to GET /. It must contain nothing secret, because anybody can request it through the
+// load balancer.
 type Greeting struct {
 	Run    string     `json:"run"`
 	Source netip.Addr `json:"source"`
 }
 
-// arrivalsPath is the HTTP path at which a server lists its arrivals. The request must name the server's node, because
-// anybody can reach the server through a load balancer.
+// arrivalsPath is the HTTP path at which a server lists the nodes from which it has received datagrams. Anybody can
+// reach the server through a load balancer, so it gives the list only to a client that knows the name of the server's
+// node.
 const arrivalsPath = "/arrivals"
 
-// maxArrivals keeps the answer within a termination message. A server has three senders in each address family.
+// maxArrivals limits how many senders a server records, so that the list of them fits into a container's termination
+// message. The limit is enough for the three senders that a server has in each address family.
 const maxArrivals = 8
 
 // datagram returns a UDP payload of at least the given length, which consists of "RUN NODE " and padding. The server
@@ -52,7 +55,7 @@ func (t *Task) serve(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	address := ":" + strconv.Itoa(int(t.Serve))
-	// UDP comes first: the open TCP port tells the kubelet that the pod is ready.
+	// Open the UDP port first, because the kubelet considers the pod ready as soon as the TCP port is open.
 	udp, err := net.ListenUDP("udp", &net.UDPAddr{Port: int(t.Serve)})
 	if err != nil {
 		return fmt.Errorf("serve: %w", err)

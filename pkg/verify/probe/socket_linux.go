@@ -53,7 +53,7 @@ func openUnfragmented(to netip.AddrPort) (conn *net.UDPConn, mtu int, err error)
 	if conn, err = net.ListenUDP(f.network, nil); err != nil {
 		return nil, 0, err
 	}
-	// IPV6_PMTUDISC_PROBE has the same value.
+	// IP_PMTUDISC_PROBE works for IPv6 too, because IPV6_PMTUDISC_PROBE has the same value.
 	if err := withFD(conn, func(fd int) error { return unix.SetsockoptInt(fd, f.level, f.discover, unix.IP_PMTUDISC_PROBE) }); err != nil {
 		return nil, 0, errors.Join(err, conn.Close())
 	}
@@ -63,7 +63,8 @@ func openUnfragmented(to netip.AddrPort) (conn *net.UDPConn, mtu int, err error)
 // traceHops is the number of hops to trace: the sender's node, two routers, the receiver's node and one more.
 const traceHops = 5
 
-// trace sends datagrams that expire on the way, and reads the ICMP errors from the sockets, which needs no privileges.
+// trace runs a traceroute. It sends datagrams with small hop limits, and reads the resulting ICMP errors from the error
+// queues of its UDP sockets. Unlike a raw socket, that needs no privileges.
 func trace(to netip.AddrPort, wait time.Duration) Trace {
 	var reports [traceHops]icmpError
 	var all sync.WaitGroup

@@ -15,7 +15,8 @@ import (
 
 const (
 	blockSize = 1 << 20
-	// chunkBlocks is the unit in which Cinder's Ceph backup driver copies a volume: 128 MiB (backup_ceph_chunk_size).
+	// chunkBlocks is the number of blocks in a chunk, which is the unit in which Cinder's Ceph backup driver copies a
+	// volume: 128 MiB (backup_ceph_chunk_size).
 	chunkBlocks = 128
 	// volumeBlocks is the size, in blocks, of the volumes that underlay verify creates. A sparse file is no larger.
 	volumeBlocks = 1024
@@ -36,7 +37,8 @@ func chooseBlocks(extents []extent) []int64 {
 	var blocks []int64
 	for _, e := range extents {
 		for block := (e.inFile + blockSize - 1) / blockSize; (block+1)*blockSize <= e.inFile+e.length; block++ {
-			// A block of the file may extend into the next block of the device, but that is in the same chunk.
+			// A block of the file may overlap two blocks of the device. Checking the first is enough, because the second is
+			// in the same chunk if the first is chosen.
 			onDevice := (e.onDevice + block*blockSize - e.inFile) / blockSize
 			if onDevice%blockStride == 0 && !slices.Contains(emptyChunks, onDevice/chunkBlocks) {
 				blocks = append(blocks, block)
@@ -46,7 +48,8 @@ func chooseBlocks(extents []extent) []int64 {
 	return blocks
 }
 
-// writeSparse writes the task's blocks, or chooses some in a new file. It returns those that it has written.
+// writeSparse writes the blocks in t.Blocks to the file t.Write. If t.Blocks is empty, it allocates the file and
+// chooses the blocks itself. It returns the numbers of the written blocks.
 func (t *Task) writeSparse() (blocks []int64, err error) {
 	file, err := os.OpenFile(t.Write, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -71,7 +74,7 @@ func (t *Task) writeSparse() (blocks []int64, err error) {
 	return blocks, nil
 }
 
-// compareSparse returns an error unless the task's blocks have the content of its run.
+// compareSparse returns an error unless each block in t.Blocks has the content that writeSparse writes for t.Run.
 func (t *Task) compareSparse() error {
 	file, err := os.Open(t.Read)
 	if err != nil {
