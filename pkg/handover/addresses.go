@@ -19,8 +19,9 @@ func isManagedFloatingIP(f tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.FloatingIPPrefix) || strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
-// movesWithBalancer reports whether a floating IP on a moving load balancer must get the new cluster's mark too. A
-// floating IP of a user or of a third cluster keeps its description.
+// movesWithBalancer reports whether a floating IP on a moving load balancer must be marked as the new cluster's too.
+// The mark is part of the description. The handover does not change the description of a floating IP that belongs to a
+// user or to a third cluster.
 func (p *planner) movesWithBalancer(t *balancerTransfer, f tree.FloatingIP) bool {
 	id := owner.DescribedCluster(f.Description)
 	_, arriving := owner.Destination(id)
@@ -29,8 +30,8 @@ func (p *planner) movesWithBalancer(t *balancerTransfer, f tree.FloatingIP) bool
 	return isManagedFloatingIP(f) && (ofOldCluster || alreadyMoving)
 }
 
-// floatingIPDescription returns the description that marks a floating IP as belonging to Service s of cluster c. A
-// floating IP that is marked as kept stays marked as kept.
+// floatingIPDescription returns the description that marks a floating IP as belonging to Service s of cluster c. If the
+// current description says that the floating IP is kept after its Service is deleted, the new one says so too.
 func floatingIPDescription(f tree.FloatingIP, c owner.Cluster, s owner.Service) string {
 	if isMarkedAsKept(f) {
 		return c.KeptFloatingIPDescription(s)
@@ -49,9 +50,9 @@ func stepsToSetFloatingIPOwner(all []tree.FloatingIP, c owner.Cluster, s owner.S
 	return steps
 }
 
-// planAddressMoves returns the moves of floating IPs that do not move with a load balancer, because they were kept
-// after their Service was deleted or their load balancer no longer exists. The moves mark them as kept, so that neither
-// cluster releases them.
+// planAddressMoves returns a Move for each floating IP that does not move together with a load balancer. Such a
+// floating IP was kept after its Service was deleted, or its load balancer no longer exists. The Move marks the
+// floating IP as kept, so that neither cluster releases it.
 func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move) {
 	for _, f := range p.FloatingIPs {
 		s, found := p.serviceOfAddress(f)
@@ -63,7 +64,8 @@ func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move)
 		requested := service != nil && spec.AskedAddress(service) == f.Address
 		hasMovingBalancer := slices.ContainsFunc(transfers, func(t *balancerTransfer) bool { return slices.Contains(t.services, s) })
 		alreadyMoved := p.New.KeptFloatingIP(s, f.Description) && !hasMovingBalancer
-		// An attached floating IP is handled here only if the new Service already uses it, as after an interrupted move.
+		// An attached floating IP is handled here only if the new Service already uses it, which happens after an
+		// interrupted move.
 		usedByNewService := !hasMovingBalancer && requested && spec.ShownAddress(service) == f.Address
 		attachedElsewhere := f.PortID != "" && !usedByNewService
 		switch {
@@ -82,8 +84,9 @@ func (p *planner) planAddressMoves(transfers []*balancerTransfer) (moves []Move)
 	return moves
 }
 
-// addAddressSteps adds the steps that give a floating IP to Service s, or a refusal. If service is nil, the floating IP
-// is only reserved for the Service, which does not exist yet or gets its address from another move.
+// addAddressSteps adds to m the steps that give a floating IP to Service s, or sets m.Refused. service is nil if the
+// Service does not exist yet, or gets its address from another move. The steps then only reserve the floating IP for
+// the Service.
 func (p *planner) addAddressSteps(f tree.FloatingIP, s owner.Service, service *v1.Service, m *Move) {
 	if !owner.HasClusterMark(f.Description) {
 		m.note("its owner is known only by name, and another cluster may have that name")
@@ -101,8 +104,8 @@ func (p *planner) addAddressSteps(f tree.FloatingIP, s owner.Service, service *v
 }
 
 // canAttachAddress reports whether the new cluster's controller manager would attach a floating IP if the Service
-// requested it. It would not if the Service is internal, requests another address, or shares its load balancer, whose
-// address must not change.
+// requested it. It would not if the Service is internal or requests another address. Nor would it if the Service shares
+// its load balancer, because the other Services must keep their address.
 func (p *planner) canAttachAddress(s owner.Service, service *v1.Service, f tree.FloatingIP) bool {
 	if spec.ShownAddress(service) == f.Address {
 		return true
@@ -115,8 +118,8 @@ func (p *planner) canAttachAddress(s owner.Service, service *v1.Service, f tree.
 	return !shared && !requestsAnother && !spec.Internal(service, config.LoadBalancer{})
 }
 
-// addAddressSwitchSteps adds the steps that make the Service use the floating IP instead of its current one, or a
-// refusal.
+// addAddressSwitchSteps adds to m the steps that make the Service use the floating IP f instead of its current one. If
+// that is not safe, it sets m.Refused.
 func (p *planner) addAddressSwitchSteps(f tree.FloatingIP, s owner.Service, service *v1.Service, m *Move) {
 	var request []Step
 	if spec.AskedAddress(service) != f.Address {
@@ -148,8 +151,8 @@ func (p *planner) serviceOfAddress(f tree.FloatingIP) (owner.Service, bool) {
 	return owner.Service{}, false
 }
 
-// addressBelongsToOldCluster reports whether the description of a floating IP has the old cluster's ID or name, or the
-// arrival mark of an unfinished handover to the new cluster.
+// addressBelongsToOldCluster reports whether the description of a floating IP has the old cluster's ID or name. It also
+// returns true if the description shows that an unfinished handover is moving the floating IP to the new cluster.
 func (p *planner) addressBelongsToOldCluster(f tree.FloatingIP) bool {
 	if !owner.HasClusterMark(f.Description) {
 		name, _ := owner.ParseDescription(owner.AsCreated(f.Description))

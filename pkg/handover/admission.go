@@ -20,8 +20,8 @@ import (
 )
 
 // checkNodesAdmitBalancer returns a refusal if the load balancer's traffic would not get through to the new cluster's
-// nodes, or "". It checks the cloud as it will be after the new cluster's controller manager has applied its own plan,
-// because that plan may add the necessary security group rules.
+// nodes, or "". The new cluster's controller manager may add the necessary security group rules after the move, so the
+// check includes the changes that this controller manager would make.
 func (p *planner) checkNodesAdmitBalancer(t *balancerTransfer, m *Move) string {
 	for _, s := range t.services {
 		service := p.newServiceNeedingBalancer(s.String())
@@ -35,8 +35,8 @@ func (p *planner) checkNodesAdmitBalancer(t *balancerTransfer, m *Move) string {
 	return ""
 }
 
-// checkNodesForService does the work of checkNodesAdmitBalancer for one Service. Some node must become a member, and
-// the nodes' security groups must admit the traffic.
+// checkNodesForService does the work of checkNodesAdmitBalancer for one Service. At least one node must become a member
+// of the load balancer, and the nodes' security groups must admit the traffic.
 func (p *planner) checkNodesForService(t *balancerTransfer, s owner.Service, service *v1.Service, m *Move) string {
 	steps := p.Previews[s.String()].Steps
 	pools := poolsAfter(t.Balancer, steps)
@@ -81,8 +81,8 @@ func (p *planner) lacksMembers(service *v1.Service, pools map[tree.Key]tree.Pool
 	})
 }
 
-// backendNodes returns the nodes that must accept a Service's traffic. With externalTrafficPolicy Local, those are the
-// nodes with a ready pod of the Service, if it has any. Otherwise they are all nodes of the new cluster.
+// backendNodes returns the nodes that must accept a Service's traffic. If the Service has externalTrafficPolicy Local
+// and has ready pods, it returns the nodes of these pods. Otherwise it returns all nodes of the new cluster.
 func (p *planner) backendNodes(s owner.Service, service *v1.Service) (nodes []v1.Node) {
 	hasPod := map[string]bool{}
 	if service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
@@ -136,7 +136,7 @@ func groupsAfter(groups []tree.SecurityGroup, steps []step.Step) []tree.Security
 	for _, s := range steps {
 		switch s := s.(type) {
 		case plan.CreateSecurityGroup:
-			// The group's name is only the prefix, so that no suggested fix refers to this group, which does not exist yet.
+			// The group does not exist yet, so no suggested fix may refer to it. It therefore gets only the prefix of a name.
 			// Neutron gives a new group rules that allow all egress traffic.
 			groups = append(groups, tree.SecurityGroup{ID: plannedGroupID, Name: owner.SecurityGroupPrefix, Stateless: s.Stateless})
 			addRules(plannedGroupID, tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}, tree.RuleMatch{Direction: "egress", EtherType: "IPv6"})

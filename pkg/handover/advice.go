@@ -8,8 +8,8 @@ import (
 	"underlay/internal/text"
 )
 
-// If a note or a refusal suggests a command, it ends with "run: " and that command. The command includes the flags that
-// select its cluster, because both clusters have PVCs with the same names.
+// If a message to the operator suggests a command, the message ends with "run: " and that command. The command includes
+// the flags that select its cluster, because both clusters have PVCs with the same names.
 
 // Kubectl has the values of the flags with which kubectl reaches a cluster. An empty field means kubectl's default.
 type Kubectl struct{ Kubeconfig, Context string }
@@ -34,7 +34,8 @@ func (k Kubectl) retainCommand(volume string) text.Command {
 	return k.command("patch pv %s -p %s", volume, `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
 }
 
-// adviseStoppingPod returns the refusal for a volume that a pod of the old cluster uses.
+// adviseStoppingPod returns the message that a volume cannot move because a pod of the old cluster uses it. The message
+// also says how to stop the pod without losing the volume.
 func (p *planner) adviseStoppingPod(vol *volumeState, pod string) string {
 	why := fmt.Sprintf("pod %s of the old cluster uses it", pod)
 	if vol.oldPV.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain {
@@ -44,9 +45,9 @@ func (p *planner) adviseStoppingPod(vol *volumeState, pod string) string {
 		why, p.OldKubectl.retainCommand(vol.oldPV.Name))
 }
 
-// adviseDeletingClaim returns advice on how to delete a PVC of the new cluster that is in the way. Clients may have
-// written to that PVC's volume, so the command first sets its reclaim policy to Retain. If the command is run in the
-// wrong cluster, that first part fails, and no PVC is deleted.
+// adviseDeletingClaim returns advice on how to delete a PVC of the new cluster that has the name which the moving
+// volume needs. Clients may have written to that PVC's volume, so the command first sets its reclaim policy to Retain.
+// If the command is run in the wrong cluster, it fails to find that PersistentVolume, and so deletes no PVC.
 func (p *planner) adviseDeletingClaim(claim *v1.PersistentVolumeClaim) string {
 	remove := p.NewKubectl.command("delete pvc -n %s %s", claim.Namespace, claim.Name)
 	if p.New.Volumes[claim.Spec.VolumeName] == nil {
@@ -56,8 +57,9 @@ func (p *planner) adviseDeletingClaim(claim *v1.PersistentVolumeClaim) string {
 		p.NewKubectl.retainCommand(claim.Spec.VolumeName), remove)
 }
 
-// refuseUnlessNamed returns a refusal that describes a risk and its remedy. An operator accepts the risk by naming the
-// object explicitly. In that case the function adds the risk to m as a note, and returns "".
+// refuseUnlessNamed returns a message that refuses the move because of a risk, and suggests a remedy. The operator can
+// accept the risk by naming the object o on the command line. In that case the function only adds the risk to the notes
+// of m, and returns "".
 func (p *planner) refuseUnlessNamed(o Object, m *Move, risk, remedy string) string {
 	if p.isNamed(o) {
 		m.note("%s", risk)

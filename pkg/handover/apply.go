@@ -46,7 +46,8 @@ func (c *Clients) Apply(ctx context.Context, moves []Move, progress func(*Move, 
 		return nil
 	}
 	var mu sync.Mutex
-	// The independent moves start first, so that no worker waits for a move that has no worker yet.
+	// Start the moves that depend on no other move first. Otherwise all workers could be waiting for moves that no worker
+	// is free to run.
 	order := slices.Concat(independent, dependent)
 	workqueue.ParallelizeUntil(context.WithoutCancel(ctx), parallelMoves, len(order), func(n int) {
 		i := order[n]
@@ -75,9 +76,9 @@ const (
 	maxPollDelay   = 4 * time.Second
 )
 
-// pollUntilDone calls check repeatedly until it returns "" or an error. Errors that indicate an outage of the cloud are
-// retried. Any other string from check describes what is still pending, and becomes part of the error if ctx ends
-// first.
+// pollUntilDone calls check repeatedly until it returns "" or an error. A non-empty string from check describes what is
+// still pending, and becomes part of the error if ctx ends first. An error that indicates an outage of the cloud does
+// not end the polling.
 func pollUntilDone(ctx context.Context, check func() (string, error)) error {
 	pending := "no answer"
 	for try := 0; ; try++ {

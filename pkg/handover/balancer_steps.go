@@ -24,8 +24,8 @@ import (
 	"underlay/pkg/loadbalancer/tree"
 )
 
-// handedOverAnnotation is set on a Service or a PersistentVolume of the old cluster. Its value is the new cluster's
-// UID.
+// handedOverAnnotation is set on a Service or a PersistentVolume of the old cluster when its load balancer or volume is
+// handed over. Its value is the new cluster's UID.
 const handedOverAnnotation = "underlay/handed-over-to"
 
 var errChanged = errors.New("it has changed since it was read; run the command again")
@@ -80,8 +80,8 @@ func annotateService(ctx context.Context, client kubernetes.Interface, s owner.S
 	return err
 }
 
-// tagListenerOrPool is the step that adds a tag to a listener or a pool, so that the new cluster recognizes it as
-// belonging to its Service.
+// tagListenerOrPool is the step that adds a tag to a listener or a pool, so that the new cluster's controller manager
+// knows which Service the listener or pool belongs to.
 type tagListenerOrPool struct {
 	balancerID, id string
 	isListener     bool
@@ -104,8 +104,8 @@ func (p tagListenerOrPool) apply(ctx context.Context, c *Clients) error {
 	})
 }
 
-// setFloatingIPOwner is the step that writes the description of a floating IP, which records its owner. purpose is only
-// used in the step's text.
+// setFloatingIPOwner is the step that writes the description of a floating IP, because the description records which
+// cluster and Service own the floating IP. purpose only appears in the result of String.
 type setFloatingIPOwner struct {
 	tree.FloatingIP
 	description, purpose string
@@ -118,8 +118,9 @@ func (a setFloatingIPOwner) apply(ctx context.Context, c *Clients) error {
 	return err
 }
 
-// markBalancerArriving is the step that transfers the ownership of a load balancer: one write replaces the old
-// cluster's mark with the arrival mark. The step fails if the tags have changed since the plan.
+// markBalancerArriving is the step that transfers the ownership of a load balancer. In one write, it replaces the old
+// cluster's tag with a temporary tag that says that the load balancer is moving to the new cluster. The step fails if
+// the tags have changed since the plan.
 type markBalancerArriving struct{ *balancerTransfer }
 
 func (markBalancerArriving) String() string { return "take the load balancer from the old cluster" }
@@ -168,8 +169,8 @@ func (a requestAddress) apply(ctx context.Context, c *Clients) error {
 	return annotateService(ctx, c.New, a.service, loadBalancerIPAnnotation, a.address)
 }
 
-// awaitServices is the step that waits until the new cluster serves the Services with the moved load balancer, and no
-// longer with any other.
+// awaitServices is the step that waits until the Services in the new cluster use the moved load balancer, and have
+// stopped using any other.
 type awaitServices struct {
 	*balancerTransfer
 	cluster owner.Cluster
@@ -192,12 +193,12 @@ func (s awaitServices) apply(ctx context.Context, c *Clients) error {
 	return err
 }
 
-// pendingOnService returns what still has to happen on a Service, or "" once it has the load balancer's address in its
-// status.
+// pendingOnService returns a description of what the step is still waiting for on a Service. It returns "" once the
+// Service has the load balancer's address in its status.
 //
 // If the Service's annotation names another load balancer, pendingOnService writes the ID of the moved one there, which
 // makes the controller manager reconcile the Service at once. The write may have to be repeated, because a controller
-// manager that has not seen the new mark yet restores the previous ID.
+// manager that has not yet seen the load balancer's new tags restores the previous ID.
 func (s awaitServices) pendingOnService(ctx context.Context, c *Clients, key owner.Service) (string, error) {
 	service, err := c.New.CoreV1().Services(key.Namespace).Get(ctx, key.Name, metav1.GetOptions{})
 	if err != nil {
@@ -215,8 +216,9 @@ func (s awaitServices) pendingOnService(ctx context.Context, c *Clients, key own
 	return waiting, err
 }
 
-// pendingInCloud returns what still has to happen in Octavia. It returns "" once the Services have left their other
-// load balancers, and the moved one is ACTIVE and has only members in the new cluster.
+// pendingInCloud returns a description of what the step is still waiting for in Octavia. It returns "" once the
+// Services have left their other load balancers, the moved load balancer is ACTIVE, and all its members are in the new
+// cluster.
 func (s awaitServices) pendingInCloud(ctx context.Context, c *Clients) (string, error) {
 	for _, key := range s.services {
 		all, err := c.Cloud.LoadBalancers(ctx, cloudapi.BalancerQuery{Tag: s.cluster.BalancerName(key)})
@@ -263,8 +265,8 @@ func isOnNode(nodes map[string]*v1.Node, address string) bool {
 	return false
 }
 
-// finalizeBalancerMark is the last step of a load balancer's move. It replaces the arrival mark with the new cluster's
-// regular mark.
+// finalizeBalancerMark is the last step of a load balancer's move. It replaces the temporary tag of a moving load
+// balancer with the tag that the new cluster puts on all its load balancers.
 type finalizeBalancerMark struct {
 	*balancerTransfer
 	cluster   owner.Cluster
@@ -279,8 +281,9 @@ func (s finalizeBalancerMark) apply(ctx context.Context, c *Clients) error {
 			return errChanged
 		}
 		identity, byAlias := s.cluster, owner.Cluster{Name: s.cluster.Name, Alias: s.cluster.Alias}
-		// A controller manager that is not allowed to read its cluster's UID marks resources with the alias. If it has done
-		// so here, the final marks must use the alias too.
+		// A controller manager that is not allowed to read its cluster's UID identifies the cluster by its alias, which is
+		// the UID of the Service default/kubernetes. If it has tagged this load balancer with the alias, the final tags and
+		// descriptions must use the alias too.
 		if slices.Contains(b.Tags, byAlias.Tag()) && !slices.Contains(b.Tags, identity.Tag()) {
 			identity = byAlias
 			for _, f := range s.addresses {
@@ -291,8 +294,8 @@ func (s finalizeBalancerMark) apply(ctx context.Context, c *Clients) error {
 		}
 		tags := append(slices.DeleteFunc(b.Tags, func(tag string) bool { return owner.IdentityOfTag(tag) != "" }), identity.Tag())
 		if identity != byAlias && identity.Alias != "" {
-			// With the alias tag, a controller manager that later loses the permission to read its cluster's UID can still
-			// tell the two clusters apart.
+			// Add the tag with the cluster's alias too. If the controller manager later loses the permission to read its
+			// cluster's UID, it can still tell the two clusters apart by this tag.
 			tags = append(tags, byAlias.Tag())
 		}
 		return c.Cloud.UpdateLoadBalancer(ctx, s.ID, cloudapi.BalancerChange{Description: new(identity.NextBalancerDescription(s.services[0], b.Description)), Tags: tags})

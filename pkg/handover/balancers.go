@@ -43,8 +43,9 @@ func (p *planner) floatingIPsOf(b *tree.Balancer) []tree.FloatingIP {
 	return slices.DeleteFunc(slices.Clone(p.FloatingIPs), func(f tree.FloatingIP) bool { return f.PortID == "" || f.PortID != b.Public().PortID })
 }
 
-// planBalancerMoves returns one Move for each load balancer that has a selected Service. The checks are skipped once a
-// load balancer has the new cluster's mark, so that an interrupted move can always be finished.
+// planBalancerMoves returns one Move for each load balancer that serves a Service which the request selects. It skips
+// the checks for a load balancer that is already tagged as the new cluster's, so that an interrupted move can always be
+// finished.
 func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move) {
 	for _, t := range transfers {
 		address := t.VIP.Address
@@ -75,9 +76,9 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 	return moves
 }
 
-// isRecreatedDuplicate reports whether all Services of this load balancer have another one that has begun to move. An
-// earlier release in the old cluster creates such a duplicate when it loses the original, and the duplicate must not
-// move.
+// isRecreatedDuplicate reports whether each Service of this load balancer also has a second load balancer that has
+// begun to move. If the old cluster runs an earlier release of Underlay, it creates a new load balancer when the
+// original is taken from it. That duplicate must not move.
 func (t *balancerTransfer) isRecreatedDuplicate(all []*balancerTransfer) bool {
 	notMovingYet := func(s owner.Service) bool {
 		return !slices.ContainsFunc(all, func(other *balancerTransfer) bool { return other.moveStarted && slices.Contains(other.services, s) })
@@ -85,9 +86,9 @@ func (t *balancerTransfer) isRecreatedDuplicate(all []*balancerTransfer) bool {
 	return !t.moveStarted && !slices.ContainsFunc(t.services, notMovingYet)
 }
 
-// refuseMissingBalancers returns a refused Move for each selected Service of the old cluster that has an address in its
-// status, but whose load balancer is not in the project. It skips the Services that already have one of the given
-// moves.
+// refuseMissingBalancers looks for selected Services of the old cluster that have an address in their status, although
+// their load balancer is not in the OpenStack project. It returns a refused Move for each, unless moves already has a
+// Move for that Service.
 func (p *planner) refuseMissingBalancers(moves []Move) (refused []Move) {
 	if p.Old == nil {
 		return nil
@@ -142,8 +143,9 @@ func (p *planner) checkOldClusterWillNotInterfere(t *balancerTransfer) string {
 		if old != nil && old.DeletionTimestamp != nil && !p.Revoked {
 			return fmt.Sprintf("the old cluster is deleting Service %s", s)
 		}
-		// An earlier release keeps using a shared load balancer for as long as that has its Service's tag, which stays if
-		// both clusters have the same --cluster-name. Only current releases record on a Service what it shares.
+		// An earlier release of Underlay keeps using a shared load balancer as long as the load balancer has the Service's
+		// tag. If both clusters have the same --cluster-name, the move does not remove that tag. A current release can be
+		// recognized because it records on the Service which load balancer it shares.
 		isCurrentRelease := old != nil && spec.ClaimOf(spec.Input{Service: old}).SharedWith != ""
 		sharingServiceKeepsTag := s.String() != t.ownerService() && slices.Contains(t.Tags, p.New.BalancerName(s))
 		if p.oldClusterActivity != "" && sharingServiceKeepsTag && !isCurrentRelease {
@@ -175,8 +177,9 @@ func (p *planner) checkNewServices(t *balancerTransfer) string {
 	return ""
 }
 
-// hasUnmarkedBalancer reports whether a Service of the new cluster has a load balancer without a cluster mark, other
-// than the one that moves. That shows that the new cluster's controller manager is not Underlay.
+// hasUnmarkedBalancer reports whether a Service of the new cluster uses a load balancer, other than t, that has no
+// cluster ID in its tags or description. Underlay always records that ID, so the new cluster must be running another
+// controller manager.
 func (p *planner) hasUnmarkedBalancer(service *v1.Service, t *balancerTransfer) bool {
 	return slices.ContainsFunc(p.Balancers, func(b *tree.Balancer) bool {
 		return b.ID != t.ID && b.ID == spec.BalancerID(service) && owner.IsUnmarked(b.Name, b.Description, b.Tags)
@@ -194,8 +197,9 @@ func (c *Cluster) readyEndpoints(s owner.Service) (ready []discovery.Endpoint) {
 	return ready
 }
 
-// checkPreviews returns a refusal if the new cluster could not serve its Services with this load balancer at the same
-// address, or "". It adds a note for each change that clients would notice.
+// checkPreviews examines the steps that the new cluster's controller manager would take after the move. It returns a
+// refusal if the load balancer could not serve the new Services at the same address, and otherwise "". It adds a note
+// for each change that clients would notice.
 func (p *planner) checkPreviews(t *balancerTransfer, m *Move) string {
 	if p.PreviewErr != nil {
 		return cloud.Text(p.PreviewErr)
@@ -264,8 +268,9 @@ func noteListenerChange(t *balancerTransfer, s step.Step, m *Move) {
 }
 
 // checkNetwork adds a note if the load balancer is in a network that has none of the new cluster's nodes. It returns a
-// refusal if the load balancer could not reach the nodes from there, or "". That happens only with OVN, which needs
-// both networks on one router. An amphora is plugged into its members' networks.
+// refusal if the load balancer could not reach the nodes from that network, and otherwise "". Only the OVN provider can
+// have this problem, because it needs both networks on one router. An amphora is plugged directly into its members'
+// networks.
 func (p *planner) checkNetwork(t *balancerTransfer, m *Move) string {
 	hasNewNodes, routers := map[string]bool{}, map[string][]string{} // both keyed by network ID
 	for _, port := range p.Ports {
@@ -334,8 +339,9 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	return append(steps, finalizeBalancerMark{t, p.New.Cluster, addresses})
 }
 
-// oldServiceKeepsFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. Its
-// floating IP is then marked as kept, even if the new cluster's Service lacks the annotation.
+// oldServiceKeepsFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. The
+// handover then marks its floating IP as one that no cluster releases, even if the new cluster's Service lacks the
+// annotation.
 func (p *planner) oldServiceKeepsFloatingIP(s owner.Service) bool {
 	old := p.oldService(s)
 	return old != nil && spec.DesiredForDeletion(spec.Input{Service: old}).KeepFloatingIP

@@ -22,7 +22,7 @@ import (
 func (p *planner) buildPV(vol *volumeState, claim *v1.PersistentVolumeClaim, m *Move) *v1.PersistentVolume {
 	class := p.chooseStorageClass(vol, claim, m)
 	pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{
-		Name: vol.newPVName, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": block.DriverName}, // without it, the provisioner never deletes the volume
+		Name: vol.newPVName, Annotations: map[string]string{"pv.kubernetes.io/provisioned-by": block.DriverName}, // without this annotation, the provisioner never deletes the volume
 	}}
 	if vol.oldPV != nil {
 		pv.Labels, pv.Spec = vol.oldPV.Labels, specFromOldPV(vol.oldPV)
@@ -101,8 +101,8 @@ func translateInTreeZone(term *v1.NodeSelectorTerm) {
 }
 
 // specFromMetadata builds the spec of a PersistentVolume from the Cinder volume, for when there is no old
-// PersistentVolume to copy. Settings that Cinder does not record come from the new cluster's StorageClass and PVC, each
-// of which may be nil.
+// PersistentVolume to copy. Settings that Cinder does not record are taken from class and claim, which are the
+// StorageClass and the PVC in the new cluster. Either may be nil.
 func (p *planner) specFromMetadata(vol *volumeState, class *storagev1.StorageClass, claim *v1.PersistentVolumeClaim, m *Move) v1.PersistentVolumeSpec {
 	source := &v1.CSIPersistentVolumeSource{Driver: block.DriverName, VolumeHandle: vol.ID}
 	spec := v1.PersistentVolumeSpec{
@@ -127,8 +127,9 @@ func (p *planner) specFromMetadata(vol *volumeState, class *storagev1.StorageCla
 	default:
 		m.note("Cinder does not say how it was used: ReadWriteOnce and volumeMode Filesystem are a guess. For anything else, create its PVC first")
 	}
-	// The node plugin never formats a volume whose context has an origin. An encrypted volume of another driver gets one
-	// too, because raw data on it cannot be distinguished from blocks that were never written.
+	// Set block.ContextOrigin if the volume was created from other data, because the node plugin never formats a volume
+	// that has this attribute. Also set it for an encrypted volume that another driver created, because raw data on such
+	// a volume cannot be distinguished from blocks that were never written.
 	hasSource := vol.SourceVolumeID+vol.SourceSnapshotID+vol.SourceBackupID != ""
 	if hasSource || vol.Encrypted && !createdByHandoverAwareDriver(vol.Volume) {
 		source.VolumeAttributes = map[string]string{block.ContextOrigin: block.OriginVolume}
@@ -165,9 +166,9 @@ func zoneOf(spec *v1.PersistentVolumeSpec) string {
 	return ""
 }
 
-// chooseStorageClass returns the StorageClass for the new PersistentVolume. In order of preference, that is the class
-// of the PVC that already exists in the new cluster, the class in the request, the class of the old PersistentVolume,
-// and the new cluster's class with the highest storageClassScore.
+// chooseStorageClass returns the StorageClass for the new PersistentVolume. If the new cluster already has the PVC, it
+// returns that PVC's class. Otherwise it prefers the class in the request, and then the class of the old
+// PersistentVolume. As a last resort, it guesses the class with the highest storageClassScore.
 func (p *planner) chooseStorageClass(vol *volumeState, claim *v1.PersistentVolumeClaim, m *Move) string {
 	switch {
 	case claim != nil:
@@ -211,8 +212,8 @@ func storageClassScore(class *storagev1.StorageClass, v block.Volume) int {
 }
 
 // buildClaim returns the PVC to create for a PersistentVolume. It copies the old PVC's labels and annotations, so that
-// tools such as Helm recognize the PVC as theirs, and the old PVC's storage request, so that its manifest can be
-// applied again.
+// tools such as Helm recognize the PVC as theirs. It also copies the storage request, so that the old PVC's manifest
+// can be applied again.
 func buildClaim(vol *volumeState, pv *v1.PersistentVolume) *v1.PersistentVolumeClaim {
 	claim := &v1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Namespace: vol.claim.Namespace, Name: vol.claim.Name},
@@ -225,7 +226,7 @@ func buildClaim(vol *volumeState, pv *v1.PersistentVolume) *v1.PersistentVolumeC
 		claim.Labels, claim.Annotations, claim.Spec.AccessModes = old.Labels, maps.Clone(old.Annotations), old.Spec.AccessModes
 		maps.DeleteFunc(claim.Annotations, func(key, _ string) bool {
 			domain, _, _ := strings.Cut(key, "/")
-			return strings.HasSuffix(domain, ".kubernetes.io") && domain != "kubectl.kubernetes.io" // these describe the old binding
+			return strings.HasSuffix(domain, ".kubernetes.io") && domain != "kubectl.kubernetes.io" // these annotations describe the old binding
 		})
 		if old.Spec.Resources.Requests.Storage().Cmp(*pv.Spec.Capacity.Storage()) <= 0 {
 			claim.Spec.Resources = old.Spec.Resources

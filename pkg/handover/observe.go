@@ -43,14 +43,14 @@ type Clients struct {
 	New, Old kubernetes.Interface
 	// Name is the --cluster-name of the new cluster.
 	Name string
-	// Preview returns the steps that the new cluster's controller manager would take for its Services, given that view of
-	// the cloud.
+	// Preview returns the steps that the new cluster's controller manager would take for its Services, if the cloud were
+	// in the state that the given cloudapi.Cloud reports.
 	Preview func(context.Context, cloudapi.Cloud) ([]loadbalancer.Preview, error)
 	// Survey runs the checks of package explain on the new cluster's Services. If it is nil, the plan does not check the
 	// path from the nodes to the pods.
 	Survey func(context.Context) (*explain.Survey, error)
-	// Snapshot caches the reads of the new cluster and the cloud, so that the caller can reuse them. It must be used for
-	// only one call of Observe. If it is nil, Observe creates its own.
+	// Snapshot caches what Observe reads from the new cluster and the cloud, so that the caller need not read it again.
+	// It must be used for only one call of Observe. If it is nil, Observe creates its own.
 	Snapshot *snapshot.Snapshot
 }
 
@@ -67,7 +67,7 @@ type Cluster struct {
 	Classes    map[string]*storagev1.StorageClass
 	// Users maps the namespace/name of each PVC that is in use to the name of one pod that uses it.
 	Users map[string]string
-	// Workloads are the workloads that mount a PVC. If WorkloadsErr is not nil, the list may be incomplete.
+	// Workloads are the workloads that mount a PVC. If WorkloadsErr is not nil, Workloads may be incomplete.
 	Workloads    []Workload
 	WorkloadsErr error
 }
@@ -77,8 +77,8 @@ type State struct {
 	New Cluster
 	// Old is nil if the old cluster is lost.
 	Old *Cluster
-	// Balancers are all load balancers of the project. Only those with the old cluster's ID or name include their
-	// listeners and pools.
+	// Balancers are all load balancers of the project. Their listeners and pools are read only if the load balancer has
+	// the old cluster's ID or name.
 	Balancers   []*tree.Balancer
 	FloatingIPs []tree.FloatingIP
 	Ports       []tree.Port
@@ -90,12 +90,13 @@ type State struct {
 	Subnets   []tree.Subnet
 	Groups    []tree.SecurityGroup
 	GroupsErr error
-	// Previews has what the new cluster's controller manager would do for each Service once the load balancers have
-	// moved, keyed by namespace/name. PreviewErr is the error if that could not be computed.
+	// Previews has the steps that the new cluster's controller manager would take for each Service after the load
+	// balancers have moved. The key is the Service's namespace/name. PreviewErr is set if the steps could not be
+	// computed.
 	Previews   map[string]loadbalancer.Preview
 	PreviewErr error
-	// Survey is the result of package explain's checks of the new cluster. They run only if a load balancer or a floating
-	// IP is going to move. SurveyErr is the error if they failed.
+	// Survey is the result of package explain's checks of the new cluster. These checks run only if a load balancer or a
+	// floating IP is going to move. SurveyErr is the error if they failed.
 	Survey    *explain.Survey
 	SurveyErr error
 	// Unread has one error for each kind of cloud resource that the credentials are not allowed to list.
@@ -170,7 +171,8 @@ func readOldCluster(ctx context.Context, read *snapshot.Snapshot) (*Cluster, err
 	return &c, c.readPods(ctx, read)
 }
 
-// indexByKey stores the listed objects in a new map, with the keys that Cluster uses. It returns the error of the list.
+// indexByKey stores the listed objects in a new map, keyed by namespace/name, or by name if they have no namespace. It
+// returns listed.Err.
 func indexByKey[T any, P interface {
 	*T
 	metav1.Object
@@ -244,9 +246,9 @@ func readVolumes(ctx context.Context, read *snapshot.Snapshot, s *State) error {
 	// Skip the temporary volumes of running backups. They have the same metadata as the volume that is being backed up,
 	// and the old cluster deletes them.
 	s.Volumes, s.Snapshots = lists.Filter(volumes.Value, func(v block.Volume) bool { return !v.IsTemporary() }), snapshots.Value
-	if snapshots.Err != nil && !errors.Is(snapshots.Err, cloud.ErrDenied) { // snapshots are only needed for a note
+	if snapshots.Err != nil && !errors.Is(snapshots.Err, cloud.ErrDenied) { // snapshots are only needed for a warning
 		return snapshots.Err
 	}
-	s.Backups = read.Backups(ctx).Value // errors are ignored: backups are only needed for a note, and many clouds lack them
+	s.Backups = read.Backups(ctx).Value // errors are ignored: backups are only needed for a warning, and many clouds lack them
 	return nil
 }

@@ -17,12 +17,12 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// The checks in this file guard against a request that matches another cluster than the one that the operator means.
-// They apply even with Request.Revoked, because revoking the old cluster's credentials does not affect any other
-// cluster in the project.
+// The checks in this file guard against taking the resources of a cluster that the operator does not mean, but that
+// matches the request too. They apply even with Request.Revoked, because revoking the old cluster's credentials does
+// not affect any other cluster in the project.
 
-// hasNode reports whether the server is a node of the cluster. It returns false for a nil Cluster, which stands for a
-// lost one.
+// hasNode reports whether the server is a node of the cluster. c is nil for an old cluster whose API server is not
+// available, and the result is then false.
 func (c *Cluster) hasNode(serverID string) bool {
 	if c == nil {
 		return false
@@ -36,7 +36,8 @@ func (c *Cluster) hasNode(serverID string) bool {
 }
 
 // findNonNodeServer returns the ID of a server that has a matching port and is not a node of the new or the old
-// cluster, or "". If the old cluster is lost, its nodes are unknown, so the result may be one of its servers.
+// cluster, or "". Without access to the old cluster's API server, its nodes are unknown, so the result may be one of
+// its servers.
 func (p *planner) findNonNodeServer(matches func(*tree.Port) bool) string {
 	for _, port := range lists.Pointers(p.Ports) {
 		if !port.OfServer() || !matches(port) {
@@ -65,9 +66,10 @@ func (p *planner) findNonNodeMember(balancers ...*tree.Balancer) string {
 	})
 }
 
-// findNonNodeServerWithVolume returns the ID of a server that is not a known node of either cluster and has a volume of
-// one of the named clusters attached, or "". A server normally counts only if it still has a port. If no ports could be
-// listed, the attachment alone is taken as proof that the server exists.
+// findNonNodeServerWithVolume looks for a server that is attached to a volume of one of the given clusters, but is not
+// a known node of the old or the new cluster. It returns the server's ID, or "". An attachment can outlive its server,
+// so a server normally counts only if it still has a port. If no ports could be listed, the attachment alone is taken
+// as proof that the server exists.
 func (p *planner) findNonNodeServerWithVolume(clusters ...string) string {
 	attached := map[string]bool{}
 	for _, v := range p.Volumes {
@@ -101,8 +103,8 @@ func (p *planner) findOldClusterActivity(transfers []*balancerTransfer) string {
 	return ""
 }
 
-// otherClusterIDs returns the IDs of the clusters, other than the old and the new one, that own a matching load
-// balancer.
+// otherClusterIDs returns the IDs of the clusters that own a load balancer for which matches is true. It leaves out the
+// old and the new cluster.
 func (p *planner) otherClusterIDs(matches func(*tree.Balancer) bool) (ids []string) {
 	for _, b := range lists.Filter(p.Balancers, matches) {
 		id := clusterIDOf(b)
@@ -163,10 +165,9 @@ func (p *planner) checkVolumeOwner(vol *volumeState, m *Move) string {
 	return fmt.Sprintf("its owner is known only by name. If it is the old cluster's, name %s", volume)
 }
 
-// checkBalancerOwner handles a load balancer that may belong to a running cluster other than the old one, because one
-// of its members is an existing server that is not a known node. It returns a refusal if there is further evidence that
-// the operator means another cluster, unless the operator has named the load balancer's first Service. Otherwise it
-// only adds a note.
+// checkBalancerOwner guards against taking the load balancer of another running cluster. That is suspected if a member
+// of the load balancer is an existing server, but not a known node. The suspicion alone only adds a note to m. With
+// further evidence the function returns a refusal, unless the operator has named the load balancer's first Service.
 func (p *planner) checkBalancerOwner(t *balancerTransfer, all []*balancerTransfer, m *Move) string {
 	server, knownOnlyByName := p.findNonNodeMember(t.Balancer), clusterIDOf(t.Balancer) == ""
 	ownerProven := p.Old != nil && (!knownOnlyByName || p.Old.usesBalancer(t.ID))
@@ -192,8 +193,9 @@ func (p *planner) checkBalancerOwner(t *balancerTransfer, all []*balancerTransfe
 	return p.refuseUnlessNamed(m.To[0], m, why, "Check --from")
 }
 
-// directionWarnings warns that the operator may have swapped the two contexts, if the new cluster is older than the old
-// one. This is not a refusal, because a rollback also moves resources to the older cluster.
+// directionWarnings warns that the operator may have swapped the kubeconfig contexts of the two clusters, if the new
+// cluster is older than the old one. The handover still goes ahead, because a rollback also moves resources to the
+// older cluster.
 func (p *planner) directionWarnings() []string {
 	newCreated, oldCreated := p.New.creationTime(), p.Old.creationTime()
 	if newCreated.IsZero() || !newCreated.Before(oldCreated) {
@@ -204,8 +206,8 @@ func (p *planner) directionWarnings() []string {
 		newCreated.Format(minutes), oldCreated.Format(minutes))}
 }
 
-// creationTime returns when the cluster's namespace kube-system was created. It returns the zero time for a nil
-// Cluster, which stands for a lost one.
+// creationTime returns when the cluster's namespace kube-system was created. It returns the zero time if c is nil,
+// which means that the cluster's API server is not available.
 func (c *Cluster) creationTime() time.Time {
 	if c == nil || c.Namespaces[metav1.NamespaceSystem] == nil {
 		return time.Time{}

@@ -11,8 +11,8 @@ import (
 )
 
 // checkPathsToPods adds a note for each fault that package explain finds between the new cluster's nodes and the pods
-// of a move's Services. It returns a refusal if no connection would get through, unless the old cluster is lost and
-// therefore serves nobody either.
+// of a move's Services. It returns a refusal if no connection would get through. If the old cluster no longer runs, it
+// refuses nothing, because that cluster serves no clients either.
 //
 // It skips a Service without a ready pod, which has no path to check yet. checkNewServices handles that case.
 func (p *planner) checkPathsToPods(m *Move) string {
@@ -50,8 +50,8 @@ func (p *planner) incompleteSurveyReason() string {
 	return ""
 }
 
-// outagesBehindBalancer returns the faults between a Service's nodes and its pods. These remain whichever load balancer
-// the Service uses.
+// outagesBehindBalancer returns the faults between a Service's nodes and its pods. Moving another load balancer to the
+// Service does not correct these faults.
 func (p *planner) outagesBehindBalancer(o Object) []explain.Hop {
 	if p.Survey == nil {
 		return nil

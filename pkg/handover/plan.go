@@ -46,7 +46,8 @@ func (m *Move) note(format string, args ...any) {
 // hasServiceSteps reports whether m moves a load balancer or a floating IP to a Service, and still has steps to run.
 func hasServiceSteps(m Move) bool { return m.To[0].Kind == Service && len(m.Steps) > 0 }
 
-// Moves is the plan of a handover. Its moves are independent of each other, except as Move.After says.
+// Moves is the plan of a handover. Its moves can run in any order, except that each waits for the volumes in its
+// Move.After.
 type Moves struct {
 	All []Move
 	// Notes concern the plan as a whole, or resources that the request does not select.
@@ -98,8 +99,8 @@ type planner struct {
 
 func newPlanner(s *State, r *Request) *planner { return &planner{State: s, Request: r} }
 
-// oldIdentifiers returns the IDs and names of the old cluster: those in the request and, if the cluster is reachable,
-// its UID and alias.
+// oldIdentifiers returns the IDs and names of the old cluster that the request gives. If the cluster is reachable, it
+// adds the cluster's UID and its alias, which is the UID of the Service default/kubernetes.
 func (p *planner) oldIdentifiers() []string {
 	all := slices.Clone(p.From)
 	if p.Old != nil {
@@ -112,11 +113,13 @@ func (p *planner) identifiesOldCluster(name string) bool {
 	return slices.Contains(p.oldIdentifiers(), name)
 }
 
-// adviceToRevoke is the end of each refusal that the operator can override by revoking the old cluster's credentials.
+// adviceToRevoke ends the message for each refused move that the operator can allow by revoking the old cluster's
+// credentials.
 const adviceToRevoke = "or revoke its credentials and add --old-credentials-revoked"
 
-// refuseUnmarkedResource returns the refusal for a resource that has no cluster mark while the old cluster may still be
-// running. That cluster's controller manager is not Underlay, and would take the resource back.
+// refuseUnmarkedResource returns why a resource without a cluster ID in its tags or description cannot move while the
+// old cluster may still be running. Underlay always records that ID, so the old cluster runs another controller
+// manager, which would take the resource back.
 func (p *planner) refuseUnmarkedResource() string {
 	advice := p.oldClusterActivity + ", and its controller manager marks nothing, so it is not Underlay and would take this back. Move it to Underlay first, " + adviceToRevoke
 	if p.Old == nil { // without the old cluster's kubeconfig, there is no command to suggest
@@ -157,9 +160,9 @@ func (p *planner) unclaimedVolumeHints() (hints []string) {
 	return lists.Unique(hints)
 }
 
-// balancerHints suggests further values for --from, for load balancers that have the old cluster's name but are marked
-// with an ID that the request lacks. A name alone never selects a resource that is marked with a cluster ID, because
-// several clusters may have that name.
+// balancerHints looks for load balancers that have the old cluster's name, but a cluster ID that the request lacks. It
+// returns notes that suggest adding that ID to --from. A name alone never selects a resource that is marked with a
+// cluster ID, because several clusters may have that name.
 func (p *planner) balancerHints() (hints []string) {
 	for _, b := range p.Balancers {
 		id, name := clusterIDOf(b), clusterNameOf(b)
@@ -171,10 +174,10 @@ func (p *planner) balancerHints() (hints []string) {
 	return slices.Compact(slices.Sorted(slices.Values(hints)))
 }
 
-// volumeHints suggests further values for --from. It reports the volumes that an interrupted handover from another
-// source has left unfinished, and those of another cluster with the old cluster's name. If the request matches no
-// volume of a lost cluster, it lists the cluster names that volumes do have, because the CSI driver's --cluster is
-// independent of the cluster's other names.
+// volumeHints returns notes that suggest further values for --from in three cases. First, an interrupted handover from
+// another cluster has left volumes unfinished. Second, volumes have the old cluster's name but another cluster's ID.
+// Third, the old cluster is unreachable and the request matches no volume. In that case the notes list the cluster
+// names on the existing volumes, because the CSI driver's --cluster can differ from the cluster's other names.
 func (p *planner) volumeHints() (hints []string) {
 	newPVs, selected := pvsByVolumeID(p.New.Volumes), p.selectedVolumes()
 	oldVolumesIdentified := p.Old != nil || len(p.Objects) > 0 || slices.ContainsFunc(p.Volumes, func(v block.Volume) bool {
@@ -197,7 +200,7 @@ func (p *planner) volumeHints() (hints []string) {
 }
 
 // clusterIDOf returns the UID or alias of the cluster that owns a load balancer, or to which it is moving. It returns
-// "" if the load balancer has no cluster mark.
+// "" if neither the tags nor the description have a cluster ID.
 func clusterIDOf(b *tree.Balancer) string {
 	id := owner.MarkedCluster(b.Tags, b.Description)
 	if to, ok := owner.Destination(id); ok {

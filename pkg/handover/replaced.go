@@ -14,13 +14,13 @@ import (
 )
 
 // A handover does not let the new cluster release the floating IP that a Service had there before. If the operator has
-// swapped the two contexts by mistake, that is the address that clients use. It is therefore marked as kept before
-// anything replaces it, and marked as replaced afterwards.
+// swapped the two clusters by mistake, clients are using that address. So the handover marks the floating IP as kept
+// before another address replaces it, and marks it as replaced afterwards.
 
 // replacedAddress is a floating IP of the new cluster that its Service stops using because of the handover.
 type replacedAddress struct {
 	tree.FloatingIP
-	// cluster and service are the owner to write into the floating IP's description. If the load balancer is shared,
+	// cluster and service are written into the floating IP's description as its owners. If the load balancer is shared,
 	// service may be another Service, which stays on that load balancer.
 	cluster owner.Cluster
 	service owner.Service
@@ -63,7 +63,7 @@ func (p *planner) replacedAddresses(services []owner.Service, arriving string) (
 		if attached && p.newServiceNeedingBalancer(described.String()) == nil {
 			r.service = attachedTo
 		}
-		if marked && owner.DescribedCluster(f.Description) == "" { // marked by alias, as when the UID cannot be read
+		if marked && owner.DescribedCluster(f.Description) == "" { // the description has the cluster's alias, which is used if its UID cannot be read
 			r.cluster.UID = ""
 		}
 		replaced = append(replaced, r)
@@ -71,8 +71,8 @@ func (p *planner) replacedAddresses(services []owner.Service, arriving string) (
 	return replaced
 }
 
-// stepsToKeepReplacedAddresses returns the steps that mark the replaced floating IPs as kept, so that no controller
-// manager releases them.
+// stepsToKeepReplacedAddresses returns the steps that mark each floating IP in replaced as kept. No controller manager
+// releases such a floating IP when its Service stops using it.
 func stepsToKeepReplacedAddresses(replaced []replacedAddress, m *Move) (steps []Step) {
 	for _, r := range replaced {
 		if !isMarkedAsKept(r.FloatingIP) {
@@ -89,14 +89,15 @@ func isMarkedAsKept(f tree.FloatingIP) bool {
 	return strings.HasPrefix(f.Description, owner.KeptPrefix)
 }
 
-// markAsReplaced returns the step that keeps the floating IP under a name that no Service can have. A recreated Service
-// takes any floating IP that is kept under its name, and it must find the one that has moved, not this one.
+// markAsReplaced returns the step that changes the Service name in the floating IP's description to one that no Service
+// can have. A Service that is created again takes any kept floating IP with its name. It must get the floating IP that
+// has moved, and not this one.
 func (r replacedAddress) markAsReplaced() setFloatingIPOwner {
 	return setFloatingIPOwner{r.FloatingIP, r.cluster.KeptFloatingIPDescription(r.service.Replaced()), "as replaced"}
 }
 
 // setOwnerIfUnattached is a setFloatingIPOwner step that does nothing if the floating IP is still attached to a port.
-// That happens if other Services stay on its shared load balancer.
+// The floating IP stays attached if other Services still share its load balancer.
 type setOwnerIfUnattached struct{ setFloatingIPOwner }
 
 func (s setOwnerIfUnattached) apply(ctx context.Context, c *Clients) error {

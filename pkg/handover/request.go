@@ -24,7 +24,8 @@ type Request struct {
 	// Revoked is true if the operator confirms that the old cluster's credentials are revoked, so that it cannot reach
 	// the cloud now or later.
 	Revoked bool
-	// NewKubectl and OldKubectl have the flags that select each cluster in the commands that notes and refusals suggest.
+	// NewKubectl and OldKubectl have the flags that select each cluster in the commands that the plan suggests to the
+	// operator.
 	NewKubectl, OldKubectl Kubectl
 }
 

@@ -20,18 +20,20 @@ type balancerTransfer struct {
 	// services are the Services that use the load balancer. The first is the one that it was created for, unless that
 	// Service no longer exists in either cluster.
 	services []owner.Service
-	// foreignService is set if a Service of a third cluster also uses the load balancer. It is the name under which that
-	// Service's listener or pool is tagged or named.
+	// foreignService is set if a Service of a third cluster also uses the load balancer. Its value comes from the tag or
+	// the name of that Service's listener or pool.
 	foreignService string
-	// hasNewClusterMark is true if the load balancer already has the new cluster's mark or its arrival mark.
+	// hasNewClusterMark is true if the load balancer is already marked as belonging to the new cluster, or as moving
+	// there.
 	hasNewClusterMark bool
-	// moveStarted is true if the load balancer has such a mark, or at least its floating IP has the arrival mark.
+	// moveStarted is true if hasNewClusterMark is true, or if the load balancer's floating IP is already marked as moving
+	// to the new cluster.
 	moveStarted bool
 	// newName, newDescription and newTags are the values that the load balancer gets when it moves.
 	newName, newDescription string
 	newTags                 []string
-	// newListenerAndPoolTags has the tag to add to a listener or pool so that the new cluster recognizes it, keyed by its
-	// ID.
+	// newListenerAndPoolTags maps the ID of a listener or pool to the tag that it needs, so that the new cluster knows
+	// which Service it belongs to.
 	newListenerAndPoolTags map[string]string
 }
 
@@ -60,8 +62,8 @@ func (c *Cluster) usesBalancer(id string) bool {
 	return false
 }
 
-// transfers returns a balancerTransfer for each load balancer that is part of the handover and has at least one
-// Service.
+// transfers returns a balancerTransfer for each load balancer that has at least one Service and for which
+// isPartOfHandover is true.
 func (p *planner) transfers() (all []*balancerTransfer) {
 	for _, b := range p.Balancers {
 		if !p.isPartOfHandover(b) {
@@ -137,9 +139,9 @@ func (p *planner) findServicesAndMissingTags(t *balancerTransfer) {
 	}
 }
 
-// setNewDescriptionAndTags sets t.newDescription and t.newTags. The tags of the old cluster and its Services are
-// replaced with the arrival mark, the tags of the new cluster's Services, and tags that record where the load balancer
-// came from. Tags that users have added are kept.
+// setNewDescriptionAndTags sets t.newDescription and t.newTags. It drops the tags of the old cluster and its Services.
+// It adds a tag that marks the load balancer as moving to the new cluster, a tag for each new Service, and tags that
+// record the old cluster. Tags that users have added are kept.
 func (p *planner) setNewDescriptionAndTags(t *balancerTransfer) {
 	t.newDescription = p.New.NextBalancerDescription(t.services[0], t.Description)
 	t.newTags = []string{p.New.Arrival().Tag()}
@@ -157,7 +159,7 @@ func (p *planner) setNewDescriptionAndTags(t *balancerTransfer) {
 			if _, arriving := owner.Destination(id); !arriving {
 				t.newTags = append(t.newTags, owner.FromTag(id))
 			}
-		case tag == owner.FromTag(p.New.UID), tag == owner.FromTag(p.New.Alias): // dropped: it is moving back to that cluster
+		case tag == owner.FromTag(p.New.UID), tag == owner.FromTag(p.New.Alias): // drop the tag: the load balancer is returning to the cluster that it names
 		case !strings.HasPrefix(tag, owner.ServicePrefix), tag == t.newName && t.services[0].MatchesBalancerName(tag):
 			t.newTags = append(t.newTags, tag)
 		}

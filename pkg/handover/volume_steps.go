@@ -33,8 +33,8 @@ func (c *Clients) verifyVolumeStillMovable(ctx context.Context, vol *volumeState
 	return nil
 }
 
-// placeholderClaimPrefix is the start of the name of the nonexistent PVC in kube-system that unbindOldPV reserves a
-// PersistentVolume for. The new cluster's UID follows it.
+// placeholderClaimPrefix, followed by the new cluster's UID, is the name of a PVC in kube-system that does not exist.
+// unbindOldPV reserves the old PersistentVolume for that PVC, so that no real PVC can bind to it.
 const placeholderClaimPrefix = "handed-over-to-"
 
 // unbindOldPV is the step that sets the old PersistentVolume's reclaim policy to Retain, and reserves it for a PVC that
@@ -70,9 +70,9 @@ func (o unbindOldPV) apply(ctx context.Context, c *Clients) error {
 	})
 }
 
-// setCinderVolumeOwner is the step that transfers the ownership of a volume, by writing the new cluster into its
-// metadata. It writes the cluster's UID in place of a name, because both clusters' CSI drivers may have the same
-// --cluster, and `underlay cleanup` selects volumes by that name.
+// setCinderVolumeOwner is the step that transfers the ownership of a Cinder volume, by writing the new cluster's UID
+// into the volume's metadata. The UID also replaces the cluster name there. A name would be ambiguous, because both
+// clusters' CSI drivers may have the same --cluster, and `underlay cleanup` selects volumes by that name.
 type setCinderVolumeOwner struct {
 	*volumeState
 	newClusterUID string
@@ -92,7 +92,7 @@ func (v setCinderVolumeOwner) apply(ctx context.Context, c *Clients) error {
 }
 
 // createPV is the step that creates the PersistentVolume in the new cluster. It fails if the old cluster has attached
-// the volume at the last moment.
+// the volume since the plan was made.
 type createPV struct{ *v1.PersistentVolume }
 
 func (v createPV) String() string {

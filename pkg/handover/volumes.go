@@ -16,8 +16,9 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// These are keys in the metadata of a Cinder volume. A handover records the old cluster's name and ID under the first
-// two. The CSI external-provisioner writes the namespace and the name of the volume's PVC under the others.
+// These are keys in the metadata of a Cinder volume. A handover records the old cluster's name and ID under
+// metadataFromName and metadataFromID. The CSI external-provisioner writes the namespace and the name of the volume's
+// PVC under metadataNamespace and metadataClaim.
 const (
 	metadataFromName  = block.DriverName + "/handed-over-from"
 	metadataFromID    = block.DriverName + "/handed-over-from-id"
@@ -38,7 +39,7 @@ type volumeState struct {
 	// claim names the volume's PVC. The name comes from the old PersistentVolume, or else from the volume's metadata.
 	claim Object
 	// oldPV and oldClaim are the volume's PersistentVolume and PVC in the old cluster. Each is nil if that cluster is
-	// lost or has no such object.
+	// unreachable or has no such object.
 	oldPV    *v1.PersistentVolume
 	oldClaim *v1.PersistentVolumeClaim
 	// newPVName is the name that the handover gives to the volume's PersistentVolume in the new cluster. The volume has
@@ -126,10 +127,11 @@ func (p *planner) planVolumeMoves() (moves []Move) {
 // selectedVolumes returns the volumes that the request selects.
 func (p *planner) selectedVolumes() []*volumeState { return lists.Filter(p.allVolumes, p.isSelected) }
 
-// isSelected reports whether the request selects a volume. A volume that is named by its ID is always selected. Otherwise
-// the request must select its PVC, and the volume must be bound in the old cluster, have the ID or name of a lost old
-// cluster, or have begun to move here. A volume whose PersistentVolume is Released is selected only if the operator
-// names the volume or its former PVC.
+// isSelected reports whether the request selects a volume. A volume that is named by its ID is always selected. For any
+// other volume, the request must select its PVC, and the volume must come from the old cluster. That is the case if the
+// volume is bound there, or has begun to move from there. If the old cluster is unreachable, its ID or name in the
+// volume's metadata is enough. A volume whose PersistentVolume is Released is selected only if the operator names the
+// volume or its former PVC.
 func (p *planner) isSelected(vol *volumeState) bool {
 	switch {
 	case p.isNamed(Object{Kind: Volume, Name: vol.ID}):
@@ -150,8 +152,8 @@ func (p *planner) hasOldClusterMetadata(v block.Volume) bool {
 }
 
 // ownedByOtherCluster reports whether the cluster ID in a volume's metadata shows that a cluster other than the old one
-// created it, even if the volume has the old cluster's name. Unless the ID is the new cluster's, that is known only if
-// --from gives an ID to compare with and the volume's cluster name is not itself an ID.
+// created it, even if the volume has the old cluster's name. The new cluster's ID always shows that. Any other ID shows
+// it only if --from gives an ID to compare with, and the cluster name in the metadata is not itself a UUID.
 func (p *planner) ownedByOtherCluster(v block.Volume) bool {
 	id := v.ClusterID()
 	if id == "" || v.Holder() != "" || p.identifiesOldCluster(id) {
@@ -161,8 +163,8 @@ func (p *planner) ownedByOtherCluster(v block.Volume) bool {
 	return id == p.New.UID || slices.ContainsFunc(p.From, isUUID) && !namedByID
 }
 
-// collectVolumeStates returns the state of each volume in the project. It adds, with block.StatusGone, the volumes that
-// a PersistentVolume of the old cluster refers to but that the project does not have.
+// collectVolumeStates returns the state of each volume in the project. If a PersistentVolume of the old cluster refers
+// to a volume that the project does not have, that volume is included with block.StatusGone.
 func (p *planner) collectVolumeStates() (all []*volumeState) {
 	newPVs, oldPVs := pvsByVolumeID(p.New.Volumes), map[string]*v1.PersistentVolume{}
 	if p.Old != nil {
@@ -201,8 +203,8 @@ func (p *planner) findOldClaim(vol *volumeState) bool {
 	return unbound || vol.oldClaim != nil
 }
 
-// checkVolumeMovable returns a refusal if the volume cannot be given to a PVC in the new cluster, or "". all has the
-// selected volumes.
+// checkVolumeMovable returns a refusal if the volume cannot be given to a PVC in the new cluster, or "". The parameter
+// all has every volume that the request selects.
 func (p *planner) checkVolumeMovable(vol *volumeState, all []*volumeState) string {
 	sameClaim := slices.IndexFunc(all, func(other *volumeState) bool { return other != vol && other.claim == vol.claim })
 	oldPVNames := p.usableOldPVNames(vol)
@@ -279,8 +281,9 @@ func busyReason(v block.Volume) string {
 	return ""
 }
 
-// checkNoDuplicatePV returns a refusal if the new cluster already has the PersistentVolume pv for the volume, or "". A
-// PersistentVolume that an earlier handover has unbound is no obstacle, unless it has the name that the new one needs.
+// checkNoDuplicatePV returns a refusal if the new cluster already has a PersistentVolume for the volume, and otherwise
+// "". pv is that PersistentVolume, or nil. A PersistentVolume that an earlier handover has unbound is no obstacle,
+// unless it has the name that the new one needs.
 func checkNoDuplicatePV(vol *volumeState, pv *v1.PersistentVolume) string {
 	if pv == nil || isHandedOverPV(pv) && pv.Name != vol.newPVName {
 		return ""
@@ -342,9 +345,9 @@ func (p *planner) claimDeletedAfterMove(vol *volumeState) bool {
 	return claim == nil || claim.UID != pv.Spec.ClaimRef.UID
 }
 
-// reportDeletedClaim tells the operator how to bind a volume again whose PVC was deleted after the move. The advice is
-// a refusal if the move has no steps left and a new PVC has the same name, because that PVC lacks the data. Otherwise
-// it is a note.
+// reportDeletedClaim tells the operator how to bind a volume again whose PVC was deleted after the move. If the move
+// has no steps left and a new PVC has the same name, the advice goes into m.Refused, because that PVC lacks the data.
+// Otherwise it goes into m.Notes.
 func (p *planner) reportDeletedClaim(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, m *Move) {
 	advice := fmt.Sprintf("its PVC here was deleted after the move. To let the next handover bind the volume again, run: %s && %s",
 		p.NewKubectl.retainCommand(pv.Name), p.NewKubectl.command("delete pv %s", pv.Name))

@@ -22,8 +22,8 @@ type Workload struct {
 	Name      string
 	Namespace string
 	Labels    map[string]string
-	// Claims are the names of the PVCs in the pod spec. Prefixes are the names of a StatefulSet's generated PVCs without
-	// the pod's ordinal at the end.
+	// Claims are the names of the PVCs in the pod spec. Prefixes has one entry for each volume claim template of a
+	// StatefulSet. The name of a generated PVC is such a prefix, followed by the pod's ordinal.
 	Claims, Prefixes []string
 }
 
@@ -82,8 +82,8 @@ func (c *Cluster) readPodTemplates(ctx context.Context, read *snapshot.Snapshot)
 	return cmp.Or(sets.Err, deployments.Err)
 }
 
-// workloadsIn returns the cluster's workloads in a namespace. It returns none for a nil Cluster, which stands for a
-// lost one.
+// workloadsIn returns the cluster's workloads in a namespace. It returns none if c is nil, which means that the
+// cluster's API server is not available.
 func (c *Cluster) workloadsIn(namespace string) []Workload {
 	if c == nil {
 		return nil
@@ -137,9 +137,10 @@ func (p *planner) noNewWorkloadMounts(vol *volumeState) bool {
 	return p.New.WorkloadsErr == nil && !p.New.mounts(vol.claim)
 }
 
-// checkRenamedWorkload returns a refusal if no workload of the new cluster mounts the PVC of a volume that was in use,
-// while another workload in the namespace mounts only PVCs that get no old data. That workload was probably renamed,
-// and would start with empty volumes.
+// checkRenamedWorkload returns a refusal if a workload seems to have another name in the new cluster, and so would
+// start with empty volumes. Two signs together suggest that. No workload in the new cluster mounts the volume's PVC,
+// although the volume was in use. And some workload in the namespace mounts only PVCs that receive no volume from the
+// old cluster.
 func (p *planner) checkRenamedWorkload(service Object, vol *volumeState, m *Move) string {
 	wasUsed := p.Old == nil || p.Old.mounts(vol.claim) || len(p.Old.workloadsIn(service.Namespace)) == 0
 	if !wasUsed || !p.noNewWorkloadMounts(vol) {
@@ -158,8 +159,8 @@ func (p *planner) checkRenamedWorkload(service Object, vol *volumeState, m *Move
 }
 
 // mayHoldUnmovedData reports whether a volume that this plan does not move may hold the old cluster's data for its PVC.
-// If the old cluster is lost, any volume for a PVC of that name counts, unless it is the new cluster's own, because
-// --from may lack the name that the old CSI driver used.
+// If the old cluster is unreachable, --from may lack the cluster name that its CSI driver used. So every volume for a
+// PVC of that name then counts, unless the volume is the new cluster's own.
 func (p *planner) mayHoldUnmovedData(vol *volumeState) bool {
 	if p.newClaimHasOldData(vol) {
 		return false
