@@ -58,7 +58,7 @@ func (r *run) cleanUp(ctx context.Context, abandoned []runScope) bool {
 	switch {
 	case !clean:
 		r.setState(CheckCleanup, Failed, "not gone yet: %s", strings.Join(left, ", "))
-		r.noteWhatIsLeft()
+		r.addLeftoversNote()
 	case slices.ContainsFunc(removals, func(one *removal) bool { return one.unfinishedRestore }):
 		r.setState(CheckCleanup, Failed, "Cinder may keep the volume of an unfinished restore")
 		return false
@@ -82,7 +82,7 @@ func (r *run) cleanupTimeout() time.Duration {
 	return timeout
 }
 
-func (r *run) noteWhatIsLeft() {
+func (r *run) addLeftoversNote() {
 	if r.scope.shared() {
 		kinds := "pod,service,pvc"
 		if r.SnapshotClass != "" {
@@ -163,15 +163,16 @@ func (m *removal) deleteAccount(ctx context.Context) []string {
 	return nil
 }
 
-// mayHave reports whether the run that is being removed may have the objects of an optional check. For this run, that
-// depends on whether the check was requested. The options of a killed run are unknown, so it may have had any check.
-func (m *removal) mayHave(requested bool) bool { return requested || m.target != m.scope }
+// mayHaveObjectsOfCheck reports whether the run that is being removed may have the objects of an optional check. For
+// this run, that depends on whether the check was requested. The options of a killed run are unknown, so it may have
+// had any check.
+func (m *removal) mayHaveObjectsOfCheck(requested bool) bool { return requested || m.target != m.scope }
 
 // waitsForProvisioning reports whether the removal should wait because Cinder may be creating the volume. Otherwise the
 // PersistentVolume would appear after its claim is gone, and the cleanup could not confirm its deletion.
 func (m *removal) waitsForProvisioning(ctx context.Context) bool {
 	worthWaiting := m.observed.volume.failure == "" && time.Since(m.began) <= podDeleteTimeout
-	if !m.mayHave(m.Volume) || m.deleting || !worthWaiting {
+	if !m.mayHaveObjectsOfCheck(m.Volume) || m.deleting || !worthWaiting {
 		return false
 	}
 	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace).Get(ctx, m.target.claimName(), metav1.GetOptions{})
@@ -188,7 +189,7 @@ func isAbsent(err error) bool { return apierrors.IsNotFound(err) || apierrors.Is
 // deleteBalancer deletes the Service. Its finalizer keeps the Service until its load balancer and floating IP are gone,
 // so only the Service has to be watched.
 func (m *removal) deleteBalancer(ctx context.Context) []string {
-	if !m.mayHave(m.Balancer) {
+	if !m.mayHaveObjectsOfCheck(m.Balancer) {
 		return nil
 	}
 	services := m.Kubernetes.CoreV1().Services(m.target.namespace)
@@ -205,14 +206,14 @@ func (m *removal) deleteBalancer(ctx context.Context) []string {
 // deleteVolume deletes the claims, waits for their PersistentVolumes to disappear, and then deletes the copy of the
 // StorageClass. The provisioner keeps a PersistentVolume until its Cinder volume is gone.
 func (m *removal) deleteVolume(ctx context.Context) []string {
-	if !m.mayHave(m.Volume) {
+	if !m.mayHaveObjectsOfCheck(m.Volume) {
 		return nil
 	}
 	left := []string{"the volume"}
 	claims := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace)
 	names, claimed := []string{m.target.claimName()}, false
-	if m.mayHave(m.SnapshotClass != "") {
-		names = append(names, m.target.restoredClaim())
+	if m.mayHaveObjectsOfCheck(m.SnapshotClass != "") {
+		names = append(names, m.target.restoredClaimName())
 	}
 	for _, name := range names {
 		claim, err := claims.Get(ctx, name, metav1.GetOptions{})

@@ -11,10 +11,10 @@ import (
 // is deleted, the provisioner no longer calls the driver, so the restored volume would get no PersistentVolume and would
 // never be deleted.
 func (m *removal) waitsForRestore(ctx context.Context) bool {
-	if !m.mayHave(m.SnapshotClass != "") || m.deleting {
+	if !m.mayHaveObjectsOfCheck(m.SnapshotClass != "") || m.deleting {
 		return false
 	}
-	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace).Get(ctx, m.target.restoredClaim(), metav1.GetOptions{})
+	claim, err := m.Kubernetes.CoreV1().PersistentVolumeClaims(m.target.namespace).Get(ctx, m.target.restoredClaimName(), metav1.GetOptions{})
 	withinTimeout := time.Since(m.began) < m.cleanupTimeout()/2
 	if err != nil {
 		return !isAbsent(err) && withinTimeout
@@ -40,10 +40,10 @@ func (m *removal) waitsForRestore(ctx context.Context) bool {
 // descriptions of what still exists. The class is deleted last, because csi-snapshotter needs it to finish a snapshot
 // that is being taken.
 func (m *removal) deleteSnapshotsAndClass(ctx context.Context) []string {
-	if !m.mayHave(m.SnapshotClass != "") || m.Dynamic == nil || m.snapshotsGone {
+	if !m.mayHaveObjectsOfCheck(m.SnapshotClass != "") || m.Dynamic == nil || m.snapshotsGone {
 		return nil
 	}
-	if gone, _ := m.deleteSnapshots(ctx, m.target.namespace, m.target.firstSnapshot(), m.target.secondSnapshot()); !gone {
+	if gone, _ := m.deleteSnapshots(ctx, m.target.namespace, m.target.firstSnapshotName(), m.target.secondSnapshotName()); !gone {
 		return []string{"the snapshots"}
 	}
 	if err := m.snapshotClasses().Delete(ctx, m.target.id, metav1.DeleteOptions{}); err != nil && !isAbsent(err) {

@@ -61,10 +61,10 @@ func findingFromHop(hop *explain.Hop) Finding {
 	return f
 }
 
-// findingFromRunObjectHop is like findingFromHop, for a fault of the Service or the PVC that the run has created. It
-// drops the kubectl commands for the run's namespace, because the run deletes its objects before anybody reads the fix.
-// evidence is the text in failure, without the details that the finding's cause already contains.
-func (d *diagnosis) findingFromRunObjectHop(hop *explain.Hop, failure string) (f Finding, evidence string) {
+// findingForTestServiceOrClaim is like findingFromHop, for a fault of the Service or the PVC that the run has created.
+// It drops the kubectl commands for the run's namespace, because the run deletes its objects before anybody reads the
+// fix. evidence is the text in failure, without the details that the finding's cause already contains.
+func (d *diagnosis) findingForTestServiceOrClaim(hop *explain.Hop, failure string) (f Finding, evidence string) {
 	f = findingFromHop(hop)
 	f.Fix = lists.Filter(f.Fix, func(line text.Command) bool {
 		return !strings.HasPrefix(string(line), "kubectl -n "+d.scope.namespace+" ")
@@ -162,7 +162,7 @@ func (d *diagnosis) diagnoseMTU() {
 
 func (d *diagnosis) diagnosePodToNode() {
 	for _, p := range lists.Filter(d.nodePaths, (*path).nodeUnreachable) {
-		if d.faultyNodes[p.from] || d.faultyNodes[p.to] || d.reportVisibleFault(CheckNodes, p, "tcp") {
+		if d.faultyNodes[p.from] || d.faultyNodes[p.to] || d.reportFaultVisibleInAPI(CheckNodes, p, "tcp") {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "tcp")
@@ -186,7 +186,7 @@ func (d *diagnosis) diagnoseLoadBalancer() {
 	case d.balancer.provisioned && len(d.faultyNodes) > 0:
 		f.Cause = "A node passes requests on to the pods of other nodes, which do not all get them. Repair pod to pod first."
 	case hop != nil:
-		f, evidence = d.findingFromRunObjectHop(hop, evidence)
+		f, evidence = d.findingForTestServiceOrClaim(hop, evidence)
 	case d.balancer.provisioned:
 		f.Cause = "The load balancer has an address, and no fault was found in the APIs. This machine may have no route to that address. " +
 			"If it has: the nodes' security groups or firewalls drop what the load balancer sends to the NodePorts, or kube-proxy does not run."
@@ -210,7 +210,7 @@ func (d *diagnosis) diagnoseVolume() {
 		f.Cause = "The volume was mounted, and the file could not be written or did not come back the same. " +
 			"If permission is denied, the class or the provisioner names no fstype, so the kubelet ignores fsGroup. Otherwise the storage is at fault."
 	case hop != nil:
-		f, evidence = d.findingFromRunObjectHop(hop, evidence)
+		f, evidence = d.findingForTestServiceOrClaim(hop, evidence)
 	default:
 		f.Cause = "The volume was not created, attached or mounted in time: the CSI driver does not run, or Cinder or Nova refuses or is slow."
 		f.Fix = []text.Command{"underlay status", "underlay verify --volume --timeout 15m"}

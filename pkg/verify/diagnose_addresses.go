@@ -62,15 +62,16 @@ func (d *diagnosis) hasProvenCause(fault nodeFault) bool {
 		return true
 	}
 	_, blocked := d.blockedByGroups(fault.paths[0], "udp")
-	return blocked && len(requests) == len(fault.paths) && d.senderHasPair(requests[0])
+	return blocked && len(requests) == len(fault.paths) && d.senderHasAddressPair(requests[0])
 }
 
-// reportMissingPairs records a finding for each node whose port lacks an allowed address pair for its pods, and returns
-// the failed paths that this explains. It considers only pod addresses outside the node's pod CIDRs, which a network
-// plugin assigns with its own IPAM. It does nothing unless the cluster relies on address pairs for such addresses.
-func (d *diagnosis) reportMissingPairs() (explained map[*path]bool) {
+// reportMissingAddressPairs records a finding for each node whose port lacks an allowed address pair for its pods, and
+// returns the failed paths that this explains. It considers only pod addresses outside the node's pod CIDRs, which a
+// network plugin assigns with its own IPAM. It does nothing unless the cluster relies on address pairs for such
+// addresses.
+func (d *diagnosis) reportMissingAddressPairs() (explained map[*path]bool) {
 	explained = map[*path]bool{}
-	if d.onLink || !d.routesOff && !slices.ContainsFunc(d.nodes, d.hasPairForOwnIPAM) {
+	if d.onLink || !d.routesOff && !slices.ContainsFunc(d.nodes, d.hasAddressPairOutsidePodCIDRs) {
 		return explained
 	}
 	for _, p := range lists.Filter(d.podPaths, func(p *path) bool { return p.allProtocolsFailed() && !p.sameNode() }) {
@@ -81,22 +82,22 @@ func (d *diagnosis) reportMissingPairs() (explained map[*path]bool) {
 				continue
 			}
 			explained[p], d.faultyNodes[n] = true, true
-			d.add(CheckPods, n, fmt.Sprintf("%s: port %s does not allow %s", n.Name, port.ID, address), d.missingPairCause(n, port, address))
+			d.add(CheckPods, n, fmt.Sprintf("%s: port %s does not allow %s", n.Name, port.ID, address), d.missingAddressPairCause(n, port, address))
 		}
 	}
 	return explained
 }
 
-// hasPairForOwnIPAM reports whether the node's port has an allowed address pair for a pod address that is outside the
-// node's pod CIDRs. Such an address comes from the network plugin's own IPAM.
-func (d *diagnosis) hasPairForOwnIPAM(n *node) bool {
+// hasAddressPairOutsidePodCIDRs reports whether the node's port has an allowed address pair for a pod address that is
+// outside the node's pod CIDRs. Such an address comes from the network plugin's own IPAM.
+func (d *diagnosis) hasAddressPairOutsidePodCIDRs(n *node) bool {
 	return slices.ContainsFunc(n.serverIPs, func(address netip.Addr) bool {
 		port, _ := d.port(n, address.Is6())
 		return port != nil && !n.podCIDR(address).IsValid() && neutron.PairsCover(port.AddressPairs, hostPrefix(address))
 	})
 }
 
-func (d *diagnosis) missingPairCause(n *node, port *neutron.Port, address netip.Addr) Finding {
+func (d *diagnosis) missingAddressPairCause(n *node, port *neutron.Port, address netip.Addr) Finding {
 	f := Finding{Reason: VisibleInAPI,
 		Cause: "The node's port has no allowed address pair for the addresses of its pods, so Neutron drops their packets unless they use a tunnel.",
 		Fix:   []text.Command{text.Commandf("underlay explain node %s", n.Name)}}

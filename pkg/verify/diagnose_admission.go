@@ -26,7 +26,7 @@ const (
 func (d *diagnosis) refusalCause(refused *refusal, object string) Finding {
 	switch refused.source {
 	case byQuota, byLimitRange:
-		return d.limitsCause(refused, object)
+		return d.quotaOrLimitRangeCause(refused, object)
 	case byRights:
 		return Finding{Reason: RefusedByRights, Cause: "These credentials may not create " + object + ".",
 			Fix: []text.Command{"# use a kubeconfig with that permission,", otherNamespaceFix}}
@@ -91,9 +91,9 @@ func (d *diagnosis) policyFix(message string) (fix []text.Command) {
 	return fix
 }
 
-// limitsCause returns the finding for an object that a ResourceQuota or a LimitRange has refused. Its fix satisfies all
-// quotas and LimitRanges of the namespace, not only the one that refused first.
-func (d *diagnosis) limitsCause(refused *refusal, object string) Finding {
+// quotaOrLimitRangeCause returns the finding for an object that a ResourceQuota or a LimitRange has refused. Its fix
+// satisfies all quotas and LimitRanges of the namespace, not only the one that refused first.
+func (d *diagnosis) quotaOrLimitRangeCause(refused *refusal, object string) Finding {
 	names := refused.name
 	if refused.source == byLimitRange {
 		names = Names(lists.Map(d.limits.limitRanges, func(r v1.LimitRange) string { return r.Name }))
@@ -105,7 +105,7 @@ func (d *diagnosis) limitsCause(refused *refusal, object string) Finding {
 	f := Finding{Reason: RefusedByQuota, Cause: who + " refuses " + object + "."}
 
 	if object == objectProbes {
-		f.Fix = d.fitProbesFix(refused)
+		f.Fix = d.fixToFitProbesInLimits(refused)
 	}
 	if len(f.Fix) == 0 {
 		f.Fix = []text.Command{text.Commandf("# ask for a higher %s,", string(refused.source))}
@@ -117,9 +117,9 @@ func (d *diagnosis) limitsCause(refused *refusal, object string) Finding {
 	return f
 }
 
-// fitProbesFix returns an underlay verify command whose probe pods fit the namespace's quotas and LimitRanges, and
-// which covers as many nodes as possible. It returns nil if no flags would help.
-func (d *diagnosis) fitProbesFix(refused *refusal) []text.Command {
+// fixToFitProbesInLimits returns an underlay verify command whose probe pods fit the namespace's quotas and
+// LimitRanges, and which covers as many nodes as possible. It returns nil if no flags would help.
+func (d *diagnosis) fixToFitProbesInLimits(refused *refusal) []text.Command {
 	// A quota with scopes applies only to some pods. Count it only if it has refused the probes, which proves that it
 	// applies to them.
 	applying := namespaceLimits{limitRanges: d.limits.limitRanges, quotas: lists.Filter(d.limits.quotas, func(q v1.ResourceQuota) bool {

@@ -12,7 +12,7 @@ import (
 	"underlay/pkg/verify/probe"
 )
 
-var showDNSPods = text.Commandf("kubectl -n kube-system get pods -l %s -o wide", dnsLabel)
+var showDNSPodsCommand = text.Commandf("kubectl -n kube-system get pods -l %s -o wide", dnsLabel)
 
 // diagnoseDNS records why pods cannot resolve a Service. It records nothing if packets between pods are lost, because
 // that already explains why the cluster's DNS pods do not answer.
@@ -32,7 +32,7 @@ func (d *diagnosis) diagnoseDNS() {
 			f.Fix = []text.Command{"kubectl -n kube-system get pods -o wide"}
 		default:
 			f.Cause = "The cluster's DNS does not answer. Its pods are not ready, or kube-proxy does not forward its address."
-			f.Fix = []text.Command{showDNSPods, text.Commandf("kubectl -n kube-system logs -l %s", dnsLabel)}
+			f.Fix = []text.Command{showDNSPodsCommand, text.Commandf("kubectl -n kube-system logs -l %s", dnsLabel)}
 		}
 		d.add(CheckDNS, result.from, lookupEvidence(result.from, knownService, result.Service), f)
 	}
@@ -54,15 +54,15 @@ func (d *diagnosis) diagnoseKeystone() {
 		if result.KeystoneName == "" {
 			connections.paths = append(connections.paths, &path{from: result.from, Path: result.Keystone})
 		} else {
-			d.add(CheckKeystone, result.from, lookupEvidence(result.from, host, result.KeystoneName), d.outsideNameCause(result))
+			d.add(CheckKeystone, result.from, lookupEvidence(result.from, host, result.KeystoneName), d.externalLookupFailureCause(result))
 		}
 	}
 	d.diagnoseEgress(connections)
 }
 
-// outsideNameCause explains why Keystone's name is not resolved although the cluster's DNS resolves Services. The
-// cluster's DNS forwards queries for names outside the cluster to the name servers of its node.
-func (d *diagnosis) outsideNameCause(result lookupResult) Finding {
+// externalLookupFailureCause explains why Keystone's name is not resolved although the cluster's DNS resolves Services.
+// The cluster's DNS forwards queries for names outside the cluster to the name servers of its node.
+func (d *diagnosis) externalLookupFailureCause(result lookupResult) Finding {
 	ipv6 := !firstInFamily(result.from.serverIPs, false).IsValid()
 	_, subnetID := d.port(result.from, ipv6)
 	switch {

@@ -49,7 +49,7 @@ func (d *diagnosis) egressCause(w egressAttempts, p *path, someConnect bool) Fin
 	switch {
 	case p.TCP == probe.NoSuchName:
 		return Finding{Reason: NameNotResolved, Cause: "Pods cannot resolve the name: it does not exist, or the cluster's DNS does not work.",
-			Fix: []text.Command{showDNSPods, "# to check egress without DNS, give --egress an IP address"}}
+			Fix: []text.Command{showDNSPodsCommand, "# to check egress without DNS, give --egress an IP address"}}
 	case p.TCP == probe.Refused:
 		return Finding{Reason: TargetSilent, Cause: "The connection is refused: nothing listens at that port, or a firewall rejects it."}
 	case d.repliedFromOutside(p.Trace, r):
@@ -118,7 +118,7 @@ func (d *diagnosis) missingSNATCause(w egressAttempts, p *path, r *router, ipv6,
 func (d *diagnosis) masqueradeFix(n *node, ipv6 bool) []text.Command {
 	cidr := rangeContaining(d.clusterCIDRs, firstInFamily(n.serverIPs, ipv6))
 	if !cidr.IsValid() {
-		return []text.Command{askForClusterCIDR}
+		return []text.Command{unknownClusterCIDRFix}
 	}
 	family := text.Command("ip")
 	if ipv6 {

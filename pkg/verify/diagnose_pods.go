@@ -19,7 +19,7 @@ func (d *diagnosis) diagnosePodToPod() {
 			d.add(CheckPods, p.from, p.from.Name+": two of its own pods do not reach each other", droppedOnNodeCause(p.from))
 		}
 	}
-	lacksPair := d.reportMissingPairs()
+	lacksPair := d.reportMissingAddressPairs()
 	hasOtherCause := func(p *path) bool { return !lacksPair[p] }
 	faults, unexplained := d.nodeFaults()
 	for _, fault := range faults {
@@ -28,7 +28,7 @@ func (d *diagnosis) diagnosePodToPod() {
 		}
 	}
 	for _, p := range lists.Filter(unexplained, hasOtherCause) {
-		if d.reportVisibleFault(CheckPods, p, "udp") {
+		if d.reportFaultVisibleInAPI(CheckPods, p, "udp") {
 			continue
 		}
 		f, blocked := d.blockedByGroups(p, "udp")
@@ -76,7 +76,7 @@ var symptoms = map[faultKind]string{
 func (d *diagnosis) diagnoseNodeFault(fault nodeFault) {
 	f, evidence, proven := d.provenCause(fault)
 	if !proven {
-		fault.paths = lists.Filter(fault.paths, func(p *path) bool { return !d.reportVisibleFault(CheckPods, p, "udp") })
+		fault.paths = lists.Filter(fault.paths, func(p *path) bool { return !d.reportFaultVisibleInAPI(CheckPods, p, "udp") })
 		if len(fault.paths) == 0 {
 			return
 		}
@@ -112,7 +112,7 @@ func (d *diagnosis) provenCause(fault nodeFault) (f Finding, evidence string, pr
 	// Check the security groups only if all lost packets are requests, because a missing rule for requests cannot explain
 	// a lost reply. Also skip the check if there may be a tunnel, because security groups cannot see the packets inside
 	// it.
-	if len(requests) == len(fault.paths) && (routed || d.senderHasPair(requests[0])) {
+	if len(requests) == len(fault.paths) && (routed || d.senderHasAddressPair(requests[0])) {
 		f, proven = d.blockedByGroups(requests[0], "udp")
 	}
 	return f, evidence, proven
@@ -160,9 +160,9 @@ func (d *diagnosis) usesRouterRoute(n *node, ipv6 bool) bool {
 	})
 }
 
-// senderHasPair reports whether the sender's port has an allowed address pair for its pods' addresses. If so, the pods
-// probably use no tunnel, because a tunnel needs no such pair.
-func (d *diagnosis) senderHasPair(p *path) bool {
+// senderHasAddressPair reports whether the sender's port has an allowed address pair for its pods' addresses. If so,
+// the pods probably use no tunnel, because a tunnel needs no such pair.
+func (d *diagnosis) senderHasAddressPair(p *path) bool {
 	port, _ := d.port(p.from, p.ipv6())
 	return port != nil && neutron.PairsCover(port.AddressPairs, hostPrefix(p.source()))
 }
@@ -173,7 +173,7 @@ func (d *diagnosis) inboundLossCause(fault nodeFault, routed bool) Finding {
 	case d.onLink && fault.kind == dropsAllInbound:
 		return onLinkUnreachableCause(n)
 	case !routed && !d.onLink:
-		return d.pluginCause(n)
+		return d.networkPluginCause(n)
 	case port == nil:
 		return Finding{Reason: DroppedOnTheWay,
 			Cause: "Requests to the node's pods are lost, and the cloud's side could not be read. Most often no security group rule admits the cluster CIDR by prefix: " +
@@ -186,7 +186,7 @@ func (d *diagnosis) inboundLossCause(fault nodeFault, routed bool) Finding {
 	}
 }
 
-func (d *diagnosis) pluginCause(n *node) Finding {
+func (d *diagnosis) networkPluginCause(n *node) Finding {
 	return Finding{Reason: DroppedOnTheWay,
 		Cause: "No route of the router is known for these pods, so the network plugin has to carry their packets. Its agent on the node does not work, " +
 			"the security groups do not admit its tunnel, or port security drops the pods' addresses.",
@@ -201,7 +201,7 @@ func (d *diagnosis) outboundLossCause(fault nodeFault, routed bool) Finding {
 	case d.onLink && fault.kind == dropsAllOutbound:
 		return onLinkRoutesMissingCause(n)
 	case !routed && !d.onLink:
-		return d.pluginCause(n)
+		return d.networkPluginCause(n)
 	case fault.kind == dropsOutboundRequests:
 		return Finding{Reason: DroppedOnTheWay, Fix: []text.Command{"openstack security group rule list --egress --long", firewall},
 			Cause: "The egress rules of the node's security groups, or a firewall on the node, do not let its pods open connections."}

@@ -8,18 +8,18 @@ import (
 
 const untrustedClassFix text.Command = "# do not rely on this class; upgrade the CSI driver, verify again, and take new snapshots"
 
-const useCurrentImage text.Command = "# name an image of this command's release with --image IMAGE"
+const useCurrentImageFix text.Command = "# name an image of this command's release with --image IMAGE"
 
 func (d *diagnosis) diagnoseSnapshot() {
-	if image := d.snapshot.oldImage; image != "" {
+	if image := d.snapshot.imageWithoutSparseFiles; image != "" {
 		d.add(CheckSnapshot, nil, image+" wrote one file of 1 MiB", Finding{Reason: ImageUnusable,
 			Cause: "The probes' image is of an older release, which cannot write data with gaps. A restore that moves blocks may have gone unnoticed.",
-			Fix:   []text.Command{useCurrentImage}})
+			Fix:   []text.Command{useCurrentImageFix}})
 	}
 	if image := d.snapshot.imageWithoutZeros; image != "" {
 		d.add(CheckSnapshot, nil, image+" wrote no zeros", Finding{Reason: ImageUnusable,
 			Cause: "The probes' image is of an older release, which cannot zero blocks. A restore that returns their earlier data may have gone unnoticed.",
-			Fix:   []text.Command{useCurrentImage}})
+			Fix:   []text.Command{useCurrentImageFix}})
 	}
 	err := d.snapshot.err
 	if err == nil {

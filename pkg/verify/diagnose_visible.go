@@ -35,9 +35,9 @@ func (f *facts) faultyHop(n *node, names []string) *explain.Hop {
 	return nil
 }
 
-// reportVisibleFault checks whether the Kubernetes and OpenStack APIs show a fault that explains why a path got no
+// reportFaultVisibleInAPI checks whether the Kubernetes and OpenStack APIs show a fault that explains why a path got no
 // answer. If there is one, it records the fault and returns true.
-func (d *diagnosis) reportVisibleFault(check string, p *path, protocol string) bool {
+func (d *diagnosis) reportFaultVisibleInAPI(check string, p *path, protocol string) bool {
 	atReceiver := hopsToPods
 	if p.toNode() {
 		atReceiver = hopsToNode
@@ -59,12 +59,12 @@ func (d *diagnosis) reportFaultyHop(check string, p *path, n *node, names []stri
 // there is one. It skips paths that may use a tunnel or that stay within a node, because security groups do not see their
 // packets.
 func (d *diagnosis) reportBlockingGroups(check string, p *path, protocol, symptom string) bool {
-	untunneled := d.usesRouterRoute(p.to, p.ipv6()) || d.senderHasPair(p)
+	untunneled := d.usesRouterRoute(p.to, p.ipv6()) || d.senderHasAddressPair(p)
 	if p.sameNode() || !untunneled {
 		return false
 	}
 	for _, packet := range d.packetsAtPorts(p, protocol) {
-		if dropped := d.dropAt(packet); dropped != nil && dropped.certain {
+		if dropped := d.findGroupDrop(packet); dropped != nil && dropped.certain {
 			atFault := packet.at
 			if dropped.peerAtFault {
 				atFault = packet.peer

@@ -113,9 +113,10 @@ func (r *run) readDNS(ctx context.Context) clusterDNS {
 	return dnsPresent
 }
 
-// setConclusiveChecks sets the final state of the DNS and Keystone checks if they have passed or are skipped. Otherwise
-// they stay Running, because the choice between Failed and Warning depends on facts that the diagnosis reads later.
-func (r *run) setConclusiveChecks() {
+// setPassedOrSkippedLookupChecks sets the final state of the DNS and Keystone checks if they have passed or are
+// skipped. Otherwise they stay Running, because the choice between Failed and Warning depends on facts that the
+// diagnosis reads later.
+func (r *run) setPassedOrSkippedLookupChecks() {
 	for _, c := range r.observed.dnsAndKeystoneChecks(&facts{options: r.Options}) {
 		if c.State == Failed || c.State == Warning {
 			c.State = Running

@@ -26,13 +26,13 @@ const (
 	maxExplained = 32
 )
 
-// newStateSnapshot returns the cache through which the diagnosis reads the APIs, and the Explainer to use. If the
+// newAPICache returns the cache through which the diagnosis reads the APIs, and the Explainer to use. If the
 // Explainer is an *explain.Reader, it is made to read through the same cache, so that the diagnosis and the Explainer
 // see the same state of the cloud.
-func (v *Verifier) newStateSnapshot() (*snapshot.Snapshot, Explainer) {
+func (v *Verifier) newAPICache() (*snapshot.Snapshot, Explainer) {
 	full, isFull := v.Cloud.(snapshot.Cloud)
 	if !isFull {
-		return snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: snapshotAdapter{cloud: v.Cloud}}), v.Explainer
+		return snapshot.New(snapshot.Options{Kubernetes: v.Kubernetes, Cloud: cloudAsSnapshotCloud{cloud: v.Cloud}}), v.Explainer
 	}
 	reader, isReader := v.Explainer.(*explain.Reader)
 	if !isReader {
@@ -46,12 +46,12 @@ func (r *run) readFacts(ctx context.Context) *facts {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	f := &facts{routesOff: r.RoutesOff, onLink: r.OnLink, clusterCIDRs: r.ClusterCIDRs, options: r.Options}
-	source, explainer := r.newStateSnapshot()
+	source, explainer := r.newAPICache()
 	var all sync.WaitGroup
 	if r.observed.hasRefusal() {
 		all.Go(func() { f.limits = r.readNamespaceLimits(ctx) })
 	}
-	if r.observed.lostPackets() {
+	if r.observed.hasLostPackets() {
 		all.Go(func() { f.hasNetworkPolicy = r.noteNetworkPolicies(source.Policies(ctx, r.scope.namespace).Value) })
 	}
 	if explainer != nil {

@@ -32,11 +32,11 @@ func (f *facts) permanentGroup(port *neutron.Port) string {
 	})...)
 }
 
-// noRuleFix returns the commands that let a packet through a port that has no rule for it. peer is the port at the other
-// end of the path.
-func (f *facts) noRuleFix(packet packetAtPort, port, peer *neutron.Port) []text.Command {
+// fixForMissingRule returns the commands that let a packet through a port that has no rule for it. peer is the port at
+// the other end of the path.
+func (f *facts) fixForMissingRule(packet packetAtPort, port, peer *neutron.Port) []text.Command {
 	if group := cmp.Or(f.permanentGroup(port), cmp.Or(port.SecurityGroupIDs...)); group != "" {
-		return f.admitFix(packet.flow, group)
+		return f.fixToAdmitFlow(packet.flow, group)
 	}
 	if group := f.permanentGroup(peer); group != "" {
 		return []text.Command{advice.AddGroup(group, port)}
@@ -44,8 +44,8 @@ func (f *facts) noRuleFix(packet packetAtPort, port, peer *neutron.Port) []text.
 	return []text.Command{"# the port has no security group; this prints the commands for one:", text.Commandf("underlay explain node %s", packet.at.Name)}
 }
 
-// askForClusterCIDR is printed in place of a fix's commands if they need the cluster CIDR and it is unknown.
-const askForClusterCIDR text.Command = "# for the commands, run this again with the range of all pods: --cluster-cidr CIDR"
+// unknownClusterCIDRFix is printed in place of a fix's commands if they need the cluster CIDR and it is unknown.
+const unknownClusterCIDRFix text.Command = "# for the commands, run this again with the range of all pods: --cluster-cidr CIDR"
 
 // rangeContaining returns the first range that contains the address, or an invalid prefix if none does.
 func rangeContaining(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
@@ -55,13 +55,13 @@ func rangeContaining(ranges []netip.Prefix, address netip.Addr) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// admitFix returns the commands that add a rule for a dropped flow to the group. The rule admits the nodes' subnet or the
-// cluster CIDR, whichever contains the flow's remote address. For a group that Cluster API manages, the fix also says how
-// to keep the rule from being removed.
-func (f *facts) admitFix(dropped neutron.Flow, group string) []text.Command {
+// fixToAdmitFlow returns the commands that add a rule for a dropped flow to the group. The rule admits the nodes'
+// subnet or the cluster CIDR, whichever contains the flow's remote address. For a group that Cluster API manages, the
+// fix also says how to keep the rule from being removed.
+func (f *facts) fixToAdmitFlow(dropped neutron.Flow, group string) []text.Command {
 	remote := rangeContaining(slices.Concat(f.subnets, f.clusterCIDRs), dropped.Remote.Addr())
 	if !remote.IsValid() {
-		return []text.Command{askForClusterCIDR}
+		return []text.Command{unknownClusterCIDRFix}
 	}
 	flow := neutron.Flow{Direction: dropped.Direction, Ports: neutron.AllPorts, Remote: remote}
 	return advice.Allow(flow, group, f.groups[group].Name)
@@ -112,9 +112,9 @@ type groupDrop struct {
 	peerAtFault bool
 }
 
-// dropAt returns why the security groups on the port of packet.at drop the packet. It returns nil if they admit the
-// packet or cannot be read.
-func (f *facts) dropAt(packet packetAtPort) *groupDrop {
+// findGroupDrop returns why the security groups on the port of packet.at drop the packet. It returns nil if they admit
+// the packet or cannot be read.
+func (f *facts) findGroupDrop(packet packetAtPort) *groupDrop {
 	remote := packet.flow.Remote.Addr()
 	port, _ := f.port(packet.at, remote.Is6())
 	if port == nil || !port.PortSecurity {
@@ -144,10 +144,10 @@ func (f *facts) dropAt(packet packetAtPort) *groupDrop {
 	}
 	byGroup := lists.Find(groups.Matching(asMember), func(r *neutron.Rule) bool { return r.RemoteGroupID != "" })
 	if byGroup != nil && groups.OneWay(asMember) == neutron.Admitted {
-		return &groupDrop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.admitFix(packet.flow, byGroup.GroupID),
+		return &groupDrop{certain: backend == neutron.OVN, Finding: Finding{Reason: RemoteGroupRule, Fix: f.fixToAdmitFlow(packet.flow, byGroup.GroupID),
 			Cause: "Only a security group rule with a remote group applies. With OVN such a rule matches node IPs but not pod IPs."}}
 	}
-	return &groupDrop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: packet.missingRuleCause(verdict), Fix: f.noRuleFix(packet, port, peer)}}
+	return &groupDrop{certain: verdict != neutron.Unseen, Finding: Finding{Reason: NoRuleForPods, Cause: packet.missingRuleCause(verdict), Fix: f.fixForMissingRule(packet, port, peer)}}
 }
 
 // admittingGroup returns one of the port's security groups that the remote end could join to get the flow admitted. It
@@ -178,7 +178,7 @@ func (packet packetAtPort) missingRuleCause(verdict neutron.Verdict) string {
 // blockedByGroups reports whether the receiver's security groups drop a path's request, or may drop it. If so, it also
 // returns the finding.
 func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
-	if dropped := f.dropAt(f.requestAtReceiver(p, protocol)); dropped != nil && !dropped.peerAtFault {
+	if dropped := f.findGroupDrop(f.requestAtReceiver(p, protocol)); dropped != nil && !dropped.peerAtFault {
 		return dropped.Finding, true
 	}
 	return Finding{}, false

@@ -23,7 +23,7 @@ func (r *run) listQuotas(ctx context.Context, namespace string) []v1.ResourceQuo
 // nothing else uses it, so the usage is cleared. If the namespace already existed, the function returns the quotas as
 // they were before the first probe started.
 func (r *run) readNamespaceLimits(ctx context.Context) namespaceLimits {
-	l := namespaceLimits{quotas: r.quotasBefore}
+	l := namespaceLimits{quotas: r.quotasBeforeRun}
 	if !r.scope.shared() {
 		l.quotas = r.listQuotas(ctx, r.scope.namespace)
 		for i := range l.quotas {

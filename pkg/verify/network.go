@@ -77,7 +77,7 @@ func (r *run) checkNetwork(ctx context.Context) {
 		r.setCheck(c)
 	}
 	if len(r.observed.podPaths) > 0 {
-		r.setConclusiveChecks()
+		r.setPassedOrSkippedLookupChecks()
 	}
 	r.askReceivers(ctx)
 	if slices.ContainsFunc(r.observed.egressPaths, func(p *path) bool { return gotNoReply(p.TCP) }) {

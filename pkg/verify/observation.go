@@ -100,8 +100,8 @@ func (o *observation) hasRefusal() bool {
 	return ofNode || o.balancer.refusal != nil || o.volume.refusal != nil || refusalOf(o.snapshot.err) != nil
 }
 
-// lostPackets reports whether a packet from or to a probe got no answer.
-func (o *observation) lostPackets() bool {
+// hasLostPackets reports whether a packet from or to a probe got no answer.
+func (o *observation) hasLostPackets() bool {
 	lookupFailed := slices.ContainsFunc(o.lookups, func(result lookupResult) bool { return result.serviceLookupFailed() || result.keystoneFailed() })
 	return lookupFailed || o.balancer.provisioned || slices.ContainsFunc(slices.Concat(o.podPaths, o.nodePaths, o.egressPaths), (*path).anyProtocolFailed)
 }
@@ -160,11 +160,11 @@ func (o *observation) networkChecks() []Check {
 	}
 	return []Check{
 		o.probesCheck(),
-		checkPaths(CheckPods, o.podPaths, (*path).anyProtocolFailed, pods, "no answer"),
-		checkPaths(CheckSource, greeted, (*path).masqueraded, "pods see the sender's own address", "replaced"),
-		checkPaths(CheckMTU, measured, (*path).belowMTU, size+" bytes, unfragmented", fmt.Sprintf("only %d of %d bytes pass", worst.Largest, worst.MTU)),
-		checkPaths(CheckNodes, o.nodePaths, (*path).nodeUnreachable, "the kubelet's port on "+step.Count(len(o.nodePaths), "path"), "no answer"),
-		checkPaths(CheckEgress, o.egressPaths, func(p *path) bool { return p.TCP != "" }, o.egress+" from every node", "no connection"),
+		checkResultForPaths(CheckPods, o.podPaths, (*path).anyProtocolFailed, pods, "no answer"),
+		checkResultForPaths(CheckSource, greeted, (*path).masqueraded, "pods see the sender's own address", "replaced"),
+		checkResultForPaths(CheckMTU, measured, (*path).belowMTU, size+" bytes, unfragmented", fmt.Sprintf("only %d of %d bytes pass", worst.Largest, worst.MTU)),
+		checkResultForPaths(CheckNodes, o.nodePaths, (*path).nodeUnreachable, "the kubelet's port on "+step.Count(len(o.nodePaths), "path"), "no answer"),
+		checkResultForPaths(CheckEgress, o.egressPaths, func(p *path) bool { return p.TCP != "" }, o.egress+" from every node", "no connection"),
 	}
 }
 
@@ -178,7 +178,7 @@ func (o *observation) usablePodPaths(usable func(*path) bool) []*path {
 	return paths
 }
 
-func checkPaths(name string, paths []*path, bad func(*path) bool, passed, failed string) Check {
+func checkResultForPaths(name string, paths []*path, bad func(*path) bool, passed, failed string) Check {
 	switch n := len(lists.Filter(paths, bad)); {
 	case len(paths) == 0:
 		return Check{name, Skipped, "no path to check"}

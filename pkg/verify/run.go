@@ -96,8 +96,8 @@ type run struct {
 	Options
 	scope   runScope
 	rootUID types.UID
-	// quotasBefore are the ResourceQuotas of Options.Namespace, as they were before the run created anything.
-	quotasBefore []v1.ResourceQuota
+	// quotasBeforeRun are the ResourceQuotas of Options.Namespace, as they were before the run created anything.
+	quotasBeforeRun []v1.ResourceQuota
 	// class is the StorageClass for the volume check, or nil without that check.
 	class         *storagev1.StorageClass
 	snapshotClass *snapshotClass
@@ -138,7 +138,7 @@ func (v Verifier) Run(ctx context.Context, o Options) (*Report, error) {
 	r.runChecks(ctx)
 	r.diagnose(ctx)
 	interrupted := ctx.Err() != nil
-	r.skipRest(interrupted)
+	r.skipUnfinishedChecks(interrupted)
 	r.setState(CheckCleanup, Running, "looking for what earlier runs have left")
 	search.Wait()
 	stop()
@@ -217,7 +217,7 @@ func (r *run) prepare(ctx context.Context) error {
 		}
 	}
 	if r.Namespace != "" {
-		r.quotasBefore = r.listQuotas(ctx, r.Namespace)
+		r.quotasBeforeRun = r.listQuotas(ctx, r.Namespace)
 	}
 	return r.createRootObject(ctx)
 }
@@ -262,7 +262,7 @@ func (r *run) diagnose(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	warns := map[string]bool{CheckSnapshot: r.observed.snapshot.oldImage != ""}
+	warns := map[string]bool{CheckSnapshot: r.observed.snapshot.imageWithoutSparseFiles != ""}
 	if len(r.observed.lookups) > 0 {
 		for _, c := range r.observed.dnsAndKeystoneChecks(f) {
 			r.setCheck(c)
@@ -281,8 +281,8 @@ func (r *run) diagnose(ctx context.Context) {
 	}
 }
 
-// skipRest marks the checks that have no result as skipped, except for the cleanup.
-func (r *run) skipRest(interrupted bool) {
+// skipUnfinishedChecks marks the checks that have no result as skipped, except for the cleanup.
+func (r *run) skipUnfinishedChecks(interrupted bool) {
 	why := "no probe runs"
 	if interrupted {
 		why = "interrupted"

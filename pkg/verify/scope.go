@@ -65,9 +65,9 @@ func (s runScope) accountName() string {
 func (s runScope) serviceName() string { return s.objectName(serviceName) }
 func (s runScope) claimName() string   { return s.objectName(claimName) }
 
-func (s runScope) firstSnapshot() string  { return s.objectName("first") }
-func (s runScope) secondSnapshot() string { return s.objectName("second") }
-func (s runScope) restoredClaim() string  { return s.objectName("restored") }
+func (s runScope) firstSnapshotName() string  { return s.objectName("first") }
+func (s runScope) secondSnapshotName() string { return s.objectName("second") }
+func (s runScope) restoredClaimName() string  { return s.objectName("restored") }
 
 // podLabels returns the labels that select the run's pods of a role, and no others.
 func (s runScope) podLabels(podRole role) labels.Set {

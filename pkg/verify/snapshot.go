@@ -33,8 +33,9 @@ type snapshotOutcome struct {
 	// err is why the check has failed, and object names what the check was creating or deleting at the time.
 	err    error
 	object string
-	// oldImage is the name of the probes' image if the check has passed, but the image is too old to write sparse files.
-	oldImage string
+	// imageWithoutSparseFiles is the name of the probes' image if the check has passed, but the image is too old to write
+	// sparse files.
+	imageWithoutSparseFiles string
 	// imageWithoutZeros is the name of the probes' image if the check has passed, but the image is too old to overwrite
 	// blocks with zeros.
 	imageWithoutZeros string
@@ -81,7 +82,7 @@ func (r *run) checkSnapshots(ctx context.Context) {
 	}
 	switch {
 	case len(c.blocks) == 0:
-		r.observed.snapshot.oldImage = r.Images[c.writer.imageIndex].Name
+		r.observed.snapshot.imageWithoutSparseFiles = r.Images[c.writer.imageIndex].Name
 		r.setState(CheckSnapshot, Warning, "restored 1 MiB, but could not test data with gaps")
 	case !c.snapshotClass.isIncremental():
 		r.setState(CheckSnapshot, Passed, "restored the first of two; all %d MiB match", len(c.blocks))
@@ -112,14 +113,14 @@ func (c *snapshotCheck) steps() []snapshotStep {
 	}
 	if c.snapshotClass.isIncremental() {
 		steps = append(steps, []snapshotStep{
-			{"restore the second snapshot", objectClaim, c.claimRestored(c.scope.secondSnapshot())},
+			{"restore the second snapshot", objectClaim, c.restoreIntoClaimStep(c.scope.secondSnapshotName())},
 			{"restore the second snapshot", objectProbes, c.compareSecond},
 			{"delete the restored volume", objectClaim, c.deleteRestored},
 		}...)
 	}
 	return append(steps, []snapshotStep{
 		{"delete the second snapshot", objectSnapshot, c.deleteSecond},
-		{"restore the first snapshot", objectClaim, c.claimRestored(c.scope.firstSnapshot())},
+		{"restore the first snapshot", objectClaim, c.restoreIntoClaimStep(c.scope.firstSnapshotName())},
 		{"restore the first snapshot", objectProbes, c.compareFirst},
 	}...)
 }
@@ -164,15 +165,15 @@ func (c *snapshotCheck) changeData(ctx context.Context) error {
 func (c *snapshotCheck) changedDataSeed() string { return c.scope.id + "-changed" }
 
 func (c *snapshotCheck) takeFirst(ctx context.Context) error {
-	return c.takeSnapshot(ctx, c.scope.firstSnapshot(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
+	return c.takeSnapshot(ctx, c.scope.firstSnapshotName(), func(s *snapshotStatus) bool { return s.CreationTime != nil || s.ReadyToUse })
 }
 
 func (c *snapshotCheck) finishFirst(ctx context.Context) error {
-	return c.awaitSnapshot(ctx, c.scope.firstSnapshot(), isReady)
+	return c.awaitSnapshot(ctx, c.scope.firstSnapshotName(), isReady)
 }
 
 func (c *snapshotCheck) takeSecond(ctx context.Context) error {
-	return c.takeSnapshot(ctx, c.scope.secondSnapshot(), isReady)
+	return c.takeSnapshot(ctx, c.scope.secondSnapshotName(), isReady)
 }
 
 func isReady(s *snapshotStatus) bool { return s.ReadyToUse }
@@ -207,7 +208,7 @@ func (c *snapshotCheck) awaitSnapshot(ctx context.Context, name string, reached 
 }
 
 func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
-	name := c.scope.secondSnapshot()
+	name := c.scope.secondSnapshotName()
 	return c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
 		switch gone, err := c.deleteSnapshots(ctx, c.scope.namespace, name); {
 		case apierrors.IsForbidden(err):
@@ -221,9 +222,11 @@ func (c *snapshotCheck) deleteSecond(ctx context.Context) error {
 	})
 }
 
-func (c *snapshotCheck) claimRestored(snapshot string) func(context.Context) error {
+func (c *snapshotCheck) restoreIntoClaimStep(snapshot string) func(context.Context) error {
 	source := &v1.TypedLocalObjectReference{APIGroup: &snapshotVersion.Group, Kind: "VolumeSnapshot", Name: snapshot}
-	return func(ctx context.Context) error { return c.claimVolume(ctx, c.scope.restoredClaim(), source) }
+	return func(ctx context.Context) error {
+		return c.createClaimFromSource(ctx, c.scope.restoredClaimName(), source)
+	}
 }
 
 // deleteRestored deletes the restored claim and its pod, so that the next restore can reuse their names and their quota.
@@ -231,7 +234,7 @@ func (c *snapshotCheck) deleteRestored(ctx context.Context) error {
 	core := c.Kubernetes.CoreV1()
 	return c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
 		podErr := core.Pods(c.scope.namespace).Delete(ctx, c.comparer, metav1.DeleteOptions{})
-		claimErr := core.PersistentVolumeClaims(c.scope.namespace).Delete(ctx, c.scope.restoredClaim(), metav1.DeleteOptions{})
+		claimErr := core.PersistentVolumeClaims(c.scope.namespace).Delete(ctx, c.scope.restoredClaimName(), metav1.DeleteOptions{})
 		if apierrors.IsForbidden(podErr) || apierrors.IsForbidden(claimErr) {
 			return false, waitReason{}, fmt.Errorf("%w: %w", errNoAccess, errors.Join(podErr, claimErr))
 		}
@@ -255,14 +258,14 @@ func (c *snapshotCheck) compareSecond(ctx context.Context) error {
 // compareRestored waits for the restored volume, and runs a probe that compares its data. It creates the pod before it
 // waits, because the StorageClass may create the volume only once a pod uses the claim.
 func (c *snapshotCheck) compareRestored(ctx context.Context, task probe.Task) error {
-	nodes := c.restoreNodes(ctx)
-	j := &job{pod: c.newVolumePod(roleComparer, c.scope.restoredClaim(), task, nodes)}
+	nodes := c.nodesForRestoredVolume(ctx)
+	j := &job{pod: c.newVolumePod(roleComparer, c.scope.restoredClaimName(), task, nodes)}
 	c.comparer = j.pod.Name
 	if err := c.createPod(ctx, j.pod); err != nil {
 		return err
 	}
 	err := c.await(ctx, func(ctx context.Context) (bool, waitReason, error) {
-		claim, err := c.Kubernetes.CoreV1().PersistentVolumeClaims(c.scope.namespace).Get(ctx, c.scope.restoredClaim(), metav1.GetOptions{})
+		claim, err := c.Kubernetes.CoreV1().PersistentVolumeClaims(c.scope.namespace).Get(ctx, c.scope.restoredClaimName(), metav1.GetOptions{})
 		if err != nil {
 			return false, waitReason{message: err.Error()}, nil //nolint:nilerr // the next poll may succeed
 		}
@@ -289,10 +292,10 @@ func (c *snapshotCheck) compareRestored(ctx context.Context, task probe.Task) er
 	return nil
 }
 
-// restoreNodes returns the candidate nodes for the restored volume. The node that wrote the file comes first, because
-// newVolumePod keeps only the nodes that use the same image as the first. Another image might not be able to read the
-// file.
-func (c *snapshotCheck) restoreNodes(ctx context.Context) []*node {
+// nodesForRestoredVolume returns the candidate nodes for the restored volume. The node that wrote the file comes first,
+// because newVolumePod keeps only the nodes that use the same image as the first. Another image might not be able to
+// read the file.
+func (c *snapshotCheck) nodesForRestoredVolume(ctx context.Context) []*node {
 	if mode := c.class.VolumeBindingMode; mode != nil && *mode == storagev1.VolumeBindingWaitForFirstConsumer {
 		return []*node{c.writer} // a snapshot can be restored only in the zone of its volume
 	}
@@ -319,7 +322,7 @@ func (c *snapshotCheck) await(ctx context.Context, poll func(context.Context) (d
 		switch {
 		case !why.refused:
 			notRefused = time.Now()
-		case time.Since(notRefused) > refusalTimeout:
+		case time.Since(notRefused) > permanentErrorTimeout:
 			failure = errors.New(why.message)
 			return true
 		}

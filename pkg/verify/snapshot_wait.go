@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// refusalTimeout is how long the CSI driver may keep returning one of refusalCodes before the snapshot check fails. The
-// CSI sidecars retry several times within this time.
-const refusalTimeout = time.Minute
+// permanentErrorTimeout is how long the CSI driver may keep returning one of permanentErrorCodes before the snapshot
+// check fails. The CSI sidecars retry several times within this time.
+const permanentErrorTimeout = time.Minute
 
 // waitReason says why a step of the snapshot check is not done yet. Its message is "" if nothing is known.
 type waitReason struct {
@@ -23,9 +23,9 @@ type waitReason struct {
 // driver's response in the Kubernetes API. csi-snapshotter puts the status in quotes, and csi-provisioner does not.
 var driverError = regexp.MustCompile(`(?s)("?)rpc error: code = (\w+) desc = (.*)`)
 
-// refusalCodes are the gRPC codes after which the CSI specification requires the caller to correct something before it
-// retries.
-var refusalCodes = []string{
+// permanentErrorCodes are the gRPC codes after which the CSI specification requires the caller to correct something
+// before it retries.
+var permanentErrorCodes = []string{
 	"InvalidArgument", "FailedPrecondition", "NotFound", "AlreadyExists", "OutOfRange", "ResourceExhausted",
 	"Unimplemented", "PermissionDenied", "Unauthenticated",
 }
@@ -40,7 +40,7 @@ func parseWaitReason(message string) waitReason {
 	if unquoted, err := strconv.Unquote(quote + description); err == nil && quote != "" {
 		description = unquoted
 	}
-	return waitReason{message: description, refused: slices.Contains(refusalCodes, code)}
+	return waitReason{message: description, refused: slices.Contains(permanentErrorCodes, code)}
 }
 
 // waitReason returns the error in a snapshot's status. csi-snapshotter leaves an error there until the snapshot is
@@ -54,7 +54,7 @@ func (s *snapshotStatus) waitReason() waitReason {
 
 // restoreWaitReason returns the provisioner's latest error for the PVC into which a run restores its snapshot.
 func (r *run) restoreWaitReason(ctx context.Context, scope runScope) waitReason {
-	return parseWaitReason(r.latestWarningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaim()])
+	return parseWaitReason(r.latestWarningsIn(ctx, scope.namespace, reasonIs("ProvisioningFailed"))[scope.restoredClaimName()])
 }
 
 func reasonIs(expected string) func(string) bool {

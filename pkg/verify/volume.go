@@ -61,7 +61,7 @@ func (r *run) checkVolume(ctx context.Context) {
 	r.setState(CheckVolume, Running, "creating one of class %s", r.class.Name)
 	var writer, reader string
 	deadline := time.Now().Add(r.Timeout)
-	object, err := objectClaim, r.createClaim(ctx)
+	object, err := objectClaim, r.createClassAndClaim(ctx)
 	if err == nil {
 		object = objectProbes
 		writer, reader, err = r.writeAndReadVolume(ctx, deadline)
@@ -133,10 +133,10 @@ func (r *run) nodesWithDriver(ctx context.Context) []*node {
 	return filterOrAll(r.observed.nodesWithServer(), func(n *node) bool { return registered[n.Name] })
 }
 
-// createClaim copies the StorageClass, and creates a PVC that uses the copy. The copy is needed because the original
-// class might retain the volume, or bind the claim to an existing PersistentVolume with somebody's data, which the
-// cleanup would then release.
-func (r *run) createClaim(ctx context.Context) error {
+// createClassAndClaim copies the StorageClass, and creates a PVC that uses the copy. The copy is needed because the
+// original class might retain the volume, or bind the claim to an existing PersistentVolume with somebody's data, which
+// the cleanup would then release.
+func (r *run) createClassAndClaim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	class := r.class.DeepCopy()
@@ -145,12 +145,12 @@ func (r *run) createClaim(ctx context.Context) error {
 	if _, err := r.Kubernetes.StorageV1().StorageClasses().Create(ctx, class, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("copy StorageClass %s: %w", r.class.Name, err)
 	}
-	return r.claimVolume(ctx, r.scope.claimName(), nil)
+	return r.createClaimFromSource(ctx, r.scope.claimName(), nil)
 }
 
-// claimVolume creates a PVC that uses the run's copy of the StorageClass. source is the snapshot to restore, or nil for
-// an empty volume.
-func (r *run) claimVolume(ctx context.Context, name string, source *v1.TypedLocalObjectReference) error {
+// createClaimFromSource creates a PVC that uses the run's copy of the StorageClass. source is the snapshot to restore,
+// or nil for an empty volume.
+func (r *run) createClaimFromSource(ctx context.Context, name string, source *v1.TypedLocalObjectReference) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, err := createWithRetry(ctx, r.Kubernetes.CoreV1().PersistentVolumeClaims(r.scope.namespace).Create, &v1.PersistentVolumeClaim{
