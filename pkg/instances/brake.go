@@ -44,13 +44,13 @@ func (s serverCount) limit() int { return max(minBrakeLimit, s.known*s.percent/1
 
 // blocksDeletion reports whether the brake is engaged, in which case no Node is deleted.
 func (s serverCount) blocksDeletion() bool {
-	return s.percent > 0 && (s.missing > s.limit() || s.listIsOfOtherProject())
+	return s.percent > 0 && (s.missing > s.limit() || s.looksLikeOtherProject())
 }
 
-// listIsOfOtherProject reports whether the list has none of the cluster's servers although some Nodes are Ready, which
+// looksLikeOtherProject reports whether the list has none of the cluster's servers although some Nodes are Ready, which
 // suggests that the credentials belong to another project. This needs its own check, because such credentials cause no
 // errors, and a cluster of a few nodes never exceeds the limit.
-func (s serverCount) listIsOfOtherProject() bool {
+func (s serverCount) looksLikeOtherProject() bool {
 	return s.missing == s.known && s.missingButReady > 0
 }
 
@@ -81,7 +81,7 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 			count.missingButReady++
 		}
 	}
-	intended := countScaledDown(absent, count.known)
+	intended := countScaledDownNodes(absent, count.known)
 	count.known, count.missing = count.known-intended, len(absent)-intended
 	meters.missing.Set(float64(count.missing))
 	if count.percent > 0 {
@@ -95,12 +95,12 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	return count
 }
 
-// countScaledDown returns how many of the absent Nodes, whose servers are not in the list, were removed on purpose:
-// they are cordoned or marked for removal.
+// countScaledDownNodes returns how many of the absent Nodes, whose servers are not in the list, were removed on
+// purpose: they are cordoned or marked for removal.
 //
 // If the servers of all known Nodes are absent, the list may be that of another project or region, and a cordon is not
 // enough evidence. The result is then 0, unless every Node is both marked for removal and unreachable.
-func countScaledDown(absent []*v1.Node, known int) int {
+func countScaledDownNodes(absent []*v1.Node, known int) int {
 	mayExist := func(node *v1.Node) bool { return !nodestate.MarkedForRemoval(node) || !nodestate.Unreachable(node) }
 	if len(absent) == known && slices.ContainsFunc(absent, mayExist) {
 		return 0
@@ -145,7 +145,7 @@ func (i *Instances) recountMissingServers(ctx context.Context) {
 
 // warnDeletionHeld records an event that explains why the brake blocks the deletion of this Node.
 func (i *Instances) warnDeletionHeld(ctx context.Context, node *v1.Node, count serverCount) {
-	if count.listIsOfOtherProject() {
+	if count.looksLikeOtherProject() {
 		i.recordEvent(ctx, node, eventDeletionHeld,
 			"None of the servers of %d nodes is in the project, but %d of these nodes are Ready, so no node is "+
 				"removed. Check that cloud.conf names the cluster's project and region. If the server was deleted, %s.",

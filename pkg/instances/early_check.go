@@ -20,7 +20,7 @@ const earlyCheckPeriod = time.Second
 func (i *Instances) checkNewlyUnreachableNodes(ctx context.Context) {
 	missing := map[string]bool{}
 	for _, node := range i.nodes() {
-		recent := time.Since(readinessChanged(node)).Abs() < i.notFoundInterval()
+		recent := time.Since(readinessChangeTime(node)).Abs() < i.notFoundInterval()
 		if recent && i.releaseVolumesIfDeleted(ctx, node) {
 			missing[i.knownServerID(node)] = true
 		}

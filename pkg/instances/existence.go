@@ -35,7 +35,7 @@ type notFoundStreak struct{ first, last time.Time }
 // removes this package's out-of-service taint, unless failover still needs it.
 func (i *Instances) isServerDeleted(ctx context.Context, node *v1.Node, ids []string) (bool, error) {
 	key := nodeKey(node)
-	lookup, err := i.lookUpAny(ctx, ids)
+	lookup, err := i.lookUpFirstExisting(ctx, ids)
 	if err != nil {
 		i.clearNotFound(key)
 		return false, err

@@ -3,7 +3,7 @@ package instances
 import "context"
 
 // RestoreReadyNodes runs one iteration of the loop in Run that removes the out-of-service taint from Ready Nodes.
-func (i *Instances) RestoreReadyNodes(ctx context.Context) { i.restoreReadyNodes(ctx) }
+func (i *Instances) RestoreReadyNodes(ctx context.Context) { i.untaintReadyNodes(ctx) }
 
 // Remembered returns the number of entries that are stored in memory about Nodes and servers.
 func (i *Instances) Remembered() int {

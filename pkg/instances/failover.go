@@ -78,8 +78,8 @@ func (f *failover) gracePeriodExpired(node *v1.Node, server *Server) bool {
 		return false
 	}
 	timer := f.timers[key]
-	if !timer.serverUpdated.Equal(server.Updated) || !timer.notReadySince.Equal(readinessChanged(node)) {
-		timer = graceTimer{serverUpdated: server.Updated, notReadySince: readinessChanged(node), expires: time.Now().Add(f.gracePeriod)}
+	if !timer.serverUpdated.Equal(server.Updated) || !timer.notReadySince.Equal(readinessChangeTime(node)) {
+		timer = graceTimer{serverUpdated: server.Updated, notReadySince: readinessChangeTime(node), expires: time.Now().Add(f.gracePeriod)}
 		f.timers[key] = timer
 	}
 	return !time.Now().Before(timer.expires)

@@ -56,7 +56,7 @@ func (s stoppedNode) facts(nodes []*v1.Node, listed *serverIndex, now time.Time)
 // cluster. A Node that joined after this one stopped does not count. A control plane node counts only if the stopped
 // Node is one too, because the control plane may be left running while all workers are stopped.
 func (s stoppedNode) countsAsWorker(other *v1.Node) bool {
-	if other.CreationTimestamp.After(readinessChanged(s.node)) {
+	if other.CreationTimestamp.After(readinessChangeTime(s.node)) {
 		return false
 	}
 	return isControlPlane(s.node) || !isControlPlane(other)
@@ -67,7 +67,7 @@ func (s stoppedNode) keptRunning(other *v1.Node, server *Server) bool {
 	if server == nil || isStoppedOrStopping(server) {
 		return false
 	}
-	if !nodestate.Ready(other) || readinessChanged(other).After(readinessChanged(s.node)) {
+	if !nodestate.Ready(other) || readinessChangeTime(other).After(readinessChangeTime(s.node)) {
 		return false
 	}
 	// If the other Node restarted while the control plane was down, it still appears to have been Ready all along, and

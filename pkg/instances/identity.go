@@ -125,7 +125,7 @@ func (i *Instances) rememberMatch(node *v1.Node, server *Server) {
 	i.matchedServers[nodeKey(node)] = server.ID
 }
 
-// readinessChanged returns when the status of the Node's Ready condition last changed.
-func readinessChanged(node *v1.Node) time.Time {
+// readinessChangeTime returns when the status of the Node's Ready condition last changed.
+func readinessChangeTime(node *v1.Node) time.Time {
 	return nodestate.ReadyCondition(node).LastTransitionTime.Time
 }

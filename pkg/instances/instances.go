@@ -170,7 +170,7 @@ func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, 
 	if len(ids) == 0 {
 		return false, nil
 	}
-	lookup, err := i.lookUpAny(ctx, ids)
+	lookup, err := i.lookUpFirstExisting(ctx, ids)
 	if err != nil {
 		return false, fmt.Errorf("read the status of node %s's server: %w", node.Name, err)
 	}

@@ -90,7 +90,7 @@ func (i *Instances) zoneLabelIsCustom(ctx context.Context, node *v1.Node, server
 		return true
 	}
 	_, zoneRecorded := node.Labels[serverZoneLabel]
-	return !zoneRecorded && i.sharesCustomZone(ctx, node)
+	return !zoneRecorded && i.otherNodeHasSameCustomZone(ctx, node)
 }
 
 // lastSeenInOtherZone reports whether this process last saw the server in a different zone. It detects a server whose
@@ -116,9 +116,9 @@ func mayHaveChangedZone(node *v1.Node, server *Server) bool {
 	}
 }
 
-// sharesCustomZone reports whether another Node has the same zone label, although its server is in a different zone and
-// has not moved. That shows that an operator chose the value.
-func (i *Instances) sharesCustomZone(ctx context.Context, node *v1.Node) bool {
+// otherNodeHasSameCustomZone reports whether another Node has the same zone label, although its server is in a
+// different zone and has not moved. That shows that an operator chose the value.
+func (i *Instances) otherNodeHasSameCustomZone(ctx context.Context, node *v1.Node) bool {
 	listed, err := i.servers.Get(ctx, listCacheTTL)
 	return err == nil && slices.ContainsFunc(i.nodes(), func(other *v1.Node) bool {
 		if other.Labels[v1.LabelTopologyZone] != node.Labels[v1.LabelTopologyZone] {

@@ -88,9 +88,9 @@ func (i *Instances) ServerIDs() []string {
 	return slices.AppendSeq(ids, maps.Values(i.matchedServers))
 }
 
-// getsAreCheaperThanList reports whether the last list had so many servers that are not Nodes of this cluster that one
-// GET for each Node costs less than a list.
-func (i *Instances) getsAreCheaperThanList() bool {
+// readingEachServerIsCheaper reports whether the last list had so many servers that are not Nodes of this cluster that
+// one GET for each Node costs less than a list.
+func (i *Instances) readingEachServerIsCheaper() bool {
 	i.mu.Lock()
 	listed := i.lastListLength
 	i.mu.Unlock()

@@ -94,8 +94,8 @@ func (i *Instances) getServerInLargeProject(ctx context.Context, node *v1.Node) 
 	if id == "" || nodestate.Uninitialized(node) || systemUUIDDiffers(node, []string{id}) {
 		return nil
 	}
-	// The cache is checked first, because getsAreCheaperThanList lists all Nodes.
-	if _, recent := i.servers.Peek(listCacheTTL); recent || !i.getsAreCheaperThanList() {
+	// The cache is checked first, because readingEachServerIsCheaper lists all Nodes.
+	if _, recent := i.servers.Peek(listCacheTTL); recent || !i.readingEachServerIsCheaper() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
@@ -154,7 +154,7 @@ func (i *Instances) getServerByProviderID(ctx context.Context, node *v1.Node) (*
 	if err != nil {
 		return nil, err
 	}
-	lookup, err := i.lookUpAny(ctx, ids)
+	lookup, err := i.lookUpFirstExisting(ctx, ids)
 	if err != nil {
 		return nil, err
 	}

@@ -112,10 +112,10 @@ func (i *Instances) Run(ctx context.Context) {
 	defer loops.Wait()
 	loops.Go(func() { wait.UntilWithContext(ctx, i.checkNewlyUnreachableNodes, earlyCheckPeriod) })
 	loops.Go(func() { wait.UntilWithContext(ctx, i.recountMissingServers, max(minNotFoundInterval, i.MonitorPeriod)) })
-	wait.UntilWithContext(ctx, i.restoreReadyNodes, max(minNotFoundInterval, i.MonitorPeriod))
+	wait.UntilWithContext(ctx, i.untaintReadyNodes, max(minNotFoundInterval, i.MonitorPeriod))
 }
 
-func (i *Instances) restoreReadyNodes(ctx context.Context) {
+func (i *Instances) untaintReadyNodes(ctx context.Context) {
 	for _, node := range i.nodes() {
 		if !nodestate.Ready(node) {
 			continue

@@ -30,9 +30,9 @@ type serverLookup struct {
 	heldByBrake *serverCount
 }
 
-// lookUpAny looks up the IDs in order, and returns the first result that has a server. If none has, it returns the last
-// result. It stops at the first error.
-func (i *Instances) lookUpAny(ctx context.Context, ids []string) (serverLookup, error) {
+// lookUpFirstExisting looks up the IDs in order, and returns the first result that has a server. If none has, it
+// returns the last result. It stops at the first error.
+func (i *Instances) lookUpFirstExisting(ctx context.Context, ids []string) (serverLookup, error) {
 	var lookup serverLookup
 	for _, id := range ids {
 		var err error
@@ -74,8 +74,8 @@ func (i *Instances) lookUpUncached(ctx context.Context, id string) (serverLookup
 			return lookup, nil
 		}
 	}
-	defer i.extendBurst(lookup.requested)
-	if i.manyNotReady() || i.countLookupInBurst() {
+	defer i.extendBurstWindow(lookup.requested)
+	if i.manyNodesNotReady() || i.countLookupInBurst() {
 		listed, err := i.servers.Get(ctx, maxAge)
 		if err != nil {
 			return lookup, err
@@ -123,8 +123,8 @@ type lookupBurst struct {
 // countLookupInBurst counts one lookup, and reports whether there were more than listThreshold within
 // minNotFoundInterval.
 //
-// manyNotReady alone does not detect such a burst. The framework checks the Nodes that were not Ready when its pass
-// began, and after a cold start of the cluster they may be Ready again by the time they are checked.
+// manyNodesNotReady alone does not detect such a burst. The framework checks the Nodes that were not Ready when its
+// pass began, and after a cold start of the cluster they may be Ready again by the time they are checked.
 func (i *Instances) countLookupInBurst() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -135,17 +135,17 @@ func (i *Instances) countLookupInBurst() bool {
 	return i.burst.count > listThreshold
 }
 
-// extendBurst moves the start of the burst forward by the duration of an API call. The framework checks one Node after
-// another, so with a slow Nova the count would otherwise never reach listThreshold in time.
-func (i *Instances) extendBurst(callBegan time.Time) {
+// extendBurstWindow moves the start of the burst forward by the duration of an API call. The framework checks one Node
+// after another, so with a slow Nova the count would otherwise never reach listThreshold in time.
+func (i *Instances) extendBurstWindow(callBegan time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.burst.began = i.burst.began.Add(min(time.Since(callBegan), time.Since(i.burst.began)))
 }
 
-// manyNotReady reports whether more than listThreshold Nodes are not Ready. The framework checks the server of each
-// such Node in every period.
-func (i *Instances) manyNotReady() bool {
+// manyNodesNotReady reports whether more than listThreshold Nodes are not Ready. The framework checks the server of
+// each such Node in every period.
+func (i *Instances) manyNodesNotReady() bool {
 	unready := 0
 	for _, node := range i.nodes() {
 		if !nodestate.Ready(node) {

@@ -25,7 +25,7 @@ func narrowestPair(pairs []AddressPair, prefix netip.Prefix) (narrowest netip.Pr
 
 // hasPair reports whether the pairs have exactly the prefix, with the port's own MAC address.
 func hasPair(pairs []AddressPair, prefix netip.Prefix) bool {
-	return slices.ContainsFunc(pairs, func(p AddressPair) bool { return isPair(p, prefix) })
+	return slices.ContainsFunc(pairs, func(p AddressPair) bool { return isPairFor(p, prefix) })
 }
 
 // mergePairs returns the pairs with the prefixes in ensure added, unless they are already allowed, and those in remove
@@ -35,7 +35,7 @@ func mergePairs(pairs []AddressPair, ensure, remove []netip.Prefix) []AddressPai
 	merged := make([]AddressPair, 0, len(pairs)+len(ensure))
 	for _, p := range pairs {
 		drop := slices.ContainsFunc(remove, func(prefix netip.Prefix) bool {
-			return isPair(p, prefix) && !slices.Contains(ensure, prefix)
+			return isPairFor(p, prefix) && !slices.Contains(ensure, prefix)
 		})
 		if !drop {
 			merged = append(merged, p)
@@ -49,8 +49,8 @@ func mergePairs(pairs []AddressPair, ensure, remove []netip.Prefix) []AddressPai
 	return merged
 }
 
-// isPair reports whether the pair has exactly the prefix, with the port's own MAC address.
-func isPair(p AddressPair, prefix netip.Prefix) bool {
+// isPairFor reports whether the pair has exactly the prefix, with the port's own MAC address.
+func isPairFor(p AddressPair, prefix netip.Prefix) bool {
 	own, ok := p.Prefix()
 	return ok && p.MACAddress == "" && own == prefix
 }

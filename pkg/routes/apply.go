@@ -88,18 +88,18 @@ func (c *Controller) removeLeftovers(ctx context.Context, leftovers []leftover) 
 }
 
 const (
-	// initializeWait bounds how long CreateRoute waits for nodes that are being initialized. It is short, because the
-	// framework's reconcile is blocked in the meantime.
-	initializeWait = 6 * time.Second
-	initializePoll = 200 * time.Millisecond
+	// maxInitializationWait bounds how long CreateRoute waits for nodes that are being initialized. It is short, because
+	// the framework's reconcile is blocked in the meantime.
+	maxInitializationWait      = 6 * time.Second
+	initializationPollInterval = 200 * time.Millisecond
 )
 
-// awaitInitialized waits until no node is being initialized, for at most initializeWait. Without this wait, each new node
-// would get a Warning event because its route cannot be created yet. All callers also stop waiting at the same moment, so
-// their routes share one write.
+// awaitInitialized waits until no node is being initialized, for at most maxInitializationWait. Without this wait, each
+// new node would get a Warning event because its route cannot be created yet. All callers also stop waiting at the same
+// moment, so their routes share one write.
 func (c *Controller) awaitInitialized(ctx context.Context) {
-	for range int(initializeWait / initializePoll) {
-		if !c.initializingNodes.anyPending(c.nodes) || poll.Sleep(ctx, initializePoll) != nil {
+	for range int(maxInitializationWait / initializationPollInterval) {
+		if !c.initializingNodes.anyPending(c.nodes) || poll.Sleep(ctx, initializationPollInterval) != nil {
 			return
 		}
 	}

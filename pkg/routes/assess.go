@@ -24,9 +24,9 @@ type assessment struct {
 	unrecorded []routeKey
 	// unwritten are the desired routes that neither the router nor the ledger has.
 	unwritten map[routeKey]bool
-	// unroutableKept counts the routes on the router whose destination is in Desired.Unroutable. The route of a foreign
-	// node counts only if it is in the ledger.
-	unroutableKept int
+	// keptUnroutableRoutes counts the routes on the router whose destination is in Desired.Unroutable. The route of a
+	// foreign node counts only if it is in the ledger.
+	keptUnroutableRoutes int
 	// ownRoutes counts this cluster's routes on the router, both desired and leftover ones.
 	ownRoutes int
 }
@@ -87,13 +87,13 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		}
 		present[key] = true
 		if desired.Unroutable[key.prefix] && (!desired.Foreign[desired.PodCIDRs[key.prefix]] || actual.Written[key]) {
-			a.unroutableKept++
+			a.keptUnroutableRoutes++
 		}
 		if index.routes[key] {
-			a.countOwn(key, actual)
+			a.countOwnRoute(key, actual)
 			continue
 		}
-		a.classify(key, r, desired, actual, leftovers)
+		a.classifyUndesiredRoute(key, r, desired, actual, leftovers)
 	}
 	for i, route := range desired.Wants {
 		a.states[i] = routeState{onRouter: actual.PairsOnly || present[route.key()], allowedOnPort: actual.allows(route.PortID, route.Prefix)}
@@ -113,24 +113,24 @@ func assess(desired *Desired, actual *Actual) *assessment {
 	return a
 }
 
-// classify handles a route on the router that is not desired. Depending on its owner, the route becomes a leftover,
-// becomes a contested route, or is ignored.
-func (a *assessment) classify(key routeKey, r Route, desired *Desired, actual *Actual, leftovers map[routeKey]*leftover) {
+// classifyUndesiredRoute handles a route on the router that is not desired. Depending on its owner, the route becomes a
+// leftover, becomes a contested route, or is ignored.
+func (a *assessment) classifyUndesiredRoute(key routeKey, r Route, desired *Desired, actual *Actual, leftovers map[routeKey]*leftover) {
 	switch actual.ownerOf(key, desired) {
 	case ownedByCluster:
 		if leftovers[key] == nil {
 			leftovers[key] = &leftover{routeKey: key}
 		}
 		leftovers[key].routes = append(leftovers[key].routes, r)
-		a.countOwn(key, actual)
+		a.countOwnRoute(key, actual)
 	case contested:
 		a.contested = append(a.contested, contestedRoute{desired.PodCIDRs[key.prefix], r, actual.nextHopPorts(key)[0].ID})
 	case ownedByOthers:
 	}
 }
 
-// countOwn counts a route of this cluster, and adds it to unrecorded if the ledger lacks it.
-func (a *assessment) countOwn(key routeKey, actual *Actual) {
+// countOwnRoute counts a route of this cluster, and adds it to unrecorded if the ledger lacks it.
+func (a *assessment) countOwnRoute(key routeKey, actual *Actual) {
 	a.ownRoutes++
 	if !actual.Written[key] {
 		a.unrecorded = append(a.unrecorded, key)

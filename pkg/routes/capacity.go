@@ -26,65 +26,65 @@ const (
 	priorityServerDeleted
 )
 
-// nodeDemand describes a node that lacks routes, or that has routes which it cannot use.
-type nodeDemand struct {
+// competingNode describes a node that lacks routes, or that has routes which it cannot use.
+type competingNode struct {
 	node     *v1.Node
 	priority routePriority
 	// existing are the node's routes on the router, and toAdd are those that the batch adds.
 	existing, toAdd []routeKey
 }
 
-// nodeDemands is a list of nodes in the order in which they get their routes.
-type nodeDemands []*nodeDemand
+// competingNodes is a list of nodes in the order in which they get their routes.
+type competingNodes []*competingNode
 
-// nodeDemands returns the nodes that lack routes on the router, and those whose servers are deleted, by priority. add are
-// the routes that the batch adds; without any, the result is nil. obs may be nil.
-func (obs *observation) nodeDemands(present map[routeKey]bool, add []routeKey) nodeDemands {
+// competingNodes returns the nodes that lack routes on the router, and those whose servers are deleted, by priority.
+// add are the routes that the batch adds; without any, the result is nil. obs may be nil.
+func (obs *observation) competingNodes(present map[routeKey]bool, add []routeKey) competingNodes {
 	if obs == nil || len(add) == 0 {
 		return nil
 	}
-	byNode := map[string]*nodeDemand{}
+	byNode := map[string]*competingNode{}
 	for _, route := range obs.desired.Wants {
-		demand := byNode[route.Node]
-		if demand == nil {
-			demand = &nodeDemand{node: obs.nodes[route.Node], priority: priorityCompletable}
-			byNode[route.Node] = demand
+		competitor := byNode[route.Node]
+		if competitor == nil {
+			competitor = &competingNode{node: obs.nodes[route.Node], priority: priorityCompletable}
+			byNode[route.Node] = competitor
 		}
 		switch {
 		case present[route.key()]:
-			demand.existing = append(demand.existing, route.key())
+			competitor.existing = append(competitor.existing, route.key())
 		case slices.Contains(add, route.key()):
-			demand.toAdd = append(demand.toAdd, route.key())
+			competitor.toAdd = append(competitor.toAdd, route.key())
 		}
 	}
-	var all nodeDemands
+	var all competingNodes
 	for node, routes := range obs.routesOfDeletedServers(present) {
 		delete(byNode, node)
-		all = append(all, &nodeDemand{node: obs.nodes[node], priority: priorityServerDeleted, existing: routes})
+		all = append(all, &competingNode{node: obs.nodes[node], priority: priorityServerDeleted, existing: routes})
 	}
-	for _, demand := range byNode {
-		switch missing := len(demand.node.Spec.PodCIDRs) - len(demand.existing); {
+	for _, competitor := range byNode {
+		switch missing := len(competitor.node.Spec.PodCIDRs) - len(competitor.existing); {
 		case missing == 0:
 			continue
-		case obs.wasAvailable[demand.node.UID]:
-			demand.priority = priorityMayHavePods
-		case missing > len(demand.toAdd):
-			demand.priority = priorityBlocked
+		case obs.wasAvailable[competitor.node.UID]:
+			competitor.priority = priorityMayHavePods
+		case missing > len(competitor.toAdd):
+			competitor.priority = priorityBlocked
 		}
-		all = append(all, demand)
+		all = append(all, competitor)
 	}
-	slices.SortFunc(all, func(demand, b *nodeDemand) int {
-		return cmp.Or(cmp.Compare(demand.priority, b.priority), cmp.Compare(len(demand.toAdd), len(b.toAdd)), compareAge(demand.node, b.node))
+	slices.SortFunc(all, func(competitor, b *competingNode) int {
+		return cmp.Or(cmp.Compare(competitor.priority, b.priority), cmp.Compare(len(competitor.toAdd), len(b.toAdd)), compareAge(competitor.node, b.node))
 	})
 	return all
 }
 
-// sortRoutes sorts routes in the order of their nodes, so that cutting the list at the router's limit leaves at most one
-// node with only some of its routes. Routes of nodes that are not in the list come last.
-func (all nodeDemands) sortRoutes(add []routeKey) {
+// sortRoutesByNodePriority sorts routes in the order of their nodes, so that cutting the list at the router's limit
+// leaves at most one node with only some of its routes. Routes of nodes that are not in the list come last.
+func (all competingNodes) sortRoutesByNodePriority(add []routeKey) {
 	ahead := map[routeKey]int{}
-	for i, demand := range all {
-		for _, key := range demand.toAdd {
+	for i, competitor := range all {
+		for _, key := range competitor.toAdd {
 			ahead[key] = len(all) - i
 		}
 	}
@@ -96,7 +96,7 @@ func (all nodeDemands) sortRoutes(add []routeKey) {
 // routesToEvict returns the routes to remove from the nodes with the lowest priority, so that the nodes with the highest
 // priority can get all their routes. free is the router's free capacity. A route is evicted only if that completes
 // another node, so routes never move back and forth.
-func (all nodeDemands) routesToEvict(free int) []routeKey {
+func (all competingNodes) routesToEvict(free int) []routeKey {
 	var evicted []routeKey
 	last := len(all) - 1
 	for i := 0; i <= last && all[i].priority < priorityBlocked; i++ {

@@ -72,11 +72,11 @@ func TestLimit_OpenNodesFirst(t *testing.T) {
 		defer w.start().end()
 		pass(time.Minute)
 		w.join(0, 2)
-		halves := sortRoutes(w.cloud.Router(w.cloud.RouterID).Routes)[:2]
+		halves := sortRoutesByNodePriority(w.cloud.Router(w.cloud.RouterID).Routes)[:2]
 		w.cloud.SetRoutes(w.cloud.RouterID, halves)
 		w.appendRoutes(route("192.168.8.0/24", "10.0.0.77"), route("192.168.9.0/24", "10.0.0.77"))
 		pass(2 * time.Minute)
-		if got := sortRoutes(w.cloud.Router(w.cloud.RouterID).Routes)[:2]; !slices.Equal(got, halves) {
+		if got := sortRoutesByNodePriority(w.cloud.Router(w.cloud.RouterID).Routes)[:2]; !slices.Equal(got, halves) {
 			t.Errorf("got routes %v, want %v", got, halves)
 		}
 		w.cloud.SetRoutes(w.cloud.RouterID, nil)

@@ -54,7 +54,7 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 			break
 		}
 		var err error
-		if obs, err = c.observeUnless(ctx, reread, hasPorts); err != nil {
+		if obs, err = c.observeUnlessSufficient(ctx, reread, hasPorts); err != nil {
 			return err
 		}
 	}
@@ -200,8 +200,8 @@ func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 	})
 }
 
-// recordClusterPairsOff warns for as long as a node has a pair from the time when allow-cluster-cidr was on.
-func (c *Controller) recordClusterPairsOff(obs *observation) {
+// warnIfClusterPairsOff warns for as long as a node has a pair from the time when allow-cluster-cidr was on.
+func (c *Controller) warnIfClusterPairsOff(obs *observation) {
 	if c.allowClusterCIDRs || len(obs.clusterPairs.kept) == 0 {
 		return
 	}

@@ -265,7 +265,7 @@ func (c *cluster) wantRoutes(extra ...simulator.RouteState) {
 			want = append(want, route(cidr, c.addressOf(node.Name, strings.Contains(cidr, ":"))))
 		}
 	}
-	if diff := cmp.Diff(sortRoutes(want), sortRoutes(c.cloud.Router(c.cloud.RouterID).Routes)); diff != "" {
+	if diff := cmp.Diff(sortRoutesByNodePriority(want), sortRoutesByNodePriority(c.cloud.Router(c.cloud.RouterID).Routes)); diff != "" {
 		c.t.Errorf("routes of the router (-want +got):\n%s", diff)
 	}
 }
@@ -302,7 +302,7 @@ func (c *cluster) pairsOf(name string) []string {
 	return got
 }
 
-func sortRoutes(all []simulator.RouteState) []simulator.RouteState {
+func sortRoutesByNodePriority(all []simulator.RouteState) []simulator.RouteState {
 	return slices.SortedFunc(slices.Values(all), func(a, b simulator.RouteState) int {
 		return strings.Compare(a.Destination+" "+a.NextHop, b.Destination+" "+b.NextHop)
 	})

@@ -79,8 +79,8 @@ func (c *conditionOverrides) forget(node *v1.Node) {
 	delete(c.byNode, node.UID)
 }
 
-// alreadySet reports whether the last override of the node's condition set it to the given availability.
-func (c *conditionOverrides) alreadySet(node *v1.Node, available bool) bool {
+// alreadyOverriddenTo reports whether the last override of the node's condition set it to the given availability.
+func (c *conditionOverrides) alreadyOverriddenTo(node *v1.Node, available bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last, found := c.byNode[node.UID]
@@ -93,7 +93,7 @@ func (c *conditionOverrides) alreadySet(node *v1.Node, available bool) bool {
 func (c *Controller) maskPluginCondition(node *v1.Node, obs *observation) *v1.Node {
 	routed := obs != nil && obs.hasAllRoutes(node)
 	switch {
-	case c.conditionOverrides.alreadySet(node, routed):
+	case c.conditionOverrides.alreadyOverriddenTo(node, routed):
 		return withFrameworkCondition(node, routed)
 	case !c.ledger.isPersistent():
 		return node // without a ledger, only the framework's reason tells the next process that routes exist; see HadRoute

@@ -32,9 +32,9 @@ func conflictMessage(cidr, cause string) string {
 	return "Pod CIDR " + cidr + " gets no route: " + cause
 }
 
-// watchMessages updates the condition messages of waiting nodes after each observation, until ctx ends. It runs in its
-// own goroutine, so that these writes to the API server delay no route.
-func (c *Controller) watchMessages(ctx context.Context) {
+// keepConditionMessagesCurrent updates the condition messages of waiting nodes after each observation, until ctx ends.
+// It runs in its own goroutine, so that these writes to the API server delay no route.
+func (c *Controller) keepConditionMessagesCurrent(ctx context.Context) {
 	for {
 		select {
 		case <-c.messagesDue:

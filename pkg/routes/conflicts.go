@@ -47,9 +47,9 @@ func (c conflict) describe(actual *Actual) string {
 		routerID, c.foreignRoute.prefix, target, remove, c.foreignRoute.prefix, c.foreignRoute.nextHop, routerID)
 }
 
-// withholdConflicting replaces each desired route with a Problem if it is missing and conflicts with a foreign route. A
-// route that already exists is never withdrawn. It makes no API call.
-func (d *Desired) withholdConflicting(actual *Actual) {
+// withholdConflictingRoutes replaces each desired route with a Problem if it is missing and conflicts with a foreign
+// route. A route that already exists is never withdrawn. It makes no API call.
+func (d *Desired) withholdConflictingRoutes(actual *Actual) {
 	if actual.PairsOnly {
 		return
 	}

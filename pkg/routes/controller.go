@@ -65,26 +65,26 @@ type Controller struct {
 	gate            *Gate
 	tagger          *routerTagger // nil: the router is not tagged
 
-	initializingNodes  initializingNodes
-	conditionOverrides conditionOverrides
-	reconcileDue       chan struct{} // signaled when nodes have changed or leftovers must be removed
-	messagesDue        chan struct{} // signaled after an observation
-	tagDue             chan struct{} // signaled after an observation, and after a write of routes
-	firstListed        chan struct{} // closed by the first ListRoutes
-	firstListedOnce    sync.Once
-	logWaitingOnce     sync.Once     // logs once that the router's discovery waits for a node
-	observeMu          keylock.Mutex // serializes observations; guards the fields from discoveredRouterID to serverChecks
-	discoveredRouterID string        // the router found on the nodes' subnets
-	external           externalNetwork
-	announcedRouterID  string
-	knownMismatches    map[string]bool
-	nextHops           nextHopLookup
-	conflicts          conflictHistory
-	serverChecks       map[string]serverCheck // keyed by nodeFingerprint
-	recordedRouterID   atomic.Value           // the id of the router that the ledger names, a string
-	portsStale         atomic.Bool            // true if the cached port list has a port that no longer exists
-	portScope          atomic.Pointer[neutron.Scope]
-	lastObservation    atomic.Pointer[observation]
+	initializingNodes    initializingNodes
+	conditionOverrides   conditionOverrides
+	reconcileDue         chan struct{} // signaled when nodes have changed or leftovers must be removed
+	messagesDue          chan struct{} // signaled after an observation
+	tagDue               chan struct{} // signaled after an observation, and after a write of routes
+	listRoutesCalled     chan struct{} // closed by the first ListRoutes
+	listRoutesCalledOnce sync.Once
+	logWaitingOnce       sync.Once     // logs once that the router's discovery waits for a node
+	observeMu            keylock.Mutex // serializes observations; guards the fields from discoveredRouterID to serverChecks
+	discoveredRouterID   string        // the router found on the nodes' subnets
+	external             externalNetwork
+	announcedRouterID    string
+	knownMismatches      map[string]bool
+	nextHops             nextHopLookup
+	conflicts            conflictHistory
+	serverChecks         map[string]serverCheck // keyed by nodeFingerprint
+	recordedRouterID     atomic.Value           // the id of the router that the ledger names, a string
+	portsStale           atomic.Bool            // true if the cached port list has a port that no longer exists
+	portScope            atomic.Pointer[neutron.Scope]
+	lastObservation      atomic.Pointer[observation]
 }
 
 var _ cloudprovider.Routes = (*Controller)(nil)
@@ -113,16 +113,16 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 		reconcileDue:       make(chan struct{}, 1),
 		messagesDue:        make(chan struct{}, 1),
 		tagDue:             make(chan struct{}, 1),
-		firstListed:        make(chan struct{}),
+		listRoutesCalled:   make(chan struct{}),
 	}
-	c.pairWriter = newPairWriter(api, pairHooks{onLimitReached: c.recordPairLimit, beforeRemove: c.removalDetector.noteOwnRemoval, afterWrite: c.notePairsWritten})
+	c.pairWriter = newPairWriter(api, pairHooks{onLimitReached: c.warnPairLimitReached, beforeRemove: c.removalDetector.noteOwnRemoval, afterWrite: c.notePairsWritten})
 	c.routerWriter = newRouterWriter(api, c.ledger, routerHooks{
-		plannedRoutes: c.plannedRoutes,
-		nodeDemands: func(present map[routeKey]bool, add []routeKey) nodeDemands {
-			return c.lastObservation.Load().nodeDemands(present, add)
+		missingRoutes: c.missingRoutes,
+		competingNodes: func(present map[routeKey]bool, add []routeKey) competingNodes {
+			return c.lastObservation.Load().competingNodes(present, add)
 		},
 		refreshSubnets: c.refreshRouterSubnets,
-		onLimitReached: c.recordRouteLimit,
+		onLimitReached: c.warnRouteLimitReached,
 		countRoutes:    c.countRoutes,
 		beforeRemove:   c.removalDetector.noteOwnRemoval,
 		afterWrite: func(ctx context.Context, routerID string, added []routeKey) {
@@ -145,9 +145,9 @@ func New(api Cloud, nodes func() []*v1.Node, ledger Ledger, events telemetry.Rec
 // of them changes. This package computes the next hop from the ports instead, and lists a route with an outdated next hop
 // as a leftover.
 func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider.Route, error) {
-	c.firstListedOnce.Do(func() { close(c.firstListed) })
+	c.listRoutesCalledOnce.Do(func() { close(c.listRoutesCalled) })
 	reread := freshRouter
-	if last := c.lastObservation.Load(); last != nil && last.inSync() && c.routerWriter.cachedWithin(routerCacheTTL) {
+	if last := c.lastObservation.Load(); last != nil && last.inSync() && c.routerWriter.cacheIsYoungerThan(routerCacheTTL) {
 		reread = allowCached
 	}
 	obs, err := c.observe(ctx, reread)
@@ -155,16 +155,16 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 		obs, err = c.observe(ctx, freshRouter) // read the router, because writes must be based on its current state
 	}
 	if err != nil {
-		c.recordBlocked(err)
+		c.warnRoutesBlocked(err)
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
 	if obs == nil {
 		return nil, nil
 	}
-	c.recordForeignRoutes(obs)
-	c.recordWarnings(obs)
-	c.noteRouter(ctx, obs)
-	c.recordClusterPairsOff(obs)
+	c.warnAboutForeignRoutes(obs)
+	c.warnAboutRoutesInDoubt(obs)
+	c.storeRouterInLedger(ctx, obs)
+	c.warnIfClusterPairsOff(obs)
 	if len(obs.clusterPairs.unused)+len(obs.clusterPairs.obsolete) > 0 {
 		c.triggerReconcile()
 	}
@@ -223,11 +223,11 @@ var errForeignNode = errors.New("the node is not on a server of this project")
 // desiredRoute returns the desired route for a node's pod CIDR, and the observation that it is from. It observes again if
 // the last observation lacks the pod CIDR, or has a problem for a node that has changed since.
 func (c *Controller) desiredRoute(ctx context.Context, key nodeCIDR) (*observation, DesiredRoute, error) {
-	hasNode := func(obs *observation) bool { return obs.hasPodCIDR(key) && !c.problemOutdated(obs, key) }
+	hasNode := func(obs *observation) bool { return obs.hasPodCIDR(key) && !c.problemMayBeOutdated(obs, key) }
 	obs := c.lastObservation.Load()
 	if obs == nil || !hasNode(obs) {
 		var err error
-		if obs, err = c.observeUnless(ctx, allowCached, hasNode); err != nil {
+		if obs, err = c.observeUnlessSufficient(ctx, allowCached, hasNode); err != nil {
 			return nil, DesiredRoute{}, fmt.Errorf("create route %s of node %s: %w", key.cidr, key.node, err)
 		}
 	}
@@ -247,9 +247,9 @@ func (c *Controller) desiredRoute(ctx context.Context, key nodeCIDR) (*observati
 	return obs, obs.desired.Wants[i], nil
 }
 
-// problemOutdated reports whether the observation gives the pod CIDR no route, but the node has changed since, so that a
-// new observation might give it one.
-func (c *Controller) problemOutdated(obs *observation, key nodeCIDR) bool {
+// problemMayBeOutdated reports whether the observation gives the pod CIDR no route, but the node has changed since, so
+// that a new observation might give it one.
+func (c *Controller) problemMayBeOutdated(obs *observation, key nodeCIDR) bool {
 	if obs.problems[key] == nil && !obs.desired.Foreign[key.node] {
 		return false
 	}
@@ -283,7 +283,7 @@ func (c *Controller) findLeftoversOf(ctx context.Context, route *cloudprovider.R
 	}
 	obs := c.lastObservation.Load()
 	if obs == nil || !upToDate(obs) {
-		if obs, err = c.observeUnless(ctx, allowCached, upToDate); err != nil || obs == nil {
+		if obs, err = c.observeUnlessSufficient(ctx, allowCached, upToDate); err != nil || obs == nil {
 			return nil, err
 		}
 	}

@@ -275,7 +275,7 @@ func TestRoutes_NonCanonicalCIDR(t *testing.T) {
 		want := []simulator.RouteState{
 			route("10.244.0.0/24", w.addressOf(node.Name, false)), route("fd00:244:0:1::/64", w.addressOf(node.Name, true)),
 		}
-		if diff := cmp.Diff(want, sortRoutes(w.cloud.Router(w.cloud.RouterID).Routes)); diff != "" {
+		if diff := cmp.Diff(want, sortRoutesByNodePriority(w.cloud.Router(w.cloud.RouterID).Routes)); diff != "" {
 			t.Errorf("routes (-want +got):\n%s", diff)
 		}
 	})
@@ -314,7 +314,7 @@ func TestRoutes_NodeWithoutPorts(t *testing.T) {
 		for _, i := range []int{0, 2, 3} {
 			want = append(want, route(w.podCIDRs(i)[0], w.addressOf(nodeName(i), false)))
 		}
-		if diff := cmp.Diff(sortRoutes(want), sortRoutes(w.cloud.Router(w.cloud.RouterID).Routes)); diff != "" {
+		if diff := cmp.Diff(sortRoutesByNodePriority(want), sortRoutesByNodePriority(w.cloud.Router(w.cloud.RouterID).Routes)); diff != "" {
 			t.Errorf("routes of the router (-want +got):\n%s", diff)
 		}
 	})

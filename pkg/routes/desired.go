@@ -66,8 +66,8 @@ type Desired struct {
 	// warnings and pools are set by keepWorkingRoutes.
 	warnings []Warning
 	pools    map[podcidr.Pool]bool
-	// conflicts and foreignRoutes are set by withholdConflicting. foreignRoutes are the foreign routes that concern a
-	// node's pod CIDR, and whose next hops must therefore be looked up. The value is true if the router still has the
+	// conflicts and foreignRoutes are set by withholdConflictingRoutes. foreignRoutes are the foreign routes that concern
+	// a node's pod CIDR, and whose next hops must therefore be looked up. The value is true if the router still has the
 	// route.
 	conflicts     []conflict
 	foreignRoutes map[routeKey]bool
@@ -127,7 +127,7 @@ func (d *Desired) addNode(node *v1.Node, region string, ports *portIndex, attach
 	case early:
 		d.unidentified[node.Name] = true
 	case !hasServerProviderID(node, region):
-		d.addForeign(node)
+		d.addForeignNode(node)
 		return
 	default:
 		d.withoutPorts[node.Name] = true
@@ -162,9 +162,9 @@ func (d *Desired) addMismatchedNode(node *v1.Node) {
 	d.mismatchedNodes[node.Name+" "+nodeFingerprint(node)] = true
 }
 
-// addForeign records a foreign node, and marks its pod CIDRs as unroutable so that their routes are kept. The node also
-// counts as mismatched, because it may only look foreign while its port is newer than the port list.
-func (d *Desired) addForeign(node *v1.Node) {
+// addForeignNode records a foreign node, and marks its pod CIDRs as unroutable so that their routes are kept. The node
+// also counts as mismatched, because it may only look foreign while its port is newer than the port list.
+func (d *Desired) addForeignNode(node *v1.Node) {
 	for _, cidr := range node.Spec.PodCIDRs {
 		d.Foreign[node.Name] = true
 		d.addMismatchedNode(node)
@@ -240,7 +240,7 @@ func checkNoAddressesInUse(prefix netip.Prefix, ports *portIndex, attached route
 		return fmt.Errorf("it overlaps %s of the router's external network, which a route would make "+
 			"unreachable; use a cluster CIDR outside that network, or %s", external, registerAgain)
 	}
-	if what := attached.findUserOf(prefix, ports); what != "" {
+	if what := attached.findSubnetOrPortIn(prefix, ports); what != "" {
 		return fmt.Errorf("%s of the router's network has addresses in it, which a route would make unreachable; "+
 			"remove it, or %s", what, registerAgain)
 	}

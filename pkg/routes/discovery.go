@@ -16,9 +16,9 @@ import (
 	"underlay/internal/step"
 )
 
-// routerSubnetRefreshGap is the minimum time between two early reads of the router's subnets, such as those that a next
-// hop outside the known subnets triggers.
-const routerSubnetRefreshGap = 30 * time.Second
+// minSubnetRefreshInterval is the minimum time between two early reads of the router's subnets, such as those that a
+// next hop outside the known subnets triggers.
+const minSubnetRefreshInterval = 30 * time.Second
 
 // routerSubnetCacheTTL is how long the router's subnets are cached. The cache expires because a newly attached subnet may
 // overlap a pod CIDR.
@@ -41,7 +41,7 @@ func newRouterSubnetCache(api RouterAPI) *routerSubnetCache {
 
 // read returns the router's subnets, from the cache if that is younger than routerSubnetCacheTTL, and otherwise with at
 // most two API calls. A caller that suspects a change passes a shorter maxAge, which is honored at most once per
-// routerSubnetRefreshGap. fresh is true if the subnets were read from the API.
+// minSubnetRefreshInterval. fresh is true if the subnets were read from the API.
 func (c *routerSubnetCache) read(ctx context.Context, routerID string, maxAge time.Duration) (attached routerSubnets, fresh bool, err error) {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *routerSubnetCache) read(ctx context.Context, routerID string, maxAge ti
 	}
 	defer unlock()
 	if c.routerID == routerID {
-		again := maxAge < routerSubnetCacheTTL && time.Since(c.readAt) >= maxAge && time.Since(c.lastForcedRefresh) >= routerSubnetRefreshGap
+		again := maxAge < routerSubnetCacheTTL && time.Since(c.readAt) >= maxAge && time.Since(c.lastForcedRefresh) >= minSubnetRefreshInterval
 		if !again && time.Since(c.readAt) < routerSubnetCacheTTL {
 			return c.attached, false, nil
 		}

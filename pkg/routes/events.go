@@ -85,9 +85,9 @@ func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
 		"Pod routes are added to router %s, which is attached to the nodes' subnets", c.discoveredRouterID))
 }
 
-// noteRouter records which router carries the routes, across restarts, and emits an event if it has changed: the routes
-// on the previous router are left in place.
-func (c *Controller) noteRouter(ctx context.Context, obs *observation) {
+// storeRouterInLedger records which router carries the routes, across restarts, and emits an event if it has changed:
+// the routes on the previous router are left in place.
+func (c *Controller) storeRouterInLedger(ctx context.Context, obs *observation) {
 	id := obs.actual.Router.ID
 	if c.pairsOnly || len(obs.nodes) == 0 || c.recordedRouterID.Load() == id {
 		return
@@ -105,9 +105,9 @@ func (c *Controller) noteRouter(ctx context.Context, obs *observation) {
 	}
 }
 
-// recordBlocked records events with the reason why routes cannot be listed, because the framework only logs it. It
+// warnRoutesBlocked records events with the reason why routes cannot be listed, because the framework only logs it. It
 // ignores errors that may be temporary.
-func (c *Controller) recordBlocked(err error) {
+func (c *Controller) warnRoutesBlocked(err error) {
 	lasting := []error{cloud.ErrNotFound, cloud.ErrDenied, cloud.ErrInvalid, cloud.ErrUnsupported}
 	class := slices.IndexFunc(lasting, func(class error) bool { return errors.Is(err, class) })
 	nodes := slices.DeleteFunc(slices.Clone(c.nodes()), func(node *v1.Node) bool {
@@ -128,8 +128,8 @@ func (c *Controller) recordBlocked(err error) {
 	}
 }
 
-// recordRouteLimit records an event on each node whose route is beyond the router's limit.
-func (c *Controller) recordRouteLimit(_ context.Context, err *LimitError, refused []routeKey) {
+// warnRouteLimitReached records an event on each node whose route is beyond the router's limit.
+func (c *Controller) warnRouteLimitReached(_ context.Context, err *LimitError, refused []routeKey) {
 	obs := c.lastObservation.Load()
 	if obs == nil {
 		return
@@ -143,22 +143,22 @@ func (c *Controller) recordRouteLimit(_ context.Context, err *LimitError, refuse
 	}
 }
 
-func (c *Controller) recordPairLimit(_ context.Context, node string, port Port, err error) {
+func (c *Controller) warnPairLimitReached(_ context.Context, node string, port Port, err error) {
 	if obs := c.lastObservation.Load(); obs != nil {
 		c.recordEvent(obs.nodes[node], eventPairLimit, fmt.Sprint(port.ID, len(port.AddressPairs)), fmt.Sprintf(
 			"Port %s has %s and no room for the node's pod CIDRs: %v", port.ID, step.Count(len(port.AddressPairs), "address pair"), err))
 	}
 }
 
-func (c *Controller) recordWarnings(obs *observation) {
+func (c *Controller) warnAboutRoutesInDoubt(obs *observation) {
 	for _, w := range obs.desired.warnings {
 		c.recordEvent(obs.nodes[w.Node], eventRouteInDoubt, w.CIDR, w.String())
 	}
 }
 
-// recordForeignRoutes records an event on each node whose pod CIDR a foreign route competes for. It records nothing while
-// nodes are being initialized, because a port that seems to belong to no node may belong to one of them.
-func (c *Controller) recordForeignRoutes(obs *observation) {
+// warnAboutForeignRoutes records an event on each node whose pod CIDR a foreign route competes for. It records nothing
+// while nodes are being initialized, because a port that seems to belong to no node may belong to one of them.
+func (c *Controller) warnAboutForeignRoutes(obs *observation) {
 	if len(obs.desired.unidentified) > 0 && c.initializingNodes.anyPending(c.nodes) {
 		return
 	}
@@ -179,9 +179,9 @@ func (c *Controller) recordForeignRoutes(obs *observation) {
 	}
 }
 
-// plannedRoutes returns the routes that the last observation found missing, except those whose next hops are not certain
-// yet.
-func (c *Controller) plannedRoutes() []routeKey {
+// missingRoutes returns the routes that the last observation found missing, except those whose next hops are not
+// certain yet.
+func (c *Controller) missingRoutes() []routeKey {
 	obs := c.lastObservation.Load()
 	if obs == nil {
 		return nil

@@ -77,8 +77,8 @@ func (obs *observation) maySetCondition(node *v1.Node) bool {
 	})
 }
 
-// logForeign logs the nodes that are foreign in obs, but were not in the previous observation.
-func logForeign(ctx context.Context, before, obs *observation) {
+// logForeignNodes logs the nodes that are foreign in obs, but were not in the previous observation.
+func logForeignNodes(ctx context.Context, before, obs *observation) {
 	for name := range obs.desired.Foreign {
 		if before == nil || !before.desired.Foreign[name] {
 			klog.FromContext(ctx).Info("Leaving the pod routes of a node alone: it is not on a server of this project", "node", name)

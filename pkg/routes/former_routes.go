@@ -21,7 +21,7 @@ const formerRoutesRetryDelay = 5 * time.Minute
 // after every start, because only the ledger shows whether there may be such routes, and it retries until it succeeds.
 func (c *Controller) removeFormerRoutes(ctx context.Context) {
 	select {
-	case <-c.firstListed: // the informer has all nodes
+	case <-c.listRoutesCalled: // the informer has all nodes
 	case <-ctx.Done():
 		return
 	}
@@ -42,7 +42,7 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	if err != nil || len(written.routes) == 0 {
 		return err
 	}
-	ids, err := c.formerRouters(ctx)
+	ids, err := c.routersToCleanUp(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,9 +57,9 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	return cloud.Join(errs...)
 }
 
-// formerRouters returns the routers that may have routes of this cluster: the configured one, else those on the nodes'
-// subnets.
-func (c *Controller) formerRouters(ctx context.Context) ([]string, error) {
+// routersToCleanUp returns the routers that may have routes of this cluster: the configured one, else those on the
+// nodes' subnets.
+func (c *Controller) routersToCleanUp(ctx context.Context) ([]string, error) {
 	features, err := c.routerAPI.Features(ctx)
 	if err != nil || !features.Routes {
 		return nil, err

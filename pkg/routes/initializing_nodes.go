@@ -29,7 +29,7 @@ func (n *initializingNodes) anyPending(nodes func() []*v1.Node) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
-	if n.found && now.Sub(n.checked) < initializePoll/2 {
+	if n.found && now.Sub(n.checked) < initializationPollInterval/2 {
 		return true
 	}
 	seen := map[types.UID]time.Time{}

@@ -89,7 +89,7 @@ func (m *model) desired() Desired {
 	actual := m.actual()
 	desired := buildDesired(m.nodes, m.cluster, "", actual.ports, actual.attached)
 	desired.keepWorkingRoutes(&actual)
-	desired.withholdConflicting(&actual)
+	desired.withholdConflictingRoutes(&actual)
 	return desired
 }
 

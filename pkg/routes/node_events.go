@@ -24,8 +24,8 @@ const (
 	debouncePerNode = 200 * time.Microsecond
 	// nodeQuietTime is how long no node must have changed before a group of joining nodes is reconciled.
 	nodeQuietTime = 300 * time.Millisecond
-	// nodeGatherLimit bounds how long a group of joining nodes waits for further nodes.
-	nodeGatherLimit = 4500 * time.Millisecond
+	// maxWaitForMoreNodes bounds how long a group of joining nodes waits for further nodes.
+	maxWaitForMoreNodes = 4500 * time.Millisecond
 )
 
 // NodeHandler returns the informer handler that triggers a reconcile when a node is deleted, or when a node that needs
@@ -80,7 +80,7 @@ func signal(pending chan<- struct{}) {
 // the informer has all nodes: before that, the routes of nodes that are not cached yet would look left over.
 func (c *Controller) watchNodes(ctx context.Context) {
 	select {
-	case <-c.firstListed:
+	case <-c.listRoutesCalled:
 	case <-ctx.Done():
 		return
 	}
@@ -93,7 +93,7 @@ func (c *Controller) watchNodes(ctx context.Context) {
 		if poll.Sleep(ctx, max(nodeDebounce, time.Duration(len(c.nodes()))*debouncePerNode)) != nil {
 			return
 		}
-		c.takeTrigger()
+		c.takeReconcileTrigger()
 		// The first node does not wait for others. Those that follow it closely share one write.
 		for c.reconcileNodes(ctx) && c.awaitNodeChanges(ctx) {
 		}
@@ -103,11 +103,11 @@ func (c *Controller) watchNodes(ctx context.Context) {
 // awaitNodeChanges waits until nodes have stopped changing, and reports whether any has changed. It returns false when ctx
 // ends.
 func (c *Controller) awaitNodeChanges(ctx context.Context) (changed bool) {
-	for range int(nodeGatherLimit / nodeQuietTime) {
+	for range int(maxWaitForMoreNodes / nodeQuietTime) {
 		if poll.Sleep(ctx, nodeQuietTime) != nil {
 			return false
 		}
-		if !c.takeTrigger() {
+		if !c.takeReconcileTrigger() {
 			break
 		}
 		changed = true
@@ -115,8 +115,8 @@ func (c *Controller) awaitNodeChanges(ctx context.Context) (changed bool) {
 	return changed
 }
 
-// takeTrigger reports whether a trigger was pending.
-func (c *Controller) takeTrigger() bool {
+// takeReconcileTrigger reports whether a trigger was pending.
+func (c *Controller) takeReconcileTrigger() bool {
 	select {
 	case <-c.reconcileDue:
 		return true

@@ -114,18 +114,18 @@ func (obs *observation) portListUnusable() bool {
 	if obs.actual.PairsOnly {
 		return obs.desired.nodesWithPorts == 0 && len(obs.nodes) > 0 && len(obs.actual.Written) > 0
 	}
-	return obs.desired.nodesWithPorts == 0 && obs.assessment.unroutableKept > 0
+	return obs.desired.nodesWithPorts == 0 && obs.assessment.keptUnroutableRoutes > 0
 }
 
 // observe reads the actual state and compares it with the desired one. It returns nil if there is no router yet, because
 // none is configured and there is no node by which to discover it.
 func (c *Controller) observe(ctx context.Context, reread freshness) (*observation, error) {
-	return c.observeUnless(ctx, reread, func(*observation) bool { return false })
+	return c.observeUnlessSufficient(ctx, reread, func(*observation) bool { return false })
 }
 
-// observeUnless observes, unless the last observation is sufficient for the caller. It checks that after taking the lock,
-// so that callers that have waited for the same observation share it.
-func (c *Controller) observeUnless(ctx context.Context, reread freshness, sufficient func(*observation) bool) (*observation, error) {
+// observeUnlessSufficient observes, unless the last observation is sufficient for the caller. It checks that after
+// taking the lock, so that callers that have waited for the same observation share it.
+func (c *Controller) observeUnlessSufficient(ctx context.Context, reread freshness, sufficient func(*observation) bool) (*observation, error) {
 	unlock, err := c.observeMu.Lock(ctx)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (c *Controller) observeUnless(ctx context.Context, reread freshness, suffic
 	obs.noteAvailableNodes(c.lastObservation.Load())
 	obs.serverDeleted = c.findDeletedServers(ctx, obs)
 	c.conflicts = c.conflicts.next(obs.desired.conflicts)
-	logForeign(ctx, c.lastObservation.Swap(obs), obs)
+	logForeignNodes(ctx, c.lastObservation.Swap(obs), obs)
 	signal(c.messagesDue)
 	signal(c.tagDue)
 	c.removalDetector.observe(obs)
@@ -224,7 +224,7 @@ func (s *snapshot) toObservation(clusterCIDRs []netip.Prefix) *observation {
 		atomicRoutes: s.features.AtomicRoutes,
 	}
 	desired.keepWorkingRoutes(&actual)
-	desired.withholdConflicting(&actual)
+	desired.withholdConflictingRoutes(&actual)
 	obs := newObservation(s.nodes, desired, actual)
 	obs.routerFresh = s.routerFresh
 	return obs
@@ -329,7 +329,7 @@ func (c *Controller) refresh(ctx context.Context, s *snapshot) (*observation, er
 // refreshPorts lists the ports again if a node does not match the cached list, and before address pairs are removed from
 // ports that may have been deleted with their servers. It does so at most once for a snapshot.
 func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
-	if s.portsFresh || !c.needsNewPorts(obs) {
+	if s.portsFresh || !c.needsFreshPortList(obs) {
 		return false, nil
 	}
 	var wg sync.WaitGroup
@@ -375,9 +375,9 @@ func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, obs *obser
 	return refreshed, err
 }
 
-// needsNewPorts reports whether the port list has to be read again because of a new mismatch. A mismatch that remained
-// after the last observation causes no further read, and waits until repairPairs lists the ports.
-func (c *Controller) needsNewPorts(obs *observation) bool {
+// needsFreshPortList reports whether the port list has to be read again because of a new mismatch. A mismatch that
+// remained after the last observation causes no further read, and waits until repairPairs lists the ports.
+func (c *Controller) needsFreshPortList(obs *observation) bool {
 	for key := range obs.portMismatches() {
 		if !c.knownMismatches[key] {
 			return true

@@ -23,13 +23,13 @@ const (
 // the condition messages of waiting nodes and tags the router. It then waits for the writes in flight.
 func (c *Controller) Run(ctx context.Context) {
 	var all sync.WaitGroup
-	all.Go(func() { c.watchPairs(ctx) })
+	all.Go(func() { c.repairPairsPeriodically(ctx) })
 	all.Go(func() { c.watchNodes(ctx) })
 	if c.gate != nil && !c.allowClusterCIDRs {
-		all.Go(func() { c.watchMessages(ctx) })
+		all.Go(func() { c.keepConditionMessagesCurrent(ctx) })
 	}
 	if c.tagger != nil {
-		all.Go(func() { c.watchTag(ctx, c.tagger) })
+		all.Go(func() { c.keepRouterTagged(ctx, c.tagger) })
 	}
 	if c.pairsOnly {
 		all.Go(func() { c.removeFormerRoutes(ctx) })
@@ -38,9 +38,9 @@ func (c *Controller) Run(ctx context.Context) {
 	c.drain(ctx)
 }
 
-// watchPairs calls repairPairs once a minute. The framework checks only routes, but a port that has lost its address pair
-// drops the pod traffic too.
-func (c *Controller) watchPairs(ctx context.Context) {
+// repairPairsPeriodically calls repairPairs once a minute. The framework checks only routes, but a port that has lost
+// its address pair drops the pod traffic too.
+func (c *Controller) repairPairsPeriodically(ctx context.Context) {
 	for poll.Sleep(ctx, pairCheckPeriod) == nil {
 		c.repairPairs(ctx)
 	}

@@ -26,8 +26,8 @@ func (c *Controller) updatePortScope(ctx context.Context, s *snapshot) (err erro
 	return err
 }
 
-// portScope returns the ports that ownerOf and findUserOf need to see: the ports of next hops, and all ports on each
-// subnet of the router that contains a pod CIDR. It also includes the ports that the ledger names.
+// portScope returns the ports that ownerOf and findSubnetOrPortIn need to see: the ports of next hops, and all ports on
+// each subnet of the router that contains a pod CIDR. It also includes the ports that the ledger names.
 func (s *snapshot) portScope(clusterCIDRs []netip.Prefix) neutron.Scope {
 	var scope neutron.Scope
 	podCIDRs := map[netip.Prefix]bool{}

@@ -78,11 +78,11 @@ func (s routerSubnets) reachesNextHop(hop netip.Addr) bool {
 	return false
 }
 
-// findUserOf returns "subnet ID" or "port ID" for a subnet of the router, or a port on one, whose addresses lie in the
-// prefix. It returns "" if there is none. Neutron would accept a route for such a prefix, and the route would make those
-// addresses unreachable (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod CIDR may be an unused part
-// of a larger subnet, because its route is more specific than the subnet's, and both work.
-func (s routerSubnets) findUserOf(prefix netip.Prefix, ports *portIndex) string {
+// findSubnetOrPortIn returns "subnet ID" or "port ID" for a subnet of the router, or a port on one, whose addresses lie
+// in the prefix. It returns "" if there is none. Neutron would accept a route for such a prefix, and the route would
+// make those addresses unreachable (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod CIDR may be an
+// unused part of a larger subnet, because its route is more specific than the subnet's, and both work.
+func (s routerSubnets) findSubnetOrPortIn(prefix netip.Prefix, ports *portIndex) string {
 	found, within := "", false
 	for id, subnet := range s.subnets {
 		switch {
@@ -96,11 +96,11 @@ func (s routerSubnets) findUserOf(prefix netip.Prefix, ports *portIndex) string 
 	if found != "" || !within {
 		return found
 	}
-	return s.portWithin(prefix, ports)
+	return s.findPortIn(prefix, ports)
 }
 
-// portWithin finds a port with an address in the prefix, on a subnet of the router.
-func (s routerSubnets) portWithin(prefix netip.Prefix, ports *portIndex) string {
+// findPortIn finds a port with an address in the prefix, on a subnet of the router.
+func (s routerSubnets) findPortIn(prefix netip.Prefix, ports *portIndex) string {
 	found := ""
 	for addr, there := range ports.byAddress {
 		if !prefix.Contains(addr) {

@@ -56,7 +56,7 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 		pairsRepaired.Inc()
 	}
 	if len(wider) > 0 {
-		c.recordWiderPairsRemoved(ctx, node, before.ID, wider, written.ensure)
+		c.warnWiderPairsRemoved(ctx, node, before.ID, wider, written.ensure)
 	}
 	if len(restored) == 0 {
 		return
@@ -68,9 +68,9 @@ func (c *Controller) notePairsWritten(ctx context.Context, before Port, written 
 			"or Cluster API without the cluster CIDR in allowedAddressPairs", strings.Join(restored, " and "), before.ID))
 }
 
-// recordWiderPairsRemoved warns that another client removed wide address pairs that Underlay had not written, and that
+// warnWiderPairsRemoved warns that another client removed wide address pairs that Underlay had not written, and that
 // Underlay added only the narrower pod CIDRs in their place.
-func (c *Controller) recordWiderPairsRemoved(ctx context.Context, node *v1.Node, portID string, removed, added []netip.Prefix) {
+func (c *Controller) warnWiderPairsRemoved(ctx context.Context, node *v1.Node, portID string, removed, added []netip.Prefix) {
 	message := fmt.Sprintf("Another client removed %s from the allowed address pairs of port %s, and Underlay added only %s. "+
 		"If the network plugin gives pods other addresses, they are still unreachable. In that case, run: %s",
 		joinPrefixes(removed), portID, joinPrefixes(added), advice.AllowAddresses(portID, removed...))

@@ -43,13 +43,13 @@ type routerBatch struct {
 	nextHopsChecked bool
 }
 
-// addPlanned extends a batch that adds routes with all other routes that are known to be missing, up to maxBatchRoutes.
-// That saves the writes that their own requests would cause.
-func (r *routerBatch) addPlanned(present map[routeKey]bool) {
+// includeOtherMissingRoutes extends a batch that adds routes with all other routes that are known to be missing, up to
+// maxBatchRoutes. That saves the writes that their own requests would cause.
+func (r *routerBatch) includeOtherMissingRoutes(present map[routeKey]bool) {
 	if len(r.add) == 0 {
 		return
 	}
-	for _, key := range r.writer.hooks.plannedRoutes() {
+	for _, key := range r.writer.hooks.missingRoutes() {
 		if _, requested := r.intents[key]; !requested && !present[key] && len(r.add) < maxBatchRoutes {
 			r.intents[key] = desiredPresent
 			r.add = append(r.add, key)
@@ -57,8 +57,8 @@ func (r *routerBatch) addPlanned(present map[routeKey]bool) {
 	}
 }
 
-// skipBackedOff drops routes that are still in backoff.
-func (r *routerBatch) skipBackedOff() {
+// skipRoutesInBackoff drops routes that are still in backoff.
+func (r *routerBatch) skipRoutesInBackoff() {
 	r.add = slices.DeleteFunc(r.add, func(key routeKey) bool {
 		err := r.writer.backoff.Active(key)
 		if err != nil {
@@ -71,12 +71,12 @@ func (r *routerBatch) skipBackedOff() {
 
 // limitToCapacity drops the routes that exceed the router's known limit, after evicting routes where that completes a
 // node of higher priority. It records no event, because one was recorded when the limit was reached.
-func (r *routerBatch) limitToCapacity(router Router, demands nodeDemands) {
+func (r *routerBatch) limitToCapacity(router Router, competitors competingNodes) {
 	free, cause := r.writer.limit.freeCapacity(len(router.Routes) - len(r.remove))
 	if free >= len(r.add) {
 		return
 	}
-	evicted := demands.routesToEvict(free)
+	evicted := competitors.routesToEvict(free)
 	r.remove = append(r.remove, evicted...)
 	free = min(free+len(evicted), len(r.add))
 	r.fail(r.add[free:], r.writer.limitError(len(r.add)-free, cause))
@@ -142,7 +142,7 @@ func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 		}
 		if err == nil {
 			klog.FromContext(ctx).Info("Applied", "step", s.String())
-			r.writer.recordAccepted(add)
+			r.writer.noteRoutesAccepted(add)
 			r.added = append(r.added, add...)
 			return nil
 		}
@@ -212,9 +212,9 @@ func (w *routerWriter) call(ctx context.Context, s step.Step) (Router, error) {
 	}
 }
 
-// recordAccepted resets the backoff of the added routes, and clears the known limit if the router now has more routes
-// than that.
-func (w *routerWriter) recordAccepted(added []routeKey) {
+// noteRoutesAccepted resets the backoff of the added routes, and clears the known limit if the router now has more
+// routes than that.
+func (w *routerWriter) noteRoutesAccepted(added []routeKey) {
 	for _, key := range added {
 		w.backoff.Reset(key)
 	}

@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	// tagRetryFirst and tagRetryLimit bound the pause after a failed attempt to tag the router.
-	tagRetryFirst = 10 * time.Second
-	tagRetryLimit = 10 * time.Minute
-	// maxOtherTags is how many tags of other clusters a router may have before those of deleted clusters are removed.
-	// Neutron allows 50 tags, which the router's owner needs too.
-	maxOtherTags = 10
+	// initialTagRetryDelay and maxTagRetryDelay bound the pause after a failed attempt to tag the router.
+	initialTagRetryDelay = 10 * time.Second
+	maxTagRetryDelay     = 10 * time.Minute
+	// maxTagsOfOtherClusters is how many tags of other clusters a router may have before those of deleted clusters are
+	// removed. Neutron allows 50 tags, which the router's owner needs too.
+	maxTagsOfOtherClusters = 10
 )
 
 // tagAPI is an optional part of Cloud. Without it, the router is not tagged.
@@ -47,9 +47,9 @@ type routerTagger struct {
 	routerID, server string
 }
 
-// watchTag checks the tag whenever the routes were observed or written, until ctx ends or the tag is refused. Routes
-// do not depend on the tag, so only the first failure is logged.
-func (c *Controller) watchTag(ctx context.Context, tagger *routerTagger) {
+// keepRouterTagged checks the tag whenever the routes were observed or written, until ctx ends or the tag is refused.
+// Routes do not depend on the tag, so only the first failure is logged.
+func (c *Controller) keepRouterTagged(ctx context.Context, tagger *routerTagger) {
 	failures := 0
 	for {
 		select {
@@ -67,7 +67,7 @@ func (c *Controller) watchTag(ctx context.Context, tagger *routerTagger) {
 			klog.FromContext(ctx).Info("Cannot tag the router with the cluster ID. Routes are not affected, but underlay cleanup may need --router "+
 				"while the servers exist. To add the tag, fix the cause and restart the controller manager", "reason", err)
 		}
-		if refused || poll.Sleep(ctx, backoff.Delay(tagRetryFirst, tagRetryLimit, failures)) != nil {
+		if refused || poll.Sleep(ctx, backoff.Delay(initialTagRetryDelay, maxTagRetryDelay, failures)) != nil {
 			return
 		}
 		failures++
@@ -90,7 +90,7 @@ func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 	if err != nil {
 		return nil //nolint:nilerr // the next observation reports it
 	}
-	nodes, newest := obs.nodeServers(router)
+	nodes, newest := obs.nodesByServerID(router)
 	if current := t.routerID == router.ID && nodes[t.server] != nil; current || newest == "" {
 		return nil
 	}
@@ -139,12 +139,12 @@ func (t *routerTagger) write(ctx context.Context, router Router, desired owner.R
 	return nil
 }
 
-// prune removes the tags of other clusters that name a deleted server, if there are more than maxOtherTags tags of other
-// clusters. Such a tag no longer identifies any route. Errors are ignored, because the next cluster that tags the router
-// tries again.
+// prune removes the tags of other clusters that name a deleted server, if there are more than maxTagsOfOtherClusters
+// tags of other clusters. Such a tag no longer identifies any route. Errors are ignored, because the next cluster that
+// tags the router tries again.
 func (t *routerTagger) prune(ctx context.Context, router Router) {
 	others := lists.Filter(owner.RouterTags(router.Tags), func(tag owner.RouterTag) bool { return tag.Cluster != t.cachedClusterID })
-	if len(others) <= maxOtherTags {
+	if len(others) <= maxTagsOfOtherClusters {
 		return
 	}
 	for _, tag := range others {
@@ -154,10 +154,10 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 	}
 }
 
-// nodeServers returns the nodes that need routes, by the IDs of their servers. newest is the server of the newest node
-// that has a route on the router, or "". The tag names that server because a rolling replacement of the nodes removes it
-// last.
-func (obs *observation) nodeServers(router Router) (nodes map[string]*v1.Node, newest string) {
+// nodesByServerID returns the nodes that need routes, by the IDs of their servers. newest is the server of the newest
+// node that has a route on the router, or "". The tag names that server because a rolling replacement of the nodes
+// removes it last.
+func (obs *observation) nodesByServerID(router Router) (nodes map[string]*v1.Node, newest string) {
 	nodes = make(map[string]*v1.Node, len(obs.nodes))
 	present := routeKeysOf(router)
 	for _, route := range obs.desired.Wants {

@@ -43,12 +43,12 @@ type routerWriter struct {
 	queue  *batch.Group[routerChange]
 	hooks  routerHooks
 
-	mu          sync.Mutex
-	id          string
-	router      Router // as last seen
-	updatedAt   time.Time
-	cacheValid  bool // true if router has been read since id was set
-	writeEvents int  // counts the starts and ends of writes, to detect a read that overlaps one
+	mu                 sync.Mutex
+	id                 string
+	router             Router // as last seen
+	updatedAt          time.Time
+	cacheValid         bool // true if router has been read since id was set
+	writeStartsAndEnds int  // counts the starts and ends of writes, to detect a read that overlaps one
 
 	limit   routeLimit
 	backoff backoff.Keyed[routeKey]
@@ -56,11 +56,11 @@ type routerWriter struct {
 
 // routerHooks are the callbacks of routerWriter into the controller.
 type routerHooks struct {
-	// plannedRoutes returns the routes that the last observation found missing. The first batch adds them all, because
+	// missingRoutes returns the routes that the last observation found missing. The first batch adds them all, because
 	// other callers are about to request them.
-	plannedRoutes func() []routeKey
-	// nodeDemands returns the nodes that compete for the router's remaining capacity, by priority.
-	nodeDemands func(present map[routeKey]bool, add []routeKey) nodeDemands
+	missingRoutes func() []routeKey
+	// competingNodes returns the nodes that compete for the router's remaining capacity, by priority.
+	competingNodes func(present map[routeKey]bool, add []routeKey) competingNodes
 	// refreshSubnets reads the router's subnets again.
 	refreshSubnets func(ctx context.Context) (routerSubnets, error)
 	// onLimitReached is called with the routes that did not fit within the router's limit.
@@ -91,7 +91,7 @@ func (w *routerWriter) setRouter(id string) {
 // read reads the router with one API call, and updates the cache.
 func (w *routerWriter) read(ctx context.Context) (Router, error) {
 	w.mu.Lock()
-	id, writes := w.id, w.writeEvents
+	id, writes := w.id, w.writeStartsAndEnds
 	w.mu.Unlock()
 	router, err := w.api.Router(ctx, id)
 	w.mu.Lock()
@@ -102,15 +102,15 @@ func (w *routerWriter) read(ctx context.Context) (Router, error) {
 	if err != nil {
 		return Router{}, err
 	}
-	if w.cacheValid && w.writeEvents != writes && router.Revision < w.router.Revision {
+	if w.cacheValid && w.writeStartsAndEnds != writes && router.Revision < w.router.Revision {
 		return w.router, nil // a concurrent write has returned a newer revision
 	}
 	w.router, w.cacheValid, w.updatedAt = router, true, time.Now()
 	return router, nil
 }
 
-// cachedWithin reports whether the cached router is younger than age.
-func (w *routerWriter) cachedWithin(age time.Duration) bool {
+// cacheIsYoungerThan reports whether the cached router is younger than age.
+func (w *routerWriter) cacheIsYoungerThan(age time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.cacheValid && time.Since(w.updatedAt) < age
@@ -209,12 +209,12 @@ func (w *routerWriter) newBatch(ctx context.Context, changes []routerChange) (*r
 			r.add = append(r.add, key)
 		}
 	}
-	r.addPlanned(present)
+	r.includeOtherMissingRoutes(present)
 	requested := slices.Clone(r.add) // all go into the ledger: their address pairs may be written even if the routes are not
-	r.skipBackedOff()
-	demands := w.hooks.nodeDemands(present, r.add)
-	demands.sortRoutes(r.add)
-	r.limitToCapacity(router, demands)
+	r.skipRoutesInBackoff()
+	competitors := w.hooks.competingNodes(present, r.add)
+	competitors.sortRoutesByNodePriority(r.add)
+	r.limitToCapacity(router, competitors)
 	ledgerRemove = slices.DeleteFunc(ledgerRemove, func(key routeKey) bool { return present[key] || r.intents[key] == desiredPresent })
 	r.writeLedger(ctx, append(ledgerAdd, requested...), ledgerRemove)
 	return r, nil
@@ -223,12 +223,12 @@ func (w *routerWriter) newBatch(ctx context.Context, changes []routerChange) (*r
 // apply makes the API call of a step, and caches the router that it returns. Every write of routes goes through it.
 func (w *routerWriter) apply(ctx context.Context, s step.Step) error {
 	w.mu.Lock()
-	w.writeEvents++
+	w.writeStartsAndEnds++
 	w.mu.Unlock()
 	router, err := w.call(ctx, s)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.writeEvents++
+	w.writeStartsAndEnds++
 	if err == nil && router.ID == w.id {
 		w.router, w.cacheValid, w.updatedAt = router, true, time.Now()
 	}
