@@ -7,13 +7,14 @@ import (
 	"underlay/internal/neutron"
 )
 
-// CoveredBy reports whether one of the pairs, with the port's own MAC address,
-// allows every address of the prefix.
+// CoveredBy reports whether one of the allowed address pairs allows every address of the prefix. Only pairs with the
+// port's own MAC address count.
 func CoveredBy(pairs []AddressPair, prefix netip.Prefix) bool {
 	return neutron.PairsCover(pairs, prefix)
 }
 
-// narrowestPair returns the longest prefix among the pairs that cover the prefix.
+// narrowestPair returns the prefix of the most specific address pair that covers the given prefix. found is false if no
+// pair covers it.
 func narrowestPair(pairs []AddressPair, prefix netip.Prefix) (narrowest netip.Prefix, found bool) {
 	for i := range pairs {
 		if allowed, _ := pairs[i].Prefix(); CoveredBy(pairs[i:i+1], prefix) && allowed.Bits() > narrowest.Bits() {
@@ -23,14 +24,14 @@ func narrowestPair(pairs []AddressPair, prefix netip.Prefix) (narrowest netip.Pr
 	return narrowest, narrowest.IsValid()
 }
 
-// hasPair reports whether the pairs have exactly the prefix, with the port's own MAC address.
+// hasPair reports whether one of the address pairs is for exactly this prefix and uses the port's own MAC address.
 func hasPair(pairs []AddressPair, prefix netip.Prefix) bool {
 	return slices.ContainsFunc(pairs, func(p AddressPair) bool { return isPairFor(p, prefix) })
 }
 
-// mergePairs returns the pairs with the prefixes in ensure added, unless they are already allowed, and those in remove
-// dropped. A prefix that is in both is kept. All other pairs stay unchanged and in order, because a write replaces the
-// whole list and its entries may belong to other clients.
+// mergePairs returns a port's new list of address pairs. It adds each prefix in ensure that is not allowed yet, and
+// drops each prefix in remove. A prefix that is in both ensure and remove is kept. All other pairs stay unchanged and
+// in order, because a write replaces the whole list and its entries may belong to other clients.
 func mergePairs(pairs []AddressPair, ensure, remove []netip.Prefix) []AddressPair {
 	merged := make([]AddressPair, 0, len(pairs)+len(ensure))
 	for _, p := range pairs {
@@ -49,7 +50,7 @@ func mergePairs(pairs []AddressPair, ensure, remove []netip.Prefix) []AddressPai
 	return merged
 }
 
-// isPairFor reports whether the pair has exactly the prefix, with the port's own MAC address.
+// isPairFor reports whether the address pair is for exactly this prefix and uses the port's own MAC address.
 func isPairFor(p AddressPair, prefix netip.Prefix) bool {
 	own, ok := p.Prefix()
 	return ok && p.MACAddress == "" && own == prefix

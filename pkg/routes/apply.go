@@ -15,8 +15,9 @@ import (
 // createRoute writes the route of one pod CIDR and the address pairs of the node's port, if they are missing.
 // Concurrent callers share the writes.
 func (c *Controller) createRoute(ctx context.Context, obs *observation, desired DesiredRoute) error {
-	// Write the port and the router in parallel. If the ports came second, their writes would start one by one. If the
-	// router came second, the routes would reach its queue at different times and need several batches.
+	// Write the port and the router in parallel. If each caller wrote the router first, the port writes would start one
+	// by one. If each caller wrote its port first, the routes would reach the router's queue at different times and need
+	// several batches.
 	var wg sync.WaitGroup
 	var portErr error
 	if port := obs.actual.ports.byID[desired.PortID]; obs.actual.enforcesPairs(port) {
@@ -37,8 +38,8 @@ func (c *Controller) createRoute(ctx context.Context, obs *observation, desired 
 }
 
 // ensureAddressPairs writes the address pairs of a node's port. If neither the router nor the ledger has the route yet,
-// it writes the ledger first, because nothing else identifies the pair after the node is gone. The first caller records
-// the routes of all nodes with one save.
+// it first records the route in the ledger, because after the node is deleted only that entry shows that the pair
+// belongs to this cluster. The first caller records the routes of all nodes with one save.
 func (c *Controller) ensureAddressPairs(ctx context.Context, obs *observation, desired DesiredRoute) error {
 	if unwritten := obs.assessment.unwritten; unwritten[desired.key()] {
 		if err := c.ledger.ensure(ctx, desired.key(), unwritten); err != nil {

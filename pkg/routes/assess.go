@@ -7,19 +7,19 @@ import (
 	"slices"
 )
 
-// assessment is the difference between Desired and Actual. ListRoutes and the
-// plan both use it, so that they agree.
+// assessment is the difference between the desired and the actual state. ListRoutes and the function plan both use it,
+// so that a preview shows the changes that the controller would make.
 type assessment struct {
-	// states has one entry for each of Desired.Wants, in that order.
+	// states says for each desired route whether the route and its address pair exist. It has the order of Desired.Wants.
 	states []routeState
 	// leftovers are the routes and address pairs of this cluster that no node needs, sorted.
 	leftovers []leftover
 	// contested are the foreign routes whose destination is a node's pod CIDR, sorted.
 	contested []contestedRoute
-	// obsolete are ledger entries with no route or address pair left, sorted.
+	// obsolete are the ledger entries whose route and address pair are both gone. They are sorted.
 	obsolete []routeKey
-	// unrecorded are the routes of this cluster that are missing from the ledger because another controller wrote them,
-	// sorted. They are added to the ledger, so that their owner is still known after their node and its instance are
+	// unrecorded are the routes of this cluster that the ledger lacks because another controller wrote them. They are
+	// sorted. They must be added to the ledger, so that their owner is still known after their node and its server are
 	// deleted.
 	unrecorded []routeKey
 	// unwritten are the desired routes that neither the router nor the ledger has.
@@ -39,15 +39,17 @@ func (s routeState) healthy() bool { return s.onRouter && s.allowedOnPort }
 // leftover is a route of this cluster that no node needs, or the address pairs that remain of such a route.
 type leftover struct {
 	routeKey
-	routes []Route  // as spelled on the router; none if only address pairs are left
+	// routes has the route as Neutron spells it. It is empty if only address pairs are left.
+	routes []Route
 	ports  []string // the ports that still allow the prefix
 }
 
 // contestedRoute is a foreign route whose destination is the pod CIDR of a node of this cluster.
 type contestedRoute struct {
-	node   string
-	route  Route
-	portID string // the port that has the next hop and belongs to no node
+	node  string
+	route Route
+	// portID is the port that has the route's next hop. That port belongs to no node.
+	portID string
 }
 
 // portPrefix identifies an allowed address pair by its port and its prefix.
@@ -102,7 +104,9 @@ func assess(desired *Desired, actual *Actual) *assessment {
 		}
 	}
 	if actual.PairsOnly {
-		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten)) // the ledger entry identifies the pair after the node is gone
+		// Record the routes although none is written, because the ledger entry identifies the address pair after the node
+		// is deleted.
+		a.unrecorded = slices.AppendSeq(a.unrecorded, maps.Keys(a.unwritten))
 	}
 	for key := range actual.Written {
 		if !index.routes[key] && leftovers[key] == nil && actual.ownerOf(key, desired) == ownedByCluster {
@@ -129,7 +133,7 @@ func (a *assessment) classifyUndesiredRoute(key routeKey, r Route, desired *Desi
 	}
 }
 
-// countOwnRoute counts a route of this cluster, and adds it to unrecorded if the ledger lacks it.
+// countOwnRoute counts a route of this cluster, and notes it in a.unrecorded if the ledger has no entry for it.
 func (a *assessment) countOwnRoute(key routeKey, actual *Actual) {
 	a.ownRoutes++
 	if !actual.Written[key] {
@@ -137,9 +141,9 @@ func (a *assessment) countOwnRoute(key routeKey, actual *Actual) {
 	}
 }
 
-// addLeftovers completes each leftover with the ports that still have its address pair, and adds it to the assessment. If
-// neither a route nor a pair remains, only its ledger entry is left, which becomes obsolete. Finally it sorts the
-// assessment's lists.
+// addLeftovers adds the routes that no node needs to the assessment, each with the ports that still have its address
+// pair. If the route and its pairs are all gone, the ledger entry is marked as obsolete instead. Finally the function
+// sorts the assessment's lists.
 func (a *assessment) addLeftovers(leftovers map[routeKey]*leftover, index desiredIndex, actual *Actual) {
 	for key, l := range leftovers {
 		for _, port := range actual.listedNextHopPorts(key) {

@@ -8,8 +8,8 @@ import (
 	"underlay/internal/cloud"
 )
 
-// These delays bound the backoff before a rejected write is sent again. The framework retries every ten seconds, and gets
-// the last error while the backoff lasts.
+// These delays bound the backoff before a rejected write is sent again. The route controller of k8s.io/cloud-provider
+// retries every ten seconds. During the backoff, it gets the last error again and no request is sent.
 const (
 	initialDelay = 30 * time.Second
 	maxDelay     = 5 * time.Minute
@@ -22,7 +22,7 @@ func backOffIfPermanent[K comparable](b *backoff.Keyed[K], key K, err error) {
 	}
 }
 
-// isPermanent reports whether the same request keeps failing without outside intervention.
+// isPermanent reports whether the request that returned err would fail again until someone fixes the cause.
 func isPermanent(err error) bool {
 	if cloud.Unauthenticated(err) {
 		return false // a new token may work

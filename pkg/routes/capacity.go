@@ -15,18 +15,20 @@ type routePriority int
 
 const (
 	// priorityMayHavePods is for a node whose network was available before, so it may be running pods. Its routes are
-	// never evicted.
+	// never removed to make room for another node.
 	priorityMayHavePods routePriority = iota
-	// priorityCompletable is for a node that will have all its routes if the batch succeeds.
+	// priorityCompletable is for a node that will have all its routes if the current batch of router writes succeeds.
 	priorityCompletable
-	// priorityBlocked is for a node that would still lack a route after the batch, because that route cannot be written
-	// now.
+	// priorityBlocked is for a node that would still lack a route after the current batch of router writes, because that
+	// route cannot be written now.
 	priorityBlocked
-	// priorityServerDeleted is for a node whose server is deleted. Its routes are evicted first.
+	// priorityServerDeleted is for a node whose server is deleted. Its routes are the first to be removed when another
+	// node needs room on the router.
 	priorityServerDeleted
 )
 
-// competingNode describes a node that lacks routes, or that has routes which it cannot use.
+// competingNode is a node that competes for the router's limited number of routes. Either it lacks routes, or it holds
+// routes that it cannot use.
 type competingNode struct {
 	node     *v1.Node
 	priority routePriority
@@ -34,11 +36,13 @@ type competingNode struct {
 	existing, toAdd []routeKey
 }
 
-// competingNodes is a list of nodes in the order in which they get their routes.
+// competingNodes lists the nodes that compete for the router's limited number of routes. The node that gets its routes
+// first is at the front.
 type competingNodes []*competingNode
 
-// competingNodes returns the nodes that lack routes on the router, and those whose servers are deleted, by priority.
-// add are the routes that the batch adds; without any, the result is nil. obs may be nil.
+// competingNodes returns the nodes that lack routes on the router and the nodes whose servers are deleted, with the
+// highest priority first. present are the router's routes, and add are the routes that are about to be added. The
+// result is nil if add is empty or obs is nil.
 func (obs *observation) competingNodes(present map[routeKey]bool, add []routeKey) competingNodes {
 	if obs == nil || len(add) == 0 {
 		return nil
@@ -79,8 +83,9 @@ func (obs *observation) competingNodes(present map[routeKey]bool, add []routeKey
 	return all
 }
 
-// sortRoutesByNodePriority sorts routes in the order of their nodes, so that cutting the list at the router's limit
-// leaves at most one node with only some of its routes. Routes of nodes that are not in the list come last.
+// sortRoutesByNodePriority sorts the routes in add by the priority of their nodes, and keeps the routes of each node
+// together. If add is then cut off at the router's limit, at most one node gets only some of its routes. Routes that
+// belong to none of the competing nodes come last.
 func (all competingNodes) sortRoutesByNodePriority(add []routeKey) {
 	ahead := map[routeKey]int{}
 	for i, competitor := range all {
@@ -93,9 +98,9 @@ func (all competingNodes) sortRoutesByNodePriority(add []routeKey) {
 	})
 }
 
-// routesToEvict returns the routes to remove from the nodes with the lowest priority, so that the nodes with the highest
-// priority can get all their routes. free is the router's free capacity. A route is evicted only if that completes
-// another node, so routes never move back and forth.
+// routesToEvict returns the routes to remove from the nodes with the lowest priority, so that the nodes with the
+// highest priority can get all their routes. free is the router's free capacity. A route is evicted only if another
+// node then gets all its routes, so routes never move back and forth.
 func (all competingNodes) routesToEvict(free int) []routeKey {
 	var evicted []routeKey
 	last := len(all) - 1

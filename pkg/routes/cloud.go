@@ -19,7 +19,7 @@ type Route struct {
 // Router has the fields of a Neutron router that matter for routes.
 type Router struct {
 	ID, Name string
-	// ProjectID is the project that owns it, "" if Neutron does not report it.
+	// ProjectID is the project that owns the router, or "" if Neutron does not report it.
 	ProjectID string
 	// Revision is Neutron's revision_number; a write with If-Match on it fails
 	// with cloud.ErrBusy when the router has changed since.
@@ -67,12 +67,13 @@ type Cloud interface {
 	PortAPI
 }
 
-// RouterAPI is the cloud API for managing a router's routes. Its errors have the classes of internal/cloud.
+// RouterAPI is the cloud API for managing a router's routes. Its errors can be classified with errors.Is and the errors
+// of internal/cloud.
 type RouterAPI interface {
 	OwnerAPI
 	// Features returns the extensions that Neutron has. The implementation caches them for an hour.
 	Features(ctx context.Context) (Features, error)
-	// Router reads one router. One call.
+	// Router reads one router with one API call.
 	Router(ctx context.Context, id string) (Router, error)
 	// RoutersOn returns the sorted IDs of the routers that have an interface on any of the subnets. It makes one call for
 	// every 50 subnets.
@@ -86,13 +87,14 @@ type RouterAPI interface {
 	SetRoutes(ctx context.Context, routerID string, revision int, routes []Route) (Router, error)
 }
 
-// LookupAPI is an optional part of Cloud. Without it, the next hops of foreign routes are looked up only in the shared
-// port list, and the nodes of deleted servers keep their routes on a full router.
+// LookupAPI is an optional part of Cloud. If a Cloud does not implement it, the next hops of routes that this cluster
+// does not own are looked up only in the shared port list. In addition, the nodes of deleted servers then keep their
+// routes when the router is at its limit.
 type LookupAPI interface {
 	// PortsWithAddresses lists the visible ports of any project that have one of the addresses. It makes one call for
 	// every 40 addresses.
 	PortsWithAddresses(ctx context.Context, addresses []netip.Addr) ([]Port, error)
-	// ServerDeleted reports whether Nova answers that the server does not exist. One call.
+	// ServerDeleted reports whether Nova answers that the server does not exist. It makes one API call.
 	ServerDeleted(ctx context.Context, id string) (bool, error)
 }
 
@@ -105,6 +107,6 @@ type PortAPI interface {
 	// SetAddressPairs replaces the port's address pairs with one call, and updates the shared list with the result. It
 	// returns cloud.ErrBusy if the port is no longer at this revision (If-Match).
 	SetAddressPairs(ctx context.Context, portID string, revision int, pairs []AddressPair) (Port, error)
-	// Port reads one port. One call.
+	// Port reads one port with one API call.
 	Port(ctx context.Context, id string) (Port, error)
 }

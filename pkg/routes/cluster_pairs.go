@@ -29,9 +29,9 @@ var (
 	}
 )
 
-// PrepareNode allows the cluster CIDRs on the ports of a node that is being initialized, so that no pod starts there
-// before that. The node must have the provider ID and the addresses that it is about to get. PrepareNode does nothing
-// without AllowClusterCIDRs.
+// PrepareNode allows the cluster CIDRs on the ports of a node that is being initialized, so that no pod starts on the
+// node while its ports would drop the pod's packets. The node must have the provider ID and the addresses that it is
+// about to get. PrepareNode does nothing without AllowClusterCIDRs.
 func (c *Controller) PrepareNode(ctx context.Context, node *v1.Node) error {
 	if !c.allowClusterCIDRs {
 		return nil
@@ -60,7 +60,7 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 	}
 	ownPorts := portsOfNode(obs)
 	if !obs.actual.FilterPorts {
-		return nil // Neutron has no address pairs
+		return nil // Neutron lacks the allowed-address-pairs extension
 	}
 	if len(ownPorts) == 0 {
 		return errors.New("no Neutron port of the node is visible to these credentials")
@@ -97,18 +97,20 @@ func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *
 			return clusterPairPlan{}, err
 		}
 	}
-	if len(nodePorts) > 0 { // without any visible port, the credentials may be for another project
+	// Classify the ledger's entries only if a port of some node is visible. Otherwise the credentials may be for another
+	// project.
+	if len(nodePorts) > 0 {
 		pairs.classifyEntries(s.ledger.clusterPairs, nodePorts, allMatched, &obs.actual)
 	}
 	return pairs, nil
 }
 
-// addClusterPairs writes the missing address pairs of one node, with one write for each port. It writes the ledger first,
-// because nothing else distinguishes these pairs from those that users added. The first caller records the missing pairs
-// of all nodes in the observation.
+// addClusterPairs writes the missing address pairs of one node, with one write for each port. It writes the ledger
+// first, because nothing else distinguishes these pairs from those that users added. The first caller adds the missing
+// pairs of all observed nodes to the ledger at once.
 //
-// Pairs that exist according to the observation go through the port's queue too, because their removal may be in
-// progress.
+// A pair that already exists is also sent to the port's write queue, because its removal may have begun since the ports
+// were read.
 func (c *Controller) addClusterPairs(ctx context.Context, obs *observation, pairs clusterPairPlan) error {
 	var errs []error
 	for _, m := range pairs.missing {
@@ -166,8 +168,8 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 		})
 	}
 	for _, p := range obs.clusterPairs.desired {
-		// A node may still be marked as waiting for a route from before allow-cluster-cidr was set. Not every network
-		// plugin would mark its network available.
+		// A node may still have NetworkUnavailable=True from before allow-cluster-cidr was set. Clear that condition here,
+		// because not every network plugin does so.
 		if node := obs.nodes[p.node]; waitsForRoutes(node) && byNode[p.node] == nil {
 			c.markNetworkAvailable(ctx, node)
 		}
@@ -179,7 +181,8 @@ func (c *Controller) syncClusterPairs(ctx context.Context, obs *observation) err
 	return err
 }
 
-// restoreClusterPairs adds the missing pairs of one initialized node, or records why it cannot.
+// restoreClusterPairs adds the missing pairs of one initialized node, or records an event that says why they cannot be
+// added.
 func (c *Controller) restoreClusterPairs(ctx context.Context, obs *observation, missing []clusterPair) {
 	pairs := clusterPairPlan{desired: missing, missing: missing, overlaps: obs.clusterPairs.overlaps, recorded: obs.clusterPairs.recorded}
 	if err := c.addClusterPairs(ctx, obs, pairs); err != nil && ctx.Err() == nil {
@@ -188,8 +191,8 @@ func (c *Controller) restoreClusterPairs(ctx context.Context, obs *observation, 
 	}
 }
 
-// mayBeNodePort reports whether the port may belong to a node that has registered since the observation. That is the case
-// if such a node has the port, or if its ports have not been found yet.
+// mayBeNodePort reports whether the port may belong to a node that has registered since obs was made. That is the case
+// if a new node has the port, or if the ports of a new node have not been found yet.
 func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 	return slices.ContainsFunc(c.nodes(), func(node *v1.Node) bool {
 		if seen := obs.nodes[node.Name]; seen != nil && seen.UID == node.UID {
@@ -200,7 +203,8 @@ func (c *Controller) mayBeNodePort(obs *observation, portID string) bool {
 	})
 }
 
-// warnIfClusterPairsOff warns for as long as a node has a pair from the time when allow-cluster-cidr was on.
+// warnIfClusterPairsOff records a Warning event if allow-cluster-cidr is off but a node still has an address pair that
+// was added while the option was on.
 func (c *Controller) warnIfClusterPairsOff(obs *observation) {
 	if c.allowClusterCIDRs || len(obs.clusterPairs.kept) == 0 {
 		return

@@ -12,7 +12,8 @@ import (
 	"underlay/internal/neutron"
 )
 
-// subnetCache has the CIDRs of the nodes' subnets by ID. Neutron never changes them. The zero value is ready to use.
+// subnetCache has the CIDRs of the nodes' subnets by ID. The cache does not expire, because a subnet's CIDR cannot
+// change. The zero value is ready to use.
 type subnetCache struct {
 	mu    keylock.Mutex
 	cidrs map[string]netip.Prefix
@@ -49,8 +50,8 @@ func (s *subnetCache) cidrOf(ctx context.Context, api ExternalAPI, port *Port, i
 	return cidr, nil
 }
 
-// findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports. With such a
-// pair, every node could send packets in the name of the other servers on that subnet.
+// findOverlaps adds an error to overlaps for each cluster CIDR that overlaps a subnet of a node's ports. An address
+// pair for such a CIDR would let every node spoof the addresses of the other servers on that subnet.
 func (c *Controller) findOverlaps(ctx context.Context, node string, ownPorts []*Port, overlaps map[netip.Prefix]error) error {
 	api, _ := c.routerAPI.(ExternalAPI)
 	for _, port := range ownPorts {

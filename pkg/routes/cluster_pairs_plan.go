@@ -28,7 +28,7 @@ type clusterPairPlan struct {
 	desired, missing []clusterPair
 	// overlaps has an error for each cluster CIDR that overlaps a subnet of a node, and so must not be added to any port.
 	overlaps map[netip.Prefix]error
-	// recorded are the ledger's entries.
+	// recorded are the address pairs that the ledger lists as added by this cluster.
 	recorded map[portPrefix]bool
 	// kept, unused and obsolete classify the ledger's entries. A kept pair is on the port of a node, an unused pair is on
 	// a port whose Node was deleted, and an obsolete entry has no pair on any port.
@@ -88,7 +88,7 @@ func (p *clusterPairPlan) addNode(node *v1.Node, ownPorts []*Port, clusterCIDRs 
 }
 
 // classifyEntries fills kept, unused and obsolete from the ledger's entries. nodePorts maps port IDs to their nodes.
-// allMatched is false while the ports of an uninitialized node have not been found. Any port may then belong to that
+// allMatched is false if the ports of some uninitialized node have not been found yet. Any port may then belong to that
 // node, so no pair counts as unused.
 func (p *clusterPairPlan) classifyEntries(entries map[portPrefix]bool, nodePorts map[string]*v1.Node, allMatched bool, actual *Actual) {
 	pending := make(map[portPrefix]bool, len(p.missing))
@@ -101,7 +101,7 @@ func (p *clusterPairPlan) classifyEntries(entries map[portPrefix]bool, nodePorts
 		switch node := nodePorts[pair.portID]; {
 		case exists && node != nil:
 			p.kept = append(p.kept, pair)
-		case pending[pair], node != nil && Uninitialized(node): // the entry is written before the pair
+		case pending[pair], node != nil && Uninitialized(node): // the pair may follow, because its ledger entry is written first
 		case port != nil && node == nil && !allMatched:
 		case exists:
 			p.unused = append(p.unused, pair)
@@ -111,8 +111,9 @@ func (p *clusterPairPlan) classifyEntries(entries map[portPrefix]bool, nodePorts
 	}
 }
 
-// overlapError returns the overlap that forbids adding a pair, or nil. A pair that is already in the ledger predates the
-// overlap and is still restored, because the node's pods depend on it and the other nodes have it too.
+// overlapError returns an error if the address pair must not be added because its CIDR overlaps a subnet of a node. It
+// returns nil for a pair that is already in the ledger. Such a pair is older than the overlap and must still be
+// restored, because the node's pods depend on it and the other nodes have it too.
 func (p *clusterPairPlan) overlapError(pair clusterPair) error {
 	if p.recorded[pair.portPrefix] {
 		return nil
@@ -120,7 +121,8 @@ func (p *clusterPairPlan) overlapError(pair clusterPair) error {
 	return p.overlaps[pair.prefix]
 }
 
-// writable returns those of the pairs that may be added.
+// writable returns the given address pairs, except those that must not be added because they overlap a subnet of a
+// node.
 func (p *clusterPairPlan) writable(pairs []clusterPair) []portPrefix {
 	var all []portPrefix
 	for _, m := range pairs {
@@ -131,7 +133,8 @@ func (p *clusterPairPlan) writable(pairs []clusterPair) []portPrefix {
 	return all
 }
 
-// steps returns the writes to ports, for a preview.
+// steps returns the port updates that add the missing address pairs and remove the unused ones. Controller.Preview
+// shows them.
 func (p *clusterPairPlan) steps() []step.Step {
 	ports := map[string]*SetPairs{}
 	for _, m := range p.missing {
@@ -147,7 +150,8 @@ func (p *clusterPairPlan) steps() []step.Step {
 	return portSteps(ports)
 }
 
-// problems returns the missing pairs that may not be added, for a preview.
+// problems returns a Problem for each missing address pair that must not be added because it overlaps a subnet of a
+// node. Controller.Preview shows them.
 func (p *clusterPairPlan) problems() []Problem {
 	var all []Problem
 	for _, m := range p.missing {

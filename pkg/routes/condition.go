@@ -14,10 +14,11 @@ import (
 // overwrite each other forever. To prevent that, a plugin's condition is left alone if it agrees with the state of the
 // routes, and is overwritten only once if it does not.
 
-// pluginRevertWindow is how long after an override a plugin's write counts as reverting that override.
+// pluginRevertWindow starts when a route controller overwrites a network plugin's NetworkUnavailable condition. If the
+// plugin writes the condition again within this time, the plugin is assumed to be undoing that change.
 const pluginRevertWindow = 10 * time.Minute
 
-// networkCondition returns NetworkUnavailable of the node, or the zero value.
+// networkCondition returns the node's NetworkUnavailable condition, or the zero value if the node has none.
 func networkCondition(node *v1.Node) v1.NodeCondition {
 	for _, c := range node.Status.Conditions {
 		if c.Type == v1.NodeNetworkUnavailable {
@@ -38,14 +39,15 @@ func waitsForRoutes(node *v1.Node) bool {
 	return c.Status == v1.ConditionTrue && c.Reason == reasonNoRouteCreated
 }
 
-// conditionSetByPlugin reports whether the node has a NetworkUnavailable that no route controller wrote.
+// conditionSetByPlugin reports whether the node has a NetworkUnavailable condition that no route controller wrote. Such
+// a condition is assumed to come from a network plugin.
 func conditionSetByPlugin(node *v1.Node) bool {
 	c := networkCondition(node)
 	return c.Status != "" && c.Reason != reasonRouteCreated && c.Reason != reasonNoRouteCreated
 }
 
-// conditionOverrides remembers, for each node, the last time that a route controller overwrote the condition of a network
-// plugin. Its zero value is ready to use.
+// conditionOverrides remembers, for each node, the last time that a route controller overwrote a NetworkUnavailable
+// condition that a network plugin had set. Its zero value is ready to use.
 type conditionOverrides struct {
 	mu     sync.Mutex
 	byNode map[types.UID]conditionOverride
@@ -56,8 +58,9 @@ type conditionOverride struct {
 	at        time.Time
 }
 
-// observe handles an update of a node. It records an override if a route controller has replaced a plugin's condition,
-// and forgets the override if a plugin writes the condition again later than pluginRevertWindow.
+// observe handles an update of a node. If a route controller has overwritten a network plugin's NetworkUnavailable
+// condition, it records that override. It forgets the override if the plugin writes the condition again after
+// pluginRevertWindow has passed.
 func (c *conditionOverrides) observe(before, after *v1.Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +82,8 @@ func (c *conditionOverrides) forget(node *v1.Node) {
 	delete(c.byNode, node.UID)
 }
 
-// alreadyOverriddenTo reports whether the last override of the node's condition set it to the given availability.
+// alreadyOverriddenTo reports whether a route controller has already overwritten a network plugin's NetworkUnavailable
+// condition on the node, and last did so with the given availability.
 func (c *conditionOverrides) alreadyOverriddenTo(node *v1.Node, available bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,16 +91,19 @@ func (c *conditionOverrides) alreadyOverriddenTo(node *v1.Node, available bool) 
 	return found && last.available == available
 }
 
-// maskPluginCondition returns the node that the framework gets to see in place of one whose condition a network plugin
-// has set. The condition is made to look like the framework's own, so that the framework overwrites it only if it
-// disagrees with the routes and has not been overwritten before. obs may be nil.
+// maskPluginCondition takes a node whose NetworkUnavailable condition a network plugin has set, and returns the version
+// of it that the framework's route controller gets to see. In that version, the condition looks as if the framework had
+// written it. The framework then overwrites the condition only if it disagrees with the routes and has not been
+// overwritten before. obs may be nil.
 func (c *Controller) maskPluginCondition(node *v1.Node, obs *observation) *v1.Node {
 	routed := obs != nil && obs.hasAllRoutes(node)
 	switch {
 	case c.conditionOverrides.alreadyOverriddenTo(node, routed):
 		return withFrameworkCondition(node, routed)
 	case !c.ledger.isPersistent():
-		return node // without a ledger, only the framework's reason tells the next process that routes exist; see HadRoute
+		// Let the framework overwrite the plugin's condition. Without a stored ledger, only the reason RouteCreated tells
+		// the next process that the node's routes exist; see HadRoute.
+		return node
 	}
 	return withFrameworkCondition(node, isNetworkAvailable(node))
 }
@@ -121,8 +128,8 @@ func (obs *observation) hasAllRoutes(node *v1.Node) bool {
 	})
 }
 
-// noteAvailableNodes fills wasAvailable from the nodes and from the previous observation, which may be nil. It must be
-// called before other goroutines can see the observation.
+// noteAvailableNodes records in obs.wasAvailable which nodes have an available network now or had one earlier. before
+// is the previous observation, and may be nil. The method must be called before other goroutines can see obs.
 func (obs *observation) noteAvailableNodes(before *observation) {
 	obs.wasAvailable = make(map[types.UID]bool, len(obs.nodes))
 	for _, node := range obs.nodes {

@@ -10,10 +10,11 @@ import (
 	"underlay/internal/text"
 )
 
-// The framework leaves the message of NetworkUnavailable alone while status and reason stay the same. So the message can
-// say what a node waits for.
+// The framework does not change the message of the NetworkUnavailable condition while the status and the reason stay
+// the same. This package can therefore use the message to say what a node waits for.
 
-// waitingMessage returns the condition's message for a node that waits for its routes. obs may be nil.
+// waitingMessage returns the message of the NetworkUnavailable condition for a node that waits for its routes. obs may
+// be nil.
 func waitingMessage(node *v1.Node, obs *observation) string {
 	if len(node.Spec.PodCIDRs) == 0 {
 		return "The node has no pod CIDR, so it cannot get pod routes. If this persists, check that kube-controller-manager runs with " +
@@ -32,8 +33,9 @@ func conflictMessage(cidr, cause string) string {
 	return "Pod CIDR " + cidr + " gets no route: " + cause
 }
 
-// keepConditionMessagesCurrent updates the condition messages of waiting nodes after each observation, until ctx ends.
-// It runs in its own goroutine, so that these writes to the API server delay no route.
+// keepConditionMessagesCurrent updates the NetworkUnavailable message of each node that waits for its routes. It does
+// so after each observation, until ctx ends. It runs in its own goroutine, so that these writes to the API server delay
+// no route.
 func (c *Controller) keepConditionMessagesCurrent(ctx context.Context) {
 	for {
 		select {

@@ -33,9 +33,10 @@ const (
 // guarded by its resourceVersion. 5,000 dual-stack nodes need about half of the
 // 1 MiB that a ConfigMap may have.
 //
-// A cluster that still has the RBAC rules of another controller may forbid access to it. The ledger then logs that once
-// and is kept in memory, until a write after forbiddenDelay is allowed. Everything still works, but if a node and its
-// instance are both deleted while no controller is running, the route stays on the router until it is removed manually.
+// A cluster that still has the RBAC rules of another controller may forbid access to the ConfigMap. ConfigMapLedger
+// then logs the denial once, keeps the entries in memory, and tries the ConfigMap again after forbiddenDelay.
+// Everything still works, but if a node and its instance are both deleted while no controller is running, the route
+// stays on the router until it is removed manually.
 type ConfigMapLedger struct {
 	client corev1.ConfigMapInterface
 
@@ -100,7 +101,8 @@ func (l *ConfigMapLedger) Save(ctx context.Context, routes []Route) error {
 	return err
 }
 
-// Router returns the router that carries the routes as of the last Load or SetRouter, or "" if none is known.
+// Router returns the ID of the router that has the cluster's routes, as of the last Load or SetRouter, or "" if none is
+// known.
 func (l *ConfigMapLedger) Router() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,7 +124,7 @@ func (l *ConfigMapLedger) SetRouter(ctx context.Context, id string) (before stri
 	defer l.mu.Unlock()
 	before = l.router
 	if before == id || !l.exists || l.denials.Wait() > 0 {
-		l.router = id // the next Save writes it
+		l.router = id // the next Save stores the router's ID
 		return before, nil
 	}
 	err = l.write(ctx, l.routes, id)

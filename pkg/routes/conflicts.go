@@ -13,18 +13,20 @@ import (
 // A router spreads the packets for a destination over all its next hops, and prefers a longer prefix. So a new route
 // would take traffic from a route that another cluster has for the same addresses.
 
-// conflictGrace is how long a conflicting route still counts after it has disappeared while its port still accepts its
-// packets. That is what happens when a provisioner overwrites the router's routes, and the other cluster needs up to
-// half a minute to restore its own.
+// conflictGrace is how long another cluster's route still blocks a conflicting pod route after it has disappeared from
+// the router. This applies only while the port of its next hop still accepts the route's packets. The delay is needed
+// because a provisioner may overwrite the router's routes, and the other cluster then needs up to half a minute to
+// restore its own.
 const conflictGrace = 45 * time.Second
 
-// conflict is a foreign route that prevents a pod CIDR from being routed.
+// conflict is a route that this cluster does not own and that prevents a pod CIDR from being routed.
 type conflict struct {
 	nodeCIDR
 	foreignRoute routeKey
 	// portID is the port that has the next hop, or "" if the credentials cannot see it.
 	portID string
-	// removed is true if the route has disappeared from the router, but still counts because of conflictGrace.
+	// removed is true if the route has disappeared from the router, but still blocks the pod CIDR because conflictGrace
+	// has not passed.
 	removed bool
 }
 
@@ -66,16 +68,18 @@ func (d *Desired) withholdConflictingRoutes(actual *Actual) {
 		}
 		competing := foreign.Competing(route.Prefix, d.ClusterCIDRs)
 		if recorded[route.Prefix] || d.hadRoute[route.Node] {
-			competing = foreign.To(route.Prefix) // the route existed before, so restoring it takes no new traffic from wider or narrower routes
+			// The route existed before, so restoring it takes no new traffic from wider or narrower routes. Only routes with
+			// the same destination conflict with it.
+			competing = foreign.To(route.Prefix)
 		}
 		return d.addConflicts(route, competing, present, actual)
 	})
 	d.sortByNode()
 }
 
-// foreignRouteTable returns the routes that this cluster has not written and that lead to none of its nodes. It includes
-// the routes of recent conflicts, even if the router no longer has them. It adds those whose destination is a node's pod
-// CIDR to foreignRoutes.
+// foreignRouteTable returns the routes that this cluster has not written and that lead to none of its nodes. It
+// includes the routes of recent conflicts, even if the router no longer has them. If the destination of such a route is
+// a node's pod CIDR, the route is also added to d.foreignRoutes.
 func (d *Desired) foreignRouteTable(present map[routeKey]bool, actual *Actual) *neutron.RouteTable {
 	all := maps.Clone(present)
 	for key := range actual.pastConflicts {
@@ -92,8 +96,8 @@ func (d *Desired) foreignRouteTable(present map[routeKey]bool, actual *Actual) *
 	return neutron.NewRouteTable(routes)
 }
 
-// addConflicts records a conflict for each competing route that is in use. If there is any, it adds a Problem for the
-// desired route and returns true.
+// addConflicts records a conflict for each competing route that is in use. If it finds a conflict, it adds a Problem
+// for the desired route and returns true.
 func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRoute, present map[routeKey]bool, actual *Actual) bool {
 	first := len(d.conflicts)
 	for _, route := range competing {
@@ -110,7 +114,8 @@ func (d *Desired) addConflicts(desired DesiredRoute, competing []neutron.TableRo
 	return true
 }
 
-// conflictError is the error of a Problem that is caused by a conflict.
+// conflictError explains that a pod CIDR gets no route because the route would conflict with one that this cluster does
+// not own.
 type conflictError string
 
 func (e conflictError) Error() string { return string(e) }
@@ -135,7 +140,8 @@ type pastConflict struct {
 	lastSeen time.Time // when the router last had the route
 }
 
-// withoutExpired returns the history without the routes that the router has not had for conflictGrace.
+// withoutExpired returns a copy of the history that omits each route that has been missing from the router for at least
+// conflictGrace.
 func (h conflictHistory) withoutExpired(router Router) conflictHistory {
 	if len(h) == 0 {
 		return nil
@@ -147,7 +153,8 @@ func (h conflictHistory) withoutExpired(router Router) conflictHistory {
 	return current
 }
 
-// next returns the history that follows an observation with the given conflicts.
+// next returns a new history that has only the given conflicts. A route that has left the router keeps the time at
+// which it was last seen.
 func (h conflictHistory) next(conflicts []conflict) conflictHistory {
 	next := conflictHistory{}
 	for _, c := range conflicts {

@@ -28,13 +28,14 @@ type Options struct {
 	// AllowClusterCIDRs is [Route] allow-cluster-cidr: each node's port allows all of ClusterCIDRs in place of the
 	// node's pod CIDRs. It requires AddressPairsOnly.
 	AllowClusterCIDRs bool
-	// ClusterCIDRs are the ranges of --cluster-cidr. A pod CIDR outside them is routed only if it has the same size as a
-	// nearby pod CIDR whose route already works; see podcidr.Pool.
+	// ClusterCIDRs are the ranges of --cluster-cidr. A pod CIDR outside them is routed only if another pod CIDR of the
+	// same size and in the same address block (podcidr.Pool) already has a working route.
 	ClusterCIDRs []netip.Prefix
-	// Region is region in [Global]. Nodes whose provider ID names another region are left alone.
+	// Region is the option region in the [Global] section of cloud.conf. Nodes whose provider ID names another region are
+	// left alone.
 	Region string
-	// Gate marks a node's network available as soon as its routes exist. If it is nil, the framework does so at its next
-	// reconcile.
+	// Gate marks a node's network available as soon as the node's routes exist. If Gate is nil, the framework's route
+	// controller does so at its next reconcile.
 	Gate *Gate
 	// ClusterID reads the UID of the kube-system namespace, with which Run tags the router. If it is nil, the router is
 	// not tagged.
@@ -72,7 +73,7 @@ type Controller struct {
 	tagDue               chan struct{} // signaled after an observation, and after a write of routes
 	listRoutesCalled     chan struct{} // closed by the first ListRoutes
 	listRoutesCalledOnce sync.Once
-	logWaitingOnce       sync.Once     // logs once that the router's discovery waits for a node
+	logWaitingOnce       sync.Once     // logs only once that no node is known by which to find the router
 	observeMu            keylock.Mutex // serializes observations; guards the fields from discoveredRouterID to serverChecks
 	discoveredRouterID   string        // the router found on the nodes' subnets
 	external             externalNetwork
@@ -81,7 +82,7 @@ type Controller struct {
 	nextHops             nextHopLookup
 	conflicts            conflictHistory
 	serverChecks         map[string]serverCheck // keyed by nodeFingerprint
-	recordedRouterID     atomic.Value           // the id of the router that the ledger names, a string
+	recordedRouterID     atomic.Value           // holds a string: the router ID that is stored in the ledger
 	portsStale           atomic.Bool            // true if the cached port list has a port that no longer exists
 	portScope            atomic.Pointer[neutron.Scope]
 	lastObservation      atomic.Pointer[observation]
@@ -169,7 +170,8 @@ func (c *Controller) ListRoutes(ctx context.Context, _ string) ([]*cloudprovider
 		c.triggerReconcile()
 	}
 	if slices.ContainsFunc(obs.assessment.leftovers, func(l leftover) bool { return !withinAny(l.prefix, c.clusterCIDRs) }) {
-		c.triggerReconcile() // the framework deletes no route outside --cluster-cidr, so reconcileNodes must
+		// reconcileNodes must remove these routes, because the framework deletes no route outside --cluster-cidr.
+		c.triggerReconcile()
 	}
 	if a := obs.assessment; len(a.unrecorded)+len(a.obsolete) > 0 {
 		if err := c.updateLedger(ctx, a.unrecorded, a.obsolete); err != nil {
@@ -204,8 +206,8 @@ func (c *Controller) CreateRoute(ctx context.Context, _, _ string, route *cloudp
 	return c.createRoute(ctx, obs, desired)
 }
 
-// DeleteRoute removes a leftover route from the router, and its pair from the port if that still exists. It needs
-// neither the node nor the instance. A route that a node needs again is kept.
+// DeleteRoute removes a leftover route from the router, and removes the route's address pair if the port still exists.
+// It works even if the node and its server are deleted. A route that a node needs again is kept.
 func (c *Controller) DeleteRoute(ctx context.Context, _ string, route *cloudprovider.Route) error {
 	leftovers, err := c.findLeftoversOf(ctx, route)
 	if err == nil {
@@ -220,8 +222,9 @@ func (c *Controller) DeleteRoute(ctx context.Context, _ string, route *cloudprov
 // errForeignNode is returned for a node that is not on a server of the project.
 var errForeignNode = errors.New("the node is not on a server of this project")
 
-// desiredRoute returns the desired route for a node's pod CIDR, and the observation that it is from. It observes again if
-// the last observation lacks the pod CIDR, or has a problem for a node that has changed since.
+// desiredRoute returns the desired route for a node's pod CIDR, and the observation that the route comes from. It makes
+// a new observation in two cases: the last one lacks the pod CIDR, or it found the CIDR unroutable and the node has
+// changed since.
 func (c *Controller) desiredRoute(ctx context.Context, key nodeCIDR) (*observation, DesiredRoute, error) {
 	hasNode := func(obs *observation) bool { return obs.hasPodCIDR(key) && !c.problemMayBeOutdated(obs, key) }
 	obs := c.lastObservation.Load()

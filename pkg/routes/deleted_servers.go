@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// serverCheckTimeout bounds how long one observation waits for Nova.
+	// serverCheckTimeout bounds the total time that findDeletedServers waits for Nova.
 	serverCheckTimeout = 5 * time.Second
 	// serverCheckTTL is how long the result of checking a node's server in Nova is cached.
 	serverCheckTTL = time.Minute
@@ -26,9 +26,9 @@ type serverCheck struct {
 	at      time.Time
 }
 
-// findDeletedServers returns the nodes whose routes may be removed from a full router: they are not ready, Neutron lists
-// no port of theirs, and Nova confirms that their server is deleted. It makes no call unless the router has refused a
-// route. Called with observeMu held.
+// findDeletedServers returns the nodes whose routes may be removed from a router that is at its limit. Such a node is
+// not ready, has no port in Neutron, and has a server that Nova confirms as deleted. The function makes no API call
+// unless the router has refused a route. The caller must hold observeMu.
 func (c *Controller) findDeletedServers(ctx context.Context, obs *observation) map[string]bool {
 	api, ok := c.routerAPI.(LookupAPI)
 	if !ok || !c.routerWriter.limit.isReached() {
@@ -74,7 +74,8 @@ func serverDeleted(ctx context.Context, api LookupAPI, node *v1.Node) bool {
 	return true
 }
 
-// routesOfDeletedServers returns this cluster's routes on the router for the nodes of deleted servers, by node.
+// routesOfDeletedServers returns the routes that this cluster still has on the router for nodes whose servers are
+// deleted. The result is keyed by node name.
 func (obs *observation) routesOfDeletedServers(present map[routeKey]bool) map[string][]routeKey {
 	routes := map[string][]routeKey{}
 	for key := range present {

@@ -56,19 +56,23 @@ type Desired struct {
 	Addresses map[netip.Addr]string
 	// PodCIDRs maps the pod CIDRs of all current nodes, routable or not, to the node's name.
 	PodCIDRs map[netip.Prefix]string
-	// Unroutable are the pod CIDRs of current nodes that have no known next hop, or that contain addresses which are in
-	// use on the router's networks. An existing route for such a CIDR is kept, whatever its next hop. The node's port may
-	// merely be invisible, there is no better next hop, and after a removal Neutron would not restore an overlapping
-	// subnet's own route.
+	// Unroutable are the pod CIDRs of current nodes for which no route can be written. An existing route for such a CIDR
+	// is kept, whatever its next hop. There are two cases:
+	//
+	//   - The CIDR has no known next hop. Its route is kept because the node's port may merely be invisible, and
+	//     because there is no better next hop.
+	//   - The CIDR contains addresses that are in use on the router's networks. Its route is kept because Neutron
+	//     would not restore an overlapping subnet's own route after the removal.
 	Unroutable map[netip.Prefix]bool
 	// candidates are the possible routes for each pod CIDR, one for each next hop, with the preferred route first.
 	candidates map[nodeCIDR][]DesiredRoute
-	// warnings and pools are set by keepWorkingRoutes.
+	// warnings describe the pod CIDRs that are routed despite a problem. pools are the address blocks in which this
+	// cluster already has pod routes. keepWorkingRoutes sets both.
 	warnings []Warning
 	pools    map[podcidr.Pool]bool
-	// conflicts and foreignRoutes are set by withholdConflictingRoutes. foreignRoutes are the foreign routes that concern
-	// a node's pod CIDR, and whose next hops must therefore be looked up. The value is true if the router still has the
-	// route.
+	// conflicts are the routes of other owners that block a pod CIDR. foreignRoutes are the routes of other owners that
+	// overlap a node's pod CIDR, and whose next hops must therefore be looked up. A value of true means that the router
+	// still has the route. withholdConflictingRoutes sets both fields.
 	conflicts     []conflict
 	foreignRoutes map[routeKey]bool
 	// hadRoute is true for the nodes whose NetworkUnavailable condition shows that their routes have existed.
@@ -79,8 +83,9 @@ type Desired struct {
 	unidentified map[string]bool
 	// nodesWithPorts counts the nodes with a visible port.
 	nodesWithPorts int
-	// mismatchedNodes has a key for each node that does not match the port list, which may therefore be outdated. The key
-	// includes the nodeFingerprint, so a node that changes gets a new key.
+	// mismatchedNodes has a key for each node whose server or addresses are not in the cached port list, or whose pod
+	// CIDR gets no route. Such a node suggests that the port list is outdated. The key includes the nodeFingerprint, so a
+	// node that changes gets a new key.
 	mismatchedNodes map[string]bool
 }
 
@@ -162,8 +167,9 @@ func (d *Desired) addMismatchedNode(node *v1.Node) {
 	d.mismatchedNodes[node.Name+" "+nodeFingerprint(node)] = true
 }
 
-// addForeignNode records a foreign node, and marks its pod CIDRs as unroutable so that their routes are kept. The node
-// also counts as mismatched, because it may only look foreign while its port is newer than the port list.
+// addForeignNode records a node that does not run on a server of this project. It marks the node's pod CIDRs as
+// unroutable, so that their routes are kept. It also adds the node to mismatchedNodes, so that the ports are listed
+// again, because the node's port may simply be newer than the cached port list.
 func (d *Desired) addForeignNode(node *v1.Node) {
 	for _, cidr := range node.Spec.PodCIDRs {
 		d.Foreign[node.Name] = true
@@ -196,8 +202,9 @@ func (d *Desired) addAddresses(node *v1.Node, internal []netip.Addr, ownPorts []
 	return matchesPorts
 }
 
-// desiredRoute returns the desired route for one pod CIDR, or the reason why there is none. It also records the CIDR's
-// candidates. It checks for errOutsideClusterCIDR last, so that error implies that nothing else prevents the route.
+// desiredRoute returns the desired route for one pod CIDR, or the reason why there is none. It also records all
+// possible routes for the CIDR in d.candidates. It checks for errOutsideClusterCIDR last, so a caller that gets this
+// error knows that nothing else prevents the route.
 func (d *Desired) desiredRoute(node *v1.Node, cidr string, internal []netip.Addr, ownPorts []*Port, ports *portIndex, attached routerSubnets) (DesiredRoute, error) {
 	prefix, err := neutron.ParsePrefix(cidr)
 	if err != nil {
@@ -254,9 +261,9 @@ func noNextHopError(prefix netip.Prefix, ownPorts []*Port, attached routerSubnet
 	return fmt.Errorf("no %s next hop: %s; the router is attached to %s", familyName(prefix.Addr()), describePorts(ownPorts), attached)
 }
 
-// routesToPorts returns a copy of the route for each possible next hop: each address of the ports that is in the route's
-// family and on a subnet that onSubnet accepts. The node's InternalIPs come first, in the order of status.addresses, and
-// the other addresses follow in ascending order.
+// routesToPorts returns a copy of the route for each possible next hop. An address of the ports is a possible next hop
+// if it has the route's IP family and onSubnet accepts its subnet. The node's InternalIPs come first, in the order of
+// status.addresses, and the other addresses follow in ascending order.
 func routesToPorts(route DesiredRoute, internal []netip.Addr, ownPorts []*Port, onSubnet func(id string) bool) []DesiredRoute {
 	var all []DesiredRoute
 	for _, port := range ownPorts {
@@ -280,8 +287,8 @@ func routesToPorts(route DesiredRoute, internal []netip.Addr, ownPorts []*Port, 
 	return all
 }
 
-// routesToUnlistedAddresses returns a copy of the route for each InternalIP of its family that no visible port has, with
-// that address as the next hop.
+// routesToUnlistedAddresses returns a copy of the route for each InternalIP that no visible port has, with that address
+// as the next hop. It skips addresses of the other IP family.
 func routesToUnlistedAddresses(route DesiredRoute, internal []netip.Addr, ports *portIndex) []DesiredRoute {
 	var all []DesiredRoute
 	for _, addr := range internal {

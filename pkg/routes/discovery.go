@@ -16,8 +16,8 @@ import (
 	"underlay/internal/step"
 )
 
-// minSubnetRefreshInterval is the minimum time between two early reads of the router's subnets, such as those that a
-// next hop outside the known subnets triggers.
+// minSubnetRefreshInterval limits how often the router's subnets are read again before their cache has expired. Such a
+// read is triggered, for example, by a next hop that is outside the known subnets.
 const minSubnetRefreshInterval = 30 * time.Second
 
 // routerSubnetCacheTTL is how long the router's subnets are cached. The cache expires because a newly attached subnet may
@@ -28,20 +28,20 @@ const routerSubnetCacheTTL = time.Hour
 type routerSubnetCache struct {
 	api RouterAPI
 
-	mu                keylock.Mutex // guards what follows
+	mu                keylock.Mutex // guards the fields below
 	routerID          string
 	attached          routerSubnets
 	readAt            time.Time // when the subnets were last read
-	lastForcedRefresh time.Time // when a next hop last triggered a read
+	lastForcedRefresh time.Time // when the subnets were last read before the cache had expired
 }
 
 func newRouterSubnetCache(api RouterAPI) *routerSubnetCache {
 	return &routerSubnetCache{api: api}
 }
 
-// read returns the router's subnets, from the cache if that is younger than routerSubnetCacheTTL, and otherwise with at
-// most two API calls. A caller that suspects a change passes a shorter maxAge, which is honored at most once per
-// minSubnetRefreshInterval. fresh is true if the subnets were read from the API.
+// read returns the router's subnets. It uses the cache if that is younger than routerSubnetCacheTTL, and otherwise
+// makes at most two API calls. A caller that suspects a change passes a shorter maxAge, which is honored at most once
+// per minSubnetRefreshInterval. fresh is true if the subnets were read from the API.
 func (c *routerSubnetCache) read(ctx context.Context, routerID string, maxAge time.Duration) (attached routerSubnets, fresh bool, err error) {
 	unlock, err := c.mu.Lock(ctx)
 	if err != nil {
@@ -87,7 +87,8 @@ func (c *Controller) routerID(ctx context.Context, s *snapshot) (string, error) 
 		return "", nil
 	}
 	subnets := subnetsOf(s.nodes, s.ports)
-	if len(subnets) == 0 { // the list may be older than the nodes
+	// List the ports again, because the cached port list may be older than the nodes.
+	if len(subnets) == 0 {
 		var err error
 		if s.ports, err = c.listPorts(ctx, freshCacheTTL); err != nil {
 			return "", err
@@ -137,7 +138,7 @@ func (c *Controller) routerInUse(ctx context.Context, ids []string, s *snapshot)
 	for _, id := range ids {
 		router, err := c.routerAPI.Router(ctx, id)
 		if errors.Is(err, cloud.ErrNotFound) || cloud.Forbidden(err) {
-			continue // it belongs to another project
+			continue // the router belongs to another project
 		}
 		if err != nil {
 			return "", fmt.Errorf("look for the nodes' routes on router %s: %w", id, err)
@@ -164,8 +165,8 @@ func (d *Desired) countRoutesToNodes(router Router) int {
 	return count
 }
 
-// checkConfiguredRouter returns an error if router-id names a router that is on none of the nodes' subnets, while another
-// router has their routes. Continuing would mark the network of every node unavailable.
+// checkConfiguredRouter returns an error if router-id names a router that is on none of the nodes' subnets, while
+// another router has their routes. Using the configured router would mark the network of every node unavailable.
 func (c *Controller) checkConfiguredRouter(ctx context.Context, s *snapshot) error {
 	if c.configuredRouterID == "" || c.pairsOnly {
 		return nil

@@ -85,8 +85,8 @@ func (c *Controller) announceRouter(ctx context.Context, nodes []*v1.Node) {
 		"Pod routes are added to router %s, which is attached to the nodes' subnets", c.discoveredRouterID))
 }
 
-// storeRouterInLedger records which router carries the routes, across restarts, and emits an event if it has changed:
-// the routes on the previous router are left in place.
+// storeRouterInLedger stores the ID of the current router in the ledger, so that it is known after a restart. If the
+// ledger named another router, it records a Warning event, because the routes on that router are not removed.
 func (c *Controller) storeRouterInLedger(ctx context.Context, obs *observation) {
 	id := obs.actual.Router.ID
 	if c.pairsOnly || len(obs.nodes) == 0 || c.recordedRouterID.Load() == id {
@@ -105,8 +105,8 @@ func (c *Controller) storeRouterInLedger(ctx context.Context, obs *observation) 
 	}
 }
 
-// warnRoutesBlocked records events with the reason why routes cannot be listed, because the framework only logs it. It
-// ignores errors that may be temporary.
+// warnRoutesBlocked records Warning events that say why ListRoutes failed, because the framework only logs the error.
+// It ignores errors that may be temporary.
 func (c *Controller) warnRoutesBlocked(err error) {
 	lasting := []error{cloud.ErrNotFound, cloud.ErrDenied, cloud.ErrInvalid, cloud.ErrUnsupported}
 	class := slices.IndexFunc(lasting, func(class error) bool { return errors.Is(err, class) })
@@ -156,8 +156,9 @@ func (c *Controller) warnAboutRoutesInDoubt(obs *observation) {
 	}
 }
 
-// warnAboutForeignRoutes records an event on each node whose pod CIDR a foreign route competes for. It records nothing
-// while nodes are being initialized, because a port that seems to belong to no node may belong to one of them.
+// warnAboutForeignRoutes records an event on each node whose pod traffic the router sends, fully or in part, to a port
+// outside the cluster. It records nothing while nodes are being initialized, because a port that seems to belong to no
+// node may belong to an uninitialized node.
 func (c *Controller) warnAboutForeignRoutes(obs *observation) {
 	if len(obs.desired.unidentified) > 0 && c.initializingNodes.anyPending(c.nodes) {
 		return
@@ -179,8 +180,8 @@ func (c *Controller) warnAboutForeignRoutes(obs *observation) {
 	}
 }
 
-// missingRoutes returns the routes that the last observation found missing, except those whose next hops are not
-// certain yet.
+// missingRoutes returns the routes that the last observation found missing, except those whose next hop may still
+// change when their node is initialized.
 func (c *Controller) missingRoutes() []routeKey {
 	obs := c.lastObservation.Load()
 	if obs == nil {
@@ -195,7 +196,7 @@ func (c *Controller) missingRoutes() []routeKey {
 	return keys
 }
 
-// countRoutes counts the routes of this cluster on the router, and those it needs.
+// countRoutes returns how many routes this cluster has on the router, and how many routes the cluster needs.
 func (c *Controller) countRoutes(router Router) (own, desired int) {
 	obs := c.lastObservation.Load()
 	if obs == nil {

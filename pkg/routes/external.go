@@ -12,14 +12,14 @@ import (
 	"underlay/internal/neutron"
 )
 
-// ExternalAPI is an optional part of Cloud. Without it, all that is known of the router's external network is the
-// router's own addresses there.
+// ExternalAPI is an optional part of Cloud. It reads the subnets of the router's external network. If a Cloud does not
+// implement it, only the router's own addresses on that network are known.
 type ExternalAPI interface {
-	// NetworkCIDRs lists the ranges of the network's visible subnets. One call.
+	// NetworkCIDRs lists the ranges of the network's visible subnets with one API call.
 	NetworkCIDRs(ctx context.Context, networkID string) ([]string, error)
 }
 
-// externalNetwork is what is known of the network of a router's gateway.
+// externalNetwork describes the external network that a router's gateway is attached to.
 type externalNetwork struct {
 	id      string
 	gateway []FixedIP
@@ -43,8 +43,8 @@ func (n externalNetwork) hasGatewayOn(subnetID string) bool {
 }
 
 // readExternal returns the router's external network from a cache. It makes one API call if the gateway has changed, or
-// if the cache is older than routerSubnetCacheTTL. If the call fails and the gateway is unchanged, the cached ranges are
-// used for another period. The caller must hold observeMu.
+// if the cache is older than routerSubnetCacheTTL. If the call fails and the gateway is unchanged, the cached ranges
+// are used for another routerSubnetCacheTTL. The caller must hold observeMu.
 func (c *Controller) readExternal(ctx context.Context, router Router) (externalNetwork, error) {
 	unchanged := c.external.id == router.GatewayNetworkID && slices.Equal(c.external.gateway, router.GatewayIPs)
 	if unchanged && time.Since(c.external.readAt) < routerSubnetCacheTTL {

@@ -20,9 +20,10 @@ func hasServerProviderID(node *v1.Node, region string) bool {
 	return err == nil && (id.Region == "" || region == "" || id.Region == region)
 }
 
-// Informer wraps the node informer for the framework's route controller. That controller sets NetworkUnavailable on every
-// node with a pod CIDR, so a node that is not known to run in this project is listed without its pod CIDRs. For the
-// conditions of network plugins, see maskPluginCondition. With allow-cluster-cidr, no node is listed.
+// Informer wraps the node informer for the framework's route controller. That controller sets NetworkUnavailable on
+// every node with a pod CIDR, so a node that is not known to run in this project is listed without its pod CIDRs. A
+// NetworkUnavailable condition that a network plugin has set is masked; see maskPluginCondition. With
+// allow-cluster-cidr, no node is listed.
 func (c *Controller) Informer(nodes coreinformers.NodeInformer) coreinformers.NodeInformer {
 	return ownNodesInformer{nodes, c}
 }
@@ -77,7 +78,8 @@ func (obs *observation) maySetCondition(node *v1.Node) bool {
 	})
 }
 
-// logForeignNodes logs the nodes that are foreign in obs, but were not in the previous observation.
+// logForeignNodes logs the nodes that do not run on a server of this project. It skips those that the previous
+// observation already found to be foreign.
 func logForeignNodes(ctx context.Context, before, obs *observation) {
 	for name := range obs.desired.Foreign {
 		if before == nil || !before.desired.Foreign[name] {

@@ -9,11 +9,11 @@ import (
 
 // OwnerAPI is the part of RouterAPI that is needed to recognize a router of another project.
 type OwnerAPI interface {
-	// Interfaces lists the router's addresses with the subnets they are on. At most
-	// two calls, and one more for each 50 subnets beyond the first.
+	// Interfaces lists the router's addresses with the subnets they are on. It makes at most two API calls for up to 50
+	// subnets, and one more for every further 50.
 	Interfaces(ctx context.Context, routerID string) ([]Interface, error)
-	// ForeignSubnets returns those of the subnets that another project owns, with that project.
-	// One call for each 50 subnets.
+	// ForeignSubnets finds the given subnets that another project owns, and maps the ID of each to that project. It makes
+	// one API call for every 50 subnets.
 	ForeignSubnets(ctx context.Context, subnetIDs []string) (map[string]string, error)
 }
 
@@ -23,7 +23,9 @@ type OwnerAPI interface {
 func DescribeForeignRouter(ctx context.Context, api OwnerAPI, routerID string, subnets []string) string {
 	const advice = "; only a router's own project can write its routes: put the nodes on a network and router of " +
 		"this project, or use the network plugin's native routing (address-pairs-only in [Route])"
-	if routerID != "" { // the owner of a network sees all ports on it
+	// The router's interfaces may be visible although the router is not, because the owner of a network sees all ports on
+	// it.
+	if routerID != "" {
 		if interfaces, err := api.Interfaces(ctx, routerID); err == nil && len(interfaces) > 0 {
 			return "the router belongs to another project" + advice
 		}

@@ -21,7 +21,7 @@ const formerRoutesRetryDelay = 5 * time.Minute
 // after every start, because only the ledger shows whether there may be such routes, and it retries until it succeeds.
 func (c *Controller) removeFormerRoutes(ctx context.Context) {
 	select {
-	case <-c.listRoutesCalled: // the informer has all nodes
+	case <-c.listRoutesCalled: // the framework calls ListRoutes only after the informer has all nodes
 	case <-ctx.Done():
 		return
 	}
@@ -57,8 +57,8 @@ func (c *Controller) tryRemoveFormerRoutes(ctx context.Context) error {
 	return cloud.Join(errs...)
 }
 
-// routersToCleanUp returns the routers that may have routes of this cluster: the configured one, else those on the
-// nodes' subnets.
+// routersToCleanUp returns the routers that may have routes of this cluster. That is the configured router or, if none
+// is configured, each router on the nodes' subnets.
 func (c *Controller) routersToCleanUp(ctx context.Context) ([]string, error) {
 	features, err := c.routerAPI.Features(ctx)
 	if err != nil || !features.Routes {

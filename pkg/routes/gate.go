@@ -21,8 +21,8 @@ import (
 	"underlay/internal/text"
 )
 
-// These are the reasons that the framework's route controller writes. Using them makes it treat the condition as its own,
-// and clear it when the routes exist.
+// These are the reasons that the framework's route controller writes. This package uses the same reasons, so that the
+// route controller treats the NetworkUnavailable condition as its own and clears it when the routes exist.
 const (
 	reasonNoRouteCreated = "NoRouteCreated"
 	reasonRouteCreated   = "RouteCreated"
@@ -37,13 +37,14 @@ func NewGate(client kubernetes.Interface) *Gate { return &Gate{nodes: client.Cor
 
 var gateBackoff = wait.Backoff{Steps: 5, Duration: 50 * time.Millisecond, Factor: 2, Jitter: 0.5}
 
-// Close marks a node whose NetworkUnavailable was never set: the condition becomes True and the node gets the taint
-// that belongs to it. It must be called while the node still has the taint
+// Close keeps pods off a new node. It sets the NetworkUnavailable condition to True, and adds the taint
+// node.kubernetes.io/network-unavailable. It must be called while the node still has the taint
 // node.cloudprovider.kubernetes.io/uninitialized, that is from InstanceMetadata, so that pods cannot be scheduled in
 // between. The framework's route controller sets the condition to False when all routes of the node exist, and
 // kube-controller-manager then removes the taint.
 //
-// A node whose condition was set before is left alone. Close may be repeated.
+// An existing NetworkUnavailable condition is not changed, and the taint is added only if the condition is True. Close
+// may be called repeatedly.
 func (g *Gate) Close(ctx context.Context, node *v1.Node) error {
 	current := node
 	err := retry.OnError(gateBackoff, isConflict, func() error {
@@ -63,8 +64,9 @@ func (g *Gate) Close(ctx context.Context, node *v1.Node) error {
 	return nil
 }
 
-// Open marks the node's network available and removes the taint. It writes the same reason and message as the framework
-// (updateNetworkingCondition in controllers/route/route_controller.go), so that the framework finds nothing to change.
+// Open sets the node's NetworkUnavailable condition to False, and removes the network-unavailable taint. It writes the
+// same reason and message as the framework (updateNetworkingCondition in controllers/route/route_controller.go), so
+// that the framework finds nothing to change.
 func (g *Gate) Open(ctx context.Context, node *v1.Node) error {
 	// Retry conflicts, because several controllers update a node that has just joined.
 	if err := retry.OnError(gateBackoff, isConflict, func() error { return g.markAvailable(ctx, node) }); err != nil {
@@ -85,7 +87,8 @@ func (g *Gate) markAvailable(ctx context.Context, node *v1.Node) error {
 	if err != nil || !slices.ContainsFunc(updated.Spec.Taints, isUnavailableTaint) {
 		return err
 	}
-	// kube-controller-manager would remove the taint too, but its default rate limit allows only ten nodes a second.
+	// kube-controller-manager would also remove the network-unavailable taint, but its default rate limit allows only ten
+	// nodes a second.
 	_, err = g.patch(ctx, updated, taintsPatch(updated, slices.DeleteFunc(slices.Clone(updated.Spec.Taints), isUnavailableTaint)))
 	if isConflict(err) {
 		return nil
@@ -105,8 +108,8 @@ func HadRoute(node *v1.Node) bool {
 	})
 }
 
-// markUnavailable sets the condition and then the taint. The order matters, because kube-controller-manager removes the
-// taint from a node that does not have the condition.
+// markUnavailable sets the NetworkUnavailable condition to True, and then adds the network-unavailable taint. The order
+// matters, because kube-controller-manager removes the taint from a node that does not have the condition.
 func (g *Gate) markUnavailable(ctx context.Context, node *v1.Node) error {
 	i := slices.IndexFunc(node.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeNetworkUnavailable })
 	if i >= 0 && node.Status.Conditions[i].Status != v1.ConditionTrue {
@@ -128,7 +131,8 @@ func (g *Gate) markUnavailable(ctx context.Context, node *v1.Node) error {
 }
 
 // patch sends a strategic merge patch for the node. Callers build it with conditionalPatch, so that it fails with a
-// conflict if the node has changed since it was read. The framework may have set the condition in the meantime.
+// conflict if the node has changed since it was read. That check is needed because the framework may have set
+// NetworkUnavailable in the meantime.
 func (g *Gate) patch(ctx context.Context, node *v1.Node, change any, subresource ...string) (*v1.Node, error) {
 	body, err := json.Marshal(change)
 	if err != nil {
@@ -161,8 +165,8 @@ func conditionPatch(node *v1.Node, status v1.ConditionStatus, reason, message st
 	}}})
 }
 
-// taintsPatch returns a patch that sets the node's taints. It must be given all of them, because the list has no merge
-// key and a patch replaces it.
+// taintsPatch returns a patch that sets the node's taints. It must be given all taints that the node should have,
+// because spec.taints has no merge key, so a patch replaces the whole field.
 func taintsPatch(node *v1.Node, taints []v1.Taint) jsonObject {
 	return conditionalPatch(node, "spec", jsonObject{"taints": taints})
 }

@@ -18,7 +18,7 @@ const initializeTimeout = 30 * time.Second
 type initializingNodes struct {
 	mu    sync.Mutex
 	since map[types.UID]time.Time
-	// found is the result of the last search of the nodes, and checked is the time of that search.
+	// found is true if anyPending last found a node that is being initialized, and checked is the time of that search.
 	found   bool
 	checked time.Time
 }
@@ -49,10 +49,10 @@ func (n *initializingNodes) anyPending(nodes func() []*v1.Node) bool {
 	return found
 }
 
-// Uninitialized reports whether the node still has the taint of an external cloud provider.
+// Uninitialized reports whether the node still has the taint node.cloudprovider.kubernetes.io/uninitialized.
 func Uninitialized(node *v1.Node) bool { return nodestate.Uninitialized(node) }
 
-// nodeFingerprint returns a string that changes whenever a field of the node changes that its routes depend on.
+// nodeFingerprint returns a string that changes whenever the node changes in a way that may affect its routes.
 func nodeFingerprint(node *v1.Node) string {
 	return fmt.Sprint(node.UID, node.Spec.ProviderID, node.Spec.PodCIDRs, node.Status.NodeInfo.SystemUUID, internalIPs(node), Uninitialized(node))
 }

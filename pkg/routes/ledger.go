@@ -126,7 +126,7 @@ func (c *ledgerCache) loadOnce(ctx context.Context) (err error) {
 	return err
 }
 
-// update adds and removes routes with one save, or with none if nothing changes.
+// update adds and removes the ledger entries of routes with one save. It does not save if nothing changes.
 func (c *ledgerCache) update(ctx context.Context, add, remove []routeKey) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		before := e.routes
@@ -135,8 +135,8 @@ func (c *ledgerCache) update(ctx context.Context, add, remove []routeKey) error 
 	})
 }
 
-// ensure makes sure that the ledger has the route needed. If that route is missing, it adds all the given routes with one
-// save, so that the callers for the other routes need no save of their own.
+// ensure makes sure that the ledger has an entry for the route in needed. If the entry is missing, it adds every route
+// in all with one save, so that the callers that need the other routes do not have to save again.
 func (c *ledgerCache) ensure(ctx context.Context, needed routeKey, all map[routeKey]bool) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		if e.routes[needed] {
@@ -159,7 +159,7 @@ func (c *ledgerCache) ensureClusterPairs(ctx context.Context, needed []portPrefi
 	})
 }
 
-// dropClusterPairs removes pairs with one save.
+// dropClusterPairs removes the entries of the given address pairs from the ledger with one save.
 func (c *ledgerCache) dropClusterPairs(ctx context.Context, remove []portPrefix) error {
 	return c.save(ctx, func(e *ledgerEntries) bool {
 		before := len(e.clusterPairs)
@@ -212,7 +212,8 @@ func (c *ledgerCache) merge(ctx context.Context) error {
 	return nil
 }
 
-// router returns the router that the ledger names, or "". The ledger must have been read.
+// router returns the router ID that is stored in the ledger, or "" if there is none. The ledger must have been loaded
+// first.
 func (c *ledgerCache) router() string {
 	if ledger, ok := c.ledger.(interface{ Router() string }); ok {
 		return ledger.Router()
@@ -226,8 +227,8 @@ func (c *ledgerCache) isPersistent() bool {
 	return ok && ledger.isPersistent()
 }
 
-// setRouter records which router carries the routes, if the ledger can store that, and returns the previous one, or ""
-// if none is known.
+// setRouter stores the ID of the router that has the cluster's routes, and returns the previous ID, or "" if none is
+// known. It does nothing if the ledger cannot store a router ID.
 func (c *ledgerCache) setRouter(ctx context.Context, id string) (before string, err error) {
 	ledger, ok := c.ledger.(interface {
 		SetRouter(ctx context.Context, id string) (string, error)

@@ -16,7 +16,7 @@ import (
 )
 
 // Leftovers are routes and address pairs that a deleted cluster left behind. Neutron records no owner for either, so
-// they are identified only by lying in the cluster's pod ranges.
+// the only evidence is that their addresses are inside the cluster's pod address ranges.
 type Leftovers struct {
 	Router Router
 	Routes []LeftoverRoute
@@ -70,7 +70,8 @@ func FindLeftovers(router Router, attached []Interface, ports []Port, ranges []n
 	return found
 }
 
-// leftoverPairsOf returns the pairs with the port's own MAC address inside the ranges. routed are the destinations of the
+// leftoverPairsOf returns the CIDRs of the port's address pairs that lie in the ranges and use the port's own MAC
+// address. A pair for a whole cluster CIDR is returned only if it is in routed, which has the destinations of the
 // router's routes.
 func leftoverPairsOf(port *Port, ranges []netip.Prefix, routed map[netip.Prefix]bool) []string {
 	var pairs []string

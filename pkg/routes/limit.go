@@ -14,7 +14,8 @@ import (
 	"underlay/internal/step"
 )
 
-// limitRetryDelay is how long no route is added to a full router, unless a route is removed in the meantime.
+// limitRetryDelay is how long the controller stops adding routes after the router has reached its limit. Removing a
+// route makes room for a new one before the delay ends.
 const limitRetryDelay = 5 * time.Minute
 
 // LimitError means that the router has reached its limit of routes. It has the numbers that an operator needs to choose a
@@ -72,7 +73,8 @@ func (l *routeLimit) clearLocked() {
 	routeLimitGauge.Set(0)
 }
 
-// clearIfExceeded forgets the limit when the router holds more routes than at the refusal.
+// clearIfExceeded forgets the router's limit if the router now has more routes than it had when it refused one. That
+// shows that the limit no longer applies.
 func (l *routeLimit) clearIfExceeded(count int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,8 +83,9 @@ func (l *routeLimit) clearIfExceeded(count int) {
 	}
 }
 
-// freeCapacity returns how many more routes may fit on a router that has count routes, and the cloud's error from the
-// last refusal. Without a refusal in the last limitRetryDelay, the capacity is unlimited.
+// freeCapacity returns how many more routes may fit on a router that has count routes. It also returns the error with
+// which the router last refused a route. If no route was refused within the last limitRetryDelay, the capacity is
+// unlimited.
 func (l *routeLimit) freeCapacity(count int) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,8 +102,8 @@ func (l *routeLimit) isReached() bool {
 	return l.refusal.Err != nil
 }
 
-// dueForProbe reports whether limitRetryDelay has passed since the last refusal, so that one route should be sent to test
-// whether the limit still applies.
+// dueForProbe reports whether limitRetryDelay has passed since the router last refused a route. The caller should then
+// send one route to test whether the limit still applies.
 func (l *routeLimit) dueForProbe() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,8 +112,9 @@ func (l *routeLimit) dueForProbe() bool {
 
 var numberPattern = regexp.MustCompile(`\d+`)
 
-// parseLimit reads the limit from the cloud's message. Neutron's RoutesExhausted ends with it: "… exceeds the maximum
-// 30." (neutron-lib, exceptions/l3.py); OverQuota names the resource only.
+// parseLimit reads the router's maximum number of routes from Neutron's error. The message of RoutesExhausted ends with
+// that number: "… exceeds the maximum 30." (neutron-lib, exceptions/l3.py). The message of OverQuota has no such
+// number, because it names only the resource.
 func parseLimit(err error) (int, bool) {
 	var answer *cloud.Error
 	if !errors.As(err, &answer) || answer.Type != "RoutesExhausted" {

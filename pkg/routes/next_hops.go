@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// nextHopLookup caches the ports that have the next hops of foreign routes. The shared port list is not enough to decide
-// that such a route is unused, because it may be a minute old and lacks the ports of other projects.
+// nextHopLookup caches the ports that have the next hops of routes that this cluster does not own. The shared port list
+// is not enough to decide that such a route is unused, because that list may be a minute old and lacks the ports of
+// other projects.
 type nextHopLookup struct {
-	// routes are the routes that were looked up, in the form of Desired.foreignRoutes.
+	// routes are the routes whose next hops were looked up. A value is true if the router still had the route.
 	routes map[routeKey]bool
 	ports  map[netip.Addr][]*Port
 	// hidden is true for the next hops whose ports may be invisible, because they are on a subnet that belongs to another
@@ -21,8 +22,8 @@ type nextHopLookup struct {
 	readAt time.Time
 }
 
-// nextHopPorts returns the ports of any project that have the route's next hop on a subnet of the router. It prefers the
-// result of the lookup to the shared port list.
+// nextHopPorts returns the ports of any project that have the route's next hop on a subnet of the router. It uses the
+// ports that refreshNextHops has looked up, and falls back to the shared port list.
 func (a *Actual) nextHopPorts(key routeKey) []*Port {
 	found := slices.DeleteFunc(slices.Clone(a.nextHops.ports[key.nextHop]), func(port *Port) bool { return !a.attached.portHasAddress(port, key.nextHop) })
 	if len(found) > 0 {
@@ -38,9 +39,9 @@ func (a *Actual) canSeePortAt(hop netip.Addr) bool {
 	return a.attached.reachesNextHop(hop) && !a.nextHops.hidden[hop]
 }
 
-// refreshNextHops looks up the ports behind the foreign routes that concern a node. It does so if these routes have
-// changed, or if the last lookup is older than routerCacheTTL. It makes no call if there are no such routes. The caller
-// must hold observeMu.
+// refreshNextHops looks up the next hops' ports for the routes that this cluster does not own and that overlap a node's
+// pod CIDR. It does so if these routes have changed, or if the last lookup is older than routerCacheTTL. It makes no
+// call if there are no such routes. The caller must hold observeMu.
 func (c *Controller) refreshNextHops(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
 	routes := maps.Clone(obs.desired.foreignRoutes)
 	maps.DeleteFunc(routes, func(key routeKey, _ bool) bool { return !obs.actual.attached.reachesNextHop(key.nextHop) })

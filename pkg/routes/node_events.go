@@ -19,10 +19,11 @@ const (
 	// nodeDebounce is how long a reconcile waits after the first change of a node, so that it includes simultaneous
 	// changes.
 	nodeDebounce = 20 * time.Millisecond
-	// debouncePerNode is multiplied by the number of nodes, and replaces nodeDebounce if the result is longer. In a large
-	// cluster, each observation takes more CPU time.
+	// debouncePerNode makes a reconcile wait longer in a large cluster, because each observation takes more CPU time
+	// there. It is multiplied by the number of nodes, and the result replaces nodeDebounce if it is longer.
 	debouncePerNode = 200 * time.Microsecond
-	// nodeQuietTime is how long no node must have changed before a group of joining nodes is reconciled.
+	// nodeQuietTime is how long the controller waits for another node to change, before it reconciles a group of joining
+	// nodes.
 	nodeQuietTime = 300 * time.Millisecond
 	// maxWaitForMoreNodes bounds how long a group of joining nodes waits for further nodes.
 	maxWaitForMoreNodes = 4500 * time.Millisecond
@@ -76,8 +77,9 @@ func signal(pending chan<- struct{}) {
 	}
 }
 
-// watchNodes reconciles after triggers until ctx ends. It begins when the framework lists routes, which it does once
-// the informer has all nodes: before that, the routes of nodes that are not cached yet would look left over.
+// watchNodes runs a reconcile after each call of triggerReconcile, until ctx ends. It waits for the framework's first
+// call of ListRoutes, which comes once the informer has all nodes. If it began earlier, the routes of nodes that are
+// not cached yet would look unused.
 func (c *Controller) watchNodes(ctx context.Context) {
 	select {
 	case <-c.listRoutesCalled:
@@ -94,7 +96,8 @@ func (c *Controller) watchNodes(ctx context.Context) {
 			return
 		}
 		c.takeReconcileTrigger()
-		// The first node does not wait for others. Those that follow it closely share one write.
+		// The first node that joins is reconciled at once. Nodes that join shortly after it are collected, so that they
+		// share one write to the router.
 		for c.reconcileNodes(ctx) && c.awaitNodeChanges(ctx) {
 		}
 	}
@@ -115,7 +118,7 @@ func (c *Controller) awaitNodeChanges(ctx context.Context) (changed bool) {
 	return changed
 }
 
-// takeReconcileTrigger reports whether a trigger was pending.
+// takeReconcileTrigger clears a pending request for a reconcile, and reports whether there was one.
 func (c *Controller) takeReconcileTrigger() bool {
 	select {
 	case <-c.reconcileDue:
@@ -125,10 +128,10 @@ func (c *Controller) takeReconcileTrigger() bool {
 	}
 }
 
-// reconcileNodes removes the leftovers, and writes the missing routes of all nodes whose next hops are certain, using the
-// cached router where it can. It marks the network available on nodes whose routes all exist, and reports whether there
-// was anything to write. Failures are only logged, because the framework's reconcile retries and reports them in an
-// event.
+// reconcileNodes removes the routes and address pairs that no node needs, and writes the missing routes of each node
+// whose next hops can no longer change. It uses the cached router where it can. It marks the network available on nodes
+// whose routes all exist, and reports whether there was anything to write. Failures are only logged, because the
+// framework's reconcile retries and reports them in an event.
 func (c *Controller) reconcileNodes(ctx context.Context) (wrote bool) {
 	log := klog.FromContext(ctx)
 	obs, err := c.observe(ctx, allowCached)
@@ -196,8 +199,9 @@ func (obs *observation) nextHopsCertain(name string) bool {
 	return !slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool { return len(obs.desired.candidates[nodeCIDR{name, cidr}]) != 1 })
 }
 
-// markNetworkAvailable marks the network available on a node whose routes exist. The framework would do the same at its next reconcile.
-// A network plugin's condition is left to that reconcile.
+// markNetworkAvailable marks the network available on a node whose routes exist. The framework would do the same, but
+// only at its next reconcile. If a network plugin has set the NetworkUnavailable condition, the function does nothing
+// and leaves the node to the framework.
 func (c *Controller) markNetworkAvailable(ctx context.Context, node *v1.Node) {
 	if c.gate == nil || conditionSetByPlugin(node) {
 		return

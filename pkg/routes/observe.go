@@ -20,17 +20,17 @@ import (
 
 const (
 	// portCacheTTL is the maximum age of the port list that ListRoutes uses. repairPairs refreshes the list every
-	// pairCheckPeriod, so ListRoutes lists the ports itself only when Run is not running, or when a node does not match
-	// the list.
+	// pairCheckPeriod, so ListRoutes lists the ports itself only when Run is not running, or when a node's server or
+	// addresses are missing from the port list.
 	portCacheTTL = 2 * time.Minute
-	// freshCacheTTL is the maximum age of cached data that still counts as just read.
+	// freshCacheTTL is the maximum age of cached ports or subnets when the caller needs current data.
 	freshCacheTTL = 2 * time.Second
 	// routerCacheTTL is how long ListRoutes uses the cached router while everything is in sync. The framework calls
 	// ListRoutes every ten seconds, so a manual change of the router is noticed within half a minute.
 	routerCacheTTL = 25 * time.Second
 )
 
-// freshness says which data an observation reads again.
+// freshness says which data an observation must read from Neutron, and which it may take from a cache.
 type freshness struct {
 	maxPortAge time.Duration // maximum age of the port list
 	readRouter bool          // if false, the cached router is used
@@ -92,14 +92,15 @@ func newObservation(nodes []*v1.Node, desired Desired, actual Actual) *observati
 	return obs
 }
 
-// inSync reports whether nothing has to change, and no node waits for a change of the router.
+// inSync reports whether the routes, the address pairs and the ledger need no change, and no node is blocked by a
+// conflicting route on the router.
 func (obs *observation) inSync() bool {
 	return len(obs.assessment.leftovers)+len(obs.assessment.unrecorded)+len(obs.assessment.obsolete)+len(obs.desired.conflicts) == 0 &&
 		!slices.ContainsFunc(obs.assessment.states, func(s routeState) bool { return !s.healthy() })
 }
 
-// needsFreshRouter reports whether the observation is out of sync but used the cached router, which must be read again
-// before anything is written.
+// needsFreshRouter reports whether the observation has found something to change but is based on the cached router. The
+// router must then be read again before anything is written.
 func (obs *observation) needsFreshRouter() bool { return !obs.routerFresh && !obs.inSync() }
 
 // hasPodCIDR reports whether the observation covers the pod CIDR: as a desired route, as a problem, or on a foreign node.
@@ -108,8 +109,9 @@ func (obs *observation) hasPodCIDR(key nodeCIDR) bool {
 	return desired || obs.problems[key] != nil || obs.desired.Foreign[key.node]
 }
 
-// portListUnusable reports whether the port list has no port of any node, although routes for their pod CIDRs exist. That
-// suggests credentials for the wrong project. With address-pairs-only, the ledger stands in for the router.
+// portListUnusable reports whether the port list has no port of any node, although routes for their pod CIDRs exist.
+// That suggests credentials for the wrong project. With address-pairs-only, there is no router, so the ledger's entries
+// count as routes.
 func (obs *observation) portListUnusable() bool {
 	if obs.actual.PairsOnly {
 		return obs.desired.nodesWithPorts == 0 && len(obs.nodes) > 0 && len(obs.actual.Written) > 0
@@ -123,8 +125,9 @@ func (c *Controller) observe(ctx context.Context, reread freshness) (*observatio
 	return c.observeUnlessSufficient(ctx, reread, func(*observation) bool { return false })
 }
 
-// observeUnlessSufficient observes, unless the last observation is sufficient for the caller. It checks that after
-// taking the lock, so that callers that have waited for the same observation share it.
+// observeUnlessSufficient returns the last observation if the function sufficient accepts it, and otherwise makes a new
+// one. It calls sufficient after taking the lock, so that all callers that were waiting for the lock can share one new
+// observation.
 func (c *Controller) observeUnlessSufficient(ctx context.Context, reread freshness, sufficient func(*observation) bool) (*observation, error) {
 	unlock, err := c.observeMu.Lock(ctx)
 	if err != nil {
@@ -171,8 +174,8 @@ func (c *Controller) observeUnlessSufficient(ctx context.Context, reread freshne
 	return obs, nil
 }
 
-// resetStaleState drops remembered state that an observation has shown to be outdated. It clears the router's limit once
-// no route is missing, and forgets the discovered router once that is on none of the nodes' subnets.
+// resetStaleState drops remembered state that an observation has shown to be outdated. It clears the router's limit
+// once no route is missing, and forgets the discovered router once that router is on none of the nodes' subnets.
 func (c *Controller) resetStaleState(s *snapshot, obs *observation) {
 	if !slices.ContainsFunc(obs.assessment.states, func(s routeState) bool { return !s.onRouter }) {
 		c.routerWriter.limit.clear()
@@ -245,7 +248,8 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 	if s.ledger, err = c.ledger.read(ctx); err != nil {
 		return nil, err
 	}
-	s.nodes = c.nodes() // after the ledger, so that the entry of a new node does not look unused
+	// Read the nodes after the ledger, so that the ledger entry of a new node does not look unused.
+	s.nodes = c.nodes()
 	if s.ports, err = c.listPorts(ctx, reread.maxPortAge); err != nil {
 		return nil, err
 	}
@@ -259,7 +263,8 @@ func (c *Controller) readSnapshot(ctx context.Context, reread freshness) (*snaps
 	c.routerWriter.setRouter(id)
 	s.router, err = c.readRouter(ctx, id, s, reread)
 	if errors.Is(err, cloud.ErrNotFound) {
-		updateGauges(s.toObservation(c.clusterCIDRs)) // a router that is gone has no routes
+		// Update the metrics despite the error, so that they show that the deleted router has no routes.
+		updateGauges(s.toObservation(c.clusterCIDRs))
 	}
 	if err != nil {
 		return nil, err
@@ -326,8 +331,9 @@ func (c *Controller) refresh(ctx context.Context, s *snapshot) (*observation, er
 	return obs, nil
 }
 
-// refreshPorts lists the ports again if a node does not match the cached list, and before address pairs are removed from
-// ports that may have been deleted with their servers. It does so at most once for a snapshot.
+// refreshPorts lists the ports again if a node's server or addresses are missing from the cached port list. It also
+// does so before address pairs are removed, because their ports may have been deleted with their servers. It lists the
+// ports at most once for a snapshot.
 func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
 	if s.portsFresh || !c.needsFreshPortList(obs) {
 		return false, nil
@@ -343,7 +349,8 @@ func (c *Controller) refreshPorts(ctx context.Context, s *snapshot, obs *observa
 	return true, cmp.Or(err, routerErr)
 }
 
-// refreshRouter reads the router before a new route is written: another cluster may have just added a conflicting one.
+// refreshRouter reads the router before a new route is written, because another cluster may have just added a
+// conflicting route.
 func (c *Controller) refreshRouter(ctx context.Context, s *snapshot, obs *observation) (refreshed bool, err error) {
 	if len(obs.assessment.unwritten) == 0 {
 		return false, nil
@@ -375,8 +382,9 @@ func (c *Controller) refreshSubnets(ctx context.Context, s *snapshot, obs *obser
 	return refreshed, err
 }
 
-// needsFreshPortList reports whether the port list has to be read again because of a new mismatch. A mismatch that
-// remained after the last observation causes no further read, and waits until repairPairs lists the ports.
+// needsFreshPortList reports whether the ports must be listed again, because portMismatches has found a new sign that
+// the port list is outdated. A mismatch that the last observation already had causes no further read. It is checked
+// again when repairPairs lists the ports.
 func (c *Controller) needsFreshPortList(obs *observation) bool {
 	for key := range obs.portMismatches() {
 		if !c.knownMismatches[key] {
@@ -386,9 +394,12 @@ func (c *Controller) needsFreshPortList(obs *observation) bool {
 	return false
 }
 
-// portMismatches returns a key for each mismatch that a newer port list might resolve. These are nodes that do not match
-// the list, leftovers with address pairs to remove, and leftover routes that this cluster never wrote and whose next hop
-// has no port, since that port may have just been created.
+// portMismatches returns a key for each sign that the cached port list may be outdated:
+//
+//   - A node is in Desired.mismatchedNodes.
+//   - A route that no node needs has address pairs to remove. Their ports may have been deleted.
+//   - A route that no node needs was not written by this cluster, and no port has its next hop. That port may have
+//     just been created.
 func (obs *observation) portMismatches() map[string]bool {
 	keys := maps.Clone(obs.desired.mismatchedNodes)
 	for _, l := range obs.assessment.leftovers {

@@ -20,7 +20,8 @@ const (
 )
 
 // Run does the Controller's background work until ctx ends: it repairs address pairs, reconciles changed nodes, updates
-// the condition messages of waiting nodes and tags the router. It then waits for the writes in flight.
+// the NetworkUnavailable messages of nodes that wait for routes, and tags the router. It then waits for the writes in
+// flight.
 func (c *Controller) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	all.Go(func() { c.repairPairsPeriodically(ctx) })
@@ -50,7 +51,7 @@ func (c *Controller) repairPairsPeriodically(ctx context.Context) {
 func (c *Controller) repairPairs(ctx context.Context) {
 	log := klog.FromContext(ctx)
 	if c.lastObservation.Load() == nil {
-		return // nothing has been listed yet, so there is nothing to repair
+		return // the routes have not been read yet, so there is nothing to repair
 	}
 	obs, err := c.observe(ctx, freshPorts)
 	if err != nil {

@@ -21,9 +21,10 @@ const (
 	// maxParallelPortWrites bounds how many ports are updated at the same time. Port updates are slow in Neutron, and
 	// more parallel requests would only queue up there.
 	maxParallelPortWrites = 8
-	// portBatchTimeout bounds one port's batch with all its retries.
+	// portBatchTimeout bounds the time for one update of a port's address pairs, including all retries.
 	portBatchTimeout = 2 * time.Minute
-	// pairAttempts bounds the attempts of one write to a port that others are changing.
+	// pairAttempts is the maximum number of attempts to write a port's address pairs while other clients keep changing
+	// the port.
 	pairAttempts = 6
 )
 
@@ -41,7 +42,7 @@ type pairWriter struct {
 	hooks pairHooks
 
 	mu sync.Mutex
-	// ports caches the ports by ID, so that a write finds its port's revision without searching the shared list.
+	// ports caches the ports by ID, so that a write finds its port's revision without searching the shared port list.
 	ports   map[string]Port
 	backoff backoff.Keyed[portRevision]
 }
@@ -75,7 +76,8 @@ func newPairWriter(api PortAPI, hooks pairHooks) *pairWriter {
 	return p
 }
 
-// setPorts indexes the shared list of ports, which has the results of all earlier writes.
+// setPorts replaces the cached ports with those of the shared port list. That list already has the results of all
+// earlier writes.
 func (p *pairWriter) setPorts(ports []Port) {
 	byID := make(map[string]Port, len(ports))
 	for _, port := range ports {
@@ -113,7 +115,8 @@ func (p *pairWriter) commit(ctx context.Context, portID string, changes []pairCh
 
 func (p *pairWriter) write(ctx context.Context, portID string, c pairChange) error {
 	port, err := p.cachedPort(ctx, portID)
-	var unanswered *Port // the port before a write whose answer was lost
+	// unanswered is the state of the port before a write that got no response, and that may have succeeded.
+	var unanswered *Port
 	for attempt := 1; err == nil; attempt++ {
 		merged := mergePairs(port.AddressPairs, c.ensure, c.remove)
 		if !port.PortSecurity || slices.Equal(merged, port.AddressPairs) {
@@ -124,7 +127,9 @@ func (p *pairWriter) write(ctx context.Context, portID string, c pairChange) err
 		}
 		err = p.backoff.Active(portRevision{portID, port.Revision})
 		if full := errors.Is(err, cloud.ErrQuota); err != nil && (!full || len(merged) > len(port.AddressPairs)) {
-			return err // a full port still accepts a change that does not increase its pairs
+			// The backoff applies. The only exception is a port at its limit of pairs, which still accepts a change that does
+			// not increase their number.
+			return err
 		}
 		var written Port
 		written, err = p.api.SetAddressPairs(ctx, portID, port.Revision, merged)

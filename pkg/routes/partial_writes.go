@@ -80,10 +80,11 @@ func (r *routerBatch) backOff(routes []routeKey, err error) {
 	}
 }
 
-// checkBlockingRoute returns an error if Neutron rejects every change to the router, because an existing route has a next
-// hop that is no longer on any of the router's subnets. It confirms that with a write that changes nothing.
+// checkBlockingRoute returns an error if Neutron rejects every change to the router, because an existing route has a
+// next hop that is no longer on any of the router's subnets. It confirms this cause with a write that changes nothing.
 func (r *routerBatch) checkBlockingRoute(ctx context.Context, attached routerSubnets) error {
-	router, _ := r.writer.cachedRouter(ctx) // after an error, the router has no routes and nil is returned
+	// The error can be ignored: router is then empty, so this function returns nil.
+	router, _ := r.writer.cachedRouter(ctx)
 	var unreachable []string
 	for _, route := range router.Routes {
 		if key, ok := route.parseKey(); ok && !attached.reachesNextHop(key.nextHop) {
@@ -118,9 +119,9 @@ func (r *routerBatch) dropUnreachable(routes []routeKey, attached routerSubnets,
 	})
 }
 
-// addWithinLimit adds as many of the routes as fit on the router. It computes their number from the limit if the cloud's
-// error states it, and otherwise bisects. Removals are not split in this way: Neutron rejects one if more routes would
-// remain than a lowered limit allows, so removing fewer cannot help.
+// addWithinLimit adds as many of the routes as fit on the router. If Neutron's error states the limit, the function
+// computes how many routes fit. Otherwise it finds that number by bisection. Removals are not split in this way:
+// Neutron rejects a removal if more routes would remain than a lowered limit allows, so removing fewer cannot help.
 func (r *routerBatch) addWithinLimit(ctx context.Context, routes []routeKey, err error) {
 	router, readErr := r.writer.read(ctx)
 	if readErr != nil {

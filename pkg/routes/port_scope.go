@@ -7,7 +7,8 @@ import (
 	"underlay/internal/neutron"
 )
 
-// PortScope returns the ports that the Controller needs beside those of the nodes, as of its last observation.
+// PortScope describes which ports the shared port list must include in addition to the nodes' own ports. The result is
+// based on the Controller's last observation.
 func (c *Controller) PortScope() neutron.Scope {
 	if scope := c.portScope.Load(); scope != nil {
 		return *scope
@@ -15,8 +16,9 @@ func (c *Controller) PortScope() neutron.Scope {
 	return neutron.Scope{}
 }
 
-// updatePortScope stores the port scope that the snapshot needs, and gets the port list again if the scope has grown.
-// That makes an API call only if the shared list is restricted to the cluster's ports.
+// updatePortScope computes which ports the shared port list must include for this snapshot, and gets the list again if
+// more ports are needed than before. That causes an API call only if the shared port list is restricted to the
+// cluster's ports.
 func (c *Controller) updatePortScope(ctx context.Context, s *snapshot) (err error) {
 	before, scope := c.PortScope(), s.portScope(c.clusterCIDRs)
 	c.portScope.Store(&scope)

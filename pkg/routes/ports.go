@@ -37,7 +37,7 @@ func indexPorts(ports []Port) *portIndex {
 	return x
 }
 
-// routerSubnets describes the subnets that the router is attached to. Neutron accepts a next hop only on these
+// routerSubnets describes the subnets that the router is attached to. Neutron accepts a next hop only on these subnets
 // (validate_routes in neutron/db/extraroute_db.py). Without a router, or during its discovery, subnets is nil and every
 // subnet is accepted.
 type routerSubnets struct {
@@ -65,7 +65,8 @@ func (s routerSubnets) includesSubnet(subnetID string) bool {
 	return attached || s.subnets == nil
 }
 
-// reachesNextHop reports whether an address may be a next hop.
+// reachesNextHop reports whether Neutron accepts the address as a next hop. The address must be on a subnet of the
+// router, and must not be the router's own.
 func (s routerSubnets) reachesNextHop(hop netip.Addr) bool {
 	if s.routerAddresses[hop] {
 		return false
@@ -78,10 +79,10 @@ func (s routerSubnets) reachesNextHop(hop netip.Addr) bool {
 	return false
 }
 
-// findSubnetOrPortIn returns "subnet ID" or "port ID" for a subnet of the router, or a port on one, whose addresses lie
-// in the prefix. It returns "" if there is none. Neutron would accept a route for such a prefix, and the route would
-// make those addresses unreachable (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod CIDR may be an
-// unused part of a larger subnet, because its route is more specific than the subnet's, and both work.
+// findSubnetOrPortIn looks for a subnet of the router, or a port on such a subnet, whose addresses lie in the prefix.
+// It returns "subnet ID" or "port ID", or "" if there is none. Neutron would accept a route for such a prefix, and the
+// route would make those addresses unreachable (https://docs.openstack.org/api-ref/network/v2/#extra-routes). A pod
+// CIDR may be an unused part of a larger subnet, because its route is more specific than the subnet's, and both work.
 func (s routerSubnets) findSubnetOrPortIn(prefix netip.Prefix, ports *portIndex) string {
 	found, within := "", false
 	for id, subnet := range s.subnets {
@@ -99,7 +100,8 @@ func (s routerSubnets) findSubnetOrPortIn(prefix netip.Prefix, ports *portIndex)
 	return s.findPortIn(prefix, ports)
 }
 
-// findPortIn finds a port with an address in the prefix, on a subnet of the router.
+// findPortIn looks for a port that has an address in the prefix on a subnet of the router. It returns "port ID", or ""
+// if there is none.
 func (s routerSubnets) findPortIn(prefix netip.Prefix, ports *portIndex) string {
 	found := ""
 	for addr, there := range ports.byAddress {

@@ -40,7 +40,7 @@ func (c *Controller) Preview(ctx context.Context) (Preview, error) {
 	}, nil
 }
 
-// Plan returns the steps and the problems of Preview.
+// Plan calls Preview, and returns only the steps that a reconcile would take and the pod CIDRs that would get no route.
 func (c *Controller) Plan(ctx context.Context) ([]step.Step, []Problem, error) {
 	preview, err := c.Preview(ctx)
 	return preview.Steps, preview.Problems, err

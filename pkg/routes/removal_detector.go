@@ -17,8 +17,8 @@ type writeTarget struct {
 	nextHop netip.Addr
 }
 
-// seenPrefix records that the route or the address pair for a pod CIDR has existed. It belongs to a Node's UID, so a node
-// that registers again starts without any.
+// seenPrefix records that the route or the address pair for a pod CIDR has existed. The record has the Node's UID, so
+// it does not apply to a node that registers again under the same name.
 type seenPrefix struct {
 	node   types.UID
 	prefix netip.Prefix
@@ -32,13 +32,14 @@ type seenPrefix struct {
 // process has seen in the cloud and has not removed itself. If one of them goes missing and is then written again,
 // another client must have removed it.
 //
-// The ledger cannot show this, because its entries are written before the cloud is. An entry must also have been seen
-// missing, because a read can show a first write before the response to that write arrives.
+// The ledger cannot reveal such a removal, because its entries are written before the routes and pairs exist. A write
+// counts as a repair only if the route or pair was also seen missing. Having seen it exist is not enough, because a
+// read can show the result of the first write before the response to that write arrives.
 type removalDetector struct {
 	mu   sync.Mutex
 	seen map[writeTarget][]seenPrefix
-	// ownRemovals has the times at which this process began to remove something. For up to batchTimeout, an observation
-	// may still show what is being removed.
+	// ownRemovals has the times at which this process began to remove a route or an address pair. For up to batchTimeout,
+	// an observation may still show what is being removed.
 	ownRemovals map[writeTarget]time.Time
 }
 
@@ -64,7 +65,9 @@ func (s *removalDetector) observe(obs *observation) {
 		switch i := indexOfSeenPrefix(before[target], uid, prefix); {
 		case i >= 0 && !present:
 			s.seen[target] = append(s.seen[target], seenPrefix{uid, prefix, before[target][i].seenAs, true})
-		case i >= 0 && before[target][i].missing: // the write that restores it may not have been answered yet
+		case i >= 0 && before[target][i].missing:
+			// Keep the entry marked as missing, because the write that restored the route or pair may not have been answered
+			// yet.
 			s.seen[target] = append(s.seen[target], before[target][i])
 		case i >= 0 || present && !removing:
 			s.seen[target] = append(s.seen[target], seenPrefix{uid, prefix, seenAs, false})
@@ -87,8 +90,8 @@ func (s *removalDetector) observe(obs *observation) {
 	}
 }
 
-// noteOwnRemoval must be called before this process removes something from the target, so that the removal is not
-// attributed to another client.
+// noteOwnRemoval must be called before this process removes a route from a router or an address pair from a port, so
+// that the removal is not attributed to another client.
 func (s *removalDetector) noteOwnRemoval(target writeTarget) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,11 +27,12 @@ const (
 type routerBatch struct {
 	writer   *routerWriter
 	routerID string
-	// atomic is true if routes are added and removed individually, and false if the whole list is replaced.
+	// atomic is true if routes are added and removed individually, and false if each write replaces all routes of the
+	// router.
 	atomic bool
 	// add and remove are the routes to write, sorted. No route is in both.
 	add, remove []routeKey
-	added       []routeKey // those of add that are on the router now
+	added       []routeKey // the routes of add that have been written to the router
 	intents     map[routeKey]routeIntent
 	failed      map[routeKey]error
 	ledgerErr   error // the error of the ledger write
@@ -44,7 +45,7 @@ type routerBatch struct {
 }
 
 // includeOtherMissingRoutes extends a batch that adds routes with all other routes that are known to be missing, up to
-// maxBatchRoutes. That saves the writes that their own requests would cause.
+// maxBatchRoutes. The callers that request those routes later then need no further write.
 func (r *routerBatch) includeOtherMissingRoutes(present map[routeKey]bool) {
 	if len(r.add) == 0 {
 		return
@@ -57,7 +58,8 @@ func (r *routerBatch) includeOtherMissingRoutes(present map[routeKey]bool) {
 	}
 }
 
-// skipRoutesInBackoff drops routes that are still in backoff.
+// skipRoutesInBackoff takes out of the batch each route that Neutron has rejected recently, and fails it with the
+// earlier error.
 func (r *routerBatch) skipRoutesInBackoff() {
 	r.add = slices.DeleteFunc(r.add, func(key routeKey) bool {
 		err := r.writer.backoff.Active(key)
@@ -69,8 +71,9 @@ func (r *routerBatch) skipRoutesInBackoff() {
 	slices.SortFunc(r.remove, routeKey.compare)
 }
 
-// limitToCapacity drops the routes that exceed the router's known limit, after evicting routes where that completes a
-// node of higher priority. It records no event, because one was recorded when the limit was reached.
+// limitToCapacity takes the routes that exceed the router's known limit out of the batch. Before that, it makes room by
+// removing the routes of low-priority nodes, if a node with a higher priority then gets all its routes. It records no
+// event, because one was recorded when the limit was reached.
 func (r *routerBatch) limitToCapacity(router Router, competitors competingNodes) {
 	free, cause := r.writer.limit.freeCapacity(len(router.Routes) - len(r.remove))
 	if free >= len(r.add) {
@@ -89,13 +92,14 @@ func (r *routerBatch) writeLedger(ctx context.Context, add, remove []routeKey) {
 	if r.ledgerErr == nil {
 		return
 	}
-	// Add no route, because without a ledger entry its owner might later be unknown.
+	// The ledger could not be saved. Add no routes, because the owner of a route without a ledger entry might later be
+	// unknown.
 	r.fail(r.add, r.ledgerErr)
 	r.add = nil
 }
 
-// write applies the batch, removals before additions. If the cloud can only replace the whole list, it first tries to do
-// both in one call.
+// write applies the batch, removals before additions. If the cloud can only replace all routes of the router at once,
+// it first tries to remove and add in one call.
 func (r *routerBatch) write(ctx context.Context) {
 	if !r.atomic && len(r.add) > 0 && len(r.remove) > 0 && !r.writer.limit.dueForProbe() {
 		err := r.send(ctx, r.add, r.remove)
@@ -110,7 +114,7 @@ func (r *routerBatch) write(ctx context.Context) {
 	}
 	r.writeInParts(ctx, r.remove, desiredAbsent)
 	if r.writer.limit.dueForProbe() && len(r.add) > 1 {
-		// One route shows whether the limit still holds.
+		// Send a single route first, to test whether the router is still at its limit.
 		r.writeInParts(ctx, r.add[:1], desiredPresent)
 		if len(r.overLimit) > 0 {
 			r.noteOverLimit(r.add[1:], r.limitErr)
@@ -121,8 +125,8 @@ func (r *routerBatch) write(ctx context.Context) {
 	r.writeInParts(ctx, r.add, desiredPresent)
 }
 
-// send writes one set of changes, and handles a busy router and lost responses by reading again and sending only what
-// is still missing.
+// send adds and removes the given routes. If the router is busy or a response is lost, it reads the router again and
+// sends only the changes that are still needed.
 func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 	for attempt := 1; ; attempt++ {
 		router, err := r.writer.cachedRouter(ctx)
@@ -131,7 +135,7 @@ func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 		}
 		s := r.nextStep(router, add, remove)
 		if s == nil {
-			r.added = append(r.added, add...) // an earlier write added them, but its response was lost
+			r.added = append(r.added, add...) // an earlier write added the routes, but its response was lost
 			return nil
 		}
 		err = r.writer.apply(ctx, s)
@@ -158,7 +162,8 @@ func (r *routerBatch) send(ctx context.Context, add, remove []routeKey) error {
 	}
 }
 
-// nextStep returns the write that brings the router closer to having add and not having remove, or nil if none is needed.
+// nextStep returns the next write that is needed so that the router has all routes in add and none of the routes in
+// remove. It returns nil if no write is needed.
 func (r *routerBatch) nextStep(router Router, add, remove []routeKey) step.Step {
 	present := routeKeysOf(router)
 	var missing []Route
@@ -212,8 +217,8 @@ func (w *routerWriter) call(ctx context.Context, s step.Step) (Router, error) {
 	}
 }
 
-// noteRoutesAccepted resets the backoff of the added routes, and clears the known limit if the router now has more
-// routes than that.
+// noteRoutesAccepted resets the backoff of the added routes, and forgets the router's known limit if the router now has
+// more routes than that limit.
 func (w *routerWriter) noteRoutesAccepted(added []routeKey) {
 	for _, key := range added {
 		w.backoff.Reset(key)

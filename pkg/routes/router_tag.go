@@ -22,8 +22,8 @@ const (
 	// initialTagRetryDelay and maxTagRetryDelay bound the pause after a failed attempt to tag the router.
 	initialTagRetryDelay = 10 * time.Second
 	maxTagRetryDelay     = 10 * time.Minute
-	// maxTagsOfOtherClusters is how many tags of other clusters a router may have before those of deleted clusters are
-	// removed. Neutron allows 50 tags, which the router's owner needs too.
+	// maxTagsOfOtherClusters is how many tags of other clusters a router may have before the tags of deleted clusters are
+	// removed. Neutron allows only 50 tags on a router, and the router's owner needs some of them.
 	maxTagsOfOtherClusters = 10
 )
 
@@ -34,9 +34,10 @@ type tagAPI interface {
 	ServerDeleted(ctx context.Context, id string) (bool, error)
 }
 
-// routerTagger adds the cluster's owner.RouterTag to the router, by which underlay cleanup identifies the routes. It
-// replaces the tag only when the server that the tag names is no longer a node. A tag that someone else removes is not
-// added again before the next start, so it does not compete with a tool that replaces all tags.
+// routerTagger adds the cluster's owner.RouterTag to the router. The command underlay cleanup uses the tag to identify
+// the cluster's routes. It replaces the tag only when the server that the tag names is no longer a node. A tag that
+// someone else removes is not added again until the process restarts, so that routerTagger does not compete with a tool
+// that replaces all tags.
 type routerTagger struct {
 	api          tagAPI
 	routerWriter *routerWriter
@@ -47,8 +48,8 @@ type routerTagger struct {
 	routerID, server string
 }
 
-// keepRouterTagged checks the tag whenever the routes were observed or written, until ctx ends or the tag is refused.
-// Routes do not depend on the tag, so only the first failure is logged.
+// keepRouterTagged checks the cluster's tag on the router each time the routes have been read or written. It stops when
+// ctx ends or tagging is permanently refused. Routes do not depend on the tag, so only the first failure is logged.
 func (c *Controller) keepRouterTagged(ctx context.Context, tagger *routerTagger) {
 	failures := 0
 	for {
@@ -74,8 +75,9 @@ func (c *Controller) keepRouterTagged(ctx context.Context, tagger *routerTagger)
 	}
 }
 
-// isTagRefused reports whether Neutron or Kubernetes would refuse another attempt too. A denial by the credential's
-// access rules does not count, because a retry then sends no request, and the denial ends when the credential is rotated.
+// isTagRefused reports whether Neutron or Kubernetes would also refuse the next attempt to tag the router. A denial by
+// the credential's access rules does not count: the client answers such a retry without sending a request, and the
+// denial ends when the credential is rotated.
 func isTagRefused(err error) bool {
 	if denial, ok := errors.AsType[*cloud.Error](err); ok && denial.Barred {
 		return false
@@ -104,8 +106,8 @@ func (t *routerTagger) sync(ctx context.Context, obs *observation) error {
 	if valid := lists.First(tags, func(tag owner.RouterTag) bool { return tag.Cluster == t.cachedClusterID && nodes[tag.Server] != nil }); valid != nil {
 		desired = *valid
 	}
-	// A tag with another cluster ID that names the server of one of these nodes is outdated too: either the server was
-	// reused, or this cluster's ID has changed.
+	// A tag with another cluster ID that names the server of one of this cluster's nodes is outdated too: either the
+	// server was reused, or this cluster's ID has changed.
 	outdated := lists.Filter(tags, func(tag owner.RouterTag) bool {
 		return tag != desired && (tag.Cluster == t.cachedClusterID || nodes[tag.Server] != nil)
 	})
@@ -135,7 +137,9 @@ func (t *routerTagger) write(ctx context.Context, router Router, desired owner.R
 		klog.FromContext(ctx).Info("Tagged the router with the cluster ID", "router", router.ID, "tag", desired.String())
 		t.prune(ctx, router)
 	}
-	_, _ = t.routerWriter.read(ctx) // the router has a new revision; if this fails, the next write of routes reads it
+	// Read the router again, because tagging has changed its revision. If this read fails, the next write of routes reads
+	// the router.
+	_, _ = t.routerWriter.read(ctx)
 	return nil
 }
 
@@ -155,8 +159,8 @@ func (t *routerTagger) prune(ctx context.Context, router Router) {
 }
 
 // nodesByServerID returns the nodes that need routes, by the IDs of their servers. newest is the server of the newest
-// node that has a route on the router, or "". The tag names that server because a rolling replacement of the nodes
-// removes it last.
+// node that has a route on the router, or "". The router's tag names the newest server, because a rolling replacement
+// of the nodes removes that server last.
 func (obs *observation) nodesByServerID(router Router) (nodes map[string]*v1.Node, newest string) {
 	nodes = make(map[string]*v1.Node, len(obs.nodes))
 	present := routeKeysOf(router)

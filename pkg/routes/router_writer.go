@@ -47,7 +47,7 @@ type routerWriter struct {
 	id                 string
 	router             Router // as last seen
 	updatedAt          time.Time
-	cacheValid         bool // true if router has been read since id was set
+	cacheValid         bool // true if the field router holds a copy of the router with this id
 	writeStartsAndEnds int  // counts the starts and ends of writes, to detect a read that overlaps one
 
 	limit   routeLimit
@@ -59,13 +59,13 @@ type routerHooks struct {
 	// missingRoutes returns the routes that the last observation found missing. The first batch adds them all, because
 	// other callers are about to request them.
 	missingRoutes func() []routeKey
-	// competingNodes returns the nodes that compete for the router's remaining capacity, by priority.
+	// competingNodes returns the nodes that compete for the router's remaining capacity, with the highest priority first.
 	competingNodes func(present map[routeKey]bool, add []routeKey) competingNodes
 	// refreshSubnets reads the router's subnets again.
 	refreshSubnets func(ctx context.Context) (routerSubnets, error)
 	// onLimitReached is called with the routes that did not fit within the router's limit.
 	onLimitReached func(ctx context.Context, err *LimitError, refused []routeKey)
-	// countRoutes counts this cluster's routes on the router, and its desired routes.
+	// countRoutes counts this cluster's routes on the router, and the routes that the cluster needs.
 	countRoutes func(router Router) (own, desired int)
 	// beforeRemove is called before a route is removed. afterWrite is called with the routes that a batch has added.
 	beforeRemove func(from writeTarget)
@@ -210,7 +210,9 @@ func (w *routerWriter) newBatch(ctx context.Context, changes []routerChange) (*r
 		}
 	}
 	r.includeOtherMissingRoutes(present)
-	requested := slices.Clone(r.add) // all go into the ledger: their address pairs may be written even if the routes are not
+	// Record all requested routes in the ledger, even those that are skipped below, because their address pairs may be
+	// written anyway.
+	requested := slices.Clone(r.add)
 	r.skipRoutesInBackoff()
 	competitors := w.hooks.competingNodes(present, r.add)
 	competitors.sortRoutesByNodePriority(r.add)

@@ -26,7 +26,7 @@ type ReplaceRoutes struct {
 	RouterID string
 	Revision int
 	Routes   []Route
-	// Added and Removed count what differs from the list that is replaced.
+	// Added and Removed are the numbers of routes that the router gains and loses by this step.
 	Added, Removed int
 }
 

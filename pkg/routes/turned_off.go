@@ -48,12 +48,13 @@ func WarnIfTurnedOff(ctx context.Context, ledger Ledger, nodes func() []*v1.Node
 	}
 }
 
-// affectedByTurningOff returns the nodes that get the event, and the start of its message.
+// affectedByTurningOff returns the nodes on which to record the PodRoutesOff event, and the first part of the event's
+// message.
 func affectedByTurningOff(nodes []*v1.Node, written []Route) (affected []*v1.Node, effect string) {
 	routes := sets.New(written...)
 	unrouted := lists.Filter(nodes, func(node *v1.Node) bool {
 		return !Uninitialized(node) && !HadRoute(node) && slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool {
-			// A new node may get the pod CIDR of a deleted one, whose route still exists.
+			// Compare the next hop too, because a new node may get the pod CIDR of a deleted node whose route still exists.
 			return !slices.ContainsFunc(node.Status.Addresses, func(a v1.NodeAddress) bool { return routes.Has(Route{Destination: cidr, NextHop: a.Address}) })
 		})
 	})

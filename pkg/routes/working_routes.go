@@ -10,14 +10,15 @@ import (
 	"underlay/internal/podcidr"
 )
 
-// These errors are the reasons for a Problem that keepWorkingRoutes handles specially.
+// These errors say why a pod CIDR gets no route. routeDespiteProblem checks for them, because it has its own rule for
+// each.
 var (
 	errOutsideClusterCIDR = errors.New("it is outside the cluster CIDRs")
 	errDuplicatePodCIDR   = errors.New("has the same CIDR")
 )
 
-// mayBePodCIDR reports whether the prefix may be a pod CIDR of this cluster: it is inside --cluster-cidr, or in the same
-// podcidr.Pool as a pod CIDR whose route works.
+// mayBePodCIDR reports whether the prefix may be a pod CIDR of this cluster: it is inside --cluster-cidr, or in the
+// same address block (podcidr.Pool) as a pod CIDR whose route works.
 func (d *Desired) mayBePodCIDR(prefix netip.Prefix) bool {
 	return withinAny(prefix, d.ClusterCIDRs) || d.pools[podcidr.PoolOf(prefix)]
 }
@@ -50,7 +51,8 @@ func (d *Desired) keepWorkingRoutes(actual *Actual) {
 	d.sortByNode()
 }
 
-// findPools records the podcidr.Pool of each pod CIDR that has a working route, or that has an entry in the ledger.
+// findPools records the address block (podcidr.Pool) of each pod CIDR that has a working route, or that has an entry in
+// the ledger.
 func (d *Desired) findPools(existing existingRoutes) {
 	d.pools = map[podcidr.Pool]bool{}
 	for _, candidates := range d.candidates {
@@ -114,7 +116,9 @@ func (e existingRoutes) works(route DesiredRoute) bool {
 func (e existingRoutes) firstWorking(candidates []DesiredRoute) (DesiredRoute, bool) {
 	for _, route := range candidates {
 		if e.PairsOnly && route.NextHop != candidates[0].NextHop {
-			break // network plugins route to the node's first address, so its port always needs the pair
+			// Other next hops do not count, because network plugins route to the node's first address. The port with that
+			// address always needs the pair.
+			break
 		}
 		if e.works(route) {
 			return route, true
