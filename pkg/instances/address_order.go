@@ -65,11 +65,11 @@ func (s statusAddresses) mergeInOrder(desired []nodeAddress, interfaces map[neti
 	return result
 }
 
-// nextReplacement pairs an address that is no longer desired with the new address that most likely replaces it. It
-// returns the index of the old address in current and the new address, or -1 if there is no such pair.
+// nextReplacement pairs an address that is no longer desired with the new address that most likely replaces it. at is
+// the index of the old address in current, or -1 if there is no such pair. replacement is the new address.
 //
-// The pair with the longest common prefix is chosen: a Node does not record the interface of an address, but a port
-// usually gets its new address from the same subnet.
+// The pair with the longest common prefix is chosen, because a Node does not record the interface of an address, but a
+// port usually gets its new address from the same subnet.
 func nextReplacement(current, desired []nodeAddress) (at int, replacement nodeAddress) {
 	at, longestPrefix := -1, -1
 	for i, removed := range current {

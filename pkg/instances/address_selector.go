@@ -93,11 +93,12 @@ func (s addressSelector) typeOnNetwork(network string) v1.NodeAddressType {
 	return ""
 }
 
-// retainedType returns the type that a fixed address has in the Node's status, if the configured network names are too
-// unreliable to remove the address or to change its type. Otherwise it returns "".
+// retainedType keeps a Node from losing an address because of a wrong network name. If internal-network-name or
+// public-network-name is unreliable for the address, it returns the type that the address already has in the Node's
+// status. Otherwise it returns "".
 //
-// The names are unreliable if the name of the address's network is unknown, or if they match none of the server's
-// networks, as happens after a network is renamed. all has every fixed address of the server.
+// The configured names are unreliable if the name of the address's network is unknown, or if they match none of the
+// server's networks, as happens after a network is renamed. The parameter all has every fixed address of the server.
 func (s addressSelector) retainedType(candidate candidateAddress, all []candidateAddress, inStatus statusAddresses) v1.NodeAddressType {
 	unreliable := func(names map[string]bool) bool {
 		matchesSome := slices.ContainsFunc(all, func(other candidateAddress) bool { return names[other.network] })

@@ -104,9 +104,9 @@ func retainedAddresses(server *Server, nics []nic, selector addressSelector, sta
 
 // collectAddresses returns the server's usable fixed and floating addresses, sorted and without duplicates.
 //
-// The address of an inactive port is included only if the Node already has it or Nova lists it. It must not be dropped,
-// because ports are down while their server is stopped or migrating, and with some network drivers they are always
-// down.
+// The address of an inactive port is included only if the Node already has it or Nova lists it. Such an address must
+// not be dropped, because ports are down while their server is stopped or migrating, and with some network drivers they
+// are always down.
 func collectAddresses(server *Server, nics []nic, selector addressSelector, inStatus statusAddresses) (fixed, floating []candidateAddress) {
 	type interfaceKey struct{ network, mac string }
 	ranks := map[interfaceKey]int{}
@@ -134,7 +134,8 @@ func collectAddresses(server *Server, nics []nic, selector addressSelector, inSt
 	return uniqueSorted(fixed), uniqueSorted(floating)
 }
 
-// uniqueSorted sorts the list in place. If an address occurs several times, only its first occurrence is kept.
+// uniqueSorted sorts the addresses in place by interface, network and address. If an address occurs several times, only
+// its first occurrence is kept.
 func uniqueSorted(list []candidateAddress) []candidateAddress {
 	slices.SortFunc(list, candidateAddress.compare)
 	seen := make(map[netip.Addr]bool, len(list))

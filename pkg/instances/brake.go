@@ -12,50 +12,51 @@ import (
 	"underlay/internal/nodestate"
 )
 
-// minBrakeLimit is the number of servers that may be missing before the brake blocks deletions, regardless of the
-// percentage. Without it, a small cluster could not remove the Node of any deleted server.
+// minBrakeLimit is the number of servers that may be missing before Node deletions are blocked, regardless of the
+// percentage in --node-deletion-brake. Without this minimum, a small cluster could not remove the Node of any deleted
+// server.
 const minBrakeLimit = 3
 
-// prunePeriod is how often the state of deleted Nodes is dropped.
+// prunePeriod is how often the cached data of deleted Nodes is dropped.
 const prunePeriod = 30 * time.Second
 
 // serverCount is the result of comparing the Nodes with one list of servers. It is the input of the deletion brake
 // (--node-deletion-brake), which blocks all Node deletions while too many servers are missing.
 //
-// The brake counts the servers that are missing from a list, and not the 404 responses: when many servers vanish, their
-// Nodes become NotReady one after another, and the first few would be deleted before the others are noticed. A list may
-// also lack servers that exist, for example those of an unreachable cell, but that is an equally good reason to keep
-// the Nodes.
+// The brake counts the servers that are missing from a list, and not the 404 responses. When many servers vanish, their
+// Nodes become NotReady one after another, so a count of 404 responses would let the first few be deleted before the
+// others are noticed. A list may also lack servers that exist, for example those of an unreachable cell, but that is an
+// equally good reason to keep the Nodes.
 type serverCount struct {
 	list      *serverIndex
 	countedAt time.Time
-	// known counts the Nodes whose server ID is known, and missing those of them whose server is not in the list. Neither
-	// includes the Nodes that were scaled down on purpose.
+	// known counts the Nodes whose server ID is known. missing counts the known Nodes whose server is not in Nova's
+	// server list. Neither includes the Nodes that were scaled down on purpose.
 	known, missing int
-	// missingButReady counts the Nodes that are Ready although their server is not in the list. They must be running
-	// somewhere.
+	// missingButReady counts the Nodes that are Ready although their server is not in Nova's server list. A Ready Node
+	// must be running somewhere, so such a Node casts doubt on the list.
 	missingButReady int
 	// percent is the value of --node-deletion-brake.
 	percent int
 }
 
-// limit returns how many servers may be missing before the brake blocks deletions.
+// limit returns how many servers may be missing before all Node deletions are blocked.
 func (s serverCount) limit() int { return max(minBrakeLimit, s.known*s.percent/100) }
 
-// blocksDeletion reports whether the brake is engaged, in which case no Node is deleted.
+// blocksDeletion reports whether so many servers are missing that no Node may be deleted (--node-deletion-brake).
 func (s serverCount) blocksDeletion() bool {
 	return s.percent > 0 && (s.missing > s.limit() || s.looksLikeOtherProject())
 }
 
-// looksLikeOtherProject reports whether the list has none of the cluster's servers although some Nodes are Ready, which
-// suggests that the credentials belong to another project. This needs its own check, because such credentials cause no
-// errors, and a cluster of a few nodes never exceeds the limit.
+// looksLikeOtherProject reports whether Nova's server list has none of the cluster's servers although some Nodes are
+// Ready, which suggests that the credentials belong to another project. This needs its own check, because such
+// credentials cause no errors, and a cluster of a few nodes never exceeds the limit of missing servers.
 func (s serverCount) looksLikeOtherProject() bool {
 	return s.missing == s.known && s.missingButReady > 0
 }
 
-// countServers counts the Nodes whose servers are missing from the list, and updates the brake's metrics. The result
-// for a list is cached for lookupCacheTTL.
+// countServers counts the Nodes whose servers are missing from the given server list, and updates the metrics of the
+// deletion brake. The result for one server list is cached for lookupCacheTTL.
 func (i *Instances) countServers(listed *serverIndex) serverCount {
 	i.mu.Lock()
 	last := i.lastCount
@@ -95,11 +96,11 @@ func (i *Instances) countServers(listed *serverIndex) serverCount {
 	return count
 }
 
-// countScaledDownNodes returns how many of the absent Nodes, whose servers are not in the list, were removed on
-// purpose: they are cordoned or marked for removal.
+// countScaledDownNodes returns how many of the absent Nodes were removed on purpose. A Node is absent if its server is
+// not in Nova's server list. It counts as removed on purpose if it is cordoned or marked for removal.
 //
-// If the servers of all known Nodes are absent, the list may be that of another project or region, and a cordon is not
-// enough evidence. The result is then 0, unless every Node is both marked for removal and unreachable.
+// If the servers of all known Nodes are absent, the server list may be that of another project or region, and a cordon
+// is not enough evidence. The result is then 0, unless every Node is both marked for removal and unreachable.
 func countScaledDownNodes(absent []*v1.Node, known int) int {
 	mayExist := func(node *v1.Node) bool { return !nodestate.MarkedForRemoval(node) || !nodestate.Unreachable(node) }
 	if len(absent) == known && slices.ContainsFunc(absent, mayExist) {
@@ -121,13 +122,13 @@ func cordonedOrMarkedForRemoval(node *v1.Node) bool {
 }
 
 // unreachableBeforeInit reports whether the kubelet stopped reporting before its Node was initialized. Such a Node has
-// never run a regular workload, so the brake does not count it.
+// never run a regular workload, so the deletion brake does not count its server as missing.
 func unreachableBeforeInit(node *v1.Node) bool {
 	return nodestate.Uninitialized(node) && nodestate.Unreachable(node)
 }
 
-// recountMissingServers repeats the count for as long as servers are missing, to keep the metrics current. The servers
-// may have reappeared, or their Nodes may have been deleted.
+// recountMissingServers counts the missing servers again if the last count found any. That keeps the metrics current,
+// because the servers may have reappeared, or their Nodes may have been deleted.
 func (i *Instances) recountMissingServers(ctx context.Context) {
 	i.mu.Lock()
 	last := i.lastCount
@@ -143,7 +144,8 @@ func (i *Instances) recountMissingServers(ctx context.Context) {
 	i.countServers(listed)
 }
 
-// warnDeletionHeld records an event that explains why the brake blocks the deletion of this Node.
+// warnDeletionHeld records an event that explains why the deletion brake (--node-deletion-brake) blocks the deletion of
+// this Node.
 func (i *Instances) warnDeletionHeld(ctx context.Context, node *v1.Node, count serverCount) {
 	if count.looksLikeOtherProject() {
 		i.recordEvent(ctx, node, eventDeletionHeld,
@@ -158,8 +160,8 @@ func (i *Instances) warnDeletionHeld(ctx context.Context, node *v1.Node, count s
 		count.missing, count.known, count.limit(), count.percent, removalAdvice(node))
 }
 
-// removalAdvice returns the steps that remove the Node of a deleted server. The taint comes first, because it releases
-// volumes only while the Node exists.
+// removalAdvice returns the commands with which an operator removes the Node of a deleted server. The out-of-service
+// taint comes first, because it releases volumes only while the Node exists.
 func removalAdvice(node *v1.Node) string {
 	remove := "run kubectl delete node " + node.Name
 	if len(node.Status.VolumesAttached) == 0 {
@@ -169,8 +171,8 @@ func removalAdvice(node *v1.Node) string {
 		"wait until kubectl get volumeattachments no longer lists the node, and then " + remove
 }
 
-// forgetDeletedNodes drops the state of deleted Nodes and the expired lookups, at most once in each prunePeriod. It
-// does nothing while there are no Nodes at all, because the informer has then not listed them yet.
+// forgetDeletedNodes drops the cached data of deleted Nodes and the expired results of server lookups, at most once in
+// each prunePeriod. It does nothing while there are no Nodes at all, because the informer has then not listed them yet.
 func (i *Instances) forgetDeletedNodes() {
 	i.mu.Lock()
 	due := time.Since(i.lastPrune) >= prunePeriod

@@ -16,7 +16,7 @@ const earlyCheckPeriod = time.Second
 
 // checkNewlyUnreachableNodes checks the server of each Node with volumes as soon as the Node becomes unreachable, and
 // taints the Node as out of service if the server is deleted. The framework's calls of InstanceExists have the same
-// effect, but they need up to two periods to get the two 404 responses.
+// effect, but they need up to twice --node-monitor-period to get the two 404 responses that prove a deletion.
 func (i *Instances) checkNewlyUnreachableNodes(ctx context.Context) {
 	missing := map[string]bool{}
 	for _, node := range i.nodes() {
@@ -31,7 +31,9 @@ func (i *Instances) checkNewlyUnreachableNodes(ctx context.Context) {
 	for _, node := range i.nodes() {
 		if id := i.knownServerID(node); missing[id] {
 			i.mu.Lock()
-			delete(i.lookups, id) // a cached 404 would be too soon after the first one to count
+			// Drop the cached 404 to force a new request, because the second 404 counts only if it comes well after the
+			// first.
+			delete(i.lookups, id)
 			i.mu.Unlock()
 			i.releaseVolumesIfDeleted(ctx, node)
 		}

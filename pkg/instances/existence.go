@@ -13,8 +13,9 @@ import (
 const (
 	// minNotFoundInterval is the minimum time between the two 404 responses that prove that a server is deleted.
 	minNotFoundInterval = 4 * time.Second
-	// notFoundExpiry is how long a 404 response is remembered, unless three periods of the node lifecycle controller are
-	// longer. A 404 that comes later starts a new streak, because the Node may have been healthy in between.
+	// notFoundExpiry is how long a 404 response for a server is remembered. If three periods of the node lifecycle
+	// controller are longer, that time is used instead. A later 404 counts as the first one again, because the Node may
+	// have been healthy in between.
 	notFoundExpiry = 5 * time.Minute
 )
 
@@ -78,7 +79,8 @@ func (i *Instances) confirmDeletedInList(ctx context.Context, node *v1.Node, ids
 		return false, err
 	}
 	if listed.hasAny(ids) {
-		return false, nil // the list contradicts the 404, so check again in the next period
+		// Nova lists the server despite the 404, so keep the Node until the framework's next check.
+		return false, nil
 	}
 	replacement, err := listed.find(node)
 	var ambiguous *ambiguousError
@@ -114,8 +116,8 @@ func (i *Instances) warnIfServerReplaced(ctx context.Context, node *v1.Node, ser
 	}
 }
 
-// recordNotFound adds a 404 response to the Node's streak. It returns the time of the streak's first 404, and whether
-// the streak has lasted long enough to prove that the server is deleted.
+// recordNotFound records a 404 response for the Node's server. It returns the time of the first of the consecutive 404
+// responses, and whether they have continued for long enough to prove that the server is deleted.
 func (i *Instances) recordNotFound(key string, at time.Time) (time.Time, bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -128,15 +130,15 @@ func (i *Instances) recordNotFound(key string, at time.Time) (time.Time, bool) {
 	return streak.first, at.Sub(streak.first) >= i.notFoundInterval()
 }
 
-// clearNotFound forgets the 404s of a Node.
+// clearNotFound forgets the 404 responses that were recorded for a Node's server.
 func (i *Instances) clearNotFound(key string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	delete(i.notFound, key)
 }
 
-// notFoundInterval returns the minimum time between the two 404 responses. It is one period of the node lifecycle
-// controller minus a margin for jitter, but at least minNotFoundInterval.
+// notFoundInterval returns the minimum time between the two 404 responses that prove that a server is deleted. It is
+// one period of the node lifecycle controller minus a margin for jitter, but at least minNotFoundInterval.
 func (i *Instances) notFoundInterval() time.Duration {
 	return max(minNotFoundInterval, i.MonitorPeriod*4/5)
 }

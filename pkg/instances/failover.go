@@ -46,8 +46,8 @@ func (f *failover) observe(ctx context.Context, node *v1.Node, server *Server) e
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
 	stopped := stoppedNode{node: node, server: server, stoppedAfterProcessStart: f.processStarted.Before(server.Updated)}
-	// Decide with a cached list first, and confirm a decision to taint with a fresh one. A decision against a failover is
-	// repeated for as long as a cluster is stopped, so it must be cheap.
+	// Decide with a cached server list first, and confirm a decision to taint with a fresh server list. A decision
+	// against a failover is repeated for as long as a cluster is stopped, so it must be cheap.
 	for _, maxAge := range []time.Duration{listCacheTTL, freshListAge} {
 		listed, err := f.servers.Get(ctx, maxAge)
 		if err != nil {
@@ -137,7 +137,7 @@ func (f *failover) keepsTaint(server *Server) bool {
 	return f.gracePeriod > 0 && nodestate.ServerStopped(server.Status)
 }
 
-// pruneTimers drops the timers of the Nodes whose keys are not in the set.
+// pruneTimers drops the timers of the Nodes whose keys are not in the given set of existing Nodes.
 func (f *failover) pruneTimers(keys map[string]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -71,8 +71,9 @@ func (i *Instances) candidateIDs(ctx context.Context, node *v1.Node) ([]string, 
 	return i.cachedCandidateIDs(node, i.collectUUIDEvidence(i.nodes())), nil
 }
 
-// matchServer finds the server of a Node without a provider ID in the shared list. If a server matches only by name, it
-// searches again in a newer list, because the cached list may be older than the Node's real server.
+// matchServer finds the server of a Node without a provider ID in the shared server list. If a server matches only by
+// name, it searches again in a newer list, because the Node's real server may have been created after the cached list
+// was read.
 func (i *Instances) matchServer(ctx context.Context, node *v1.Node) (*Server, error) {
 	listed, err := i.servers.Get(ctx, listCacheTTL)
 	if err != nil {
@@ -88,8 +89,8 @@ func (i *Instances) matchServer(ctx context.Context, node *v1.Node) (*Server, er
 	return listed.find(node)
 }
 
-// cachedCandidateIDs is like candidateIDs, but makes no API call. It uses the provider ID, an earlier match or, if the
-// evidence allows that, the Node's system UUID.
+// cachedCandidateIDs is like candidateIDs, but makes no API call. It uses the provider ID, or the server that the Node
+// was matched with earlier. Failing that, it uses the Node's system UUID if uuids.canIdentify allows that.
 func (i *Instances) cachedCandidateIDs(node *v1.Node, uuids systemUUIDEvidence) []string {
 	if id := i.knownServerID(node); id != "" {
 		return []string{id}
@@ -114,8 +115,8 @@ func (i *Instances) knownServerID(node *v1.Node) string {
 	return nodeidentity.Of(node).FromProviderID
 }
 
-// rememberMatch records the server of a Node that has no provider ID, so that its ID is still known after the server is
-// deleted.
+// rememberMatch records the server of a Node that has no provider ID, so that the server's ID is still known after the
+// server is deleted.
 func (i *Instances) rememberMatch(node *v1.Node, server *Server) {
 	if node.Spec.ProviderID != "" {
 		return

@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// serverIndex indexes one list of servers by the identifiers that a Node has. Its pointers refer to the shared list,
-// which must not be modified.
+// serverIndex indexes one list of servers by the identifiers that a Node has. Its pointers refer to the shared server
+// list, which must not be modified.
 type serverIndex struct {
 	byID   map[string]*Server
 	byName map[string][]*Server
@@ -31,7 +31,7 @@ func indexServers(servers []Server) *serverIndex {
 		}
 		x.byName[s.Name] = append(x.byName[s.Name], s)
 		hosts := []string{strings.ToLower(s.Name), strings.ToLower(s.Hostname)}
-		if s.Hostname == "" { // reported by Nova from microversion 2.90 on
+		if s.Hostname == "" { // Nova reports the hostname only from microversion 2.90 on
 			hosts = append(hosts, derivedHostnames(s.Name)...)
 		}
 		slices.Sort(hosts)
@@ -68,7 +68,7 @@ func alphanumeric(r rune) bool {
 
 func (i *serverIndex) has(id string) bool { return i.byID[id] != nil }
 
-// hasAny reports whether the list has a server with one of the ids.
+// hasAny reports whether the index has a server with one of the given IDs.
 func (i *serverIndex) hasAny(ids []string) bool { return slices.ContainsFunc(ids, i.has) }
 
 // portIndex indexes one list of ports, to find the ports that have a server's addresses.
@@ -79,10 +79,11 @@ type portIndex struct {
 	byTrunk map[string][]Port
 	// byNetwork has the same ports as byDevice, keyed by network ID.
 	byNetwork map[string][]Port
-	// networkNames has the names of the subports' networks, keyed by ID. It lacks those that were not read.
+	// networkNames has the names of the subports' networks, keyed by ID. It lacks the networks whose names were not read
+	// from Neutron.
 	networkNames map[string]string
-	// queriedServerIDs is the result of Instances.ServerIDs just before the ports were listed. The list may lack the
-	// ports of any other server.
+	// queriedServerIDs are the IDs of the Nodes' servers (Instances.ServerIDs) just before the ports were listed. The
+	// port list may lack the ports of any other server.
 	queriedServerIDs []string
 }
 

@@ -35,7 +35,7 @@ type Options struct {
 	// counts as deleted only after two 404 responses that are about one period apart, and at least 4 s.
 	MonitorPeriod time.Duration
 	// FailoverGracePeriod is how long the server of a NotReady Node must be shut off before the Node is put out of
-	// service; 0 turns that off.
+	// service. Zero disables failover.
 	FailoverGracePeriod time.Duration
 }
 
@@ -56,7 +56,7 @@ type Instances struct {
 	nodes           func() []*v1.Node
 	writer          Writer
 	addressSelector addressSelector
-	// servers and ports are indexes of the client's lists, built once for all Nodes.
+	// servers and ports cache the indexed server list and port list. All Nodes share them.
 	servers  *sharedread.Value[*serverIndex]
 	ports    *sharedread.Value[*portIndex]
 	events   *telemetry.DedupRecorder
@@ -68,7 +68,7 @@ type Instances struct {
 	matchedServers map[string]string
 	// zones has the zone of each Node's server at the time when the Node's labels were last up to date.
 	zones map[string]string
-	// notFound has the current streak of 404 responses for each Node's server.
+	// notFound has the times of the current run of consecutive 404 responses for each Node's server.
 	notFound map[string]notFoundStreak
 	// unmanaged has the Nodes that were already logged as not managed by this process.
 	unmanaged map[string]bool
@@ -118,8 +118,8 @@ func New(cloud Cloud, nodes func() []*v1.Node, writer Writer, events telemetry.R
 }
 
 // InstanceExists returns false only if the Node's server is proven to be deleted and the deletion brake allows the
-// Node's deletion (see existence.go). A Node with volumes is reported as existing until they are detached, for at most
-// two minutes (see outofservice.go). Nodes that this process does not manage, and Nodes whose server was never
+// Node's deletion (see existence.go). A Node with volumes is reported as existing until the volumes are detached, for
+// at most two minutes (see outofservice.go). Nodes that this process does not manage, and Nodes whose server was never
 // identified, are always reported as existing.
 func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, error) {
 	i.forgetDeletedNodes()
@@ -153,8 +153,8 @@ func (i *Instances) InstanceExists(ctx context.Context, node *v1.Node) (bool, er
 }
 
 // InstanceShutdown reports whether the Node's server is stopped, as nodestate.ServerStopped defines it. It reuses the
-// API call of InstanceExists, and passes the server to failover. If the kubelet runs on a server other than the one in
-// the provider ID, that server must be stopped too.
+// API call of InstanceExists, and starts a failover if the server has been off for long enough. If the kubelet runs on
+// a server other than the one in the provider ID, that server must be stopped too.
 func (i *Instances) InstanceShutdown(ctx context.Context, node *v1.Node) (bool, error) {
 	if err := i.checkManaged(node); err != nil {
 		i.logUnmanaged(ctx, node, err)

@@ -93,8 +93,8 @@ func (i *Instances) zoneLabelIsCustom(ctx context.Context, node *v1.Node, server
 	return !zoneRecorded && i.otherNodeHasSameCustomZone(ctx, node)
 }
 
-// lastSeenInOtherZone reports whether this process last saw the server in a different zone. It detects a server whose
-// host was moved to another zone, which no label reveals because the host ID stays the same.
+// lastSeenInOtherZone reports whether this process last saw the server in a different zone. This detects that the
+// server's host was moved to another zone. No label reveals such a move, because the host ID stays the same.
 func (i *Instances) lastSeenInOtherZone(node *v1.Node, server *Server) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -103,8 +103,8 @@ func (i *Instances) lastSeenInOtherZone(node *v1.Node, server *Server) bool {
 }
 
 // mayHaveChangedZone reports whether the server may have moved to another zone since the Node's labels were updated. If
-// the Node has serverZoneLabel, that label decides. Otherwise a change of host counts as a possible move or, if the
-// Node has no host label either, a change of flavor.
+// the Node has serverZoneLabel, that label decides. Otherwise a change of host counts as a possible move. If the Node
+// has no host label either, a change of flavor counts as one.
 func mayHaveChangedZone(node *v1.Node, server *Server) bool {
 	switch {
 	case node.Labels[serverZoneLabel] != "":
@@ -116,8 +116,9 @@ func mayHaveChangedZone(node *v1.Node, server *Server) bool {
 	}
 }
 
-// otherNodeHasSameCustomZone reports whether another Node has the same zone label, although its server is in a
-// different zone and has not moved. That shows that an operator chose the value.
+// otherNodeHasSameCustomZone reports whether another Node shows that an operator chose the value of this Node's zone
+// label. That is the case if the other Node has the same value, although its server is in a different zone and has not
+// moved.
 func (i *Instances) otherNodeHasSameCustomZone(ctx context.Context, node *v1.Node) bool {
 	listed, err := i.servers.Get(ctx, listCacheTTL)
 	return err == nil && slices.ContainsFunc(i.nodes(), func(other *v1.Node) bool {

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// listCacheTTL is the maximum age of the shared server and port lists for routine queries, which the framework
-	// repeats every few minutes anyway.
+	// listCacheTTL is the maximum age of the shared server and port lists for routine queries. Slightly old data does no
+	// harm there, because the framework repeats these queries every few minutes.
 	listCacheTTL = 30 * time.Second
-	// freshListAge is the maximum age of the lists when an older list is not good enough, for example because it lacks a
-	// Node's server or has incomplete data for it. It also limits how often the lists are read, however many Nodes have
-	// no server.
+	// freshListAge is the maximum age of the server and port lists when current data is needed, for example because a
+	// cached list lacks a Node's server or has incomplete data for it. It also limits how often the lists are read,
+	// however many Nodes have no server.
 	freshListAge = 2 * time.Second
 	// A project counts as large if it has more than largeProjectServers servers plus listedServersPerGet for each Node.
 	// The periodic update of Nodes then reads each server with a GET instead of listing all servers.
@@ -29,9 +29,9 @@ const (
 	listedServersPerGet = 5
 )
 
-// maxListAgeForRetry returns the maximum age of the list for a second search for the Node's server. A server exists
-// before its kubelet registers the Node, so any list that was read after the registration contains it. One list
-// therefore serves all Nodes that join at the same time.
+// maxListAgeForRetry returns how old a server list may be when the Node's server is searched for a second time. A
+// server exists before its kubelet registers the Node, so any list that was read after the registration contains the
+// server. One list therefore serves all Nodes that join at the same time.
 func maxListAgeForRetry(node *v1.Node) time.Duration {
 	if node.CreationTimestamp.IsZero() {
 		return freshListAge
@@ -88,8 +88,8 @@ func (i *Instances) ServerIDs() []string {
 	return slices.AppendSeq(ids, maps.Values(i.matchedServers))
 }
 
-// readingEachServerIsCheaper reports whether the last list had so many servers that are not Nodes of this cluster that
-// one GET for each Node costs less than a list.
+// readingEachServerIsCheaper reports whether one GET for each Node's server costs less than listing all servers. That
+// is the case if the last server list had many servers that are not Nodes of this cluster.
 func (i *Instances) readingEachServerIsCheaper() bool {
 	i.mu.Lock()
 	listed := i.lastListLength

@@ -23,11 +23,11 @@ func (e *ambiguousError) Error() string {
 	return fmt.Sprintf("%d servers match the name of node %s: %s", len(e.ids), e.node, strings.Join(e.ids, ", "))
 }
 
-// find returns the Node's server from the list. It searches by system UUID and provider ID (see package nodeidentity),
-// then by exact name, and then by hostname, ignoring case. A server that has both the hostname and one of the Node's
-// addresses is preferred to one that has only the exact name.
+// find returns the Node's server from the indexed server list. It searches by system UUID and provider ID (see package
+// nodeidentity), then by exact name, and then by hostname, ignoring case. A server that has both the hostname and one
+// of the Node's addresses is preferred to one that has only the exact name.
 //
-// find returns nil if the server is not in this list, which does not prove that it does not exist. It returns an
+// find returns nil if the server is not in this list, although the server may still exist. It returns an
 // *ambiguousError if several servers match equally well.
 func (i *serverIndex) find(node *v1.Node) (*Server, error) {
 	if id := nodeidentity.Of(node).Server(i.has); id != "" {
@@ -43,8 +43,8 @@ func (i *serverIndex) find(node *v1.Node) (*Server, error) {
 	return pickCandidate(node, nameMatches)
 }
 
-// bySystemUUID returns the server that the Node's kubelet reports running on, or nil if no server in the list has its
-// system UUID.
+// bySystemUUID returns the server that the Node's kubelet reports running on, or nil if no listed server has the Node's
+// system UUID as its ID.
 func (i *serverIndex) bySystemUUID(node *v1.Node) *Server {
 	for _, id := range nodeidentity.Of(node).FromSystemUUID {
 		if s := i.byID[id]; s != nil {
@@ -61,8 +61,8 @@ func systemUUIDDiffers(node *v1.Node, candidates []string) bool {
 }
 
 // matchesNameOnly reports whether the server that was found for a Node without a provider ID does not match the Node's
-// system UUID. Such a server may belong to another cluster in the project, if the list was read before the Node's own
-// server was created.
+// system UUID. Such a server may belong to another cluster in the project, if the server list was read before the
+// Node's own server was created.
 func matchesNameOnly(node *v1.Node, found *Server) bool {
 	return found != nil && node.Spec.ProviderID == "" && systemUUIDDiffers(node, []string{found.ID})
 }

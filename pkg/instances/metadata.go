@@ -78,7 +78,8 @@ func (i *Instances) readMetadata(ctx context.Context, node *v1.Node) (*cloudprov
 	return i.buildMetadata(ctx, node, server, i.withLastKnownSubports(node, server, nics))
 }
 
-// findServer returns the Node's server, and the maximum age of a port list that is recent enough for that server.
+// findServer returns the Node's server. It also returns how old the port list may be when the caller looks up that
+// server's ports.
 func (i *Instances) findServer(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
 	if server := i.getServerInLargeProject(ctx, node); server != nil {
 		return server, listCacheTTL, nil
@@ -86,15 +87,16 @@ func (i *Instances) findServer(ctx context.Context, node *v1.Node) (*Server, tim
 	return i.findServerInLists(ctx, node)
 }
 
-// getServerInLargeProject reads the server of an initialized Node with a GET, if that is cheaper than a list because
-// most servers in the project are not Nodes. It returns nil if a list is cheaper, the GET fails, or the server is
-// incomplete or differs from the Node's system UUID. The caller then searches the list.
+// getServerInLargeProject reads the server of an initialized Node with a GET, if that is cheaper than listing all
+// servers because most servers in the project are not Nodes. It returns nil if listing is cheaper, if the GET fails, if
+// Nova's data is incomplete, or if the server's ID differs from the Node's system UUID. The caller then searches the
+// shared server list.
 func (i *Instances) getServerInLargeProject(ctx context.Context, node *v1.Node) *Server {
 	id := nodeidentity.Of(node).FromProviderID
 	if id == "" || nodestate.Uninitialized(node) || systemUUIDDiffers(node, []string{id}) {
 		return nil
 	}
-	// The cache is checked first, because readingEachServerIsCheaper lists all Nodes.
+	// Check for a cached server list first, because readingEachServerIsCheaper has to list all Nodes.
 	if _, recent := i.servers.Peek(listCacheTTL); recent || !i.readingEachServerIsCheaper() {
 		return nil
 	}
@@ -107,16 +109,18 @@ func (i *Instances) getServerInLargeProject(ctx context.Context, node *v1.Node) 
 	return &server
 }
 
-// findServerInLists searches the shared list for the Node's server. If the server is missing, incomplete or not clearly
-// identified, it searches a newer list. If the server is still missing, it sends a GET for the provider ID, because a
-// list may lack servers that exist. The results are those of findServer.
+// findServerInLists searches the shared server list for the Node's server. If the server is missing, incomplete or not
+// clearly identified, it searches a newer list. If the server is still missing, it sends a GET for the provider ID,
+// because a list may lack servers that exist. Like findServer, it also returns how old the port list may be.
 func (i *Instances) findServerInLists(ctx context.Context, node *v1.Node) (*Server, time.Duration, error) {
 	var found *Server
 	var matchErr error
 	for attempt := range 2 {
 		age := listCacheTTL
 		if attempt > 0 {
-			age = maxListAgeForRetry(node) // the first attempt may have read a list that is new enough
+			// The second attempt needs a server list that is recent enough to contain the Node's server. If the first attempt
+			// has just read such a list, it is reused.
+			age = maxListAgeForRetry(node)
 		}
 		listed, err := i.servers.Get(ctx, age)
 		if err != nil {
@@ -175,8 +179,8 @@ func (i *Instances) warnAmbiguous(ctx context.Context, node *v1.Node, err error)
 }
 
 // metadataInUnreachableCell returns the metadata of a server in a cell that Nova cannot reach. An initialized Node gets
-// metadata without addresses, so it keeps those that it has. For a new Node the result is an error, and the framework
-// retries.
+// metadata without addresses, so it keeps its current addresses. For a new Node the result is an error, and the
+// framework retries.
 func (i *Instances) metadataInUnreachableCell(node *v1.Node, server *Server) (*cloudprovider.InstanceMetadata, error) {
 	if nodestate.Uninitialized(node) {
 		return nil, fmt.Errorf("read server %s of node %s: its cell cannot be reached", server.ID, node.Name)
@@ -204,7 +208,7 @@ func (i *Instances) nics(ctx context.Context, server *Server, maxAge time.Durati
 }
 
 // buildMetadata assembles the Node's metadata from its server and interfaces. It returns an error for a new Node that
-// would get no IP address, because nobody would notice the lack once the Node is initialized.
+// would get no IP address, because nobody would notice the missing address once the Node is initialized.
 func (i *Instances) buildMetadata(ctx context.Context, node *v1.Node, server *Server, nics []nic) (*cloudprovider.InstanceMetadata, error) {
 	addrs := nodeAddresses(server, nics, i.addressSelector, node.Status.Addresses)
 	if kept := retainedAddresses(server, nics, i.addressSelector, node.Status.Addresses); len(kept) > 0 {
@@ -258,7 +262,7 @@ func withHostname(addrs []v1.NodeAddress, node *v1.Node, server *Server) []v1.No
 }
 
 // warnIfNodeIPUnknown records an event if the kubelet's --node-ip is not among the addresses. The framework refuses to
-// update the Node's addresses in that case, but reports it only in its log.
+// update the Node's addresses in that case, but reports the problem only in its log.
 func (i *Instances) warnIfNodeIPUnknown(ctx context.Context, node *v1.Node, addrs []v1.NodeAddress) {
 	provided := node.Annotations[cloudproviderapi.AnnotationAlphaProvidedIPAddr]
 	for _, ip := range splitList([]string{provided}) {

@@ -17,8 +17,8 @@ import (
 )
 
 // OutOfServiceValue is the value of the taint node.kubernetes.io/out-of-service when this package, and not an operator,
-// has set it. The Node of a shut-off server gets the same value, because after a rollback version 0.4.0 would not
-// remove a taint with any other value.
+// has set it. The value is also used for a server that is only shut off. The reason is that Underlay 0.4.0 removes only
+// a taint with this value, so any other taint would remain after a rollback to that version.
 const OutOfServiceValue = "server-deleted"
 
 // detachTimeout is the longest time that the Node of a deleted server is kept so that its volumes can be detached. The
@@ -44,8 +44,8 @@ func outOfServiceTaint(node *v1.Node) *v1.Taint {
 }
 
 // withOutOfServiceTaint returns the Node's taints plus this package's out-of-service taint. If an operator has already
-// set such a taint, no second one is added. The operator's taint instead gets TimeAdded, which kubectl omits and which
-// awaitingDetach needs.
+// set such a taint, no second one is added. Instead, TimeAdded is set on the operator's taint, because kubectl leaves
+// that field empty and awaitingDetach needs it.
 func withOutOfServiceTaint(node *v1.Node) []v1.Taint {
 	if existing := outOfServiceTaint(node); existing != nil {
 		taints := slices.Clone(node.Spec.Taints)
@@ -105,7 +105,7 @@ func (i *Instances) releaseVolumes(ctx context.Context, node *v1.Node) (bool, er
 }
 
 // Run runs three loops until ctx ends. They remove the out-of-service taint from Nodes that are Ready again, recount
-// the missing servers, and check the servers of Nodes that have just become unreachable. The first two are needed
+// the missing servers, and check the servers of Nodes that have just become unreachable. The first two loops are needed
 // because the framework does not ask about Nodes that are Ready or deleted.
 func (i *Instances) Run(ctx context.Context) {
 	var loops sync.WaitGroup

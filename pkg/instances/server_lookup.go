@@ -13,8 +13,9 @@ const (
 	// lookupCacheTTL is how long the result of a server lookup is reused, so that InstanceExists and the InstanceShutdown
 	// that follows it share one API call.
 	lookupCacheTTL = 2 * time.Second
-	// listThreshold is the number of servers above which one list is cheaper than one GET for each. It is compared with
-	// the number of Nodes that are not Ready, and with the number of lookups within minNotFoundInterval.
+	// listThreshold is the number of servers above which listing all servers is cheaper than one GET for each. The
+	// servers are listed if more Nodes than this are not Ready, or if more lookups than this happen within
+	// minNotFoundInterval.
 	listThreshold = 10
 )
 
@@ -25,13 +26,13 @@ type serverLookup struct {
 	answered  time.Time
 	// server is nil if the server was not found.
 	server *Server
-	// heldByBrake is set if the GET was skipped because the server is missing from a list and the deletion brake is
-	// engaged, so that the Node would be kept whatever the response.
+	// heldByBrake is set if the server is missing from the server list while the deletion brake blocks all Node
+	// deletions. No GET is sent in that case, because the Node would be kept whatever the response.
 	heldByBrake *serverCount
 }
 
-// lookUpFirstExisting looks up the IDs in order, and returns the first result that has a server. If none has, it
-// returns the last result. It stops at the first error.
+// lookUpFirstExisting looks up the server IDs in order, and returns the result for the first server that exists. If no
+// server exists, it returns the result for the last ID. It stops at the first error.
 func (i *Instances) lookUpFirstExisting(ctx context.Context, ids []string) (serverLookup, error) {
 	var lookup serverLookup
 	for _, id := range ids {
@@ -62,11 +63,13 @@ func (i *Instances) lookUp(ctx context.Context, id string) (serverLookup, error)
 	return lookup, nil
 }
 
-// lookUpUncached looks up one server. It uses the shared list if that is recent or if many servers are being looked up,
-// and sends a GET if the list does not settle the question.
+// lookUpUncached looks up one server. It uses the shared server list if that list is recent or if many servers are
+// being looked up. It sends a GET if the list does not show whether the server exists, unless the deletion brake would
+// keep the Node anyway.
 func (i *Instances) lookUpUncached(ctx context.Context, id string) (serverLookup, error) {
 	lookup := serverLookup{requested: time.Now()}
-	// A recent list that has the server proves that it exists. A list that lacks it proves nothing.
+	// If a recent server list shows the server as active, no GET is needed. A server that is missing from the list may
+	// still exist.
 	maxAge := i.maxListAgeForLookups()
 	if listed, ok := i.servers.Peek(maxAge); ok {
 		if server := listed.byID[id]; server != nil && server.Status == statusActive {
@@ -114,13 +117,14 @@ func (i *Instances) maxListAgeForLookups() time.Duration {
 // others.
 const serverTimeout = 20 * time.Second
 
-// lookupBurst counts the server lookups since the time began, to detect when a list would be cheaper than single GETs.
+// lookupBurst counts the server lookups in a short time window, to detect when listing all servers would be cheaper
+// than single GETs. began is the start of the window.
 type lookupBurst struct {
 	began time.Time
 	count int
 }
 
-// countLookupInBurst counts one lookup, and reports whether there were more than listThreshold within
+// countLookupInBurst counts one lookup, and reports whether there were more than listThreshold lookups within
 // minNotFoundInterval.
 //
 // manyNodesNotReady alone does not detect such a burst. The framework checks the Nodes that were not Ready when its
@@ -135,8 +139,9 @@ func (i *Instances) countLookupInBurst() bool {
 	return i.burst.count > listThreshold
 }
 
-// extendBurstWindow moves the start of the burst forward by the duration of an API call. The framework checks one Node
-// after another, so with a slow Nova the count would otherwise never reach listThreshold in time.
+// extendBurstWindow moves the start of the window in which lookups are counted forward by the duration of an API call.
+// The framework checks one Node after another, so with a slow Nova the window would otherwise end before the count
+// reaches listThreshold.
 func (i *Instances) extendBurstWindow(callBegan time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

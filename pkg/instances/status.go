@@ -37,8 +37,8 @@ func isStoppedOrStopping(s *Server) bool {
 	return nodestate.ServerStopped(s.Status) || s.TaskState != nil && *s.TaskState == taskPoweringOff
 }
 
-// isComplete reports whether Nova has returned all data of the server. That is not so while the server is being built,
-// has no address, or is in an unreachable cell. A newer list may then have more data.
+// isComplete reports whether Nova has returned all data of the server. The data is incomplete while the server is being
+// built, has no address, or is in an unreachable cell. A newer server list may then have more data.
 func isComplete(s *Server) bool {
 	return s.Status != statusBuild && s.Status != statusUnknown && len(s.Addresses) > 0
 }

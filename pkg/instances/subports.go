@@ -42,9 +42,9 @@ func (i *Instances) readSubportNetworkNames(ctx context.Context, ports []Port) m
 	return names
 }
 
-// withLastKnownSubports returns nics, and remembers the subports among them. If Neutron returned no port for the server
-// of an initialized Node although Nova lists addresses for it, there is no proof that a subport was removed, so the
-// function returns the subports that were last seen instead.
+// withLastKnownSubports returns nics, and remembers the subports among them. There is one exception: Neutron may return
+// no port for the server of an initialized Node, although Nova lists addresses for the server. The function then
+// returns the subports that were last seen, because nothing proves that they were removed.
 func (i *Instances) withLastKnownSubports(node *v1.Node, server *Server, nics []nic) []nic {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -64,8 +64,9 @@ func (i *Instances) withLastKnownSubports(node *v1.Node, server *Server, nics []
 // inferSubports guesses the subports of a server whose ports this process has never seen: it takes each InternalIP of
 // the Node that Nova does not list to be a subport's address.
 //
-// It returns nothing if the Node lacks the address of the server's first interface. Added interfaces come last, so that
-// address must have replaced an old one, which would be mistaken for a subport.
+// It returns nothing if the Node lacks the address of the server's first interface. Nova lists added interfaces last,
+// so the first interface cannot be new and its address must have changed. The Node's old address would then be mistaken
+// for a subport's address.
 func inferSubports(node *v1.Node, server *Server, selector addressSelector) []nic {
 	inStatus := parseStatusAddresses(node.Status.Addresses)
 	if fixed, _ := collectAddresses(server, nil, selector, inStatus); len(fixed) > 0 {

@@ -31,7 +31,8 @@ func (i *Instances) collectUUIDEvidence(nodes []*v1.Node) systemUUIDEvidence {
 }
 
 // canIdentify reports whether the system UUID alone may identify the server of a Node that was never matched with one.
-// Without this, a Node would stay forever if its server was deleted before the match, or before this process started.
+// Without this fallback, a Node would stay forever if its server was deleted before the match, or before this process
+// started.
 //
 // A wrong result of true would delete a Node whose system UUID never was a Nova ID, as on bare metal or in another
 // cloud. All of these conditions must therefore hold:
