@@ -36,7 +36,8 @@ type routeState struct{ onRouter, allowedOnPort bool }
 
 func (s routeState) healthy() bool { return s.onRouter && s.allowedOnPort }
 
-// leftover is a route of this cluster that no node needs, or the address pairs that remain of such a route.
+// leftover is a route of this cluster that no node needs, with the address pairs for its destination. The route may
+// already be removed, so that only the address pairs are left.
 type leftover struct {
 	routeKey
 	// routes has the route as Neutron spells it. It is empty if only address pairs are left.

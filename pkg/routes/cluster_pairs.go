@@ -75,9 +75,9 @@ func (c *Controller) prepareNode(ctx context.Context, node *v1.Node) error {
 	return c.addClusterPairs(ctx, obs, pairs)
 }
 
-// observeClusterPairs compares the ports' address pairs for the cluster CIDRs with the nodes and the ledger. It calls the
+// planClusterCIDRPairs compares the ports' address pairs for the cluster CIDRs with the nodes and the ledger. It calls the
 // API only to read subnets that are not cached yet.
-func (c *Controller) observeClusterPairs(ctx context.Context, s *snapshot, obs *observation) (clusterPairPlan, error) {
+func (c *Controller) planClusterCIDRPairs(ctx context.Context, s *snapshot, obs *observation) (clusterPairPlan, error) {
 	pairs := clusterPairPlan{overlaps: map[netip.Prefix]error{}, recorded: s.ledger.clusterPairs}
 	if !c.allowClusterCIDRs && len(s.ledger.clusterPairs) == 0 {
 		return pairs, nil

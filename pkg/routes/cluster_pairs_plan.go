@@ -87,7 +87,8 @@ func (p *clusterPairPlan) addNode(node *v1.Node, ownPorts []*Port, clusterCIDRs 
 	}
 }
 
-// classifyEntries fills kept, unused and obsolete from the ledger's entries. nodePorts maps port IDs to their nodes.
+// classifyEntries adds each address pair that is recorded in the ledger to p.kept, p.unused or p.obsolete. entries is
+// the set of these pairs, and nodePorts maps port IDs to their nodes.
 // allMatched is false if the ports of some uninitialized node have not been found yet. Any port may then belong to that
 // node, so no pair counts as unused.
 func (p *clusterPairPlan) classifyEntries(entries map[portPrefix]bool, nodePorts map[string]*v1.Node, allMatched bool, actual *Actual) {

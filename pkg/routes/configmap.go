@@ -168,7 +168,8 @@ func (l *ConfigMapLedger) write(ctx context.Context, text, router string) error 
 	return nil
 }
 
-// noteForbidden keeps the ledger in memory for forbiddenDelay. Only the first of consecutive denials is logged.
+// noteForbidden records that the API server has denied access to the ConfigMap. The ConfigMap is not tried again for
+// forbiddenDelay, and the ledger is kept only in memory until then. Only the first of consecutive denials is logged.
 func (l *ConfigMapLedger) noteForbidden(ctx context.Context, err error) {
 	if l.denials.Fail(err, forbiddenDelay); l.denials.Count > 1 {
 		return

@@ -159,7 +159,7 @@ func (c *Controller) observeUnlessSufficient(ctx context.Context, reread freshne
 	if err := c.checkConfiguredRouter(ctx, s); err != nil {
 		return nil, err
 	}
-	if obs.clusterPairs, err = c.observeClusterPairs(ctx, s, obs); err != nil {
+	if obs.clusterPairs, err = c.planClusterCIDRPairs(ctx, s, obs); err != nil {
 		return nil, err
 	}
 	obs.noteAvailableNodes(c.lastObservation.Load())

@@ -18,8 +18,8 @@ var (
 	hopsToPods = []string{"server", "port", "router", "route", "address pairs"}
 )
 
-// faultyHop looks at the results of package explain for the node's hops with the given names. It returns the first
-// broken hop. If none is broken, it returns the first degraded hop, or nil.
+// faultyHop searches what `underlay explain` reports for the node, which is one hop for each component on the network
+// path. Among the hops with the given names, it returns the first broken one, or else the first degraded one, or nil.
 func (f *facts) faultyHop(n *node, names []string) *explain.Hop {
 	chain := f.chains[n.Name]
 	if chain == nil {

@@ -77,8 +77,8 @@ type packetAtPort struct {
 
 func hostPrefix(address netip.Addr) netip.Prefix { return netip.PrefixFrom(address, address.BitLen()) }
 
-// requestAtReceiver returns a path's request as the receiver's port sees it.
-func (f *facts) requestAtReceiver(p *path, protocol string) packetAtPort {
+// incomingPacket returns a path's request as the receiver's port sees it.
+func (f *facts) incomingPacket(p *path, protocol string) packetAtPort {
 	source := p.source()
 	if f.onLink && p.toNode() { // with on-link routes, packets from a pod to a node are masqueraded
 		source = firstInFamily(p.from.internalIPs(), p.ipv6())
@@ -89,7 +89,7 @@ func (f *facts) requestAtReceiver(p *path, protocol string) packetAtPort {
 // packetsAtPorts returns the request and the reply at both ports of a path, in the order in which they pass. It omits the
 // request if that is known to have arrived.
 func (f *facts) packetsAtPorts(p *path, protocol string) []packetAtPort {
-	in := f.requestAtReceiver(p, protocol)
+	in := f.incomingPacket(p, protocol)
 	out := packetAtPort{at: p.from, peer: p.to, flow: in.flow}
 	out.flow.Direction = neutron.Egress
 	out.flow.Remote = hostPrefix(p.address.Addr())
@@ -178,7 +178,7 @@ func (packet packetAtPort) missingRuleCause(verdict neutron.Verdict) string {
 // blockedByGroups reports whether the receiver's security groups drop a path's request, or may drop it. If so, it also
 // returns the finding.
 func (f *facts) blockedByGroups(p *path, protocol string) (Finding, bool) {
-	if dropped := f.findGroupDrop(f.requestAtReceiver(p, protocol)); dropped != nil && !dropped.peerAtFault {
+	if dropped := f.findGroupDrop(f.incomingPacket(p, protocol)); dropped != nil && !dropped.peerAtFault {
 		return dropped.Finding, true
 	}
 	return Finding{}, false

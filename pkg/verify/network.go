@@ -79,7 +79,7 @@ func (r *run) checkNetwork(ctx context.Context) {
 	if len(r.observed.podPaths) > 0 {
 		r.setPassedOrSkippedLookupChecks()
 	}
-	r.askReceivers(ctx)
+	r.findLostDirection(ctx)
 	if slices.ContainsFunc(r.observed.egressPaths, func(p *path) bool { return gotNoReply(p.TCP) }) {
 		r.observed.egressFromHere, _ = r.connect(ctx, r.Egress, probeTimeout)
 	}
@@ -93,9 +93,9 @@ func gotNoReply(failure probe.Failure) bool {
 	return failure == probe.Timeout || failure == probe.Unreachable
 }
 
-// askReceivers finds out, for each path between nodes that got no answer, whether the request or the reply was lost. It
+// findLostDirection finds out, for each path between nodes that got no answer, whether the request or the reply was lost. It
 // starts a pod on the receiving node, which asks the server pod there which requests have arrived.
-func (r *run) askReceivers(ctx context.Context) {
+func (r *run) findLostDirection(ctx context.Context) {
 	inbound := map[*node][]*path{}
 	var jobs []*job
 	for _, p := range r.observed.podPaths {
