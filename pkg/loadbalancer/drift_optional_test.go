@@ -128,6 +128,26 @@ func TestSlowBarbican_UnusedCertificatesAreDeleted(t *testing.T) {
 	})
 }
 
+// TLS is turned off during an outage of Barbican, and turned on again after it.
+func TestSlowBarbican_EarlierFailureIsNotReported(t *testing.T) {
+	for outage := 5 * time.Minute; outage <= 12*time.Minute; outage += 20 * time.Second {
+		tlsLife(t, func(t *testing.T, w *fixture, p *process) {
+			w.cloud.AddFault(simulator.Fault{Match: "* /v1/secrets*", Kind: simulator.Hang})
+			w.change("shop", func(s *v1.Service) { delete(s.Annotations, prefix+"port.443.tls-secrets") })
+			pass(outage)
+			w.cloud.ClearFaults()
+			pass(95 * time.Second) // no request hangs any longer
+			p.said()
+			w.change("shop", secured("web, api"))
+			w.within(20*time.Second, "the certificates are served", func() bool { return len(w.refs("shop")) == 2 })
+			if got := containing(p.said(), "CertificateNotUsed"); len(got) > 0 {
+				t.Errorf("after an outage of %v: got %q, want no warning", outage, got)
+			}
+			p.end()
+		})
+	}
+}
+
 // The first listing has the certificate, and the Service is deleted before a resync gets that result.
 func TestSlowBarbican_DeletedCertificateIsNoOrphan(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -253,3 +253,23 @@ func TestNeverStarted_RecreatedWhileBarbicanHangs(t *testing.T) {
 		pass(10 * time.Minute) // a request outlasts its caller
 	})
 }
+
+func TestNeverStarted_PortMovedToOtherSubnet(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		network := w.cloud.AddNetwork(simulator.NetworkSpec{Name: "vips", Subnets: []string{"10.8.0.0/24", "10.9.0.0/24"}})
+		port := w.cloud.AddPort(simulator.PortSpec{NetworkID: network.ID})
+		w.cloud.SetPortFixedIPs(port, "10.8.0.8")
+		w.cloud.FailLoadBalancerCreates(2)
+		defer w.start().end()
+		w.service("web", func(s *v1.Service) { internal(s); annotate("port-id", port)(s) })
+		pass(2 * time.Minute)
+		w.cloud.SetPortFixedIPs(port, "10.9.0.9")
+		before := w.creates()
+		w.change("web", annotate("replace", "1"))
+		w.within(time.Minute, "the Service has an address", func() bool { return len(w.get("web").Status.LoadBalancer.Ingress) > 0 })
+		if got := w.creates() - before; got != 1 {
+			t.Errorf("got %d requests to create a load balancer, want 1", got)
+		}
+	})
+}

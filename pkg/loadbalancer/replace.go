@@ -129,7 +129,7 @@ func (observed *observation) findNewCreateFailure(history *replacementHistory) *
 // load balancer, the next iteration deletes it.
 func (p *replacer) failAttempt(r *reconcile, a *repairAssessment, err error) {
 	r.state.replacements.failAttempt(err, a.replacement.requested, !a.candidateCreated())
-	p.limiter.recordFailure(keyOf(r.state.service), kindOf(&a.replacement.balancer))
+	p.limiter.recordFailure(keyOf(r.state.service), a.replacement.kind())
 	if a.candidateCreated() {
 		r.state.replacements.addFailedID(a.candidate.ID, a.replacement.services[0].projectBalancers)
 	}
@@ -286,7 +286,7 @@ func (p *replacer) mayCreateReplacement(r *reconcile, observed *observation) boo
 		// Bypass the limiter, because the Service's clients have no working load balancer at all.
 		return true
 	}
-	kind := kindOf(&a.replacement.balancer)
+	kind := a.replacement.kind()
 	pending := lists.Filter(observed.projectBalancers, func(b *tree.Balancer) bool {
 		if b.Provisioning != tree.PendingCreate || kindOf(b) != kind {
 			return false
@@ -322,7 +322,7 @@ func (a *repairAssessment) hasTooManyUnusedBalancers() bool {
 	if a.Action != repair.PrepareReplacement || a.candidateCreated() {
 		return false
 	}
-	all, kind := a.replacement.services[0].assigned.Standby, kindOf(&a.replacement.balancer)
+	all, kind := a.replacement.services[0].assigned.Standby, a.replacement.kind()
 	ofKind := lists.Filter(all, func(b *tree.Balancer) bool { return kindOf(b) == kind })
 	return len(ofKind) >= maxUnusedBalancersOfKind || len(all) >= maxUnusedBalancers
 }

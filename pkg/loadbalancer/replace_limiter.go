@@ -37,6 +37,24 @@ func kindOf(b *tree.Balancer) balancerKind {
 	return kind
 }
 
+// kind returns the balancerKind that the replacement will have in Octavia. Its request names no subnet if the VIP is
+// chosen by a port or a network. If the VIP stays where it is, Octavia reports the subnet of the old load balancer.
+func (rs *replacementSpec) kind() balancerKind {
+	kind := kindOf(&rs.balancer)
+	if kind.subnet == "" && hasSamePortOrAddress(rs.balancer.VIP, rs.old.VIP) {
+		kind.subnet = rs.old.VIP.SubnetID
+	}
+	return kind
+}
+
+// hasSamePortOrAddress reports whether the requested VIP names the port of the old one, or else its address and network.
+func hasSamePortOrAddress(requested, old tree.VIP) bool {
+	if requested.PortID != "" {
+		return requested.PortID == old.PortID
+	}
+	return requested.Address == old.Address && requested.NetworkID == old.NetworkID
+}
+
 // createLimiter limits the concurrent creation of replacement load balancers. Replacements of the same balancerKind are
 // created one at a time, in order of arrival, until one of them becomes ACTIVE. After that, the limit is lifted for
 // that kind. Services are identified by namespace/name. The limiter is safe for concurrent use.

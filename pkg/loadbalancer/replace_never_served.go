@@ -43,22 +43,11 @@ func (c *Controller) switchToNewServiceSettings(ctx context.Context, rs *replace
 	if err := cmp.Or(checkAccessNotWidened(rs.services[0], &created, next.desired), rs.checkNoManualListenerLost()); err != nil {
 		return err
 	}
-	if created.VIP.SubnetID == "" && hasSamePortOrAddress(created.VIP, rs.old.VIP) {
-		created.VIP.SubnetID = rs.old.VIP.SubnetID // Octavia will report this subnet, which is part of the balancerKind
-	}
 	b := &rs.balancer
 	b.Provider, b.FlavorID, b.AvailabilityZone = created.Provider, created.FlavorID, created.AvailabilityZone
 	b.VIP, b.AdditionalVIPs, b.VIPSecurityGroupIDs = created.VIP, created.AdditionalVIPs, created.VIPSecurityGroupIDs
 	rs.desired[0] = desiredOnReplacement(next)
 	return nil
-}
-
-// hasSamePortOrAddress reports whether the requested VIP names the port of the old one, or else its address and network.
-func hasSamePortOrAddress(requested, old tree.VIP) bool {
-	if requested.PortID != "" {
-		return requested.PortID == old.PortID
-	}
-	return requested.Address == old.Address && requested.NetworkID == old.NetworkID
 }
 
 // reviseNoticesIfNeverServed drops the advice to request a replacement, which a load balancer that never served does

@@ -3,8 +3,10 @@ package certificates
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
+	"underlay/internal/cloud"
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -17,10 +19,19 @@ type listing struct {
 	err          error
 }
 
+func (l *listing) failed() bool {
+	select {
+	case <-l.done:
+		return l.err != nil
+	default:
+		return false
+	}
+}
+
 // list returns the certificates in Barbican that have the Service's name. If the deadline of ctx passes, the request
 // continues and the next call gets its result. Otherwise a Barbican that is always slower would never be read.
 func (s *Set) list(ctx context.Context) ([]tree.Certificate, error) {
-	if s.listing == nil {
+	if s.listing == nil || s.listing.failed() { // a failure may be minutes old
 		detached, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		started := &listing{cancel: cancel, done: make(chan struct{})}
 		barbican, name := s.Barbican, owner.CertificateName(s.Service)
@@ -36,7 +47,7 @@ func (s *Set) list(ctx context.Context) ([]tree.Certificate, error) {
 	case <-current.done:
 	case <-ctx.Done():
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return nil, ctx.Err()
+			return nil, fmt.Errorf("%w: %w", cloud.ErrUnavailable, ctx.Err())
 		}
 		current.cancel()
 		<-current.done
