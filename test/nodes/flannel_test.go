@@ -28,7 +28,7 @@ import (
 func TestMoveFromFlannel(t *testing.T) {
 	needNodes(t)
 	w := newLab(t, "flannel")
-	page := readPage(t, filepath.Join(built.Root, "docs/how-to/route-on-the-link.md"))
+	page := readPage(t, filepath.Join(built.Root, "docs/how-to/route-on-the-link.md"), "Migrate from flannel")
 	names := []string{"node-1", "node-2", "node-3"}
 	w.startOnFlannel(flannel.VXLAN, names)
 	w.deployWeb()
@@ -237,15 +237,17 @@ type page map[string]section
 // places are the first lines of the blocks that are run.
 var places = []string{"# with kubectl", "# on the node", "# on each other node", "# on every node"}
 
-// readPage finds the blocks of a page that are marked as shell.
-func readPage(t *testing.T, path string) page {
+// readPage finds the blocks that are marked as shell in the subsections of one section of a page.
+func readPage(t *testing.T, path, title string) page {
 	t.Helper()
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, steps, _ := strings.Cut(string(content), "\n## "+title+"\n")
+	steps, _, _ = strings.Cut(steps, "\n## ")
 	found := page{}
-	for _, part := range strings.Split("\n"+string(content), "\n### ")[1:] {
+	for _, part := range strings.Split(steps, "\n### ")[1:] {
 		heading, text, _ := strings.Cut(part, "\n")
 		for _, block := range strings.Split(text, "```sh\n")[1:] {
 			commands, _, _ := strings.Cut(block, "\n```")
