@@ -237,11 +237,16 @@ func TestLabels_KeptZoneIsReportedOnce(t *testing.T) {
 		reports := func() []string {
 			return slices.DeleteFunc(slices.Clone(z.events), func(e string) bool { return !strings.Contains(e, "NodeZoneLabelKept") })
 		}
+		delete(z.node.Labels, instances.HostLabel)
+		z.move("nova", "")
+		z.wantZone(t, "without a host ID", "nova")
+		delete(z.node.Labels, "topology.openstack.org/server-zone")
 		z.move("nova", "first")
 		z.wantZone(t, "after a migration", "nova")
 		z.move("east", "first")
 		z.wantZone(t, "after the host has joined a zone", "nova")
-		z.wantZone(t, "after another restart", "nova")
+		z.move("east", "third")
+		z.wantZone(t, "after a migration within that zone", "nova")
 		const command = "kubectl label node n1 --overwrite failure-domain.beta.kubernetes.io/zone=east topology.kubernetes.io/zone=east"
 		if got := reports(); len(got) != 1 || !strings.Contains(got[0], command) {
 			t.Fatalf("got the events %q, want one with %q", got, command)

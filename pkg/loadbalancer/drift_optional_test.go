@@ -185,3 +185,19 @@ func TestSlowNeutron_OptionalListIsRefreshed(t *testing.T) {
 		pass(10 * time.Minute)
 	})
 }
+
+func TestSlowBarbican_DoesNotDelayShutdown(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixture(t, 2)
+		w.issue("web", year)
+		w.cloud.AddFault(simulator.Fault{Match: "GET /v1/secrets*", Kind: simulator.Hang})
+		p := w.start()
+		w.service("shop", secured("web"), tcp(443))
+		pass(10 * time.Second)
+		began := time.Now()
+		if p.end(); time.Since(began) > time.Minute {
+			t.Errorf("the controller stopped after %v, want a minute at most", time.Since(began))
+		}
+		pass(10 * time.Minute) // a request outlasts its caller
+	})
+}
