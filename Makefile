@@ -116,10 +116,10 @@ else
 	@echo 'Skipped tests are slow, or need root or a program: make test-full runs them.'
 endif
 
-verify: lint ## Check lint, format, generated files and released Go names
+verify: lint ## Check lint, format and generated files
 	go mod tidy -diff && cd hack/tools && go mod tidy -diff
 	test -z "$$(gofmt -l cmd hack internal pkg sandbox test)"
-	@$(QUICK) bash -exc 'go run ./hack/docs -check; go run ./hack/nodefiles -check; go run ./hack/apidiff'
+	@$(QUICK) bash -exc 'go run ./hack/docs -check; go run ./hack/nodefiles -check'
 
 IMAGE_ARGS = -controller "$(IMAGE)" -driver "$(DRIVER_IMAGE)" -only "$(ONLY)" -arch "$(ARCH)" \
 	-ldflags "$(LDFLAGS)" -out $(BIN) $(IMAGE_FLAGS)

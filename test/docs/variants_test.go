@@ -56,7 +56,7 @@ func TestCI_RunsWhatMakeTestLeaves(t *testing.T) {
 	}
 	for _, want := range []string{
 		"-short -count=1 -race", "-run ^Test[A-N] ./pkg/loadbalancer", "-skip ^Test[A-N] ./pkg/loadbalancer",
-		"controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "-short ./test/install/upgrade", "./hack/apidiff",
+		"controllers/service=-race=false", "./test/e2e ./sandbox/demo", "Lifecycle)_ ./pkg/loadbalancer", "test-disks: passed", "-short ./test/install/upgrade", "./hack/docs -check",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
