@@ -78,7 +78,7 @@ func (b *loadBalancer) asServed() *loadBalancer {
 		pools[p], copied.pools = pool, append(copied.pools, pool)
 	}
 	for _, l := range b.servedListeners {
-		copied.listeners = append(copied.listeners, &lbListener{lbObjectBase: l.asServed(), lb: &copied, pool: pools[l.servedPool]})
+		copied.listeners = append(copied.listeners, &lbListener{lbObjectBase: l.asServed(), lb: &copied, pool: pools[l.servedPool], peerPort: l.peerPort})
 	}
 	return &copied
 }

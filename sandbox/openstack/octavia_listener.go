@@ -134,13 +134,25 @@ func (o *octavia) newListener(b *loadBalancer, in lbBody) (*lbListener, error) {
 	if err := b.checkListener(in, protocol); err != nil {
 		return nil, err
 	}
-	l := &lbListener{lb: b}
+	l := &lbListener{lb: b, peerPort: b.nextPeerPort()}
 	l.pool, _ = lbFind[*lbPool](o, in.text("default_pool_id"))
 	for _, name := range []string{"loadbalancer_id", "default_pool_id", "default_pool", "l7policies"} {
 		delete(in, name)
 	}
 	l.lbObjectBase = o.begin(b.ProjectID, in)
 	return l, nil
+}
+
+const firstPeerPort = 1025
+
+// nextPeerPort returns the peer port for a new listener. It does not fill the gaps that deleted listeners leave
+// (_find_next_peer_port in octavia/db/repositories.py).
+func (b *loadBalancer) nextPeerPort() int {
+	next := firstPeerPort
+	for _, l := range b.listeners {
+		next = max(next, l.peerPort+1)
+	}
+	return next
 }
 
 func (o *octavia) putListener(r *request) (any, error) {

@@ -101,6 +101,8 @@ type lbListener struct {
 	lb       *loadBalancer
 	pool     *lbPool
 	policies []*lbPolicy
+	// peerPort is the TCP port on which HAProxy synchronizes sessions. The API does not show it.
+	peerPort int
 
 	servedPool *lbPool
 }

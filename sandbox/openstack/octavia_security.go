@@ -58,7 +58,8 @@ func (o *octavia) plugVIP(b *loadBalancer) {
 	b.plugged = created.ID
 }
 
-// syncRules lets in what the listeners listen for.
+// syncRules opens each listener's port to its allowed CIDRs, and its peer port to all clients. A listener whose TCP port
+// is also a peer port is therefore open to all clients (_update_security_group_rules).
 func (o *octavia) syncRules(b *loadBalancer, group *securityGroup) {
 	n := o.cloud.neutron
 	for _, r := range slices.Clone(group.rules) {
@@ -69,21 +70,37 @@ func (o *octavia) syncRules(b *loadBalancer, group *securityGroup) {
 	if len(b.values.texts("vip_sg_ids")) > 0 {
 		return
 	}
+	var openings []lbOpening
 	for _, l := range b.listeners {
 		cidrs := l.values.texts("allowed_cidrs")
 		if len(cidrs) == 0 {
 			cidrs = []string{""}
 		}
 		for _, cidr := range cidrs {
-			o.addIngressRules(b, group, l, cidr)
+			openings = append(openings, lbOpening{strings.ToLower(lbL4[l.values.text("protocol")]), l.values.number("protocol_port"), cidr})
 		}
+	}
+	for _, l := range b.listeners {
+		peer := lbOpening{"tcp", l.peerPort, ""}
+		if !slices.Contains(openings, peer) && !slices.Contains(openings, lbOpening{"tcp", l.peerPort, "0.0.0.0/0"}) {
+			openings = append(openings, peer)
+		}
+	}
+	for _, opening := range openings {
+		o.addIngressRules(b, group, opening)
 	}
 }
 
-// addIngressRules adds a listener's rules for one range, "" for all, in each IP version
-// that the load balancer has an address of.
-func (o *octavia) addIngressRules(b *loadBalancer, group *securityGroup, l *lbListener, cidr string) {
-	protocol, at := strings.ToLower(lbL4[l.values.text("protocol")]), l.values.number("protocol_port")
+// lbOpening is a port that an amphora's security group opens to a CIDR, or to all clients if cidr is empty.
+type lbOpening struct {
+	protocol string
+	port     int
+	cidr     string
+}
+
+// addIngressRules adds the rules for an opening, in each IP version that the load balancer has an address of.
+func (o *octavia) addIngressRules(b *loadBalancer, group *securityGroup, opening lbOpening) {
+	protocol, at, cidr := opening.protocol, opening.port, opening.cidr
 	for _, version := range []string{"IPv4", "IPv6"} {
 		six := version == "IPv6"
 		if !b.has(six) || cidr != "" && isIPv6(cidr) != six {

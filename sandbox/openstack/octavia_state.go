@@ -38,6 +38,9 @@ type ListenerState struct {
 	TLSContainerRef                     string
 	SNIContainerRefs                    []string
 	Attributes                          map[string]any
+	// PeerPort is a TCP port that an amphora opens to all clients because of this listener, regardless of any allowed
+	// CIDRs. The API does not show it. It is 0 with the provider ovn.
+	PeerPort int
 }
 
 // PoolState is what a pool, its members and its monitor are like.
@@ -127,6 +130,9 @@ func (o *octavia) listenerState(l *lbListener) ListenerState {
 		AllowedCIDRs: v.texts("allowed_cidrs"), Tags: v.texts("tags"), InsertHeaders: map[string]string{},
 		TLSContainerRef: v.text("default_tls_container_ref"), SNIContainerRefs: v.texts("sni_container_refs"),
 		Attributes: o.view(l),
+	}
+	if l.lb.provider != providerOVN {
+		state.PeerPort = l.peerPort
 	}
 	if l.pool != nil {
 		state.DefaultPoolID = l.pool.ID
