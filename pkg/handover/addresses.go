@@ -126,6 +126,9 @@ func (p *planner) addAddressSwitchSteps(f tree.FloatingIP, s owner.Service, serv
 		request = []Step{requestAddress{s, f.Address}}
 		m.Refused = cmp.Or(p.checkServiceVolumes(m), p.checkPathsToPods(m))
 	}
+	if spec.ShownAddress(service) != f.Address {
+		m.Refused = cmp.Or(m.Refused, p.checkAddressAccess(s, service, m))
+	}
 	if m.Refused != "" {
 		return
 	}

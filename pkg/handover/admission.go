@@ -75,10 +75,13 @@ func (p *planner) checkNodesForService(t *balancerTransfer, s owner.Service, ser
 func (p *planner) lacksMembers(service *v1.Service, pools map[tree.Key]tree.Pool) bool {
 	isHere := func(m tree.Member) bool { return isOnNode(p.New.Nodes, m.Address) }
 	return slices.ContainsFunc(service.Spec.Ports, func(port v1.ServicePort) bool {
-		key := tree.Key{Transport: tree.Protocol(cmp.Or(port.Protocol, v1.ProtocolTCP)), Port: int(port.Port)}
-		pool, exists := pools[key]
+		pool, exists := pools[listenerKey(port)]
 		return exists && port.NodePort != 0 && !slices.ContainsFunc(pool.Members, isHere)
 	})
+}
+
+func listenerKey(port v1.ServicePort) tree.Key {
+	return tree.Key{Transport: tree.Protocol(cmp.Or(port.Protocol, v1.ProtocolTCP)), Port: int(port.Port)}
 }
 
 // backendNodes returns the nodes that must accept a Service's traffic. If the Service has externalTrafficPolicy Local
@@ -125,7 +128,8 @@ func poolsAfter(b *tree.Balancer, steps []step.Step) map[tree.Key]tree.Pool {
 // plannedGroupID is the placeholder ID of a security group that the steps would create.
 const plannedGroupID = "planned"
 
-// groupsAfter returns the security groups as they will be once the steps have created their groups and rules.
+// groupsAfter returns the security groups as they will be once the steps have created their groups, and created
+// and deleted their rules.
 func groupsAfter(groups []tree.SecurityGroup, steps []step.Step) []tree.SecurityGroup {
 	groups = slices.Clone(groups)
 	addRules := func(id string, rules ...tree.RuleMatch) {
@@ -142,6 +146,10 @@ func groupsAfter(groups []tree.SecurityGroup, steps []step.Step) []tree.Security
 			addRules(plannedGroupID, tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}, tree.RuleMatch{Direction: "egress", EtherType: "IPv6"})
 		case plan.CreateRules:
 			addRules(cmp.Or(s.Group.ID, plannedGroupID), s.Rules...)
+		case plan.DeleteRule:
+			for _, g := range lists.Pointers(groups) {
+				g.Rules = lists.Filter(g.Rules, func(r tree.Rule) bool { return r.ID != s.ID })
+			}
 		}
 	}
 	return groups

@@ -42,6 +42,7 @@ func TestAdmission_BySecurityGroups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withClusters(t, "green", func(w *fixture) {
 				w.config.LoadBalancer.ManageSecurityGroups = tt.managed
+				w.old.confineNodes("0.0.0.0/0")
 				w.next.confineNodes(tt.admitted)
 				w.old.start()
 				w.next.start()

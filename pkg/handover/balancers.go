@@ -63,7 +63,7 @@ func (p *planner) planBalancerMoves(transfers []*balancerTransfer) (moves []Move
 			m.Refused = cmp.Or(
 				p.checkBalancerMovable(t, transfers), p.checkOldClusterWillNotInterfere(t), p.checkBalancerOwner(t, transfers, &m),
 				p.checkServiceVolumes(&m), p.checkNewServices(t),
-				p.checkPreviews(t, &m), p.checkNetwork(t, &m), p.checkNodesAdmitBalancer(t, &m), p.checkPathsToPods(&m),
+				p.checkPreviews(t, &m), p.checkBalancerAccess(t, &m), p.checkNetwork(t, &m), p.checkNodesAdmitBalancer(t, &m), p.checkPathsToPods(&m),
 			)
 		}
 		if m.Refused != "" {

@@ -37,6 +37,7 @@
 //	request.go, observe.go, plan.go, apply.go   the entry points
 //	transfer.go, balancers.go                   which load balancers move, their checks and their steps
 //	admission.go, paths.go                      whether traffic would reach the new cluster's nodes and pods
+//	access.go                                   whether an address would admit more clients after its move
 //	addresses.go, replaced.go                   floating IPs that move, and those that they replace
 //	volumes.go, claims.go                       which volumes move, and their new PersistentVolumes and PVCs
 //	workloads.go                                the checks that keep a Service together with its data

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -70,6 +71,7 @@ type cluster struct {
 	kube      *fake.Clientset
 	name, uid string
 	servers   []simulator.Server
+	cidrs     []netip.Prefix // --cluster-cidr
 	// uidErr is the answer to the controller manager's request for the UID.
 	uidErr error
 	stop   func()
@@ -142,7 +144,7 @@ func (c *cluster) controller(api cloudapi.Cloud, uidErr error, nodes func() []*v
 		return c.uid, nil
 	}
 	return loadbalancer.New(api, c.kube, readUID, nodes, services, loadbalancer.Options{
-		Config: c.config.LoadBalancer, ClusterName: c.name, Events: record.NewFakeRecorder(10000), Certificates: c.client(c.cloud.Transport()),
+		Config: c.config.LoadBalancer, ClusterName: c.name, ClusterCIDRs: c.cidrs, Events: record.NewFakeRecorder(10000), Certificates: c.client(c.cloud.Transport()),
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			return secrets.Get(ctx, c.kube, namespace, name)
 		},
@@ -289,7 +291,8 @@ func (fx *fixture) run(c command) outcome {
 		to = c.to
 	}
 	client := fx.client(p)
-	clients := &handover.Clients{Cloud: client, Storage: storage.New(client.Session(), storage.Options{}), New: p.connect(to), Name: to.name, Preview: to.preview}
+	clients := &handover.Clients{Cloud: client, Storage: storage.New(client.Session(), storage.Options{}), New: p.connect(to), Preview: to.preview}
+	clients.Name, clients.ClusterCIDRs = to.name, to.cidrs
 	if c.from != nil {
 		clients.Old = p.connect(c.from)
 	}

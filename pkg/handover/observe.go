@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -43,6 +44,8 @@ type Clients struct {
 	New, Old kubernetes.Interface
 	// Name is the --cluster-name of the new cluster.
 	Name string
+	// ClusterCIDRs is the --cluster-cidr of the new cluster, if it has one.
+	ClusterCIDRs []netip.Prefix
 	// Preview returns the steps that the new cluster's controller manager would take for its Services, if the cloud were
 	// in the state that the given cloudapi.Cloud reports.
 	Preview func(context.Context, cloudapi.Cloud) ([]loadbalancer.Preview, error)
@@ -58,6 +61,8 @@ type Clients struct {
 // objects, and by name for all others.
 type Cluster struct {
 	owner.Cluster
+	// CIDRs is the cluster's --cluster-cidr. It is known only for the new cluster.
+	CIDRs      []netip.Prefix
 	Namespaces map[string]*v1.Namespace
 	Nodes      map[string]*v1.Node
 	Services   map[string]*v1.Service
@@ -113,7 +118,7 @@ func (c *Clients) Observe(ctx context.Context, r *Request) (*State, error) {
 	if s.New, err = readCluster(ctx, read); err != nil {
 		return nil, fmt.Errorf("read this cluster: %w", err)
 	}
-	s.New.Name = c.Name
+	s.New.Name, s.New.CIDRs = c.Name, c.ClusterCIDRs
 	s.New.WorkloadsErr = cmp.Or(s.New.readPods(ctx, read), s.New.readPodTemplates(ctx, read))
 	if c.Old != nil {
 		if s.Old, err = readOldCluster(ctx, snapshot.New(snapshot.Options{Kubernetes: c.Old, Whole: true, Paged: true})); err != nil {

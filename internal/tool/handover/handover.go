@@ -103,7 +103,8 @@ func (o Options) request(namespace string) (*handover.Request, error) {
 
 func (o Options) clients(s *connect.Cluster) (*handover.Clients, error) {
 	clients := &handover.Clients{
-		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Name: s.Setup.ClusterName, Snapshot: s.Snapshot,
+		Cloud: s.Cloud, Storage: s.Storage, New: s.Kubernetes, Snapshot: s.Snapshot,
+		Name: s.Setup.ClusterName, ClusterCIDRs: s.Setup.ClusterCIDRs,
 		Preview: func(ctx context.Context, api cloudapi.Cloud) ([]loadbalancer.Preview, error) {
 			if s.Setup.ServicesOff != "" {
 				return nil, errors.New("this cluster keeps no load balancers: " + s.Setup.ServicesOff)
