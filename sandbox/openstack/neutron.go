@@ -26,6 +26,9 @@ type neutron struct {
 	rules       *kind[*securityRule]
 	trunks      *kind[*trunk]
 
+	// defaultIngress are the rules that the operator has added to the template for new security groups.
+	defaultIngress []IngressSpec
+
 	// devices are the ports by device_id, oldest first.
 	devices map[string][]*port
 	// floatingIPsByPort are the floating IPs that lead to a port, by its id.

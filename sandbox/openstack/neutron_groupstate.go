@@ -47,13 +47,25 @@ type IngressSpec struct {
 // AllowIngress adds a rule to the group default of the plain member's project, which the ports of new servers have.
 func (c *Cloud) AllowIngress(spec IngressSpec) {
 	seed(c, "allow ingress from "+spec.From.String(), func(n *neutron) (*securityRule, error) {
-		r := &securityRule{Direction: "ingress", EtherType: "IPv4", RemotePrefix: new(spec.From.String())}
-		if spec.From.Addr().Is6() {
-			r.EtherType = "IPv6"
-		}
-		if spec.Protocol != "" {
-			r.Protocol, r.PortMin, r.PortMax = &spec.Protocol, &spec.PortMin, &spec.PortMax
-		}
-		return n.addRule(n.defaultGroup(n.owner("")), r), nil
+		return n.addRule(n.defaultGroup(n.owner("")), spec.rule()), nil
 	})
+}
+
+// AddDefaultRule adds a rule to every security group that is created through the API from now on, as `openstack default
+// security group rule create` does since 2023.2 (neutron/db/securitygroups_db.py, _create_rules_from_template).
+func (c *Cloud) AddDefaultRule(spec IngressSpec) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.neutron.defaultIngress = append(c.neutron.defaultIngress, spec)
+}
+
+func (spec IngressSpec) rule() *securityRule {
+	r := &securityRule{Direction: "ingress", EtherType: "IPv4", RemotePrefix: new(spec.From.String())}
+	if spec.From.Addr().Is6() {
+		r.EtherType = "IPv6"
+	}
+	if spec.Protocol != "" {
+		r.Protocol, r.PortMin, r.PortMax = &spec.Protocol, &spec.PortMin, &spec.PortMax
+	}
+	return r
 }

@@ -85,7 +85,7 @@ func (n *neutron) createGroup(c caller, b body) (*securityGroup, error) {
 	if err := n.checkQuota("security_group", a.ProjectID, n.groups.owned[a.ProjectID], 1); err != nil {
 		return nil, err
 	}
-	if err := n.checkQuota("security_group_rule", a.ProjectID, n.rules.owned[a.ProjectID], 2); err != nil {
+	if err := n.checkQuota("security_group_rule", a.ProjectID, n.rules.owned[a.ProjectID], 2+len(n.defaultIngress)); err != nil {
 		return nil, err
 	}
 	v := &securityGroup{attributes: a, Stateful: true}
@@ -93,6 +93,9 @@ func (n *neutron) createGroup(c caller, b body) (*securityGroup, error) {
 	n.groups.add(v)
 	for _, version := range []string{"IPv4", "IPv6"} {
 		n.addRule(v, &securityRule{Direction: "egress", EtherType: version})
+	}
+	for _, spec := range n.defaultIngress {
+		n.addRule(v, spec.rule())
 	}
 	v.Revision = n.groups.firstRevision
 	return v, nil

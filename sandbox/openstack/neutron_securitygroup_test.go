@@ -1,6 +1,7 @@
 package openstack_test
 
 import (
+	"net/netip"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -18,6 +19,15 @@ func (b *bench) group(name string) *groups.SecGroup {
 		b.Fatalf("create group: %v", err)
 	}
 	return g
+}
+
+func TestAddDefaultRule_AppliesToLaterGroups(t *testing.T) {
+	b := newBench(t, simulator.Options{})
+	before := b.group("before")
+	b.cloud.AddDefaultRule(simulator.IngressSpec{From: netip.MustParsePrefix("0.0.0.0/0"), Protocol: "tcp", PortMin: 22, PortMax: 22})
+	if after := b.group("after"); len(before.Rules) != 2 || len(after.Rules) != 3 || after.Rules[2].PortRangeMin != 22 {
+		t.Errorf("got the rules %+v before and %+v after, want one more for port 22", before.Rules, after.Rules)
+	}
 }
 
 func TestDefaultGroup(t *testing.T) {

@@ -4,8 +4,10 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"underlay/internal/testing/skip"
+	"underlay/internal/timestamp"
 )
 
 // rule sends POST /v2.0/security-group-rules for ingress.
@@ -92,6 +94,24 @@ var groupCases = []contractCase{
 		c.call(t, http.MethodDelete, "network", "/v2.0/security-groups/"+second, nil).want(t, http.StatusNotFound, "SecurityGroupNotFound")
 		group := c.call(t, http.MethodGet, "network", "/v2.0/security-groups?name=default&project_id="+c.project, nil).want(t, http.StatusOK).text("security_groups.0.id")
 		c.call(t, http.MethodPut, "network", "/v2.0/security-groups/"+group, obj{"security_group": obj{"name": "x"}}).want(t, http.StatusConflict, "SecurityGroupCannotUpdateDefault")
+	}},
+	{"security group/its default rules have its creation time and no description, and can be deleted", func(t *testing.T, c *cloud) {
+		group := c.createdGroup(t)
+		list := "/v2.0/security-groups?fields=created_at&fields=security_group_rules&id=" + group.text("security_group.id")
+		listed := c.call(t, http.MethodGet, "network", list, nil).want(t, http.StatusOK)
+		created := timestamp.Parse(listed.text("security_groups.0.created_at"))
+		for _, rule := range []string{"security_groups.0.security_group_rules.0", "security_groups.0.security_group_rules.1"} {
+			at, description := timestamp.Parse(listed.text(rule+".created_at")), listed.text(rule+".description")
+			if created.IsZero() || at.Sub(created).Abs() > 2*time.Second || description != "" {
+				t.Errorf("got a rule from %v with the description %q in a group from %v", at, description, created)
+			}
+		}
+		for _, id := range group.texts("security_group.security_group_rules", "id") {
+			c.call(t, http.MethodDelete, "network", "/v2.0/security-group-rules/"+id, nil).want(t, http.StatusNoContent)
+		}
+		if left := c.call(t, http.MethodGet, "network", list, nil).want(t, http.StatusOK).list("security_groups.0.security_group_rules"); len(left) > 0 {
+			t.Errorf("got the rules %v, want none", left)
+		}
 	}},
 	{"security group/found by its description", func(t *testing.T, c *cloud) {
 		group, mark := c.createdGroup(t).text("security_group.id"), "contract-"+unique()
