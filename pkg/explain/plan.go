@@ -159,6 +159,8 @@ func (f *serviceFacts) cosmetic(s step.Step) bool {
 		return s.Pool == nil && reflect.ValueOf(s.Settings).IsZero()
 	case plan.UpdatePool:
 		return s.Settings == tree.PoolSettings{}
+	case plan.DeleteDefaultRule:
+		return s.Redundant
 	case plan.DeleteRule:
 		limitedByRules := len(f.clients()) > 0 && f.balancer.Value != nil && f.balancer.Value.Provider == tree.OVN
 		mayBeForPods := len(f.clusterCIDRs) == 0 && s.Rule.RemotePrefix != "" && prefixOf(s.Rule.RemotePrefix).Addr().IsPrivate()

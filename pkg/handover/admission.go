@@ -141,9 +141,7 @@ func groupsAfter(groups []tree.SecurityGroup, steps []step.Step) []tree.Security
 		switch s := s.(type) {
 		case plan.CreateSecurityGroup:
 			// The group does not exist yet, so no suggested fix may refer to it. It therefore gets only the prefix of a name.
-			// Neutron gives a new group rules that allow all egress traffic.
 			groups = append(groups, tree.SecurityGroup{ID: plannedGroupID, Name: owner.SecurityGroupPrefix, Stateless: s.Stateless})
-			addRules(plannedGroupID, tree.RuleMatch{Direction: "egress", EtherType: "IPv4"}, tree.RuleMatch{Direction: "egress", EtherType: "IPv6"})
 		case plan.CreateRules:
 			addRules(cmp.Or(s.Group.ID, plannedGroupID), s.Rules...)
 		case plan.DeleteRule:

@@ -11,9 +11,11 @@ import (
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/apply"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/signals"
+	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -147,4 +149,21 @@ func (c *Controller) warnOfRestoredSecurityGroup(state *serviceState, observed *
 			"Likely cause: a user or an audit script closes ports; to restrict clients, set spec.loadBalancerSourceRanges instead",
 			step.Count(len(restored.rules), "rule"), state.securityGroup.id))
 	}
+}
+
+// checkDefaultRules selects the rules that Neutron added to the Service's security group and that can be deleted. It adds
+// a warning about the others.
+func (observed *observation) checkDefaultRules() {
+	kept := plan.CheckDefaultRules(&observed.desired, observed.actual, observed.projectGroups)
+	if len(kept.Rules) == 0 {
+		return
+	}
+	command := text.Command("openstack security group rule delete")
+	for _, rule := range kept.Rules {
+		command = text.Commandf("%s %s", command, rule.ID)
+	}
+	observed.notices = append(observed.notices, spec.Notice{Reason: spec.DefaultRulesKept, Advice: true, Message: fmt.Sprintf(
+		"security group %s allows more than the Service's ports, because it still has Neutron's default rules (%s). "+
+			"Underlay keeps them because %s (%s) may depend on them. Allow the traffic that the nodes need in their own security group, and then run: %s",
+		kept.GroupID, kept.DescribeRules(), step.Count(len(kept.PortIDs), "Neutron port"), strings.Join(lists.Abridged(kept.PortIDs, 3), ", "), command)})
 }

@@ -136,5 +136,6 @@ func (c *Controller) readPorts(ctx context.Context, observed *observation) (err 
 			"the managed security group cannot be added to %d of %d node ports, because some ports have stateful groups and others stateless ones: %s, …",
 			len(leftOut), len(leftOut)+len(group.PortIDs), leftOut[0])})
 	}
+	observed.checkDefaultRules()
 	return nil
 }

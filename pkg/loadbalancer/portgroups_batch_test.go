@@ -90,7 +90,7 @@ func TestPortGroups_CreateBudget(t *testing.T) {
 		w.service("new", nil, tcp(81), tcp(82))
 		w.settle(time.Minute)
 		pass(10 * time.Second)
-		w.budget(nodes + 14 + resync + 1) // a resync lists the groups, too
+		w.budget(nodes + 16 + resync + 1) // a resync lists the groups, too
 	})
 }
 

@@ -130,7 +130,7 @@ func (a *attempts) recordCompletedSteps(planned, done []step.Step) {
 		switch s := s.(type) {
 		case plan.SetMembers:
 			membersRemoved = membersRemoved || len(s.Removed) > 0
-		case plan.DeleteListener, plan.DeletePool, plan.DeleteRule:
+		case plan.DeleteListener, plan.DeletePool, plan.DeleteRule, plan.DeleteDefaultRule:
 			a.memory.Release(func(err error) bool { return errors.Is(err, cloud.ErrQuota) })
 		}
 	}

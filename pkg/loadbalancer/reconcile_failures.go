@@ -50,6 +50,11 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 			log.Error(err, "Cannot delete an old certificate from Barbican; will retry")
 			return r.backOff(log, s, plan.ErrPostponed, retry.Lacking)
 		}
+	case plan.DeleteDefaultRule:
+		if s.Redundant {
+			log.Error(err, "Cannot delete a redundant rule from the security group; will retry")
+			return r.backOff(log, s, plan.ErrPostponed, retry.Lacking)
+		}
 	case plan.SetMembers:
 		if partial, ok := errors.AsType[*apply.PartialError](err); ok {
 			c.events.Event(state.service, signals.MembersRefused, partial.Error(), partial.Error())

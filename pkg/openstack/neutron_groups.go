@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"underlay/internal/cloud"
+	"underlay/internal/timestamp"
 	"underlay/pkg/loadbalancer/tree"
 	"underlay/pkg/openstack/session"
 )
@@ -31,9 +33,15 @@ type neutronGroup struct {
 	// Stateful is absent without the extension stateful-security-group.
 	Stateful *bool `json:"stateful"`
 	Revision int   `json:"revision_number"`
+	// CreatedAt is absent without the extension standard-attr-timestamp.
+	CreatedAt string `json:"created_at"`
 }
 
-var groupFields = []string{"id", "name", "description", "security_group_rules", "stateful", "revision_number"}
+var groupFields = []string{"id", "name", "description", "security_group_rules", "stateful", "revision_number", "created_at"}
+
+// groupCreationTime is how much later than a group the rules from the same database transaction can be dated. Neutron's
+// timestamps have whole seconds.
+const groupCreationTime = 2 * time.Second
 
 type neutronRule struct {
 	ID           string `json:"id"`
@@ -46,6 +54,7 @@ type neutronRule struct {
 	RemoteGroup  string `json:"remote_group_id"`
 	Description  string `json:"description"`
 	AddressGroup string `json:"remote_address_group_id"`
+	CreatedAt    string `json:"created_at"`
 }
 
 // protocolNames are the protocols that may be given by number
@@ -70,8 +79,11 @@ func (g neutronGroup) toTree() tree.SecurityGroup {
 		ID: g.ID, Name: g.Name, Description: g.Description,
 		Rules: make([]tree.Rule, 0, len(g.Rules)), Stateless: g.Stateful != nil && !*g.Stateful,
 	}
-	for _, rule := range g.Rules {
-		out.Rules = append(out.Rules, rule.toTree())
+	created := timestamp.Parse(g.CreatedAt)
+	for _, listed := range g.Rules {
+		rule := listed.toTree()
+		rule.CreatedWithGroup = !created.IsZero() && timestamp.Parse(listed.CreatedAt).Sub(created).Abs() <= groupCreationTime
+		out.Rules = append(out.Rules, rule)
 	}
 	slices.SortFunc(out.Rules, func(a, b tree.Rule) int { return cmp.Compare(a.ID, b.ID) })
 	return out
@@ -108,7 +120,9 @@ func (c *Client) SecurityGroups(ctx context.Context, name string) ([]tree.Securi
 	return out, nil
 }
 
-// CreateSecurityGroup implements cloudapi.Cloud. Neutron adds rules that allow all egress.
+// CreateSecurityGroup implements cloudapi.Cloud. The result has the default rules that Neutron adds. They allow all
+// egress unless, since 2023.2, the cloud's operator has chosen others (neutron/db/securitygroups_db.py,
+// _create_rules_from_template).
 func (c *Client) CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error) {
 	var resp struct {
 		Group neutronGroup `json:"security_group"`

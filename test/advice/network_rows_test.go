@@ -80,6 +80,7 @@ var balancerRows = []row{
 	}},
 	{name: "old certificate that Underlay may not delete", steps: []string{"openstack secret delete"}, create: leftoverCertificate},
 	{name: "security group that is no longer managed", steps: []string{"allow the load balancer", "port unset --security-group", "delete the group"}, create: leftoverGroup},
+	{name: "security group with Neutron's default rules", steps: []string{"Allow the traffic", "security group rule delete"}, create: groupWithDefaultRules},
 }
 
 // keptFloatingIP allocates a floating IP that a cluster has kept for the Service api, and returns its address.
@@ -147,6 +148,31 @@ func leftoverGroup(w *world) problem {
 			},
 			"delete the group": func() { w.run("openstack security group delete " + group) },
 		},
+	}
+}
+
+// groupWithDefaultRules restricts the nodes' egress, and gives the Service's group the rules that release 0.8.0 left in it.
+func groupWithDefaultRules(w *world) problem {
+	w.startManager()
+	group := func(prefix string) *simulator.SecurityGroupState {
+		return lists.First(w.cloud.SecurityGroups(), func(g simulator.SecurityGroupState) bool { return strings.HasPrefix(g.Name, prefix) })
+	}
+	egressRules := func(prefix string) []simulator.SecurityRuleState {
+		return lists.Filter(group(prefix).Rules, func(r simulator.SecurityRuleState) bool { return r.Direction == "egress" })
+	}
+	allowEgress := func(prefix, family string, remote any) {
+		w.must(w.send(neutron, http.MethodPost, "security-group-rules", map[string]any{"security_group_rule": map[string]any{
+			"security_group_id": group(prefix).ID, "direction": "egress", "ethertype": family, "remote_ip_prefix": remote,
+		}}, nil))
+	}
+	for _, r := range egressRules("default") {
+		w.must(w.send(neutron, http.MethodDelete, "security-group-rules/"+r.ID, nil, nil))
+	}
+	allowEgress("lb-sg-", "IPv4", nil)
+	allowEgress("lb-sg-", "IPv6", nil)
+	return problem{
+		message: w.event(spec.DefaultRulesKept), ended: func() bool { return len(egressRules("lb-sg-")) == 0 }, noChoice: true,
+		byHand: map[string]func(){"Allow the traffic": func() { allowEgress("default", "IPv4", "10.0.0.0/8") }},
 	}
 }
 

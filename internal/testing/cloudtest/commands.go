@@ -52,6 +52,8 @@ var commands = []struct {
 	{`floating ip unset --port (\S+)`, neutron, http.MethodPut, "floatingips/$1", `{"floatingip": {"port_id": null}}`},
 	{`port set --no-security-group --disable-port-security (\S+)`, neutron, http.MethodPut, "ports/$1", `{"port": {"security_groups": [], "port_security_enabled": false}}`},
 	{`security group delete (\S+)`, neutron, http.MethodDelete, "security-groups/$1", ""},
+	{`security group rule delete (\S+)(?: \S+)?`, neutron, http.MethodDelete, "security-group-rules/$1", ""},
+	{`security group rule delete \S+ (\S+)`, neutron, http.MethodDelete, "security-group-rules/$1", ""},
 	{`router remove route --route destination=(\S+),gateway=(\S+) (\S+)`, neutron, http.MethodPut, "routers/$3/remove_extraroutes", `{"router": {"routes": [{"destination": "$1", "nexthop": "$2"}]}}`},
 	{`router unset --tag (\S+) (\S+)`, neutron, http.MethodDelete, "routers/$2/tags/$1", ""},
 	{`loadbalancer listener unset --wait --allowed-cidrs (\S+)`, octavia, http.MethodPut, "lbaas/listeners/$1", `{"listener": {"allowed_cidrs": null}}`},

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/klog/v2"
+
 	"underlay/internal/cloud"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/plan"
@@ -20,8 +22,9 @@ func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) 
 		r.wroteRules = true
 		return r.Cloud.CreateRules(ctx, r.groupID(s.Group), s.Description, s.Rules)
 	case plan.DeleteRule:
-		r.wroteRules = true
-		return cloud.IgnoreNotFound(r.Cloud.DeleteRule(ctx, s.ID))
+		return r.deleteRule(ctx, s.ID)
+	case plan.DeleteDefaultRule:
+		return r.deleteRule(ctx, s.ID)
 	case plan.SetPortGroups:
 		return r.setPortGroups(ctx, s)
 	case plan.DeleteSecurityGroup:
@@ -37,9 +40,9 @@ func (r *jobRun) applySecurityGroupOrPortStep(ctx context.Context, s step.Step) 
 	}
 }
 
-// createSecurityGroup creates the Service's security group. Some clouds ignore the "stateful" attribute, and create a
-// group of a kind that the nodes' ports cannot use. Such a group is deleted at once, so that retries do not pile up
-// unusable groups.
+// createSecurityGroup creates the Service's security group without any rules. Some clouds ignore the "stateful"
+// attribute, and create a group of a kind that the nodes' ports cannot use. Such a group is deleted at once, so that
+// retries do not pile up unusable groups.
 func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityGroup) error {
 	created, err := r.Cloud.CreateSecurityGroup(ctx, s.Name, s.Description, s.Stateless)
 	if err != nil {
@@ -51,8 +54,22 @@ func (r *jobRun) createSecurityGroup(ctx context.Context, s plan.CreateSecurityG
 		return cloud.Join(unusable, r.Cloud.DeleteSecurityGroup(ctx, created.ID))
 	}
 	r.group = &created
+	for len(created.Rules) > 0 {
+		if err := r.deleteRule(ctx, created.Rules[0].ID); err != nil {
+			// No port may get the group yet. The next plan has a step for each remaining rule, which reports a failure.
+			klog.FromContext(ctx).V(2).Info("Cannot delete a default rule of the new security group; will retry", "err", err)
+			r.stopped = true
+			break
+		}
+		created.Rules = created.Rules[1:]
+	}
 	r.Inventory.Groups.Put(created)
 	return nil
+}
+
+func (r *jobRun) deleteRule(ctx context.Context, id string) error {
+	r.wroteRules = true
+	return cloud.IgnoreNotFound(r.Cloud.DeleteRule(ctx, id))
 }
 
 // groupID returns the ID in ref or, if that is empty, the ID of the security group that this job has created.

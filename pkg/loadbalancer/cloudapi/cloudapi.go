@@ -99,6 +99,7 @@ type Cloud interface {
 	// SecurityGroups lists the security groups with this name, including their rules. An empty name matches all groups of
 	// the project.
 	SecurityGroups(ctx context.Context, name string) ([]tree.SecurityGroup, error)
+	// CreateSecurityGroup returns the new group with the default rules that Neutron has added to it.
 	CreateSecurityGroup(ctx context.Context, name, description string, stateless bool) (tree.SecurityGroup, error)
 	DeleteSecurityGroup(ctx context.Context, id string) error
 	// CreateRules creates all rules atomically in one call.

@@ -76,7 +76,7 @@ func (pl *planner) updateMembersOnly() []step.Step {
 	if group := pl.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
 		return members
 	}
-	return slices.Concat(filterPortGroupUpdates(pl.ensureSecurityGroup()), members, filterPortGroupUpdates(pl.pruneSecurityGroups()))
+	return slices.Concat(pl.deleteDefaultRulesFirst(), filterPortGroupUpdates(pl.ensureSecurityGroup()), members, filterPortGroupUpdates(pl.pruneSecurityGroups()))
 }
 
 // withCurrentMemberSettings returns the desired members with the settings that the pool already has, so that an update

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"underlay/internal/cloud"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -29,6 +30,7 @@ var (
 //	write a pool, its members or monitor    the pool's listener
 //	set up a Service port                   deleting old listeners, pools and rules, except to free quota
 //	create a security group rule            adding a monitor to a pool that serves traffic
+//	delete a default rule that matters      adding rules to the security group, and adding the group to ports
 //	restrict access                         changes to floating IPs
 //	apply any step                          deleting a security group, and cleaning up a previous load balancer
 func Runnable(steps []step.Step, actual *tree.Actual, failure func(step.Step) error) (run []step.Step, failures []error) {
@@ -91,15 +93,18 @@ func (b *failureTracker) recordFailure(s step.Step, err error) {
 		b.floatingIPFailed = true
 	case CreateSecurityGroup:
 		b.securityGroupFailed = true
+	case DeleteDefaultRule:
+		b.securityGroupFailed = b.securityGroupFailed || !s.Redundant
 	case CreateRules:
-		b.rulesFailed, b.ruleQuotaHit = true, quota
+		b.rulesFailed, b.ruleQuotaHit = true, b.ruleQuotaHit || quota
 	case UpdateListener:
 		existing := b.targets.listeners[s.ID]
 		b.restrictionFailed = b.restrictionFailed || existing != nil && changedSet(&differences{}, "", s.Settings.AllowedCIDRs, existing.Settings.AllowedCIDRs) != nil
 	case DeleteListener:
 		b.restrictionFailed = true
 	case DeleteRule:
-		b.restrictionFailed = b.restrictionFailed || s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin]
+		admitsClients := s.Rule.Direction != neutron.Egress && (s.Rule.PortMin != s.Rule.PortMax || b.targets.memberPorts[s.Rule.PortMin])
+		b.restrictionFailed = b.restrictionFailed || admitsClients
 	}
 	if b.targets.Former(s) {
 		b.blockAll = true

@@ -35,7 +35,9 @@ func TestRunnable(t *testing.T) {
 		"-listener80": plan.DeleteListener{ID: "l80", Key: port80}, "-pool80": plan.DeletePool{ID: "p80"}, "-certificate": plan.DeleteCertificate{},
 		"+ip": plan.CreateFloatingIP{}, "detach": plan.DetachFloatingIP{},
 		"+group": plan.CreateSecurityGroup{}, "+rules": plan.CreateRules{}, "-rule": plan.DeleteRule{}, "-group": plan.DeleteSecurityGroup{},
-		"join": plan.SetPortGroups{Add: &plan.GroupRef{}}, "leave": plan.SetPortGroups{Remove: []string{"group"}},
+		"-default": plan.DeleteDefaultRule{}, "-redundant": plan.DeleteDefaultRule{Redundant: true},
+		"-reply": plan.DeleteRule{Rule: tree.RuleMatch{Direction: "egress", PortMin: 1024, PortMax: 65535}},
+		"join":   plan.SetPortGroups{Add: &plan.GroupRef{}}, "leave": plan.SetPortGroups{Remove: []string{"group"}},
 	}
 	// The first step of each plan fails.
 	for _, c := range []struct {
@@ -56,6 +58,9 @@ func TestRunnable(t *testing.T) {
 		{cloud.ErrQuota, "+group +rules join members80", "members80"},
 		{cloud.ErrInvalid, "+rules join -rule leave", "join"},
 		{cloud.ErrQuota, "+rules -rule", "-rule"},
+		{cloud.ErrInvalid, "-default +rules join members80", "members80"},
+		{cloud.ErrInvalid, "-redundant +rules join", "+rules join"},
+		{cloud.ErrInvalid, "-reply +ip", "+ip"},
 		{plan.ErrPartial, "members81 +listener81", "+listener81"},
 		{plan.ErrPostponed, "leave -group +ip", "+ip"},
 	} {

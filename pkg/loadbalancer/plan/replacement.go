@@ -56,7 +56,7 @@ func Prepare(desired tree.Desired, actual tree.Actual) []step.Step {
 // allowTrafficToNodes returns the steps that add the managed security group and its rules where they are missing.
 func (pl *planner) allowTrafficToNodes() (steps []step.Step) {
 	if group := pl.findManagedGroups().groupToKeep; group != nil {
-		steps = pl.createMissingRules(group)
+		steps = append(pl.deleteDefaultRulesFirst(), pl.createMissingRules(group)...)
 	}
 	return append(steps, pl.ensureSecurityGroup()...)
 }

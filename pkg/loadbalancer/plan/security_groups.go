@@ -9,6 +9,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/tree"
@@ -58,22 +59,61 @@ func (pl *planner) updateSecurityGroupRules() []step.Step {
 		return nil
 	}
 	sources, _ := pl.deleteObsoleteRules(group)
-	return append(pl.createMissingRules(group), sources...)
+	return slices.Concat(pl.deleteDefaultRulesFirst(), pl.createMissingRules(group), sources)
 }
 
-func (pl *planner) createMissingRules(group *tree.SecurityGroup) []step.Step {
-	missing := sets.New(pl.desired.SecurityGroup.Rules...)
-	for i := range group.Rules {
-		missing.Delete(group.Rules[i].RuleMatch)
+// createMissingRules returns the steps that add the desired ingress rules to the group and, if it is stateless, the rules
+// for their replies.
+func (pl *planner) createMissingRules(group *tree.SecurityGroup) (steps []step.Step) {
+	create := func(rules []tree.RuleMatch, description string) {
+		missing := sets.New(rules...)
+		for _, r := range lists.Pointers(group.Rules) {
+			missing.Delete(r.RuleMatch, withExplicitRemote(r))
+		}
+		if len(missing) > 0 {
+			steps = append(steps, CreateRules{Group: GroupRef{ID: group.ID}, Description: description, Rules: slices.SortedFunc(maps.Keys(missing), tree.RuleMatch.Compare)})
+		}
 	}
-	if len(missing) == 0 {
+	create(pl.desired.SecurityGroup.Rules, pl.desired.Cluster.Tag())
+	create(pl.replyRules(group), tree.ReplyRuleDescription(pl.desired.Cluster))
+	return steps
+}
+
+// withExplicitRemote returns what a rule matches, with a prefix for all addresses if it names no remote. Neutron rejects
+// each of the two forms as a duplicate of the other.
+func withExplicitRemote(r *tree.Rule) tree.RuleMatch {
+	match := r.RuleMatch
+	if r.RemoteGroupID == "" && r.RemoteAddressGroupID == "" {
+		match.RemotePrefix = r.Remote().String()
+	}
+	return match
+}
+
+// replyRules returns the egress rules that the group needs for the replies to its ingress rules. A stateful group needs
+// none.
+//
+// A rule cannot match a source port, so it has to allow every port from which a client may connect. TCP clients use
+// unprivileged ports. Many UDP clients, such as those of NTP and IKE, use privileged ones.
+func (pl *planner) replyRules(group *tree.SecurityGroup) []tree.RuleMatch {
+	if !group.Stateless {
 		return nil
 	}
-	return []step.Step{CreateRules{Group: GroupRef{ID: group.ID}, Description: pl.desired.Cluster.Tag(), Rules: slices.SortedFunc(maps.Keys(missing), tree.RuleMatch.Compare)}}
+	return lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) tree.RuleMatch {
+		r.Direction, r.PortMin, r.PortMax = neutron.Egress, 0, 0
+		if r.Protocol == "tcp" {
+			r.PortMin, r.PortMax = 1024, 65535
+		}
+		return r
+	})
+}
+
+// desiredRules returns all rules that the group should have.
+func (pl *planner) desiredRules(group *tree.SecurityGroup) []tree.RuleMatch {
+	return slices.Concat(pl.desired.SecurityGroup.Rules, pl.replyRules(group))
 }
 
 // ensureSecurityGroup returns the steps that let the load balancer reach the nodes. They create the security group with
-// its rules if it is missing, and add it to the nodes' ports.
+// its rules if it is missing, and add it to the nodes' ports. The steps of deleteDefaultRulesFirst must precede them.
 func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	intent := pl.desired.SecurityGroup
 	if intent == nil {
@@ -81,8 +121,9 @@ func (pl *planner) ensureSecurityGroup() (steps []step.Step) {
 	}
 	groups, ref := pl.findManagedGroups(), GroupRef{}
 	if groups.groupToKeep == nil {
-		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: ptr.Deref(intent.Stateless, false)})
-		steps = append(steps, pl.createMissingRules(&tree.SecurityGroup{})...)
+		stateless := ptr.Deref(intent.Stateless, false)
+		steps = append(steps, CreateSecurityGroup{Name: intent.Name, Description: intent.Description, Stateless: stateless})
+		steps = append(steps, pl.createMissingRules(&tree.SecurityGroup{Stateless: stateless})...)
 	} else {
 		ref.ID = groups.groupToKeep.ID
 	}
@@ -120,7 +161,7 @@ func findGroup(all []*tree.SecurityGroup, id string) *tree.SecurityGroup {
 }
 
 // pruneSecurityGroups returns the steps that remove the Service's security groups from ports that no longer need them,
-// delete obsolete rules, and then delete duplicate and unused groups.
+// delete obsolete and redundant rules, and then delete duplicate and unused groups.
 func (pl *planner) pruneSecurityGroups() []step.Step {
 	if pl.desired.SecurityGroup == nil && !pl.desired.Gone {
 		return nil
@@ -134,7 +175,7 @@ func (pl *planner) pruneSecurityGroups() []step.Step {
 	}
 	if groups.groupToKeep != nil {
 		_, others := pl.deleteObsoleteRules(groups.groupToKeep)
-		steps = append(steps, others...)
+		steps = slices.Concat(steps, others, pl.deleteRedundantDefaultRules())
 	}
 	for _, g := range groups.owned {
 		if g != groups.groupToKeep {
@@ -162,7 +203,7 @@ func (m managedGroups) groupsToRemoveFrom(p *tree.Port) []string {
 //   - others deletes the remaining obsolete rules.
 func (pl *planner) deleteObsoleteRules(group *tree.SecurityGroup) (sources, others []step.Step) {
 	ports := sets.New(lists.Map(pl.desired.SecurityGroup.Rules, func(r tree.RuleMatch) int { return r.PortMin })...)
-	wanted := sets.New(pl.desired.SecurityGroup.Rules...)
+	wanted := sets.New(pl.desiredRules(group)...)
 	rules := slices.DeleteFunc(slices.Clone(group.Rules), func(r tree.Rule) bool { return wanted.Has(r.RuleMatch) })
 	slices.SortFunc(rules, func(x, y tree.Rule) int { return cmp.Or(x.Compare(y.RuleMatch), cmp.Compare(x.ID, y.ID)) })
 	preservesClientIP := pl.desired.Capabilities.Provider == tree.OVN || pl.balancer != nil && pl.balancer.Provider == tree.OVN

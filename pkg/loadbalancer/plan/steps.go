@@ -154,7 +154,7 @@ type (
 
 // Steps on security groups and ports.
 type (
-	// CreateSecurityGroup creates the Service's managed security group.
+	// CreateSecurityGroup creates the Service's managed security group, and deletes the rules that Neutron adds to it.
 	CreateSecurityGroup struct {
 		Name, Description string
 		Stateless         bool
@@ -170,6 +170,8 @@ type (
 		ID   string
 		Rule tree.RuleMatch
 	}
+	// DeleteDefaultRule removes a rule that Neutron added to the security group when it created the group.
+	DeleteDefaultRule tree.DefaultRule
 	// SetPortGroups updates the security groups of a Neutron port. It adds the group Add, if set, and removes the
 	// groups in Remove.
 	SetPortGroups struct {

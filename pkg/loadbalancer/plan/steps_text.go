@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"underlay/internal/lists"
+	"underlay/internal/neutron"
 	"underlay/internal/step"
 	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/tree"
@@ -162,6 +163,10 @@ func (s CreateRules) String() string {
 
 func (s DeleteRule) String() string { return "delete rule " + formatRule(s.Rule) }
 
+func (s DeleteDefaultRule) String() string {
+	return "delete Neutron's default rule " + formatRule(s.Rule)
+}
+
 func (s SetPortGroups) String() string {
 	switch {
 	case s.Add == nil:
@@ -196,8 +201,12 @@ func formatRule(r tree.RuleMatch) string {
 	case r.PortMin != 0:
 		text += fmt.Sprintf("/%d-%d", r.PortMin, r.PortMax)
 	}
-	if remote := cmp.Or(r.RemotePrefix, r.RemoteGroupID); remote != "" {
-		text += " from " + remote
+	switch remote := cmp.Or(r.RemotePrefix, r.RemoteGroupID); {
+	case remote == "":
+		return text
+	case r.Direction == neutron.Egress:
+		return text + " to " + remote
+	default:
+		return text + " from " + remote
 	}
-	return text
 }

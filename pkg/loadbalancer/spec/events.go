@@ -78,6 +78,11 @@ var (
 		Meaning: "`manage-security-groups` was disabled. The Service's group is kept because traffic may depend on it, but it is no longer updated.",
 		Advice: "Enable the setting again, or [add your own rules](../how-to/expose-a-service.md#security-groups). " +
 			"In that case, run `openstack port unset --security-group GROUP PORT` for each node and delete the group."})
+	DefaultRulesKept = declareWarning(telemetry.Event{Reason: "DefaultRulesKept",
+		Meaning: "The Service's security group is from an earlier release or another controller, and still has the rules that Neutron adds to a new group. " +
+			"They usually allow all egress. The nodes' own groups do not allow this traffic, or are not visible, so the nodes may depend on these rules.",
+		Advice: "Allow the traffic that the nodes need in their own security group, and then delete the rules with the command in the message. " +
+			"Do so before you delete the Service, because the rules are deleted with it."})
 	CertificateNotUsed = declareWarning(telemetry.Event{Reason: "CertificateNotUsed",
 		Meaning: "A certificate from `tls-secrets` is inaccessible or invalid.",
 		Advice:  "See [certificate errors](../how-to/load-balancers-do-not-work.md#certificatenotused)."})

@@ -101,7 +101,7 @@ func isNarrowerThanIPv6Internet(remote netip.Prefix) bool { return !IPv6Internet
 
 func (r *resolver) groupAllowsIPv6Internet(g tree.SecurityGroup) bool {
 	return slices.ContainsFunc(g.Rules, func(rule tree.Rule) bool {
-		return IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
+		return rule.Direction == neutron.Ingress && IPv6Internet(tree.ParseRange(rule.RemotePrefix)) && g.Manages(r.cluster, &rule)
 	})
 }
 

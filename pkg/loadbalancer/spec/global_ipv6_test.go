@@ -70,6 +70,9 @@ func TestGlobalIPv6_KeepsPreviousAccess(t *testing.T) {
 		"ovn, closed":                     {edits{published, ovnRule("2001:db8::/64", newExposure().Cluster.Tag())}, false},
 		"ovn, open":                       {edits{published, ovnRule("::/0", newExposure().Cluster.Tag())}, true},
 		"ovn, only a user's rule is open": {edits{published, ovnRule("::/0", "mine")}, false},
+		"ovn, only a reply rule is open": {edits{published, ovnRule("::/0", tree.ReplyRuleDescription(newExposure().Cluster)), func(e *exposure) {
+			e.facts.Groups[0].Rules[0].Direction = "egress"
+		}}, false},
 	} {
 		got := newExposure(append(edits{(*exposure).internal, (*exposure).dual}, tc.edits...)...).outcome(t)
 		if got == "refused" || strings.Contains(got, "::/0") != tc.open {

@@ -96,6 +96,17 @@ type DesiredSecurityGroup struct {
 	// Stateless is true if the ports require a stateless group, and false if they require a stateful one. If it is nil,
 	// an existing group of either kind is acceptable.
 	Stateless *bool
+	// DefaultRulesToDelete are the rules that Neutron added to the existing group, and that no port depends on.
+	DefaultRulesToDelete []DefaultRule
+}
+
+// DefaultRule is a rule that Neutron added to a security group when it created the group.
+type DefaultRule struct {
+	ID   string
+	Rule RuleMatch
+	// Redundant is true if the group is in use, and the rule changes nothing for any port that has or gets the group.
+	// Otherwise the rule must be deleted before a port gets the group.
+	Redundant bool
 }
 
 // Actual is the observed state of all cloud resources of one Service.

@@ -30,11 +30,15 @@ func FilterOf(groups ...*SecurityGroup) *neutron.Filter {
 
 var anyCIDRByEtherType = map[string]string{"IPv4": "0.0.0.0/0", "IPv6": "::/0"}
 
+// Remote returns the rule's remote prefix, or all addresses of its IP family if it has none.
+func (r *Rule) Remote() netip.Prefix {
+	return ParseRange(cmp.Or(r.RemotePrefix, anyCIDRByEtherType[r.EtherType]))
+}
+
 func (r *Rule) toNeutronRule(groupID string) neutron.Rule {
 	parsed := neutron.Rule{
 		ID: r.ID, GroupID: groupID, Direction: r.Direction, Protocol: r.Protocol, Ports: neutron.AllPorts,
-		Remote:        ParseRange(cmp.Or(r.RemotePrefix, anyCIDRByEtherType[r.EtherType])),
-		RemoteGroupID: r.RemoteGroupID, RemoteAddressGroupID: r.RemoteAddressGroupID,
+		Remote: r.Remote(), RemoteGroupID: r.RemoteGroupID, RemoteAddressGroupID: r.RemoteAddressGroupID,
 	}
 	if r.PortMin != 0 {
 		parsed.Ports = neutron.PortRange{From: r.PortMin, To: max(r.PortMin, r.PortMax)}
@@ -57,12 +61,36 @@ func (g *SecurityGroup) Adopted() bool { return !owner.HasClusterMark(g.Descript
 
 // Manages reports whether a controller, rather than a user, created a rule in a Service's security group. Only such
 // rules are allowed to be deleted. They are:
-//   - a rule whose description is the cluster's tag, which this controller writes;
+//   - a rule whose description is the cluster's tag, which this controller writes, or ReplyRuleDescription;
 //   - a single-port ingress rule without a description, in a group that openstack-cloud-controller-manager created.
 func (g *SecurityGroup) Manages(cluster owner.Cluster, r *Rule) bool {
 	toOnePort := r.Direction == neutron.Ingress && r.PortMin != 0 && r.PortMin == r.PortMax
 	adopted := toOnePort && r.Description == "" && g.Adopted()
-	return adopted || cluster.IsTag(r.Description)
+	return adopted || cluster.IsTag(strings.TrimPrefix(r.Description, replyRulePrefix))
+}
+
+const replyRulePrefix = "Replies for "
+
+// ReplyRuleDescription returns the description of the egress rules that a stateless group needs for replies. It is not
+// just the cluster's tag, because release 0.8.0 would delete such rules after a rollback.
+func ReplyRuleDescription(cluster owner.Cluster) string { return replyRulePrefix + cluster.Tag() }
+
+// Allows reports whether the group is certain to allow all traffic that the rule allows.
+func (g *SecurityGroup) Allows(rule *Rule) bool {
+	var remotes []netip.Prefix
+	for _, r := range lists.Pointers(g.Rules) {
+		allPorts := r.PortMin == 0 && r.PortMax == 0
+		samePorts := r.PortMin == rule.PortMin && r.PortMax == rule.PortMax
+		// For ICMP, PortMin and PortMax are a type and a code instead of a range.
+		widerRange := (r.Protocol == "tcp" || r.Protocol == "udp" || r.Protocol == "sctp") && r.PortMin <= rule.PortMin && rule.PortMax <= r.PortMax
+		protocol := r.Protocol == "" || r.Protocol == rule.Protocol && (allPorts || samePorts || widerRange)
+		remoteGroups := (r.RemoteGroupID == "" || r.RemoteGroupID == rule.RemoteGroupID) &&
+			(r.RemoteAddressGroupID == "" || r.RemoteAddressGroupID == rule.RemoteAddressGroupID)
+		if r.Direction == rule.Direction && protocol && remoteGroups {
+			remotes = append(remotes, r.Remote())
+		}
+	}
+	return neutron.Covered(rule.Remote(), remotes)
 }
 
 // Filters caches the combined security group rules of each port, for one snapshot of the ports and security groups.

@@ -34,6 +34,8 @@ type Rule struct {
 	Description string
 	// RemoteAddressGroupID limits the rule to the addresses of an address group.
 	RemoteAddressGroupID string
+	// CreatedWithGroup is true if the rule has the same creation time as its group.
+	CreatedWithGroup bool
 }
 
 // RuleMatch describes the traffic that a security group rule allows.
