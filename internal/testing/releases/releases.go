@@ -1,9 +1,9 @@
-// Package releases lists the released versions and their commits, for the tests and tools that check compatibility.
+// Package releases lists the released versions and their commits, for the tests of upgrades and of stored data.
 package releases
 
 import "slices"
 
-// Release is a commit that later versions must stay compatible with.
+// Release is a released commit. Every later version must read what it stored.
 type Release struct{ Version, Commit string }
 
 // The releases. The first two have no version in their source.
@@ -16,10 +16,11 @@ var (
 	V050    = Release{"0.5.0", "28dc150499e10cee48029fc85a8bedb5ca91af73"}
 	V060    = Release{"0.6.0", "f48c01d374cb44958e5563fc50cf56786462588e"}
 	V070    = Release{"0.7.0", "472560cf8c918fe5fea44b86d42af40df23fc088"}
+	V080    = Release{"0.8.0", "21caa80706fce44c681d1c2bbe61402e25649620"}
 )
 
 // All returns the releases, oldest first.
-func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060, V070} }
+func All() []Release { return []Release{V010, V020Pre, V020, V030, V040, V050, V060, V070, V080} }
 
 // Latest returns the newest release.
 func Latest() Release { return All()[len(All())-1] }
