@@ -17,6 +17,14 @@ func Nearest(name string, candidates []string) string {
 	return best
 }
 
+// Misspelled returns the candidate that differs from name by at most two edits, or "".
+func Misspelled(name string, candidates []string) string {
+	if near := Nearest(name, candidates); near != "" && distance(strings.ToLower(name), strings.ToLower(near)) <= 2 {
+		return near
+	}
+	return ""
+}
+
 // distance counts the insertions, deletions, substitutions and swaps of
 // neighbours that turn a into b (optimal string alignment).
 func distance(a, b string) int {

@@ -17,7 +17,7 @@ const (
 	Note Severity = iota
 	// Warning: the file is usable, but probably does not say what was meant.
 	Warning
-	// Error: the file must not be used until it is corrected.
+	// Error: the file must be corrected. See Problem.IsFatal.
 	Error
 )
 
@@ -68,9 +68,15 @@ const (
 	CloudsFileAsConfig ProblemKind = iota + 1
 	// UnknownCloud means that clouds.yaml has no cloud of the chosen name. The advice lists its clouds.
 	UnknownCloud
+	// ProtectionIgnored means that a line has no effect, but may be meant to protect load balancers.
+	ProtectionIgnored
 	// invisibleInCloudsFile is the kind of the mistake invisibleCharacter.
 	invisibleInCloudsFile
 )
+
+// IsFatal reports whether the problem makes the file unusable. An ignored protection does not, because the controller
+// manager also has to initialize nodes and to repair the load balancers that exist.
+func (p Problem) IsFatal() bool { return p.Severity == Error && p.Kind != ProtectionIgnored }
 
 // Place returns where the problem is: `cloud.conf:12: [Route] router-id`.
 func (p Problem) Place() string {
@@ -115,11 +121,11 @@ type Report struct {
 	Settings []Setting `json:"settings"`
 }
 
-// Err joins all problems of severity Error; nil when the file can be used.
+// Err joins all fatal problems; nil when the file can be used.
 func (r Report) Err() error {
 	var errs []error
 	for _, p := range r.Problems {
-		if p.Severity == Error {
+		if p.IsFatal() {
 			errs = append(errs, p)
 		}
 	}

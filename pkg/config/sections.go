@@ -13,6 +13,8 @@ type reader struct {
 	config *Config
 	report Report
 	blocks []*block
+	// ignored lists the settings with an unknown key or in an unknown section.
+	ignored []ignoredSetting
 }
 
 // block is one section with all its values, wherever they are written.
@@ -75,6 +77,7 @@ func (r *reader) read(text []byte) {
 	}
 	if legible {
 		r.checkCombinations()
+		r.checkIgnoredProtections()
 	}
 	r.settings()
 }
@@ -86,14 +89,18 @@ func utf16(text []byte) bool {
 // collect assigns the lines to blocks.
 func (r *reader) collect(lines []line) {
 	var current *block
+	var lastHeader statement
 	skipping := false // the section is not ours, or not readable
 	for _, l := range lines {
 		s := parse(l)
 		switch {
 		case s.header:
-			current = r.open(s)
+			current, lastHeader = r.open(s), s
 			skipping = current == nil
 		case skipping:
+			if foreignSections[strings.ToLower(lastHeader.name)] == "" && s.fault == nil {
+				r.ignored = append(r.ignored, ignoredSetting{s, lastHeader.name, lastHeader.sub})
+			}
 		case current == nil:
 			p := Problem{Severity: Error, Line: s.number, Message: "the line comes before the first section",
 				Advice: "write [Global] above it", Excerpt: s.excerpt(nil)}
@@ -209,6 +216,7 @@ func (r *reader) set(b *block, s statement) {
 		return
 	case key == nil:
 		r.unknownKey(b, s)
+		r.ignored = append(r.ignored, ignoredSetting{s, b.section.Name, b.name})
 		return
 	case key.Retired != "":
 		say(Note, "the key no longer has an effect: "+key.Retired, "remove the line")

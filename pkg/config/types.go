@@ -98,6 +98,9 @@ type LoadBalancer struct {
 	AllowUnenforcedRanges bool
 	// Restrict has values of Restriction, or "all". Use Restricts to read it.
 	Restrict []string
+	// IgnoredProtections are the keys without effect that may request a protection. No new public Service is served
+	// while there is one.
+	IgnoredProtections []IgnoredProtection
 	// WrittenDefaults are the keys for pools and monitors that the file sets to their default. Use Names to read it.
 	WrittenDefaults []string
 }

@@ -134,6 +134,9 @@ func (r *Running) Config(ctx context.Context) (*config.Config, config.Report, er
 
 // uses reports whether a problem affects settings that the program reads. A node service needs no credentials.
 func (r *Running) uses(p config.Problem) bool {
+	if p.Kind == config.ProtectionIgnored {
+		return r.Program == ControllerManager
+	}
 	if r.Program == ControllerManager {
 		return p.Section != "BlockStorage" && (p.Section != "Global" || p.Subsection == "")
 	}

@@ -25,7 +25,7 @@ func load(ctx context.Context, paths []string, credentials bool, chosen ...strin
 	for _, problem := range report.Problems {
 		switch {
 		case problem.Section == "Global" && !credentials:
-		case problem.Severity == config.Error && isUsed(problem, chosen):
+		case problem.IsFatal() && isUsed(problem, chosen):
 			errs = append(errs, problem)
 		default:
 			klog.FromContext(ctx).Info("cloud.conf: "+problem.Error(), "severity", problem.Severity)

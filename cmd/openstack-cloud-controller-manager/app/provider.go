@@ -112,7 +112,7 @@ func userAgent(added []string) string {
 func loadConfig(path string) (config.Reading, error) {
 	cfg, report := config.Load(path)
 	for _, problem := range report.Problems {
-		if problem.Severity != config.Error || isCSIProblem(problem) {
+		if !problem.IsFatal() || isCSIProblem(problem) {
 			klog.Background().Info("cloud.conf: "+problem.Error(), "severity", problem.Severity)
 		}
 	}

@@ -31,17 +31,18 @@ func TestRun_Verdicts(t *testing.T) {
 		code    int
 		want    string
 	}{
-		"a clean file":      {Command{}, working, 0, "Effective settings"},
-		"an error":          {Command{}, working + "subnet-id=nodes\n", ExitErrors, "cannot be used: 1 error"},
-		"a warning":         {Command{}, working + "monitor-timeout=1m\n", 0, "→ Make monitor-timeout"},
-		"a strict warning":  {Command{Strict: true}, working + "monitor-timeout=1m\n", ExitWarnings, "1 warning"},
-		"a working cloud":   {Command{Cloud: true}, working, 0, " 0 failed, 0 unknown"},
-		"an error first":    {Command{Cloud: true}, working + "subnet-id=nodes\n", ExitErrors, "cannot be used"},
-		"an absent subnet":  {Command{Cloud: true}, working + "subnet-id=" + absent, ExitErrors, "fails   subnet-id         the project sees no subnet"},
-		"an absent flavor":  {Command{Cloud: true, JSON: true}, working + "flavor-id=" + absent, ExitErrors, `"check": "flavor-id"`},
-		"a class's zone":    {Command{Cloud: true}, working + "[LoadBalancerClass \"gold\"]\navailability-zone=a\n", ExitErrors, "fails   gold: availability-zone\n"},
-		"a public network":  {Command{Cloud: true, Strict: true}, working + "[Networking]\npublic-network-name=none\n", ExitWarnings, "warning public-network-name\n"},
-		"only named clouds": {Command{Cloud: true}, strings.Replace(global, "[Global]", `[Global "east"]`, 1), 0, "\n\nok      cloud east        project "},
+		"a clean file":          {Command{}, working, 0, "Effective settings"},
+		"an error":              {Command{}, working + "subnet-id=nodes\n", ExitErrors, "cannot be used: 1 error"},
+		"an ignored protection": {Command{}, working + "internal=true\n", ExitErrors, "no new public Service"},
+		"a warning":             {Command{}, working + "monitor-timeout=1m\n", 0, "→ Make monitor-timeout"},
+		"a strict warning":      {Command{Strict: true}, working + "monitor-timeout=1m\n", ExitWarnings, "1 warning"},
+		"a working cloud":       {Command{Cloud: true}, working, 0, " 0 failed, 0 unknown"},
+		"an error first":        {Command{Cloud: true}, working + "subnet-id=nodes\n", ExitErrors, "cannot be used"},
+		"an absent subnet":      {Command{Cloud: true}, working + "subnet-id=" + absent, ExitErrors, "fails   subnet-id         the project sees no subnet"},
+		"an absent flavor":      {Command{Cloud: true, JSON: true}, working + "flavor-id=" + absent, ExitErrors, `"check": "flavor-id"`},
+		"a class's zone":        {Command{Cloud: true}, working + "[LoadBalancerClass \"gold\"]\navailability-zone=a\n", ExitErrors, "fails   gold: availability-zone\n"},
+		"a public network":      {Command{Cloud: true, Strict: true}, working + "[Networking]\npublic-network-name=none\n", ExitWarnings, "warning public-network-name\n"},
+		"only named clouds":     {Command{Cloud: true}, strings.Replace(global, "[Global]", `[Global "east"]`, 1), 0, "\n\nok      cloud east        project "},
 	} {
 		for _, file := range []string{"-", w.WriteFile("cloud.conf", test.conf)} {
 			c := test.command

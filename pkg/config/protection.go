@@ -1,0 +1,173 @@
+package config
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Protection is a kind of setting that limits who can reach a load balancer, or that encrypts its traffic. Ignoring such
+// a setting would expose a Service.
+type Protection string
+
+// The protections. Their values are stored in the load-balancer-settings annotation.
+const (
+	Internal     Protection = "internal"
+	SourceRanges Protection = "source-ranges"
+	TLS          Protection = "tls"
+	Restrictions Protection = "restrict"
+)
+
+// IgnoredProtection is a key of cloud.conf that has no effect, and that may have been meant as a protection.
+type IgnoredProtection struct {
+	// Key is the key with its section, as in `[LoadBalancerClass "private"] internal-lb`.
+	Key   string
+	Meant Protection
+}
+
+// protectiveKeys are the keys of [LoadBalancer] that request a protection.
+var protectiveKeys = map[string]Protection{"internal-lb": Internal, "restrict": Restrictions, "default-tls-container-ref": TLS}
+
+// maxNameLength is the length of the longest name that an annotation can have.
+const maxNameLength = 63
+
+// MeantProtection returns the protection that an unknown key or annotation may request, or "". It judges by the words
+// in the name, and tolerates a typo in each long word. A value such as "false" requests no protection.
+func MeantProtection(name, value string) Protection {
+	if len(name) > maxNameLength {
+		return ""
+	}
+	words, value := SplitName(name), strings.ToLower(strings.TrimSpace(value))
+	switch {
+	case words.meanInternal(value):
+		return Internal
+	case IsOff(value):
+		return ""
+	case words.meanSourceRanges():
+		if value == "0.0.0.0/0" {
+			return ""
+		}
+		return SourceRanges
+	case words.Have("tls", "mtls", "tsl", "ssl", "sni", "cert", "certs", "certificate", "ciphers", "encrypt"):
+		return TLS
+	case words.Have("restrict") && !slices.Contains(words, "unrestricted"):
+		return Restrictions
+	}
+	return ""
+}
+
+// IsOff reports whether a value turns a setting off.
+func IsOff(value string) bool {
+	return slices.Contains([]string{"", "false", "no", "off", "0", "none", "disabled"}, strings.ToLower(strings.TrimSpace(value)))
+}
+
+// NameWords are the words of a key's name, in lower case.
+type NameWords []string
+
+var wordPattern = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
+
+// SplitName splits a name at punctuation and at capital letters.
+func SplitName(name string) NameWords {
+	return strings.Fields(strings.ToLower(strings.Join(wordPattern.FindAllString(name, -1), " ")))
+}
+
+// minLongWord is the length from which a word is recognized despite a typo, and inside other words.
+const minLongWord = 6
+
+// Have reports whether the name has one of the terms.
+func (w NameWords) Have(terms ...string) bool {
+	joined := strings.Join(w, "")
+	return slices.ContainsFunc(terms, func(term string) bool {
+		if len(term) < minLongWord {
+			return slices.Contains(w, term)
+		}
+		return strings.Contains(joined, term) || slices.ContainsFunc(w, func(word string) bool { return isTypo(word, term) })
+	})
+}
+
+// isTypo reports whether word differs from term by one edit. "interval" is a word of its own.
+func isTypo(word, term string) bool { return word != "interval" && distance(word, term) == 1 }
+
+func (w NameWords) meanInternal(value string) bool {
+	switch {
+	case w.Have("network", "subnet", "endpoint", "interface", "url", "dns", "domain", "hostname", "key", "port", "traffic", "pool"):
+		return false // the name describes something other than the load balancer
+	case w.Have("internal", "private", "nofloating", "disablefloating", "skipfloating", "withoutfloating"):
+		return !IsOff(value)
+	case w.Have("scheme", "visibility", "lbtype", "balancertype"), slices.Equal(w, NameWords{"type"}):
+		return value == "internal" || value == "private"
+	default:
+		return value == "false" && w.Have("public", "external", "floatingip") && !w.Have("keep", "retain", "preserve", "delete", "release")
+	}
+}
+
+func (w NameWords) meanSourceRanges() bool {
+	ofSources := w.Have("source", "allowed", "allow") && w.Have("range", "ranges", "cidr", "cidrs", "ips", "sources")
+	return w.Have("sourcerange", "allowedcidr", "whitelist", "allowlist") || ofSources && !w.Have("unenforced")
+}
+
+// ignoredSetting is a line that has no effect, because its key or its section is unknown.
+type ignoredSetting struct {
+	statement
+	section, subsection string
+}
+
+// meantProtection returns the protection that the line may request, or "".
+func (s ignoredSetting) meantProtection() Protection {
+	value := s.value
+	if s.bare {
+		value = "true"
+	}
+	meant, intended := MeantProtection(s.name, value), intendedKey(s.name)
+	switch {
+	case protectiveKeys[intended] != "" && !IsOff(value):
+		return protectiveKeys[intended]
+	case s.bare, strings.EqualFold(intended, hyphens(s.name)): // a bare word may be a piece of a secret
+		return ""
+	case meant == TLS && (intended != "" || !strings.HasPrefix(strings.ToLower(s.section), "load")):
+		return "" // it is about the connection to OpenStack
+	}
+	return meant
+}
+
+// checkIgnoredProtections reports the ignored lines that may request a protection, and lists them in the configuration.
+// The error of a line replaces its warning.
+func (r *reader) checkIgnoredProtections() {
+	conf := &r.config.LoadBalancer
+	for _, s := range r.ignored {
+		meant := s.meantProtection()
+		given := meant == Internal && conf.InternalLB || meant == TLS && conf.DefaultTLSContainerRef != ""
+		if meant == "" || given || !conf.Enabled {
+			continue
+		}
+		r.report.Problems = slices.DeleteFunc(r.report.Problems, func(p Problem) bool { return p.Line == s.number && p.File == r.name && p.Severity == Warning })
+		r.add(Problem{
+			Severity: Error, Kind: ProtectionIgnored, Line: s.number, Section: s.section, Subsection: s.subsection, Key: s.name, Excerpt: s.excerpt(nil),
+			Message: "the line has no effect, but may be meant to protect load balancers, so no new public Service is served",
+			Advice:  meant.ConfigAdvice(),
+		})
+		conf.IgnoredProtections = append(conf.IgnoredProtections, IgnoredProtection{Key: header(clip(s.section), clip(s.subsection)) + " " + clip(s.name), Meant: meant})
+	}
+}
+
+// ConfigAdvice says how to correct a line of cloud.conf that may request the protection.
+func (p Protection) ConfigAdvice() string {
+	for key, protection := range protectiveKeys {
+		if protection == p {
+			return "set " + key + " in [LoadBalancer] instead, or remove the line"
+		}
+	}
+	return "remove the line, and set spec.loadBalancerSourceRanges in each Service"
+}
+
+// intendedKey returns the key of any section that an ignored name probably means, or "".
+func intendedKey(name string) string {
+	var names []string
+	for i := range sections {
+		if key := sections[i].key(hyphens(name)); key != nil {
+			return key.Name
+		}
+		names = append(names, sections[i].keyNames()...)
+	}
+	return Misspelled(hyphens(name), names)
+}
