@@ -127,8 +127,6 @@ func TestRanges_NewWithWarning(t *testing.T) {
 		asks      func(*v1.Service)
 		condition string
 	}{
-		"one private host":         {ovnWithGroups, "10.200.0.5/32", fromOffice, "False SourceRangesNotEnforced"},
-		"the company's network":    {ovnWithGroups, "10.0.0.0/8", fromOffice, "False SourceRangesNotEnforced"},
 		"internal":                 {ovnWithGroups, "0.0.0.0/0", fromPrivateNetworks, "True Served"},
 		"internal, without groups": {[]string{"lb-provider=ovn"}, "0.0.0.0/0", fromPrivateNetworks, "True Served"},
 		"allowed":                  {append([]string{"allow-unenforced-ranges=true"}, ovnWithGroups...), "0.0.0.0/0", fromOffice, "False SourceRangesNotEnforced"},
@@ -176,9 +174,12 @@ func TestRanges_WideRuleAroundPods(t *testing.T) {
 			p := w.start()
 			defer p.end()
 			w.service("web", fromOffice)
-			w.settle(3 * time.Minute)
-			if len(containing(p.said(), "10.0.0.0/8")) == 0 {
+			pass(3 * time.Minute)
+			if len(containing(slices.Concat(p.said(), w.told()), "10.0.0.0/8")) == 0 {
 				t.Errorf("pods in %s: no event names the rule", pods)
+			}
+			if served, mayBePods := len(w.cloud.LoadBalancers()) > 0, pods == "10.244"; served != mayBePods {
+				t.Errorf("pods in %s: got served: %t", pods, served)
 			}
 		})
 	}

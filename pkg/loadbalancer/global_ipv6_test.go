@@ -84,12 +84,6 @@ func TestGlobalIPv6_FollowsTheAnnotation(t *testing.T) {
 // An earlier release left the Service open. It keeps its clients through edits and repairs.
 func TestGlobalIPv6_StaysOpen(t *testing.T) {
 	for name, happens := range map[string]func(w *fixture, id string){
-		"a port is added": func(w *fixture, _ string) {
-			w.change("web", func(s *v1.Service) { s.Spec.Ports = append(s.Spec.Ports, tcp(443)) })
-		},
-		"the port is renumbered": func(w *fixture, _ string) {
-			w.change("web", func(s *v1.Service) { s.Spec.Ports[0].Port = 8080 })
-		},
 		"ranges come and go": func(w *fixture, _ string) {
 			w.change("web", func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"2001:db8:a::/48"} })
 			pass(time.Minute)
@@ -218,6 +212,10 @@ func (f *fixture) leftConfined(p *process, record string) {
 	f.service("web", func(s *v1.Service) { fourAndSix(s); internal(s) }, tcp(80), tcp(81))
 	f.settle(2 * time.Minute)
 	p.end()
+	f.change("web", annotate("load-balancer-settings", `{"global-ipv6":"confined","open-ipv4-ports":"TCP/80,TCP/81"}`))
+	p = f.start()
+	pass(time.Minute)
+	p.end()
 	f.change("web", withSourceRanges("0.0.0.0/0", "::/0"))
 	f.change("web", annotate("load-balancer-settings", record))
 }
@@ -326,4 +324,23 @@ func TestGlobalIPv6_WarnsOfChangedVIPBehindFloatingIP(t *testing.T) {
 			t.Errorf("got %q, want one warning about %s", got, old.VIPAddress)
 		}
 	})
+}
+
+func TestGlobalIPv6_OpenServiceOpensNoNewPort(t *testing.T) {
+	for name, edit := range map[string]func(*v1.Service){"added": addPort(443), "renumbered": func(s *v1.Service) { s.Spec.Ports[0].Port = 443 }} {
+		t.Run(name, func(t *testing.T) {
+			onGlobalIPv6(t, nil, func(_ *testing.T, w *fixture, p *process) {
+				w.leftOpen(p)
+				defer w.start().end()
+				pass(3 * time.Minute)
+				w.change("web", edit)
+				pass(3 * time.Minute)
+				w.wantListeners(80)
+				w.checkAllowed(80, "::/0")
+				w.change("web", withSourceRanges("::/0"))
+				pass(time.Minute)
+				w.checkAllowed(443, "::/0")
+			})
+		})
+	}
 }

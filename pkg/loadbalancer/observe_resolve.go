@@ -67,6 +67,8 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	}
 	var problems error
 	observed.desired, observed.notices, problems = observed.intent.Resolve(facts)
+	observed.intent = observed.intent.RecordingPorts(observed.desired)
+	observed.addDeniedError(observed.desired.Refusal)
 	observed.reliableValues = plan.Certain{Members: !spec.MembersUndetermined(in, observed.invalidErr) && observed.kube.endpointsErr == nil, Ranges: !spec.RangesUndetermined(cloud.Join(observed.invalidErr, problems))}
 	if observed.invalidErr == nil {
 		observed.invalidErr = cloud.Join(problems, observed.checkCertificateNamespaces(ctx, set))

@@ -34,6 +34,9 @@ type Preview struct {
 	// HeldBack describes invalid settings that are skipped while the rest of the Service is applied. Each is also in
 	// Notices.
 	HeldBack error
+	// RecreationErr explains why the Service would be refused if it were deleted and created again, or is nil. Only Plan
+	// sets it.
+	RecreationErr error
 	// Repair describes how a broken load balancer is handled, or why a working one is being replaced. Otherwise it is empty.
 	Repair string
 }
@@ -41,7 +44,7 @@ type Preview struct {
 // Plan is a dry run. It returns a Preview for each Service that this controller would reconcile or clean up, sorted by
 // namespace and name. It changes nothing, and costs a few list calls plus one call for each pool.
 func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
-	return c.previewServices(ctx, c.listServices())
+	return c.previewServices(ctx, c.listServices(), true)
 }
 
 // PlanOnce is like Plan, but covers only the given Services. It is for a process that plans once and exits.
@@ -50,10 +53,10 @@ func (c *Controller) Plan(ctx context.Context) ([]Preview, error) {
 // pools safely, so later reads could be stale.
 func (c *Controller) PlanOnce(ctx context.Context, services []*v1.Service) ([]Preview, error) {
 	c.inventory.Once = true
-	return c.previewServices(ctx, services)
+	return c.previewServices(ctx, services, false)
 }
 
-func (c *Controller) previewServices(ctx context.Context, services []*v1.Service) ([]Preview, error) {
+func (c *Controller) previewServices(ctx context.Context, services []*v1.Service, checkRecreation bool) ([]Preview, error) {
 	began := time.Now()
 	cluster, err := c.identity.Cluster(ctx)
 	if err != nil {
@@ -70,12 +73,12 @@ func (c *Controller) previewServices(ctx context.Context, services []*v1.Service
 		state := c.newServiceState(services[i])
 		kube := c.newKubeState(state, cluster, listed, c.readBackends(ctx, state.service), began)
 		kube.cleaningUp = !assign.Wants(state.service)
-		previews[i] = c.previewService(ctx, state, kube)
+		previews[i] = c.previewService(ctx, state, kube, checkRecreation)
 	})
 	return previews, context.Cause(ctx)
 }
 
-func (c *Controller) previewService(ctx context.Context, state *serviceState, kube kubeState) Preview {
+func (c *Controller) previewService(ctx context.Context, state *serviceState, kube kubeState, checkRecreation bool) Preview {
 	p := Preview{Service: spec.ServiceOf(kube.Service)}
 	observed, err := c.observeWithoutWrites(ctx, state, kube)
 	if observed != nil {
@@ -91,6 +94,9 @@ func (c *Controller) previewService(ctx context.Context, state *serviceState, ku
 		if p.Repair = observed.replacementProgress; observed.brokenErr != nil {
 			p.Repair = observed.brokenErr.Error()
 		}
+	}
+	if checkRecreation && !kube.cleaningUp {
+		p.RecreationErr = c.checkRecreation(ctx, state, observed)
 	}
 	p.Warnings = observed.notices
 	for _, n := range observed.notices {

@@ -32,7 +32,7 @@ func TestSharedNetwork_PublicAddresses(t *testing.T) {
 		"public":                       {cidr: public, address: direct},
 		"with floating-network-id":     {cidr: public, namesNetwork: true, address: direct},
 		"static address":               {cidr: public, change: func(s *v1.Service) { s.Spec.LoadBalancerIP = direct + "77" }, address: direct + "77"},
-		"internal":                     {cidr: public, change: internal, address: direct, warning: "OnExternalNetwork"},
+		"internal":                     {cidr: public, change: internal, address: direct},
 		"behind the provider's router": {cidr: public, router: true, address: "203.0.113."},
 		"carrier-grade NAT":            {cidr: "100.64.0.0/24", address: "100.64.0.", warning: "NoFloatingNetwork"},
 		"carrier-grade NAT, internal":  {cidr: "100.64.0.0/24", change: internal, address: "100.64.0."},
@@ -119,11 +119,11 @@ func (w sharedNetwork) wantFailure(name string, parts ...string) {
 // A network team shares a subnet from the organization's own address block, behind their router.
 func TestSharedNetwork_InternalServiceStaysReady(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*v1.Service)
-		warned bool
+		change  func(*v1.Service)
+		allowed string
 	}{
-		"open":               {func(*v1.Service) {}, true},
-		"with source ranges": {func(s *v1.Service) { s.Spec.LoadBalancerSourceRanges = []string{ofSharedNetwork + "0/24"} }, false},
+		"without source ranges": {func(*v1.Service) {}, privateIPv4 + " " + ofSharedNetwork + "0/24"},
+		"with source ranges":    {withSourceRanges(ofSharedNetwork + "0/24"), ofSharedNetwork + "0/24"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
@@ -132,13 +132,12 @@ func TestSharedNetwork_InternalServiceStaysReady(t *testing.T) {
 				p := w.start()
 				defer p.end()
 				w.service("web", nil)
-				w.service("db", func(s *v1.Service) { internal(s); c.change(s) })
+				w.service("db", func(s *v1.Service) { internal(s); c.change(s) }, tcp(1433))
 				pass(5 * time.Minute)
 				w.wantServed("web", ofFloatingIPs)
 				w.wantServed("db", ofSharedNetwork)
-				if p.heard("OnExternalNetwork") != c.warned {
-					t.Errorf("want a warning: %t, got %q", c.warned, p.said())
-				}
+				w.checkAllowed(1433, c.allowed)
+				p.noWarning()
 			})
 		})
 	}

@@ -233,6 +233,7 @@ func TestGuardAddresses_VIPTakenAfterPlanning(t *testing.T) {
 		"Service had another VIP": {func(f *sharedFixture) { setIngress(f.owner, "10.0.0.9") }, nil},
 		"Service had that VIP":    {func(f *sharedFixture) { setIngress(f.owner, testVIP) }, apply.ErrOutdated},
 	}.runWithController(t, func(t *testing.T, f *sharedFixture, c *Controller) error {
+		f.owner.kube.Settings = "{}"
 		observed, err := c.observeAssignedResources(t.Context(), f.owner.kube)
 		if err != nil {
 			t.Fatal(err)

@@ -127,9 +127,9 @@ func PinnedAddress(service *v1.Service) string {
 }
 
 // AsksToKeep reports whether the Service requests that its floating IP be kept. Any non-empty value of keep-floatingip
-// other than "false" counts, even an invalid one.
+// other than "false" counts, even an invalid one, and so does an unknown annotation that may mean keep-floatingip.
 func AsksToKeep(service *v1.Service) bool {
-	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service)
+	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service) || mayAskToKeepFloatingIP(service)
 }
 
 // DeclinesToKeep reports whether keep-floatingip is explicitly false.

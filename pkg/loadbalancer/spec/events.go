@@ -27,8 +27,15 @@ func (n Notice) NotAsAsked() bool {
 // These are the event reasons that a Notice can have.
 var (
 	UnknownAnnotation = declareWarning(telemetry.Event{Reason: "UnknownAnnotation",
-		Meaning: "An annotation is ignored because its name or prefix is wrong, or because it tunes a port that the Service does not have.",
-		Advice:  "Use the suggested name, add the port, or remove the annotation."})
+		Meaning: "An annotation is ignored because its name or prefix is wrong, or because it tunes a port that the Service does not have. " +
+			"If it may mean a protection, [no new port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
+		Advice: "Use the suggested name, add the port, or remove the annotation."})
+	UnknownConfigKey = declareWarning(telemetry.Event{Reason: "UnknownConfigKey",
+		Meaning: "`cloud.conf` has a key without effect that may mean a protection, so [no new public port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
+		Advice:  "Run `underlay config check`, [correct the line](../how-to/change-cloud-conf.md) and restart the controller manager."})
+	NodePortsExposed = declareWarning(telemetry.Event{Reason: "NodePortsExposed",
+		Meaning: "An internal Service uses `ovn`, a member node has a public address, and a security group rule lets all clients reach the NodePorts there.",
+		Advice:  "If the rule is in the Service's managed group, set `spec.loadBalancerSourceRanges`. Otherwise, [narrow the rule](../how-to/expose-a-service.md#security-groups)."})
 	SettingNotSupported = declareWarning(telemetry.Event{Reason: "SettingNotSupported",
 		Meaning: "Octavia or the provider does not support a setting. The Service works without it.",
 		Advice:  "Remove the setting, or choose another provider with `lb-provider`. An unsupported security setting is an error instead, and a Service that has no address yet gets none."})
@@ -47,8 +54,8 @@ var (
 			"The Service publishes its internal address.",
 		Advice: "Connect the subnet to a router with an external gateway, and wait up to 30 minutes. Alternatively, set `floating-network-id` or make the Service internal."})
 	OnExternalNetwork = declareWarning(telemetry.Event{Reason: "OnExternalNetwork",
-		Meaning: "The Service is internal, but its load balancer is on an external network or a shared network with public addresses. It is reachable there without a floating IP. " +
-			"A shared network may also be private, so the Service stays ready there, and source ranges end the warning.",
+		Meaning: "The Service is internal, but its load balancer is on an external network or a shared network with public addresses, and allows all clients there. " +
+			"A shared network may also be private, so the Service stays ready there.",
 		Advice: "Set `spec.loadBalancerSourceRanges`, or recreate the Service with the `subnet-id` of a private network. If the Service should be public, remove the internal annotation."})
 	OpenAtGlobalAddress = declareWarning(telemetry.Event{Reason: "OpenAtGlobalAddress",
 		Meaning: "An internal Service has a global IPv6 address and no source ranges in effect, so it may be publicly reachable.",
@@ -57,8 +64,8 @@ var (
 		Meaning: "This internal Service, or some of its ports, allows only IPv6 clients inside the project, even if the source ranges contain `::/0`. An upgrade has preserved this restriction.",
 		Advice:  "Replace `::/0` in `spec.loadBalancerSourceRanges` with the ranges of the clients. To allow all IPv6 clients, use `2000::/3` and `fc00::/7`."})
 	SourceRangesNotEnforced = declareWarning(telemetry.Event{Reason: "SourceRangesNotEnforced",
-		Meaning: "With `ovn`, a security group rule or port allows clients outside the source ranges, or cannot be checked.",
-		Advice:  "[Narrow the rule or enable port security](../how-to/expose-a-service.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
+		Meaning: "Clients outside the source ranges can reach a port that already serves, or that cannot be checked. The message names the cause.",
+		Advice:  "With `ovn`, [narrow the rule or enable port security](../how-to/expose-a-service.md#source-ranges-with-ovn). Services of type `NodePort` then need their own rules."})
 	AddressAdmitsNobody = declareWarning(telemetry.Event{Reason: "AddressAdmitsNobody",
 		Meaning: "The load balancer is dual-stack, but the source ranges cover only one IP family. No client can reach the other address.",
 		Advice:  "Add a range for the other family. `::/0` or `0.0.0.0/0` allows everyone."})

@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"underlay/internal/neutron"
 	"underlay/pkg/loadbalancer/tree"
 )
 
@@ -31,15 +32,22 @@ func (intent Intent) Checks(f Facts) Checks {
 	restricted := r.ranges.blocksSomeClients(r.vipFamilies...)
 	mayBeInternalOnly := r.internal && f.UsableNetworks != nil
 	byManagedGroup := r.managedGroupEnforcesRanges() && (restricted || mayBeInternalOnly)
-	byAnyGroup := global && (ovn || r.hasVIPSecurityGroups())
-	filters := byManagedGroup || byAnyGroup
-	limitsClients := restricted || global || mayBeInternalOnly
+	internalIPv4 := r.needsIPv4Restriction()
+	publicVIP := internalIPv4 && r.publicIPv4Network() != ""
+	byAnyGroup := (global || publicVIP) && (ovn || r.hasVIPSecurityGroups())
+	filters := byManagedGroup || byAnyGroup || r.checksPublicNodePorts()
+	limitsClients := restricted || global || mayBeInternalOnly || publicVIP
 	return Checks{
-		UsableNetworks: global,
+		UsableNetworks: global || internalIPv4 && slices.ContainsFunc(f.Subnets, f.mayNeedOwnIPv4Rule),
 		Ports:          filters || r.needsPortsForMemberSubnets(),
 		Filters:        filters,
 		GroupAPI:       tree.IsAmphora(r.caps.Provider) && limitsClients,
 	}
+}
+
+// mayNeedOwnIPv4Rule reports whether the subnet could have internal clients that the private ranges do not cover.
+func (f Facts) mayNeedOwnIPv4Rule(s tree.Subnet) bool {
+	return !s.IPv6 && !f.isExternalNetwork(s.NetworkID) && !neutron.Private(tree.ParseRange(s.CIDR))
 }
 
 // needsPortsForMemberSubnets reports whether the configured member subnet might be wrong for some nodes. Their Neutron

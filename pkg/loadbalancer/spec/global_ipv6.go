@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -67,7 +68,6 @@ func (r *resolver) listenersCanRestrictClients() bool {
 func (r *resolver) keepsPublicIPv6Access() bool {
 	listeners := r.ownListeners()
 	last := &r.lastApplied
-	neverPublished := !r.hasIngress && (!last.Exists() || last.IsCopyFromOtherService(r.namespacedName()))
 	switch {
 	case last.IPv6Clients.Is(stored.Open):
 		// The load-balancer-settings annotation says that the Service was open to the IPv6 internet, but it might have
@@ -78,7 +78,7 @@ func (r *resolver) keepsPublicIPv6Access() bool {
 		return false
 	case len(listeners) == 0: // the load balancer no longer exists
 		return last.PredatesIPv6State() && GlobalIPv6(tree.ParseRange(r.publishedAddresses[v1.IPv6Protocol]))
-	case neverPublished && !r.Adopted(r.facts.Balancer, r.facts.Shared):
+	case !r.wasPublished():
 		return false // the Service became internal while its load balancer was being created
 	}
 	return r.currentlyAllowsIPv6Internet()
@@ -91,7 +91,7 @@ func (r *resolver) currentlyAllowsIPv6Internet() bool {
 	case r.managedGroupEnforcesRanges():
 		return slices.ContainsFunc(r.facts.Groups, r.groupAllowsIPv6Internet)
 	case r.caps.Provider == tree.OVN:
-		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, isNarrowerThanIPv6Internet).certain
+		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet).certain
 	default:
 		return slices.ContainsFunc(r.ownListeners(), listenerAllowsIPv6Internet)
 	}
@@ -140,15 +140,8 @@ func (r *resolver) recordGlobalIPv6Access(applied *stored.Settings) {
 
 // restrictIPv6Ranges returns the source ranges with every internet-wide IPv6 range narrowed to the internal clients.
 func (r *resolver) restrictIPv6Ranges(ranges rangesIntent) rangesIntent {
-	internal := r.internalClientRanges(v1.IPv6Protocol)
-	hasVIPOrNode := func(s tree.Subnet) bool {
-		return s.ID == r.desiredVIPSubnetID(v1.IPv6Protocol) || r.subnetHasNodeAddress(s)
-	}
-	internal = append(internal, cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...) // the VIP's and nodes' subnets count even on an external network
 	wasRestricted := r.lastApplied.GlobalIPv6.Is(stored.Confined) || len(r.legacyRestriction) > 0
-	if r.facts.UsableNetworks == nil && wasRestricted {
-		internal = append(internal, r.currentlyAllowedSubnets()...) // a failure to list the networks must not lock out clients
-	}
+	internal := r.internalClientsWithVIPAndNodes(v1.IPv6Protocol, wasRestricted)
 	internal = lists.Filter(internal, func(p netip.Prefix) bool { return GlobalIPv6(p) && !IPv6Internet(p) })
 	internal = append(internal, prefixesOfFamily(neutron.PrivateRanges, v1.IPv6Protocol)...)
 
@@ -188,13 +181,13 @@ func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	case !r.needsIPv6Restriction(), ovn && !slices.Contains(r.families, v1.IPv6Protocol):
 		return accessLeak{}
 	case byUsersGroups && r.facts.Filters == nil && !r.facts.NoSecurityGroups:
-		return accessLeak{cause: "the security groups cannot be read"}
+		return accessLeak{cause: causeGroupsUnreadable}
 	case r.managedGroupEnforcesRanges() && r.keepsPublicIPv6Access():
 		return accessLeak{cause: "its security group allows all clients", certain: true}
 	case ovn:
-		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, isNarrowerThanIPv6Internet)
+		return r.findLeakInNodeSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet)
 	case r.hasVIPSecurityGroups():
-		return r.findLeakInVIPSecurityGroups(isNarrowerThanIPv6Internet)
+		return r.findLeakInVIPSecurityGroups(v1.IPv6Protocol, r.ports, isNarrowerThanIPv6Internet)
 	case !r.listenersCanRestrictClients():
 		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
 	case r.keepsPublicIPv6Access():
@@ -204,10 +197,10 @@ func (r *resolver) findGlobalIPv6Leak() accessLeak {
 	}
 }
 
-// findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port admit IPv6 clients that should
+// findLeakInVIPSecurityGroups checks whether the user's security groups on the VIP port admit clients that should
 // be blocked. It returns the cause, or the zero value if there is none. isAllowed reports whether a rule's source range
 // is acceptable.
-func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool) (found accessLeak) {
+func (r *resolver) findLeakInVIPSecurityGroups(family v1.IPFamily, ports []portIntent, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.Filters == nil {
 		return accessLeak{cause: causeNoSecurityGroups}
 	}
@@ -216,19 +209,18 @@ func (r *resolver) findLeakInVIPSecurityGroups(isAllowed func(netip.Prefix) bool
 		ids = r.facts.Balancer.VIPSecurityGroupIDs
 	}
 	filter := r.facts.Filters.OfGroups(ids...)
-	for _, p := range lists.Pointers(r.ports) {
-		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, anyAddressPrefix[v1.IPv6Protocol])
+	for _, p := range lists.Pointers(ports) {
+		flow := neutron.FlowTo(string(p.key.Transport), p.key.Port, anyAddressPrefix[family])
 		found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))
 	}
 	return found
 }
 
-// onlyWarnsAboutPublicIPv6 reports whether an internal Service whose global IPv6 address is publicly reachable gets
-// only a warning, instead of being rejected. That is so if the address was already reachable, or if cloud.conf allows
-// unenforced source ranges.
-func (r *resolver) onlyWarnsAboutPublicIPv6() bool {
+// wasReachableOverIPv6 reports whether the clients that can reach the global IPv6 address of an internal Service could
+// already do so.
+func (r *resolver) wasReachableOverIPv6() bool {
 	hadAddress := r.facts.Balancer != nil || r.publishedAddresses[v1.IPv6Protocol] != ""
-	return r.keepsPublicIPv6Access() || r.allowsNoNewClients() && hadAddress || r.config.AllowUnenforcedRanges
+	return r.keepsPublicIPv6Access() || hadAddress && (r.allowsNoNewClients() || r.listenersCanRestrictClients() && r.hasIngress)
 }
 
 // withoutIPv6IfExposed drops IPv6 from an internal dual-stack Service if a new load balancer would open it to the IPv6
@@ -241,7 +233,7 @@ func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
 	r.resolveBalancer()
 	r.resolveVIPSecurityGroups()
 	r.resolveBackends()
-	if found := r.findGlobalIPv6Leak(); found.certain && !r.onlyWarnsAboutPublicIPv6() {
+	if found := r.findGlobalIPv6Leak(); found.certain && !r.wasReachableOverIPv6() && !r.config.AllowUnenforcedRanges {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
 		intent.warnAboutMissingIPFamily(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)
@@ -249,19 +241,24 @@ func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
 	return intent
 }
 
-// restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients. If that is not
-// possible, it rejects a Service that would become newly exposed, and otherwise warns.
+// restrictIPv6Access restricts the global IPv6 address of an internal Service to internal clients, and
+// records a missing protection if the internet can still reach it.
 func (r *resolver) restrictIPv6Access() {
 	switch found := r.findGlobalIPv6Leak(); {
 	case found.cause == "":
 	case !found.certain:
 		r.addAdvice(OpenAtGlobalAddress, "the Service is internal, but its global IPv6 address may be publicly reachable: %s", found.cause)
-	case r.onlyWarnsAboutPublicIPv6():
-		r.addWarning(!r.keepsPublicIPv6Access(), OpenAtGlobalAddress,
-			"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)
 	default:
-		r.reject(internalLB, "", "cannot be enforced at a global IPv6 address: "+found.cause,
-			"block this access, or choose a subnet of private addresses with "+subnetID+adviceAllowUnenforced)
+		advice := "block this access, or choose a subnet of private addresses with " + subnetID
+		if r.keepsPublicIPv6Access() {
+			advice = "list the clients in " + sourceRangesField + ", or ::/0 for all"
+		}
+		r.addMissingProtection(missingProtection{
+			problem: Problem{Key: internalLB, Message: "cannot be enforced at a global IPv6 address: " + found.cause, Advice: advice},
+			warning: Notice{Reason: OpenAtGlobalAddress, Advice: r.keepsPublicIPv6Access(), Message: fmt.Sprintf(
+				"the Service is internal, but its global IPv6 address is publicly reachable: %s; list the clients in %s, or ::/0 for all", found.cause, sourceRangesField)},
+			widens: forAllPorts(!r.wasReachableOverIPv6()), unenforced: true,
+		})
 	}
 	r.legacyRestriction = findLegacyIPv6Restriction(r)
 	r.legacyRestriction.warnAboutRestriction(&r.Intent)

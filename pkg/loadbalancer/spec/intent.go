@@ -51,6 +51,8 @@ type Intent struct {
 	podRoutes    bool
 
 	internal, keepFloatingIP bool
+	// staysInternal is true if the Service is internal only because of an unknown key. See Input.staysInternal.
+	staysInternal bool
 	// pinnedAddress is the requested IPv4 address, which must not be released. See PinnedAddress.
 	pinnedAddress string
 	// families lists the Service's IP families, the preferred family first. It is never empty.
@@ -115,6 +117,9 @@ type Intent struct {
 	// oversized is true if the Service exceeds a size limit. See checkSize.
 	oversized bool
 
+	// missingProtections lists the protections that cannot be provided. See admitPorts.
+	missingProtections []missingProtection
+
 	notices []Notice
 }
 
@@ -166,7 +171,7 @@ func (r *reader) parseIntent(in Input) Intent {
 	s := r.serviceScope()
 	intent := Intent{
 		cluster: in.Cluster, service: ServiceOf(in.Service), lastApplied: r.lastApplied, config: in.Config, clusterCIDRs: in.ClusterCIDRs, podRoutes: in.PodRoutes,
-		keepFloatingIP: s.boolean(keepFloatingIP, false).value,
+		keepFloatingIP: s.boolean(keepFloatingIP, false).value || mayAskToKeepFloatingIP(in.Service),
 		pinnedAddress:  PinnedAddress(in.Service),
 		hasIngress:     r.hasIngress, annotations: s,
 		families: serviceFamilies(in.Service), publishedAddresses: publishedAddresses(in.Service), hostname: s.hostname(hostname).value, ipMode: s.enum(ipMode, "").value,
@@ -174,8 +179,8 @@ func (r *reader) parseIntent(in Input) Intent {
 	if intent.hasIngress {
 		intent.publishedIngress = in.Service.Status.LoadBalancer.Ingress[0]
 	}
-	intent.internal = in.isInternal()
-	if internal := s.boolean(internalLB, in.Config.InternalLB); intent.internal && !internal.value {
+	intent.internal, intent.staysInternal = in.isInternal(), !in.Config.InternalLB && in.staysInternal()
+	if internal := s.boolean(internalLB, in.Config.InternalLB); in.Config.InternalLB && !internal.value {
 		intent.addAdvice(SettingNotSupported, "%s has no effect: internal-lb in cloud.conf makes all Services internal", internal.key)
 	}
 	s.uuid(balancerID, "")
@@ -199,6 +204,7 @@ func (r *reader) parseIntent(in Input) Intent {
 	intent.exemptions, intent.oversized = r.exemptions, r.oversized
 	intent.affinitySeconds = affinitySeconds(in.Service)
 	r.checkUnknownAnnotations(in.Service, &intent)
+	r.checkIgnoredConfigKeys(&intent)
 	intent.applied = intent.settingsToRecord(r.rawValues)
 	intent.warnAboutLeftoverSecurityGroup()
 	return intent
@@ -206,7 +212,7 @@ func (r *reader) parseIntent(in Input) Intent {
 
 func (in Input) isInternal() bool {
 	annotated := strings.TrimSpace(in.Service.Annotations[internalLB]) == "true" && !isIgnoredForWhitespace(in, internalLB)
-	return annotated || in.Config.InternalLB
+	return annotated || in.Config.InternalLB || in.staysInternal()
 }
 
 // ServiceOf returns the fields of a Service from which the names, tags and descriptions of its resources are built.
@@ -287,40 +293,6 @@ func (s annotationScope) readCreationIntent(conf config.LoadBalancer, class *con
 // isOwnershipTag reports whether a tag identifies a Service or a cluster.
 func isOwnershipTag(tag string) bool {
 	return strings.HasPrefix(tag, owner.ServicePrefix) || owner.TaggedCluster([]string{tag}) != ""
-}
-
-// checkUnknownAnnotations reports unknown annotations that have Prefix, and known annotation names with a wrong prefix.
-// An unknown Service-wide key causes only a warning, because other programs might use the same prefix. An unknown
-// per-port key makes the Service invalid.
-func (r *reader) checkUnknownAnnotations(service *v1.Service, intent *Intent) {
-	var names, perPort []string
-	for _, a := range Annotations {
-		if !a.FullKey && !a.OnlyPort {
-			names = append(names, a.Name)
-		}
-		if a.PerPort {
-			perPort = append(perPort, a.Name)
-		}
-	}
-	for key, value := range service.Annotations {
-		if portRef, name, ok := splitPortKey(key); ok {
-			r.checkPortRef(intent, key, portRef)
-			if !annotationsByName[name].PerPort {
-				r.rejectWholeService(key, value, "is not a per-port annotation", suggestAnnotation(name, perPort))
-			}
-		} else if name, ok := strings.CutPrefix(key, Prefix); ok && !slices.Contains(names, name) {
-			intent.warn(UnknownAnnotation, "annotation %s is unknown and has no effect; %s", key, suggestAnnotation(name, names))
-		} else if intended := keyWithCorrectPrefix(key); intended != "" && service.Annotations[intended] == "" {
-			intent.warn(UnknownAnnotation, "annotation %s has the wrong prefix and has no effect; use %s", key, intended)
-		}
-	}
-}
-
-func suggestAnnotation(name string, names []string) string {
-	if near := config.Nearest(name, names); near != "" {
-		return "did you mean " + near + "?"
-	}
-	return "remove it, or see the annotation reference"
 }
 
 // warn queues a Warning event for a problem that affects clients or a feature that the Service requires.

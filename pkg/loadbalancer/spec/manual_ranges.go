@@ -65,7 +65,8 @@ func (m manualRanges) readNodePortsAndCIDRs() {
 		}
 		m.previous[port] = cmp.Or(m.previous[port], nodePort)
 		restricted := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(m.builder.vipFamilies...)
-		if restricted && !m.controllerMightHaveSetCIDRs() && !m.controllerRestrictedIPv6(l) {
+		byController := m.controllerMightHaveSetCIDRs() || m.controllerRestrictedIPv6(l) || m.controllerRestrictedIPv4(l)
+		if restricted && !byController {
 			m.allowed[port] = strings.Join(l.Settings.AllowedCIDRs, ",")
 		}
 	}

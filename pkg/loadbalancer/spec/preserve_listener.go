@@ -148,10 +148,11 @@ func (builder *listenerBuilder) checkInvalidTLSAnnotations(p *portIntent) {
 	}
 }
 
-// preserveAllowedCIDRs overrides the allowed CIDRs of the desired listener l in two cases:
+// preserveAllowedCIDRs overrides the allowed CIDRs of the desired listener l in these cases:
 //   - An operator set them directly in Octavia. They are kept, or the port is rejected if the provider cannot enforce
 //     them.
 //   - Underlay 0.3.0 closed the port to the IPv6 internet. It stays closed; see legacyIPv6Restriction.
+//   - The Service is internal, and has a public IPv4 address; see ipv4Restriction.
 func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.Listener) {
 	text, isManual := builder.manualSettings.ValueForPort(p.key, sourceRangesSetting)
 	if builder.hasVIPSecurityGroups() {
@@ -163,7 +164,9 @@ func (builder *listenerBuilder) preserveAllowedCIDRs(p *portIntent, l *tree.List
 	}
 	switch {
 	case !isManual && builder.listenersCanRestrictClients() && builder.legacyRestriction.covers(p.key):
-		restrictIPv6(builder.ranges)
+		restrictIPv6(builder.listenerRanges(p))
+	case !isManual && builder.listenersCanRestrictClients() && builder.ipv4Restriction.appliesTo(p):
+		l.Settings.AllowedCIDRs = lists.Map(builder.listenerRanges(p).prefixesForFamilies(builder.vipFamilies...), netip.Prefix.String)
 	case !isManual, builder.internalBehindFloatingIP:
 		builder.preserveEmptyAllowedCIDRs(p, l)
 	case !builder.caps.Has(tree.AllowedCIDRs):

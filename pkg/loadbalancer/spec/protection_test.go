@@ -52,7 +52,7 @@ func TestRanges_RefusesNewExposure(t *testing.T) {
 		"copied manifest":                       {edits{limitedBy("nodes")}, true},
 		"load balancer has never served it":     {edits{foreignListener}, true},
 		"joins a shared load balancer":          {edits{published, foreignListener, func(e *exposure) { e.facts.Shared = true }}, true},
-		"internal, private VIP":                 {edits{(*exposure).internal}, false},
+		"internal, private VIP":                 {edits{(*exposure).internal}, true},
 		"internal, public VIP":                  {edits{(*exposure).internal, func(e *exposure) { e.Config.SubnetID = publicV4 }}, true},
 		"internal, global IPv6 VIP":             {edits{(*exposure).internal, (*exposure).dual, func(e *exposure) { e.Service.Spec.LoadBalancerSourceRanges = []string{"0.0.0.0/0"} }}, true},
 		"no port security":                      {edits{managed, func(e *exposure) { e.facts.Ports[0].PortSecurity = false }}, true},
@@ -231,7 +231,7 @@ func TestConfined_RefusesPublicClientsOutsideRanges(t *testing.T) {
 	e := newExposure((*exposure).internal, (*exposure).ovn, (*exposure).managed, (*exposure).ranges)
 	e.facts.Subnets[3].CIDR = "198.51.100.0/24"
 	e.nodeGroup("198.51.100.0/24")
-	intent, _, _ := resolve(t, e.Input, e.facts)
+	intent, _ := spec.Read(e.Input)
 	confined, _ := intent.Confined(e.facts)
 	if _, _, err := confined.Resolve(e.facts); err == nil {
 		t.Error("the Service was accepted")

@@ -25,6 +25,11 @@ func (f Facts) isSharedPublicSubnet(subnetID string) bool {
 	return s != nil && s.SharedPublic && !f.isExternalNetwork(s.NetworkID)
 }
 
+// isSharedPublicNetwork reports whether the network has a subnet for which isSharedPublicSubnet is true.
+func (f Facts) isSharedPublicNetwork(networkID string) bool {
+	return slices.ContainsFunc(f.Subnets, func(s tree.Subnet) bool { return s.NetworkID == networkID && f.isSharedPublicSubnet(s.ID) })
+}
+
 // publicNetworks returns the external networks, and an entry for each shared subnet with public addresses.
 func (f Facts) publicNetworks() []tree.Network {
 	all := slices.DeleteFunc(slices.Clone(f.ExternalNetworks), func(n tree.Network) bool { return !n.External })
@@ -94,14 +99,5 @@ func (intent *Intent) floatingIPRequest() stored.FloatingIPRequest {
 func (r *resolver) recordFloatingIPRequest(applied *stored.Settings) {
 	if r.vipMayBePublic() {
 		applied.FloatingIPRequest.Set(r.floatingIPRequest())
-	}
-}
-
-// warnIfOnSharedPublicNetwork warns that an internal Service is on a shared network with public addresses, unless
-// source ranges or VIP security groups restrict its clients.
-func (r *resolver) warnIfOnSharedPublicNetwork(network string) {
-	if !r.hasSourceRanges && !r.hasVIPSecurityGroups() {
-		r.addAdvice(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; "+
-			"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 	}
 }

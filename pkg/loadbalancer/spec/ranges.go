@@ -95,6 +95,6 @@ func (intent Intent) Confined(f Facts) (confined Intent, ok bool) {
 	}
 	r.resolveBackends()
 	clusterAddrs := r.clusterAddresses()
-	found := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, func(remote netip.Prefix) bool { return private(remote) || clusterAddrs.MayCover(remote, internal) })
+	found := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, r.ports, func(remote netip.Prefix) bool { return private(remote) || clusterAddrs.MayCover(remote, internal) })
 	return intent, !found.certain
 }

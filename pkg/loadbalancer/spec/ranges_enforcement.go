@@ -14,6 +14,7 @@ import (
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/text"
+	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -23,10 +24,9 @@ type accessLeak struct {
 	// cause explains the leak to the user, for example by naming a security group rule.
 	cause string
 	// certain is false if the leak is only possible, for example because a security group is not visible to the
-	// project. An uncertain leak never causes a Service to be rejected.
+	// project. An uncertain leak never causes a port to be refused.
 	certain bool
-	// public is true if clients outside private networks can get through. Only a public leak can cause a Service to be
-	// rejected for unenforced source ranges.
+	// public is true if clients outside private networks can get through.
 	public bool
 }
 
@@ -39,7 +39,10 @@ func worseLeak(a, b accessLeak) accessLeak {
 	return cmp.Or(a, b)
 }
 
-const causeNoSecurityGroups = "the cloud has no security groups"
+const (
+	causeNoSecurityGroups = "the cloud has no security groups"
+	causeGroupsUnreadable = "the security groups cannot be read"
+)
 
 // managedGroupEnforcesRanges reports whether the source ranges are enforced by the Service's managed security group on
 // the nodes. This works with ovn, which preserves client addresses. Other security groups on the nodes might still
@@ -79,7 +82,7 @@ func (r *resolver) allowsNoNewClients() bool {
 	previous := r.lastApplied.LimitedBy
 	onOwnBalancer := r.facts.Balancer != nil && r.hasIngress && !r.facts.Shared
 	switch {
-	case previous.Is(stored.ByNodesInternal) && !r.internal:
+	case r.becomesExternal():
 		return false
 	case onOwnBalancer, len(r.ownListeners()) > 0:
 		return true
@@ -90,17 +93,18 @@ func (r *resolver) allowsNoNewClients() bool {
 	}
 }
 
-// toleratesUnenforcedRanges reports whether the Service is accepted even though public clients outside its source
-// ranges can reach it.
-func (r *resolver) toleratesUnenforcedRanges() bool {
-	return r.allowsNoNewClients() || r.config.AllowUnenforcedRanges
+// becomesExternal reports whether the Service was internal at the last reconcile, and no longer is.
+func (r *resolver) becomesExternal() bool {
+	return !r.internal && (r.lastApplied.LimitedBy.Is(stored.ByNodesInternal) || r.hadProtection(string(config.Internal)))
 }
 
-const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
+// losesListenerRestriction reports whether allowed CIDRs protected the Service's previous load balancer, and it is about
+// to get one without them.
+func (r *resolver) losesListenerRestriction() bool {
+	return r.lastApplied.LimitedBy.Is(stored.ByListeners) && !r.caps.Has(tree.AllowedCIDRs) && len(r.ownListeners()) == 0
+}
 
-// checkSourceRangesEnforced warns if the cloud does not enforce the source ranges. It rejects the Service instead if
-// public clients outside the ranges would gain access that they did not have before, unless cloud.conf sets
-// allow-unenforced-ranges.
+// checkSourceRangesEnforced checks that the cloud enforces the source ranges. If that is uncertain, it only warns.
 func (r *resolver) checkSourceRangesEnforced() {
 	key := r.ranges.key
 	if key == "" || !r.ranges.blocksSomeClients(r.vipFamilies...) {
@@ -113,27 +117,34 @@ func (r *resolver) checkSourceRangesEnforced() {
 	if r.caps.Provider == tree.OVN && !r.managedGroupEnforcesRanges() {
 		advice = "set manage-security-groups=true in cloud.conf, or choose another provider with lb-provider"
 	}
-	switch found := r.findSourceRangeLeak(); {
+	if r.facts.NoSecurityGroups {
+		advice = "remove it, and restrict the clients in the application"
+	}
+	switch found := r.findSourceRangeLeak(r.ports); {
 	case found.cause == "":
 		r.warnIfFamilyHasNoRanges()
 	case !found.certain:
 		r.addAdvice(reason, "%s may not be enforced: %s", key, found.cause)
-	case !found.public || r.toleratesUnenforcedRanges():
-		r.warn(reason, "%s is not enforced: %s; %s", key, found.cause, advice)
 	default:
-		r.reject(key, "", "cannot be enforced: "+found.cause, advice+adviceAllowUnenforced)
+		missing := r.unenforcedRestriction(reason, found.cause, advice, func(p *portIntent) bool {
+			return r.findSourceRangeLeak([]portIntent{*p}).certain
+		})
+		if found.public && !r.caps.Has(tree.AllowedCIDRs) {
+			missing.widens = forAllPorts(!r.allowsNoNewClients())
+		}
+		r.addMissingProtection(missing)
 	}
 }
 
 // findSourceRangeLeak returns the most severe leak through which clients outside the source ranges can reach the
-// Service.
-func (r *resolver) findSourceRangeLeak() (found accessLeak) {
+// ports.
+func (r *resolver) findSourceRangeLeak(ports []portIntent) (found accessLeak) {
 	if r.caps.Has(tree.AllowedCIDRs) {
 		return r.findAmphoraAccessLeak()
 	}
 	for _, family := range r.vipFamilies {
 		if r.ranges.blocksSomeClients(family) {
-			found = worseLeak(found, r.adjustLeakSeverity(r.findSourceRangeLeakForFamily(family), family))
+			found = worseLeak(found, r.adjustLeakSeverity(r.findSourceRangeLeakForFamily(family, ports), family))
 		}
 	}
 	return found
@@ -141,7 +152,7 @@ func (r *resolver) findSourceRangeLeak() (found accessLeak) {
 
 // findSourceRangeLeakForFamily returns how clients of one IP family can bypass the source ranges, on a load balancer
 // that does not support allowed CIDRs.
-func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
+func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily, ports []portIntent) accessLeak {
 	switch {
 	case r.caps.Provider != tree.OVN:
 		return accessLeak{cause: "it needs Octavia 2.12, but this is " + r.describeOctavia(), certain: true, public: true}
@@ -154,12 +165,12 @@ func (r *resolver) findSourceRangeLeakForFamily(family v1.IPFamily) accessLeak {
 	//   - private: the rule allows any addresses outside the source ranges and the cluster.
 	//   - guessed: the cluster CIDR is unknown, and the rule allows a range that might be that CIDR but is unusually
 	//     large for one.
-	public := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool {
+	public := r.findLeakInNodeSecurityGroups(family, ports, func(remote netip.Prefix) bool {
 		return neutron.Unrouted(remote) || clusterAddrs.Covers(remote, clients)
 	})
 	public.public = public.certain
-	private := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool { return clusterAddrs.MayCover(remote, clients) })
-	guessed := r.findLeakInNodeSecurityGroups(family, func(remote netip.Prefix) bool { return clusterAddrs.Covers(remote, clients) })
+	private := r.findLeakInNodeSecurityGroups(family, ports, func(remote netip.Prefix) bool { return clusterAddrs.MayCover(remote, clients) })
+	guessed := r.findLeakInNodeSecurityGroups(family, ports, func(remote netip.Prefix) bool { return clusterAddrs.Covers(remote, clients) })
 	if guessed.certain {
 		guessed = accessLeak{cause: guessed.cause + ", which may include clients other than pods; set --cluster-cidr so that Underlay can check this"}
 	}
@@ -206,7 +217,7 @@ func (r *resolver) isPubliclyReachable(family v1.IPFamily) bool {
 // then have no effect, because amphora implements them as security group rules.
 func (r *resolver) findAmphoraAccessLeak() accessLeak {
 	if r.facts.NoSecurityGroups && tree.IsAmphora(r.caps.Provider) {
-		return accessLeak{cause: causeNoSecurityGroups}
+		return accessLeak{cause: causeNoSecurityGroups, certain: true}
 	}
 	return accessLeak{}
 }
@@ -225,7 +236,7 @@ func (r *resolver) warnIfFamilyHasNoRanges() {
 // findLeakInNodeSecurityGroups returns the most severe leak through which the nodes' security groups let unwanted
 // clients reach the NodePorts. isAllowed reports whether a rule's remote prefix is acceptable. Rules with a remote
 // group are ignored, because they allow only that group's servers.
-func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed func(netip.Prefix) bool) (found accessLeak) {
+func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, ports []portIntent, isAllowed func(netip.Prefix) bool) (found accessLeak) {
 	if r.facts.NoSecurityGroups {
 		return accessLeak{cause: causeNoSecurityGroups, certain: true}
 	}
@@ -241,7 +252,7 @@ func (r *resolver) findLeakInNodeSecurityGroups(family v1.IPFamily, isAllowed fu
 				continue
 			}
 			checked.Insert(filter)
-			for _, p := range lists.Pointers(r.ports) {
+			for _, p := range lists.Pointers(ports) {
 				for _, number := range r.memberPortNumbers(p) {
 					flow := neutron.FlowTo(string(p.key.Transport), number, anyAddressPrefix[family])
 					found = worseLeak(found, r.findLeakInRules(filter, flow, isAllowed))

@@ -92,7 +92,7 @@ func TestRanges_ByTheNodesGroups(t *testing.T) {
 		want string
 	}{
 		"open":                          {func(e *exposure) { e.nodeGroup("0.0.0.0/0") }, "refused"},
-		"open to an intranet":           {func(e *exposure) { e.nodeGroup("10.0.0.0/8") }, spec.SourceRangesNotEnforced + rules},
+		"open to an intranet":           {func(e *exposure) { e.nodeGroup("10.0.0.0/8") }, "refused"},
 		"open to a public host":         {func(e *exposure) { e.nodeGroup("198.51.100.5/32") }, "refused"},
 		"open to pods":                  {func(e *exposure) { e.nodeGroup("10.244.0.0/16") }, rules},
 		"open in another family":        {func(e *exposure) { e.nodeGroup("::/0") }, rules},
@@ -118,6 +118,7 @@ func TestRanges_ByTheNodesGroups(t *testing.T) {
 		"open, and served": {func(e *exposure) {
 			e.nodeGroup("0.0.0.0/0")
 			e.existing()
+			e.publishVIP()
 		}, spec.SourceRangesNotEnforced + rules},
 	} {
 		if got := newExposure((*exposure).ovn, (*exposure).managed, (*exposure).ranges, c.edit).outcome(t); got != c.want {

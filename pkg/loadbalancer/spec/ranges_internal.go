@@ -50,6 +50,21 @@ func (r *resolver) internalClientRanges(family v1.IPFamily) []netip.Prefix {
 	return prefixesOfFamily(internal, family)
 }
 
+// internalClientsWithVIPAndNodes returns internalClientRanges with the subnets of the VIP and of the nodes, which count
+// even on an external network. wasRestricted is true if the Service's rules already allow only these clients.
+func (r *resolver) internalClientsWithVIPAndNodes(family v1.IPFamily, wasRestricted bool) []netip.Prefix {
+	hasVIPOrNode := func(s tree.Subnet) bool {
+		// A node's further IPv4 addresses can be floating IPs, whose subnet has other projects but none of the cluster's ports.
+		hasNode := slices.ContainsFunc(r.allNodes, func(n node) bool { return s.Contains(n.preferredAddress(family, nil)) })
+		return s.ID == r.desiredVIPSubnetID(family) || hasNode || s.IPv6 && r.subnetHasNodeAddress(s)
+	}
+	internal := append(r.internalClientRanges(family), cidrsOf(lists.Filter(r.facts.Subnets, hasVIPOrNode))...)
+	if r.facts.UsableNetworks == nil && wasRestricted {
+		internal = append(internal, r.currentlyAllowedSubnets()...) // a failure to list the networks must not lock out clients
+	}
+	return prefixesOfFamily(internal, family)
+}
+
 // internalClusterCIDRs returns the CIDRs of --cluster-cidr that can be treated as internal clients. Private CIDRs always
 // qualify. Other CIDRs are omitted if they cover the internet or overlap an external subnet.
 func (r *resolver) internalClusterCIDRs() []netip.Prefix {

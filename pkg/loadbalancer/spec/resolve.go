@@ -31,6 +31,10 @@ type resolver struct {
 	// legacyRestriction lists the ports that stay closed to the IPv6 internet because Underlay 0.3.0 closed them.
 	// restrictIPv6Access sets it.
 	legacyRestriction legacyIPv6Restriction
+	// ipv4Restriction limits the clients of an internal Service without source ranges. restrictIPv4Access sets it.
+	ipv4Restriction ipv4Restriction
+	// servingPorts caches the result of findServingPorts.
+	servingPorts map[string]bool
 	// allowedCIDRs caches the result of desiredAllowedCIDRs, which all listeners share.
 	allowedCIDRs []string
 	desired      tree.Desired
@@ -53,6 +57,10 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.resolveBackends()
 	r.checkSourceRangesEnforced()
 	r.restrictIPv6Access()
+	r.restrictIPv4Access()
+	r.checkPeerPorts()
+	r.checkTLSToMembers()
+	r.admitPorts()
 	r.resolveListeners()
 	r.warnAboutManualSettings()
 	r.checkMemberSubnets()

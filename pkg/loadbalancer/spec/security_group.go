@@ -50,6 +50,10 @@ func (r *resolver) resolveSecurityGroup() {
 			sources = r.clientCIDRs(family, subnets)
 		}
 		for i, p := range r.ports {
+			sources := sources
+			if r.caps.Provider == tree.OVN && family == v1.IPv4Protocol && r.ipv4Restriction.appliesTo(&r.ports[i]) {
+				sources = r.ipv4Restriction.clients
+			}
 			for _, port := range r.memberPortNumbers(&r.ports[i]) {
 				allow(p.key.Transport, port, sources)
 			}

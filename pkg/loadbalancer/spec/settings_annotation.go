@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -59,6 +60,7 @@ func (intent *Intent) settingsToRecord(annotations map[string]string) (all store
 		all.Tags.Set(stored.ListOf(intent.creation.tags))
 	}
 	intent.addedTags.record(&all)
+	intent.recordProtections(&all)
 	if intent.vip.memberSubnetSetting.value != "" {
 		all.MemberSubnetID.Set(intent.vip.memberSubnetSetting.value)
 	}
@@ -98,6 +100,7 @@ func (intent Intent) Recording(f Facts) Intent {
 	r.resolveBalancer()
 	r.recordRangeEnforcement(&intent.applied)
 	r.recordGlobalIPv6Access(&intent.applied)
+	r.recordOpenIPv4Ports(&intent.applied)
 	r.recordFloatingIPRequest(&intent.applied)
 	return intent
 }
@@ -110,6 +113,8 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	all := intent.applied
 	if !complete {
 		all = all.Merge(intent.lastApplied)
+		all.Protections, all.AdmittedPorts = intent.applied.Protections, intent.applied.AdmittedPorts
+		all.OpenIPv4Ports = cmp.Or(intent.applied.OpenIPv4Ports, all.OpenIPv4Ports)
 	}
 	// Record that the Service is internal even after an incomplete reconcile, because its status gets the VIP anyway.
 	// If the Service later becomes external, explicitlyRequestsFloatingIP needs this entry to detect the change.
@@ -161,15 +166,22 @@ func (intent *Intent) recordBalancerOrigin(applied *stored.Settings, actual tree
 	}
 }
 
-// SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer that another
-// controller created, or "" if no write is needed. Writing first prevents two mistakes:
+// SettingsAhead returns the load-balancer-settings annotation to write before modifying a load balancer, or "" if no write
+// is needed. Writing first prevents these mistakes:
 //   - A value that this controller applies could later be taken for one that an operator set in Octavia.
 //   - Allowed CIDRs that an operator set would be lost when their listener is deleted.
+//   - A port that serves without a protection could be taken for a new one while its listener is recreated.
 func (intent Intent) SettingsAhead(actual tree.Actual) string {
-	if intent = intent.withManualSettingsFromActual(actual); intent.adopting {
+	firstRecordOfPorts := intent.hasIngress && !intent.lastApplied.Exists() && intent.applied.AdmittedPorts.HasValue()
+	if intent = intent.withManualSettingsFromActual(actual); intent.adopting || firstRecordOfPorts {
 		return intent.Settings(actual, false)
 	}
-	if next := intent.lastAppliedWithManualCIDRs(); !next.Equal(intent.lastApplied) {
+	next := intent.lastAppliedWithManualCIDRs()
+	if intent.hasIngress && next.Exists() {
+		next.AdmittedPorts = cmp.Or(intent.applied.AdmittedPorts, next.AdmittedPorts)
+		next.OpenIPv4Ports = cmp.Or(intent.applied.OpenIPv4Ports, next.OpenIPv4Ports)
+	}
+	if !next.Equal(intent.lastApplied) {
 		return next.String()
 	}
 	return ""

@@ -59,10 +59,14 @@ func TestInternal_ExternalNetwork(t *testing.T) {
 			in.Nodes = []*v1.Node{worker("n1", "203.0.113.11")}
 			f.Ports = cloud(in.Nodes...).Ports
 		}},
-		"the load balancer exists":      {key: "network-id", value: publicNet, arrange: exists, warned: true},
-		"internal by its annotation":    {key: "network-id", value: publicNet, arrange: byAnnotation, warned: true},
-		"and private":                   {key: "network-id", value: nodesNet, arrange: byAnnotation},
-		"made internal after creation":  {key: "network-id", arrange: func(in *spec.Input, f *spec.Facts) { byAnnotation(in, f); exists(in, f) }, warned: true},
+		"the load balancer exists":     {key: "network-id", value: publicNet, arrange: exists},
+		"internal by its annotation":   {key: "network-id", value: publicNet, arrange: byAnnotation},
+		"and private":                  {key: "network-id", value: nodesNet, arrange: byAnnotation},
+		"made internal after creation": {key: "network-id", arrange: func(in *spec.Input, f *spec.Facts) { byAnnotation(in, f); exists(in, f) }},
+		"source ranges for all clients": {key: "network-id", value: publicNet, warned: true, arrange: func(in *spec.Input, f *spec.Facts) {
+			byAnnotation(in, f)
+			in.Service.Spec.LoadBalancerSourceRanges = []string{"0.0.0.0/0"}
+		}},
 		"an external Service may do so": {key: "network-id", value: publicNet, arrange: func(in *spec.Input, _ *spec.Facts) { in.Config.InternalLB = false }},
 	} {
 		n := worker("n1", "10.0.0.11")

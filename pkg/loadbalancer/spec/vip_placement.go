@@ -167,9 +167,9 @@ func (intent Intent) needsInternalVIPCheck() bool {
 	return intent.internal && (!intent.config.InternalLB || intent.vip.placementAnnotationKey() != "" || intent.vip.additionalSubnet.value != "")
 }
 
-// checkInternalVIP warns if an internal Service has a VIP on a public network, where it is reachable without a floating
-// IP. It rejects the Service instead if cloud.conf sets internal-lb, the network is external, and the load balancer
-// does not exist yet.
+// checkInternalVIP rejects a new load balancer on an external network if cloud.conf sets internal-lb. It warns if the
+// source ranges of an internal Service on such a network allow the internet. See restrictIPv4Access and restrictIPv6Access
+// for a Service without source ranges.
 func (r *resolver) checkInternalVIP() {
 	if !r.needsInternalVIPCheck() {
 		return
@@ -186,12 +186,10 @@ func (r *resolver) checkInternalVIP() {
 			continue // the additional VIP is in the same network as the first VIP
 		}
 		switch network := r.publicNetworkOf(vip); {
-		case network == "", key == "" && r.config.InternalLB:
-		case !r.facts.isExternalNetwork(network):
-			r.warnIfOnSharedPublicNetwork(network)
+		case !r.facts.isExternalNetwork(network), key == "" && r.config.InternalLB:
 		case rejects:
 			r.reject(key, "", "puts the load balancer on external network "+network+", but internal-lb in cloud.conf makes all Services internal", "choose a private network, or remove it")
-		default:
+		case r.hasSourceRanges && !r.ranges.blocksSomeClients(r.vipFamilies...):
 			r.warn(OnExternalNetwork, "the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; "+
 				"set spec.loadBalancerSourceRanges, or recreate the Service with the %s of a private network", network, subnetID)
 		}

@@ -33,6 +33,12 @@ type Desired struct {
 	// own load balancer.
 	Shared string
 
+	// AdmittedPorts are the ports that are served while a protection that the Service requests cannot be provided. The
+	// list is empty if no protection is missing.
+	AdmittedPorts []Key
+	// Refusal explains why the other ports of the Service have no listener in Balancer, or is nil.
+	Refusal error
+
 	// ObsoleteTags are removed from the Service's own load balancer.
 	ObsoleteTags []string
 	// ObsoleteListenerTags and ObsoletePoolTags are removed from the Service's listeners and pools.

@@ -39,6 +39,15 @@ type Settings struct {
 	// LimitedBy records how access to the Service was restricted, so that this is still known if the load balancer is
 	// deleted externally.
 	LimitedBy Entry[AccessControl]
+	// Protections lists the protections that the Service requested, so that it does not lose one whose key is later
+	// misspelled.
+	Protections Entry[List]
+	// AdmittedPorts lists the ports that are served while a requested protection cannot be provided. Other ports are not
+	// opened when the load balancer is recreated.
+	AdmittedPorts Entry[List]
+	// OpenIPv4Ports lists the ports that stay open to all IPv4 clients while the Service is internal and has no source
+	// ranges, or is NoPort.
+	OpenIPv4Ports Entry[List]
 	// GlobalIPv6 and IPv6Clients record who is allowed to connect to the Service's global IPv6 address. Only one of
 	// them is set: IPv6Clients for an internal Service that outside clients might use, and GlobalIPv6 otherwise. With a
 	// single entry, a rollback would cut off those clients, because Underlay 0.3.0 blocks them for every internal
@@ -105,6 +114,9 @@ var fields = map[string]func(*Settings) untypedEntry{
 	"replace":                func(s *Settings) untypedEntry { return &s.FulfilledRequest },
 	"earlier-requests":       func(s *Settings) untypedEntry { return &s.EarlierRequests },
 	"clients-limited-by":     func(s *Settings) untypedEntry { return &s.LimitedBy },
+	"protections":            func(s *Settings) untypedEntry { return &s.Protections },
+	"admitted-ports":         func(s *Settings) untypedEntry { return &s.AdmittedPorts },
+	"open-ipv4-ports":        func(s *Settings) untypedEntry { return &s.OpenIPv4Ports },
 	"global-ipv6":            func(s *Settings) untypedEntry { return &s.GlobalIPv6 },
 	"ipv6-clients":           func(s *Settings) untypedEntry { return &s.IPv6Clients },
 	"confined-ports":         func(s *Settings) untypedEntry { return &s.ConfinedPorts },

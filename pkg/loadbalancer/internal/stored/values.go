@@ -79,6 +79,9 @@ type List string
 // EveryPort is the item of Settings.ConfinedPorts that stands for the whole Service.
 const EveryPort = "all"
 
+// NoPort is the value of Settings.OpenIPv4Ports if no port stays open.
+const NoPort List = "none"
+
 // ListOf returns the stored form of the items.
 func ListOf(items []string) List { return List(strings.Join(items, ",")) }
 

@@ -1,0 +1,115 @@
+package spec_test
+
+import (
+	"fmt"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
+	"underlay/pkg/config"
+	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+func withPorts(numbers ...int32) exposureEdit {
+	return func(e *exposure) {
+		e.Service.Spec.Ports = lists.Map(numbers, func(n int32) v1.ServicePort {
+			return v1.ServicePort{Name: fmt.Sprint("p", n), Protocol: v1.ProtocolTCP, Port: n, NodePort: 30000 + n}
+		})
+	}
+}
+
+func withRecord(settings string) exposureEdit { return func(e *exposure) { e.Settings = settings } }
+
+func withAnnotations(pairs ...string) exposureEdit {
+	return func(e *exposure) {
+		e.Service.Annotations = map[string]string{}
+		for i := 0; i < len(pairs); i += 2 {
+			e.Service.Annotations[spec.Prefix+pairs[i]] = pairs[i+1]
+		}
+	}
+}
+
+func TestAdmitPorts(t *testing.T) {
+	type edits = []exposureEdit
+	ovn, managed, ranges, published, existing := (*exposure).ovn, (*exposure).managed, (*exposure).ranges, (*exposure).publishVIP, (*exposure).existing
+	consent := func(e *exposure) { e.Config.AllowUnenforcedRanges = true }
+	ignoredKey := func(e *exposure) {
+		e.Config.IgnoredProtections = []config.IgnoredProtection{{Key: "[Global] restrict", Meant: config.Restrictions}}
+	}
+	plainText := withAnnotations("port.80.protocol", "http", "tls-to-members", "true", "proxy-protocol", "v2")
+	onNodes := withRecord(`{"clients-limited-by":"nodes"}`)
+	for name, c := range map[string]struct {
+		edits edits
+		want  string
+	}{
+		"new":                             {edits{ovn, ranges}, "invalid"},
+		"consent":                         {edits{ovn, ranges, consent}, "[80 81]"},
+		"consent is not for a typo":       {edits{withAnnotations("internal", "true"), consent}, "invalid"},
+		"one port has a listener":         {edits{ovn, ranges, published, existing}, "[80], refused"},
+		"a listener that never served":    {edits{ovn, ranges, existing}, "invalid"},
+		"lost":                            {edits{ovn, ranges, published, onNodes}, "[80 81]"},
+		"lost, with a refused port":       {edits{ovn, ranges, published, withRecord(`{"clients-limited-by":"nodes","admitted-ports":"TCP/81"}`)}, "[81], refused"},
+		"a copied record":                 {edits{ovn, ranges, withRecord(`{"clients-limited-by":"nodes","admitted-ports":"TCP/81"}`)}, "invalid"},
+		"a rule for one NodePort":         {edits{ovn, managed, ranges, func(e *exposure) { e.nodeGroup("0.0.0.0/0") }}, "[81], refused"},
+		"lost, and listeners had ranges":  {edits{ovn, ranges, (*exposure).internal, published, withRecord(`{"clients-limited-by":"listeners"}`)}, "invalid"},
+		"becomes external":                {edits{withAnnotations("source-range", "10.0.0.0/8"), published, withRecord(`{"protections":"internal"}`)}, "invalid"},
+		"no security groups":              {edits{ranges, func(e *exposure) { e.facts.NoSecurityGroups = true }}, "invalid"},
+		"peer ports":                      {edits{ranges, withPorts(1025, 1027, 1028)}, "[1028], refused"},
+		"peer port without ranges":        {edits{withPorts(1025)}, "[1025]"},
+		"peer port that serves":           {edits{ranges, published, withPorts(1025)}, "[1025]"},
+		"a new listener's peer port":      {edits{ranges, published, withPorts(80, 1026), withRecord(`{"admitted-ports":"TCP/1026"}`)}, "[1026], refused"},
+		"plain text":                      {edits{plainText}, "[81], refused"},
+		"plain text, lost":                {edits{plainText, published}, "[80 81]"},
+		"plain text, and was encrypted":   {edits{plainText, published, withRecord(`{"protections":"tls-to-members"}`)}, "invalid"},
+		"plain text, and was passthrough": {edits{plainText, published, existing}, "invalid"},
+		"cloud.conf":                      {edits{ignoredKey}, "invalid"},
+		"cloud.conf, and internal":        {edits{ignoredKey, (*exposure).internal}, "[80 81]"},
+	} {
+		e := newExposure(append(edits{withPorts(80, 81)}, c.edits...)...)
+		intent, err := spec.Read(e.Input)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		desired, _, err := intent.Recording(e.facts).Resolve(e.facts)
+		got := fmt.Sprint(lists.Map(desired.Balancer.Listeners, func(l tree.Listener) int { return l.Port }))
+		if err != nil {
+			got = "invalid"
+		} else if desired.Refusal != nil {
+			got += ", refused"
+		}
+		if got != c.want {
+			t.Errorf("%s: got %s (%v), want %s", name, got, err, c.want)
+		}
+	}
+}
+
+func TestInternalIPv4_Clients(t *testing.T) {
+	type edits = []exposureEdit
+	const private, all = "[10.0.0.0/8 172.16.0.0/12 192.168.0.0/16]", "[0.0.0.0/0]"
+	ovn, managed, published := (*exposure).ovn, (*exposure).managed, (*exposure).publishVIP
+	annotated := func(e *exposure) { e.Service.Annotations = map[string]string{internalKey: "true"} }
+	openRule := func(e *exposure) {
+		rule := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080, RemotePrefix: "0.0.0.0/0"}
+		e.facts.Groups = []tree.SecurityGroup{{ID: "own", Rules: []tree.Rule{{RuleMatch: rule}}}}
+	}
+	for name, c := range map[string]struct {
+		edits edits
+		want  string
+	}{
+		"new":                         {edits{annotated}, private},
+		"internal-lb":                 {edits{(*exposure).internal}, all},
+		"internal-lb and annotation":  {edits{(*exposure).internal, annotated}, private},
+		"open before the upgrade":     {edits{annotated, published, openRule}, all},
+		"open, and never published":   {edits{annotated, openRule}, private},
+		"open while it was external":  {edits{annotated, published, openRule, withRecord(`{"clients-limited-by":"nodes"}`)}, private},
+		"open by its former ranges":   {edits{annotated, published, openRule, withRecord(`{"open-ipv4-ports":"none"}`)}, private},
+		"recorded, and group deleted": {edits{annotated, published, withRecord(`{"open-ipv4-ports":"TCP/80"}`)}, all},
+		"a copied record":             {edits{annotated, withRecord(`{"open-ipv4-ports":"TCP/80"}`)}, private},
+	} {
+		if got := newExposure(append(edits{ovn, managed}, c.edits...)...).outcome(t); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,258 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"underlay/internal/lists"
+	"underlay/internal/neutron"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// An internal Service has no floating IP, but the internet can still reach it over IPv4 in two ways: at a VIP that is a
+// public address and, with ovn, at the NodePorts of a node that has a public address. Without source ranges, the
+// controller therefore allows only internal clients on such a listener and in the managed security group. A port that an
+// older release or another controller left open stays open, because it might have clients anywhere.
+
+// ipv4Restriction describes how the ports of an internal Service without source ranges are restricted.
+type ipv4Restriction struct {
+	// clients are the ranges that a restricted port allows. They are empty if the Service needs no restriction.
+	clients []netip.Prefix
+	// open holds the ports that stay open to all clients.
+	open map[tree.Key]bool
+}
+
+func (i ipv4Restriction) appliesTo(p *portIntent) bool { return len(i.clients) > 0 && !i.open[p.key] }
+
+// applyTo returns the ranges of a port, given those of the Service.
+func (i ipv4Restriction) applyTo(p *portIntent, ranges rangesIntent) rangesIntent {
+	if i.appliesTo(p) {
+		ranges.value = slices.Concat(i.clients, ranges.prefixesForFamilies(v1.IPv6Protocol))
+	}
+	return ranges
+}
+
+// listenerRanges returns the clients that the port's listener allows.
+func (r *resolver) listenerRanges(p *portIntent) rangesIntent {
+	if !r.listenersCanRestrictClients() {
+		return r.ranges
+	}
+	return r.ipv4Restriction.applyTo(p, r.ranges)
+}
+
+// requestsInternalIPv4 reports whether only internal clients should reach the Service over IPv4. On the default subnet,
+// internal-lb in cloud.conf often means only that the cloud has no floating IPs, so it does not request that.
+func (r *resolver) requestsInternalIPv4() bool {
+	if !r.internal || !slices.Contains(r.vipFamilies, v1.IPv4Protocol) {
+		return false
+	}
+	if !r.config.InternalLB || r.annotations.boolean(internalLB, false).value {
+		return true
+	}
+	subnet := r.facts.subnet(r.ipv4VIPSubnet())
+	return r.vip.placementAnnotationKey() != "" && (subnet == nil || !r.isDefaultVIPSubnet(subnet.NetworkID, subnet.ID))
+}
+
+// publicIPv4Network returns the ID of the public network in which the IPv4 VIP is or could be allocated, or "".
+func (r *resolver) publicIPv4Network() string {
+	for _, vip := range r.desired.Balancer.VIPs() {
+		subnet := r.facts.subnet(vip.SubnetID)
+		if familyOfAddress(vip.Address) == v1.IPv6Protocol || subnet != nil && subnet.IPv6 {
+			continue
+		}
+		if network := r.publicNetworkOf(vip); network != "" {
+			return network
+		}
+		if subnet != nil && neutron.PublicIPv4(tree.ParseRange(subnet.CIDR)) {
+			return subnet.NetworkID
+		}
+	}
+	return ""
+}
+
+// needsIPv4Restriction reports whether the Service is internal, has no source ranges, and would be open to the internet
+// through its listeners or its managed security group.
+func (r *resolver) needsIPv4Restriction() bool {
+	if r.hasSourceRanges || r.internalBehindFloatingIP || r.facts.Exposed || !r.requestsInternalIPv4() {
+		return false
+	}
+	return r.managedGroupEnforcesRanges() || r.publicIPv4Network() != ""
+}
+
+// findOpenIPv4Ports returns the ports of a Service that stay open although needsIPv4Restriction is true.
+func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
+	last, open := &r.lastApplied, map[tree.Key]bool{}
+	if !r.wasPublished() || r.wasExternal() {
+		return open
+	}
+	recorded, lost := last.OpenIPv4Ports.Value().Items(), r.hasIngress && len(r.ownListeners()) == 0
+	for _, p := range lists.Pointers(r.ports) {
+		switch {
+		case last.OpenIPv4Ports.HasValue() && (r.hasIngress || r.allowsIPv4Internet(p)):
+			open[p.key] = slices.Contains(recorded, p.key.String())
+		case lost && !r.managedGroupEnforcesRanges():
+			open[p.key] = r.hasPublishedPublicVIP() && !last.LimitedBy.Is(stored.ByListeners)
+		default:
+			open[p.key] = r.allowsIPv4Internet(p)
+		}
+	}
+	return open
+}
+
+// wasExternal reports whether the Service has become internal since the last reconcile.
+func (r *resolver) wasExternal() bool {
+	request := r.lastApplied.FloatingIPRequest
+	return r.exemptions.hasFloatingIP || r.lastApplied.LimitedBy.Is(stored.ByNodes) || request.HasValue() && !request.Is(stored.NoFloatingIP)
+}
+
+// hasPublishedPublicVIP reports whether the address in the Service's status can be the VIP of its new load balancer.
+func (r *resolver) hasPublishedPublicVIP() bool {
+	subnet, published := r.facts.subnet(r.ipv4VIPSubnet()), r.publishedAddresses[v1.IPv4Protocol]
+	return subnet == nil || published == "" || r.isAddressInVIPNetwork(published)
+}
+
+// allowsIPv4Internet reports whether the port's listener or, with ovn, its managed rules now allow all IPv4 clients.
+func (r *resolver) allowsIPv4Internet(p *portIntent) bool {
+	if !r.managedGroupEnforcesRanges() {
+		l := r.actualListener(p.key)
+		return l != nil && r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) && !rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(v1.IPv4Protocol)
+	}
+	opensPort := func(rule tree.Rule) bool {
+		fromAll := rule.RemoteGroupID == "" && cmp.Or(rule.RemotePrefix, "0.0.0.0/0") == "0.0.0.0/0" && rule.EtherType == string(v1.IPv4Protocol)
+		return fromAll && strings.EqualFold(rule.Protocol, string(p.key.Transport)) && rule.PortMin == int(p.port.NodePort)
+	}
+	return slices.ContainsFunc(r.facts.Groups, func(g tree.SecurityGroup) bool { return slices.ContainsFunc(g.Rules, opensPort) })
+}
+
+// recordOpenIPv4Ports saves in applied which ports stay open. It saves stored.NoPort for every other Service that could
+// need the restriction after an edit, so that its open ports are not mistaken for those of an older release.
+func (r *resolver) recordOpenIPv4Ports(applied *stored.Settings) {
+	var ports []string
+	switch {
+	case r.needsIPv4Restriction():
+		open := r.findOpenIPv4Ports()
+		ports = lists.Map(lists.Filter(r.ports, func(p portIntent) bool { return open[p.key] }), func(p portIntent) string { return p.key.String() })
+		if len(ports) == 0 && r.listenersCanRestrictClients() && !r.Adopted(r.facts.Balancer, r.facts.Shared) {
+			applied.LimitedBy.Set(stored.ByListeners)
+		}
+	case r.internal && r.managedGroupEnforcesRanges(), r.publicIPv4Network() != "":
+	default:
+		return
+	}
+	applied.OpenIPv4Ports.Set(cmp.Or(stored.ListOf(ports), stored.NoPort))
+}
+
+// restrictIPv4Access sets r.ipv4Restriction, and reports the ports that the internet can still reach. resolveBackends must
+// have run.
+func (r *resolver) restrictIPv4Access() {
+	if r.needsIPv4Restriction() {
+		r.ipv4Restriction = ipv4Restriction{clients: r.internalIPv4Clients(), open: r.findOpenIPv4Ports()}
+		r.checkPublicIPv4VIP()
+	}
+	r.warnAboutPublicNodePorts()
+}
+
+// internalIPv4Clients returns the private ranges, and the public ranges of the project's subnets and the pods.
+func (r *resolver) internalIPv4Clients() []netip.Prefix {
+	clients := prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol)
+	wasRestricted := r.lastApplied.OpenIPv4Ports.HasValue()
+	for _, p := range sortPrefixes(r.internalClientsWithVIPAndNodes(v1.IPv4Protocol, wasRestricted)) {
+		if p.Bits() > 0 && !neutron.Covered(p, clients) {
+			clients = append(clients, p)
+		}
+	}
+	return sortPrefixes(clients)
+}
+
+// checkPublicIPv4VIP reports the ports that all clients can reach at a public VIP. It only warns unless the VIP is known
+// to be reachable from the internet.
+func (r *resolver) checkPublicIPv4VIP() {
+	network := r.publicIPv4Network()
+	if network == "" {
+		return
+	}
+	leak := r.findInternalIPv4Leak(r.ports)
+	if leak.cause == "" && !slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
+		return
+	}
+	advice := "set " + sourceRangesField + ", or recreate the Service with the " + subnetID + " of a private network"
+	if !r.facts.isExternalNetwork(network) {
+		if r.facts.isSharedPublicNetwork(network) && !r.hasVIPSecurityGroups() {
+			r.addAdvice(OnExternalNetwork, "the Service is internal, but its load balancer is on shared network %s, whose addresses are public, so external clients may reach it without a floating IP; %s", network, advice)
+		}
+		return
+	}
+	warning := Notice{Reason: OnExternalNetwork, Message: fmt.Sprintf(
+		"the Service is internal, but its load balancer is on external network %s, where external clients can reach it without a floating IP; %s", network, advice)}
+	if subnet := r.facts.subnet(r.ipv4VIPSubnet()); !leak.certain || subnet != nil && !neutron.PublicIPv4(tree.ParseRange(subnet.CIDR)) {
+		r.notices = append(r.notices, warning)
+		return
+	}
+	r.addMissingProtection(missingProtection{
+		problem: Problem{Key: internalLB, Message: "cannot be enforced on external network " + network + ": " + leak.cause, Advice: "block this access, or choose a private network with " + subnetID},
+		warning: warning, unenforced: true, widens: forAllPorts(r.losesListenerRestriction()),
+		affects: func(p *portIntent) bool {
+			return r.ipv4Restriction.open[p.key] || r.findInternalIPv4Leak([]portIntent{*p}).certain
+		},
+	})
+}
+
+// findInternalIPv4Leak returns how the internet can reach the ports at a public VIP despite the restriction.
+func (r *resolver) findInternalIPv4Leak(ports []portIntent) accessLeak {
+	switch {
+	case r.caps.Provider == tree.OVN && r.facts.Filters == nil && !r.facts.NoSecurityGroups && !r.managedGroupEnforcesRanges():
+		return accessLeak{cause: causeGroupsUnreadable}
+	case r.caps.Provider == tree.OVN:
+		return r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, ports, isNarrowerThanIPv4Internet)
+	case r.hasVIPSecurityGroups():
+		return r.findLeakInVIPSecurityGroups(v1.IPv4Protocol, ports, isNarrowerThanIPv4Internet)
+	case !r.listenersCanRestrictClients():
+		return accessLeak{cause: r.describeOctavia() + " cannot restrict clients", certain: true}
+	default:
+		return r.findAmphoraAccessLeak()
+	}
+}
+
+// isNarrowerThanIPv4Internet reports whether a range is small enough to belong to one organization.
+func isNarrowerThanIPv4Internet(remote netip.Prefix) bool { return remote.Bits() >= 8 }
+
+// checksPublicNodePorts reports whether the NodePorts of an internal Service have to be checked, because ovn needs rules
+// for the clients' own addresses, and a node has a public address.
+func (r *resolver) checksPublicNodePorts() bool {
+	return r.caps.Provider == tree.OVN && !r.hasSourceRanges && r.requestsInternalIPv4() && slices.ContainsFunc(r.nodes, func(n node) bool { return n.publicIPv4Address() != "" })
+}
+
+func (n node) publicIPv4Address() string {
+	return cmp.Or(lists.Filter(n.addresses, func(address string) bool { return neutron.PublicIPv4(tree.ParseRange(address)) })...)
+}
+
+// warnAboutPublicNodePorts warns if the internet can reach an internal Service at the public address of a member.
+func (r *resolver) warnAboutPublicNodePorts() {
+	if !r.checksPublicNodePorts() {
+		return
+	}
+	const message = "the Service is internal, but all clients can reach its NodePorts at the public addresses of nodes, such as %s: %s"
+	address := lists.First(r.nodes, func(n node) bool { return n.publicIPv4Address() != "" }).publicIPv4Address()
+	if leak := r.findLeakInNodeSecurityGroups(v1.IPv4Protocol, r.ports, isNarrowerThanIPv4Internet); leak.certain {
+		r.addAdvice(NodePortsExposed, message, address, leak.cause+"; allow only private ranges there, or remove the nodes' public addresses")
+	} else if r.managedGroupEnforcesRanges() && slices.ContainsFunc(r.ports, func(p portIntent) bool { return r.ipv4Restriction.open[p.key] }) {
+		r.addAdvice(NodePortsExposed, message, address, "its managed security group allows them; list the clients in "+sourceRangesField)
+	}
+}
+
+// controllerRestrictedIPv4 reports whether the controller, rather than an operator, set the listener's allowed CIDRs to
+// block the IPv4 internet.
+func (m manualRanges) controllerRestrictedIPv4(l *tree.Listener) bool {
+	open, port := m.builder.lastApplied.OpenIPv4Ports, l.Key().String()
+	if !open.HasValue() || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
+		return false
+	}
+	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).value
+	return !slices.ContainsFunc(prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol), func(p netip.Prefix) bool { return !slices.Contains(allowed, p) })
+}

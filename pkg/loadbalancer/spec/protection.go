@@ -1,0 +1,201 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
+	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
+)
+
+// A Service requests a protection with source ranges, with TLS, or by being internal. A port is not opened while a
+// requested protection cannot be provided. Each check records what it finds with addMissingProtection, and admitPorts
+// decides what follows from that.
+
+// missingProtection is a protection that the Service requests, or may request, and that cannot be provided.
+type missingProtection struct {
+	// problem is reported for a port that is refused.
+	problem Problem
+	// warning is reported for a port that is served without the protection.
+	warning Notice
+	// affects reports whether a port lacks the protection. If it is nil, all ports do.
+	affects func(*portIntent) bool
+	// widens reports whether a port that already serves would be less protected than it is now. It may be nil.
+	widens func(*portIntent) bool
+	// unenforced is true if the cloud cannot restrict the clients. allow-unenforced-ranges in cloud.conf accepts that.
+	unenforced bool
+}
+
+const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
+
+func (intent *Intent) addMissingProtection(missing missingProtection) {
+	if missing.unenforced {
+		missing.problem.Advice += adviceAllowUnenforced
+	}
+	intent.missingProtections = append(slices.Clip(intent.missingProtections), missing)
+}
+
+// forAllPorts returns a function for missingProtection.widens that has the same result for all ports.
+func forAllPorts(result bool) func(*portIntent) bool { return func(*portIntent) bool { return result } }
+
+// unenforcedRestriction describes a restriction of clients that the cloud does not enforce, because of cause.
+func (r *resolver) unenforcedRestriction(reason, cause, advice string, affects func(*portIntent) bool) missingProtection {
+	key := r.ranges.key
+	if key == "" {
+		key = "the restriction of clients"
+	}
+	return missingProtection{
+		problem: Problem{Key: key, Message: "cannot be enforced: " + cause, Advice: advice},
+		warning: Notice{Reason: reason, Message: key + " is not enforced: " + cause + "; " + advice},
+		affects: affects, widens: forAllPorts(r.losesListenerRestriction()), unenforced: true,
+	}
+}
+
+// admitPorts decides what happens to each port that lacks a protection:
+//
+//	the port does not serve yet       → it is refused, and removed from r.ports
+//	it serves, and would get wider    → the Service is invalid, so that the port stays as it is
+//	it serves, or cloud.conf consents → it is served and repaired, with a warning
+//
+// If all ports are refused, the Service is invalid too, so that no load balancer is created.
+func (r *resolver) admitPorts() {
+	if len(r.missingProtections) == 0 {
+		return
+	}
+	var refusals problems
+	refused := map[tree.Key]bool{}
+	for _, missing := range r.missingProtections {
+		consented := missing.unenforced && r.config.AllowUnenforcedRanges
+		for _, p := range lists.Pointers(r.ports) {
+			switch {
+			case missing.affects != nil && !missing.affects(p):
+			case !consented && !r.serves(p):
+				refused[p.key] = true
+				refusals = append(refusals, missing.problem)
+			case !consented && (r.becomesExternal() || missing.widens != nil && missing.widens(p)):
+				r.problems = append(r.problems, missing.problem)
+			default:
+				r.notices = append(r.notices, missing.warning)
+			}
+		}
+	}
+	admitted := lists.Filter(r.ports, func(p portIntent) bool { return !refused[p.key] })
+	if len(admitted) == 0 || len(r.problems) > 0 {
+		r.problems = append(r.problems, refusals...)
+	} else if len(refused) > 0 {
+		ports := lists.Filter(lists.Map(r.ports, func(p portIntent) tree.Key { return p.key }), func(key tree.Key) bool { return refused[key] })
+		r.desired.Refusal = &RefusedPortsError{Ports: ports, Err: refusals.join()}
+	}
+	if len(admitted) > 0 {
+		r.ports = admitted
+	}
+	r.desired.AdmittedPorts = lists.Map(admitted, func(p portIntent) tree.Key { return p.key })
+}
+
+// RefusedPortsError means that some ports of a Service are not opened, because a protection is missing.
+type RefusedPortsError struct {
+	Ports []tree.Key
+	// Err has a Problem for each missing protection.
+	Err error
+}
+
+func (e *RefusedPortsError) Error() string {
+	ports := strings.Join(lists.Abridged(lists.Map(e.Ports, tree.Key.String), 5), ", ")
+	return "not opening " + ports + ": " + e.Err.Error()
+}
+
+// serves reports whether clients could already reach the port through a load balancer of this cloud, even if its
+// listener or the whole load balancer has since been deleted.
+func (r *resolver) serves(p *portIntent) bool {
+	if r.servingPorts == nil {
+		r.servingPorts = r.findServingPorts()
+	}
+	return r.servingPorts[p.key.String()]
+}
+
+// findServingPorts returns the ports for which serves is true, written as in "TCP/80".
+func (r *resolver) findServingPorts() map[string]bool {
+	var ports []string
+	if r.internal || r.exemptions.hasFloatingIP || r.wasPublished() {
+		ports = lists.Map(r.ownListeners(), func(l *tree.Listener) string { return l.Key().String() })
+	}
+	switch recorded := r.lastApplied.AdmittedPorts; {
+	case !r.hasIngress:
+	case recorded.HasValue():
+		ports = append(ports, recorded.Value().Items()...)
+	case len(ports) == 0: // the load balancer is lost, and no port was refused at the last reconcile
+		ports = lists.Map(r.ports, func(p portIntent) string { return p.key.String() })
+	}
+	serving := map[string]bool{}
+	for _, port := range ports {
+		serving[port] = true
+	}
+	return serving
+}
+
+// wasPublished reports whether the Service has had an address, even if its status has been cleared since.
+func (r *resolver) wasPublished() bool {
+	recorded := r.lastApplied.Exists() && !r.lastApplied.IsCopyFromOtherService(r.namespacedName())
+	return r.hasIngress || recorded || r.Adopted(r.facts.Balancer, r.facts.Shared)
+}
+
+// RecordingPorts returns a copy of the intent whose Settings method also returns the ports that are served while a
+// protection is missing. Only those are opened again if their listeners are lost. desired is the result of Resolve.
+func (intent Intent) RecordingPorts(desired tree.Desired) Intent {
+	if len(desired.AdmittedPorts) > 0 {
+		intent.applied.AdmittedPorts.Set(stored.ListOf(lists.Map(desired.AdmittedPorts, tree.Key.String)))
+	}
+	return intent
+}
+
+// checkTLSToMembers checks that each port that decrypts or parses requests can encrypt them again, if the Service
+// requests that. A pool that uses the PROXY protocol does not.
+func (r *resolver) checkTLSToMembers() {
+	conflict := lists.Find(lists.Pointers(r.ports), (*portIntent).dropsTLSToMembers)
+	if conflict == nil {
+		return
+	}
+	key, proxyKey := conflict.annotations.text(tlsToMembers, "").key, conflict.requestedBy[proxyProtocol]
+	const advice = "turn one of them off, for the port or for the Service"
+	r.addMissingProtection(missingProtection{
+		problem: Problem{Key: key, Message: "cannot be used together with " + proxyKey + ", which would send requests to the members in plain text", Advice: advice},
+		warning: Notice{Reason: SettingNotSupported, Message: key + " has no effect together with " + proxyKey + ", so the members get requests in plain text; " + advice},
+		affects: (*portIntent).dropsTLSToMembers,
+		widens: func(p *portIntent) bool {
+			switch l := r.actualListener(p.key); {
+			case l != nil && !parsesHTTP(l.Protocol): // it passes TLS through
+				return true
+			case l != nil && l.Pool != nil:
+				return ptr.Deref(l.Pool.Settings.TLSEnabled, false)
+			default:
+				return r.hadProtection(tlsToMembers)
+			}
+		},
+	})
+}
+
+func (p *portIntent) dropsTLSToMembers() bool {
+	return parsesHTTP(p.listenerProtocol) && isProxyProtocol(p.poolProtocol) && p.annotations.text(tlsToMembers, "").value == "true"
+}
+
+// ListenersOfOthers returns the listeners of b that do not belong to the Service.
+func (intent Intent) ListenersOfOthers(b *tree.Balancer) []tree.Listener {
+	return lists.Filter(b.Listeners, func(l tree.Listener) bool { return !intent.ownsListenerOrPool(l.Tags, l.Name, l.Pool) })
+}
+
+// AsNewService returns a copy of the input in which the Service has just been created from its manifest. shared is true
+// if the Service uses the load balancer of another Service, so that its manifest has the load-balancer-id annotation.
+func (in Input) AsNewService(shared bool) Input {
+	in.Service, in.Settings, in.actual = in.Service.DeepCopy(), "", tree.Actual{}
+	in.Service.Status = v1.ServiceStatus{}
+	delete(in.Service.Annotations, LoadBalancerAddress)
+	delete(in.Service.Annotations, LoadBalancerSettings)
+	if !shared {
+		delete(in.Service.Annotations, LoadBalancerID)
+	}
+	return in
+}
