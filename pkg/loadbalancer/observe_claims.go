@@ -30,12 +30,20 @@ type addressConflictState struct {
 
 // observeAssignedResources reads the project's cloud resources, and returns an observation with those that the Service
 // is allowed to use. The observation has no desired state yet.
+//
+// If another implementation wrote the Service's status, the observation has a copy of the Service without it, so that
+// the Service is treated as new.
 func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeState) (*observation, error) {
 	in, err := c.readAssignmentInput(ctx, kube)
 	if err != nil {
 		return nil, err
 	}
 	assigned := assign.Of(in, kube.Service, kube.cleaningUp)
+	if kube.Settings == "" && assign.HasForeignStatus(kube.Service, assigned) {
+		kube.Service = kube.Service.DeepCopy()
+		kube.Service.Status.LoadBalancer = v1.LoadBalancerStatus{}
+		assigned = assign.Of(in, kube.Service, kube.cleaningUp)
+	}
 	kube.Input = kube.Using(assigned.Actual)
 	return &observation{kube: kube, assigned: assigned, actual: assigned.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}, nil
 }

@@ -34,7 +34,7 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 	}
 	switch s := s.(type) {
 	case plan.CreateLoadBalancer:
-		return c.handleCreateFailure(log, r, s, err)
+		return c.handleCreateFailure(log, r, observed, s, err)
 	case plan.StoreCertificate:
 		if !errors.Is(err, cloud.ErrAmbiguous) {
 			return nextIteration() // the next plan omits this certificate
@@ -66,13 +66,13 @@ func (c *Controller) handleStepFailure(ctx context.Context, r *reconcile, observ
 // handleCreateFailure chooses the backoff after a failed request to create a load balancer. Creates have their own
 // backoffs, because each retry could leak resources such as a VIP port. If the request got no response, the reconcile
 // first waits to see whether the load balancer appears.
-func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, s plan.CreateLoadBalancer, err error) iterationResult {
+func (c *Controller) handleCreateFailure(log klog.Logger, r *reconcile, observed *observation, s plan.CreateLoadBalancer, err error) iterationResult {
 	key := retry.Key(s)
 	failures, _ := r.state.retries.Failures(key)
 	unanswered := errors.Is(err, cloud.ErrAmbiguous)
 	unansweredRetry := unanswered && failures+r.attempts.replans[key] > 0
 	mayLeakPort := errors.Is(err, apply.ErrAfterRefusal) || errors.Is(err, cloudapi.ErrAddressTaken)
-	isDown := assign.Served(r.state.service)
+	isDown := assign.Served(observed.kube.Service)
 	schedule := retry.ScheduleOf(err)
 	switch lacking := schedule == retry.Lacking; {
 	case mayLeakPort:

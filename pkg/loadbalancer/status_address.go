@@ -19,7 +19,7 @@ import (
 // addresses that still belong to the Service, because the status is the only record of them.
 func (observed *observation) statusToPublish(service *v1.Service, failure error) (*v1.LoadBalancerStatus, string) {
 	address := observed.intent.Address(observed.desired, observed.actual)
-	if failure == nil || observed.canPublishDespiteFailure(service, address) {
+	if failure == nil || observed.canPublishDespiteFailure(address) {
 		return observed.intent.Status(observed.desired, observed.actual), address
 	}
 	if observed.statusIsMisleading(service) {
@@ -31,7 +31,8 @@ func (observed *observation) statusToPublish(service *v1.Service, failure error)
 }
 
 // canPublishDespiteFailure reports whether the address can be written to the Service's status after a failed reconcile.
-func (observed *observation) canPublishDespiteFailure(service *v1.Service, address string) bool {
+func (observed *observation) canPublishDespiteFailure(address string) bool {
+	service := observed.kube.Service
 	if address == "" || observed.assigned.Role != assign.Member || !plan.Serves(observed.desired, observed.actual) {
 		return false
 	}

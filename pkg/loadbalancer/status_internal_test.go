@@ -22,7 +22,7 @@ func TestCanPublishDespiteFailure(t *testing.T) {
 			setIngress(f.guest)
 			f.guest.invalidErr, f.guest.reliableValues.Ranges = errTest, false
 		}, false},
-	}.run(t, func(f *sharedFixture) bool { return f.guest.canPublishDespiteFailure(f.guest.kube.Service, testVIP) })
+	}.run(t, func(f *sharedFixture) bool { return f.guest.canPublishDespiteFailure(testVIP) })
 }
 
 func TestStatusToPublish_AddressesAfterFailure(t *testing.T) {

@@ -14,6 +14,8 @@
 //	claims.go      which Service gets an address that several Services claim
 //	addresses.go   the addresses of one Service, for which package address then selects actions
 //	orphans.go     resources whose Service no longer exists
+//
+// foreign_status.go recognizes an address that another implementation has published.
 package assign
 
 import (
@@ -153,7 +155,8 @@ func Wants(service *v1.Service) bool {
 }
 
 // Served reports whether a Service has ever had a load balancer address, judging by its status and its
-// load-balancer-address annotation. The result is also true if the annotation was only copied from another Service.
+// load-balancer-address annotation. The result is also true if the annotation was only copied from another Service,
+// or if the status is from another implementation, so remove such a status first (see HasForeignStatus).
 func Served(service *v1.Service) bool {
 	return len(service.Status.LoadBalancer.Ingress) > 0 || service.Annotations[spec.LoadBalancerAddress] != ""
 }

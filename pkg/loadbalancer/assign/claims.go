@@ -202,7 +202,7 @@ func (l *lookup) isOnIPv6OnlyBalancer(c *claimant) bool {
 // hasInvalidCondition reports whether the Service's LoadBalancerReady condition has the reason Invalid. Unlike
 // spec.Claim.Valid, the condition also detects settings that are well-formed, but that the cloud does not support.
 func (c *claimant) hasInvalidCondition() bool {
-	ready := meta.FindStatusCondition(c.service.Status.Conditions, "LoadBalancerReady")
+	ready := meta.FindStatusCondition(c.service.Status.Conditions, conditionReady)
 	return ready != nil && ready.Reason == "Invalid"
 }
 
