@@ -39,6 +39,8 @@ type serviceForecast struct {
 	Steps    []string `json:"steps"`
 	Notices  []string `json:"notices,omitempty"`
 	Error    string   `json:"error,omitempty"`
+	// ErrorIfRecreated is the error that the Service would get if it were deleted and created again.
+	ErrorIfRecreated string `json:"errorIfRecreated,omitempty"`
 }
 
 func (f *forecast) fill(name string, predicted *plan.Changes) {
@@ -57,6 +59,9 @@ func (f *forecast) fill(name string, predicted *plan.Changes) {
 		}
 		if p.Err != nil {
 			one.Error = p.Err.Error()
+		}
+		if p.RecreationErr != nil {
+			one.ErrorIfRecreated = p.RecreationErr.Error()
 		}
 		f.Services = append(f.Services, one)
 	}

@@ -93,3 +93,17 @@ func TestMigrate_ManualSettingsStay(t *testing.T) {
 		t.Errorf("got\n%s", out)
 	}
 }
+
+func TestMigrate_ListsServiceThatCouldNotBeRecreated(t *testing.T) {
+	w := newLiving(t)
+	w.ConfigureRouter(w.Stack)
+	w.Serve()
+	w.DeployOld(w.ConfText(), "--cluster-cidr=10.244.0.0/16")
+	kubetest.Update(t, w.Kube.CoreV1().Services("shop"), "web", func(s *v1.Service) {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, "loadbalancer.openstack.org/internal", "true")
+	})
+	_, out := w.migrate()
+	if !strings.HasPrefix(out, "Nothing that works would stop.") || !strings.Contains(out, "created again after the move:\n  - Service shop/web: loadbalancer.openstack.org/internal") {
+		t.Errorf("got\n%s", out)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/fatih/color"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"underlay/internal/cloud"
 	"underlay/internal/lists"
@@ -128,4 +129,19 @@ func (m *movePlan) showStops(out io.Writer, p *report.Page) {
 	if len(m.Stops)+len(m.Unchecked) == 0 {
 		list("Nothing that works would stop.", color.FgGreen, nil)
 	}
+	if refused := m.refusedIfRecreated(); len(refused) > 0 {
+		list("These Services keep working, but could not be created again after the move:", color.FgYellow, refused)
+	}
+}
+
+// refusedIfRecreated returns a sentence for each Service that Underlay would refuse if it were new.
+func (m *movePlan) refusedIfRecreated() (sentences []string) {
+	for _, part := range m.Parts {
+		for _, s := range ptr.Deref(part.Cloud, forecast{}).Services {
+			if s.ErrorIfRecreated != "" {
+				sentences = append(sentences, "Service "+s.Service+": "+s.ErrorIfRecreated)
+			}
+		}
+	}
+	return sentences
 }

@@ -162,3 +162,16 @@ func TestPlan_AnnotationsStayText(t *testing.T) {
 		}
 	})
 }
+
+func TestPlan_ListsServiceThatCouldNotBeRecreated(t *testing.T) {
+	w := tooltest.NewLiving(t)
+	w.ConfigureRouter(w.Stack)
+	w.Serve()
+	w.Edit(func(s *v1.Service) { s.Annotations["loadbalancer.openstack.org/internal"] = "true" })
+	if code, out := runPlan(w); code == 1 || !strings.Contains(out, "Could not be created again: loadbalancer.openstack.org/internal") {
+		t.Errorf("got exit code %d and\n%s", code, out)
+	}
+	if _, out := runPlan(w, func(o *Options) { o.JSON = true }); !strings.Contains(out, `"errorIfRecreated": "loadbalancer.openstack.org/internal`) {
+		t.Errorf("got\n%s", out)
+	}
+}

@@ -6,8 +6,10 @@ import (
 
 	"github.com/fatih/color"
 
+	"underlay/internal/lists"
 	"underlay/internal/step"
 	"underlay/internal/tool/report"
+	"underlay/pkg/loadbalancer"
 )
 
 func (f *Changes) show(out io.Writer, p *report.Page) {
@@ -35,13 +37,16 @@ func (f *Changes) show(out io.Writer, p *report.Page) {
 		report.Line(out, "%s", p.Paint("Load balancers were skipped: "+f.ServicesOff+".", color.Faint))
 	}
 	for _, s := range f.Services {
-		if len(s.Steps) == 0 && s.Err == nil && len(s.Notices) == 0 {
+		if len(s.Steps) == 0 && s.Err == nil && s.RecreationErr == nil && len(s.Notices) == 0 {
 			continue
 		}
 		report.Line(out, "%s", p.Paint("Service "+s.Service.String(), color.Bold))
 		list(s.Steps)
 		for _, notice := range s.Notices {
 			p.Hang(out, "     ", "Note: "+notice, color.FgYellow)
+		}
+		if s.RecreationErr != nil {
+			p.Hang(out, "     ", "Could not be created again: "+s.RecreationErr.Error(), color.FgYellow)
 		}
 		if s.Err != nil {
 			p.Hang(out, "     ", "Error: "+s.Err.Error(), color.FgRed)
@@ -61,6 +66,9 @@ func (f *Changes) summary() string {
 	if n := f.errorCount(); n > 0 {
 		text += fmt.Sprintf(" %s cannot be configured as specified.", step.Count(n, "Service"))
 	}
+	if n := len(lists.Filter(f.Services, func(s loadbalancer.Preview) bool { return s.RecreationErr != nil })); n > 0 {
+		text += fmt.Sprintf(" %s would be refused if deleted and created again.", step.Count(n, "Service"))
+	}
 	if n := len(f.Unrouted); n > 0 {
 		text += fmt.Sprintf(" %s cannot be routed.", step.Count(n, "pod CIDR"))
 	}
@@ -74,6 +82,8 @@ func (f *Changes) writeJSON(out io.Writer) error {
 		Steps   []string `json:"steps"`
 		Notices []string `json:"notices,omitempty"`
 		Error   string   `json:"error,omitempty"`
+		// ErrorIfRecreated is the error that the Service would get if it were deleted and created again.
+		ErrorIfRecreated string `json:"errorIfRecreated,omitempty"`
 	}
 	texts := func(steps []step.Step) []string {
 		all := []string{}
@@ -91,6 +101,9 @@ func (f *Changes) writeJSON(out io.Writer) error {
 		entry := service{Service: s.Service.String(), Steps: texts(s.Steps), Notices: s.Notices}
 		if s.Err != nil {
 			entry.Error = s.Err.Error()
+		}
+		if s.RecreationErr != nil {
+			entry.ErrorIfRecreated = s.RecreationErr.Error()
 		}
 		services = append(services, entry)
 	}
