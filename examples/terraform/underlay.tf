@@ -5,7 +5,7 @@ data "openstack_identity_auth_scope_v3" "you" {
 resource "openstack_identity_application_credential_v3" "underlay" {
   count = var.credential_id == null ? 1 : 0
   name  = "${var.name}-${openstack_networking_router_v2.cluster.id}"
-  roles = var.roles
+  roles = local.roles
   lifecycle {
     # Keystone adds the roles that these imply. A new name would replace the credential that the cluster uses.
     ignore_changes = [roles, name]
@@ -13,6 +13,9 @@ resource "openstack_identity_application_credential_v3" "underlay" {
 }
 
 locals {
+  # Keystone gives a credential without roles all of yours, so the list must not be empty.
+  roles = coalescelist(var.roles, [for role in data.openstack_identity_auth_scope_v3.you.roles : role.role_name if lower(role.role_name) != "admin"], ["member"])
+
   created   = openstack_identity_application_credential_v3.underlay
   keystone  = one([for service in data.openstack_identity_auth_scope_v3.you.service_catalog : service if service.type == "identity"])
   auth_urls = [for endpoint in local.keystone.endpoints : endpoint.url if endpoint.interface == "public"]

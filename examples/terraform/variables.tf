@@ -68,7 +68,7 @@ variable "credential_secret" {
 }
 
 variable "roles" {
-  description = "Roles of a credential that is created; a later change has no effect. The default is all of yours; administrators should name fewer."
+  description = "Roles of a credential that is created; a later change has no effect. The default is all of yours except admin."
   type        = list(string)
   default     = null
 }
