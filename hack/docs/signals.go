@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	csi "underlay/cmd/cinder-csi-plugin/app"
 	"underlay/internal/confwatch"
 	"underlay/internal/telemetry"
 	"underlay/pkg/instances"
@@ -26,7 +27,7 @@ Use ` + "`kubectl describe`" + ` to see these events. Identical messages are rec
 
 func eventsPage(b *bytes.Buffer) {
 	b.WriteString(eventsHead)
-	events := slices.Concat(routes.Events, instances.Events, signals.Events, controller.Events(), confwatch.Events)
+	events := slices.Concat(routes.Events, instances.Events, signals.Events, controller.Events(), confwatch.Events, []telemetry.Event{csi.NodeSettingsMissing})
 	slices.SortFunc(events, func(x, y telemetry.Event) int { return strings.Compare(x.Reason, y.Reason) })
 	for _, e := range events {
 		fmt.Fprintf(b, "\n## %s\n\n%s, on the %s.\n\n%s\n", e.Reason, e.Type, e.Object, e.Meaning)

@@ -60,6 +60,14 @@ spec:
             - --provide-node-service=false
             - --http-endpoint=:9808
             - --v=2
+          # The controller warns if its cloud.conf has settings that the nodes lack.
+          env:
+            - name: NODE_CLOUD_CONF
+              valueFrom:
+                configMapKeyRef:
+                  name: cinder-csi-node
+                  key: cloud.conf
+                  optional: true
           envFrom:
             - configMapRef:
                 name: cinder-csi

@@ -81,5 +81,8 @@ func run(ctx context.Context, f *flags) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watching.Go(func() { watchEdits(f, start, api).Run(ctx) })
+	if f.controller {
+		watching.Go(func() { warnAboutNodeSettings(ctx, start.Config, api) })
+	}
 	return volumes.Serve(ctx, o)
 }

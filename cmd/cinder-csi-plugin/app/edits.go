@@ -25,9 +25,8 @@ func watchEdits(f *flags, start config.Reading, api *cluster.Client) confwatch.W
 		return confwatch.Edit(config.Reading{Config: cfg, Problems: problems}.EditSince(start, config.CSI))
 	}
 	if api != nil {
-		driver := cluster.Object{APIVersion: "storage.k8s.io/v1", Kind: "CSIDriver", Name: block.DriverName}
 		w.Record = func(ctx context.Context, e telemetry.Event, message string) error {
-			return api.Event(ctx, driver, block.DriverName, e.Type, e.Reason, message)
+			return api.Event(ctx, driverObject, block.DriverName, e.Type, e.Reason, message)
 		}
 	}
 	return w
