@@ -110,12 +110,12 @@ csi:
     # Additional arguments for the controller and the node plugin, as a list or a templated string with one list item
     # per line.
     extraArgs:
-    # Additional environment variables.
+    # Additional environment variables. Nodes get OS_* variables and those from Secrets only with sharedCloudConfig.
     extraEnv: []
     # Requests and limits. Default: 20m CPU and 64Mi to 256Mi for the controller, 10m and 32Mi on nodes without a
     # limit: the check of a large filesystem runs there.
     resources: {}
-    # Additional volumes for all pods.
+    # Additional volumes. Nodes get Secret, projected and CSI volumes only with sharedCloudConfig.
     volumes:
       - name: cacert
         hostPath:
@@ -197,8 +197,9 @@ csi:
     nodePlugin:
       # The kubelet's root directory.
       kubeletDir: /var/lib/kubelet
-      # The sections [BlockStorage] and [Metadata] of a cloud.conf, as text. Default: those of the controller's
-      # cloud.conf. helm template and Argo CD cannot read an existing Secret; nodes then mount it.
+      # The sections [BlockStorage] and [Metadata] of a cloud.conf, as text. Nodes get only the settings that they use.
+      # Default: those of the controller's cloud.conf, if the chart can read it. helm template and Argo CD cannot read
+      # an existing Secret.
       cloudConfig: ""
       # If cloudConfig is empty, mount the controller's complete cloud.conf, including credentials.
       sharedCloudConfig: false
@@ -229,7 +230,7 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-provisioner
-      # The image tag. Defaults to v6.4.1. Set it if the repository is a mirror.
+      # The image tag. Defaults to v6.4.1. Required if the repository is a mirror.
       tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
@@ -247,7 +248,7 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-attacher
-      # The image tag. Defaults to v4.13.1. Set it if the repository is a mirror.
+      # The image tag. Defaults to v4.13.1. Required if the repository is a mirror.
       tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
@@ -263,7 +264,7 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-resizer
-      # The image tag. Defaults to v2.3.1. Set it if the repository is a mirror.
+      # The image tag. Defaults to v2.3.1. Required if the repository is a mirror.
       tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent
@@ -281,7 +282,7 @@ csi:
     image:
       # The image repository.
       repository: registry.k8s.io/sig-storage/csi-snapshotter
-      # The image tag. Defaults to v8.7.1. Set it if the repository is a mirror.
+      # The image tag. Defaults to v8.7.1. Required if the repository is a mirror.
       tag:
       # Always, IfNotPresent or Never.
       pullPolicy: IfNotPresent

@@ -86,24 +86,100 @@ itself, or a file that it names and that the installed controller reads as root.
   {{- with .Values.csi.plugin.nodePlugin }}{{ if and (eq (toString .sharedCloudConfig) "true") (not .cloudConfig) }}true{{ end }}{{ end -}}
 {{- end -}}
 
-{{/* The sections of a cloud.conf that are for nodes. None of them has credentials. */}}
-{{- define "openstack-cinder-csi.nodeSections" -}}
-  {{- $wanted := false -}}
-  {{- range splitList "\n" . -}}
-    {{- if regexMatch "^\\s*\\[" . }}{{ $wanted = regexMatch "(?i)^\\s*\\[\\s*(BlockStorage|Metadata)\\s*\\]" . }}{{ end -}}
-    {{- if $wanted }}{{ printf "%s\n" . }}{{ end -}}
+{{/*
+The settings of a cloud.conf that the node plugin reads. The result goes into a ConfigMap, so everything else is left
+out: a comment or a key in the wrong section can hold a credential.
+*/}}
+{{- define "openstack-cinder-csi.nodeSettings" -}}
+  {{- $keys := dict "BlockStorage" "node-volume-attach-limit|rescan-on-resize" "Metadata" "search-order|request-timeout" -}}
+  {{- $lines := regexReplaceAll "\\x{FEFF}|\\\\\r?\n" (toString .) "" | splitList "\n" -}}
+  {{- range $section, $names := $keys -}}
+    {{- $inSection := false -}}
+    {{- $settings := list -}}
+    {{- range $lines -}}
+      {{- $line := regexReplaceAll "[#;].*" . "" | trim -}}
+      {{- if hasPrefix "[" $line -}}
+        {{- $inSection = regexMatch (printf "(?i)^\\[\\s*%s\\s*\\]" $section) $line -}}
+      {{- else if and $inSection (regexMatch (printf "(?i)^(%s)\\s*(=|$)" $names) $line) -}}
+        {{- $settings = append $settings $line -}}
+      {{- end -}}
+    {{- end -}}
+    {{- with $settings }}{{ printf "[%s]\n%s\n" $section (join "\n" .) }}{{ end -}}
   {{- end -}}
 {{- end -}}
 
 {{/*
-The configuration of the nodes, where one is known. Without it they mount the controller's Secret, so that
-a limit of volumes in there still counts.
+The cloud.conf of the nodes, or nothing if they share the controller's. It has no settings if the values have none and
+the Secret cannot be read. The controller then reports those that the nodes lack.
 */}}
 {{- define "openstack-cinder-csi.nodeConfig" -}}
-  {{- $text := (include "openstack-cinder-csi.cloudConfig" . | fromJson).text -}}
-  {{- if .Values.csi.plugin.nodePlugin.cloudConfig -}}
-    {{- .Values.csi.plugin.nodePlugin.cloudConfig -}}
-  {{- else if and (not (include "openstack-cinder-csi.nodesShare" .)) (or $text (ne (toString .Values.secret.enabled) "true")) -}}
-    {{- printf "# For the node service: no credentials.\n%s" (include "openstack-cinder-csi.nodeSections" $text) | trim -}}
+  {{- if not (include "openstack-cinder-csi.nodesShare" .) -}}
+    {{- $text := .Values.csi.plugin.nodePlugin.cloudConfig -}}
+    {{- /* The nodes of a hosted cluster belong to another release, which cannot read this one's Secret. */ -}}
+    {{- if not (or $text .Values.hosted.cluster) }}{{ $text = (include "openstack-cinder-csi.cloudConfig" . | fromJson).text }}{{ end -}}
+    {{- printf "# For the node service: no credentials.\n%s" (include "openstack-cinder-csi.nodeSettings" $text) -}}
+  {{- end -}}
+{{- end -}}
+
+{{/* Notes which configuration the nodes get, and which keys of nodePlugin.cloudConfig they do not get. */}}
+{{- define "openstack-cinder-csi.noteNodeConfig" -}}
+  {{- $own := .Values.csi.plugin.nodePlugin.cloudConfig -}}
+  {{- $note := "" -}}
+  {{- if $own -}}
+    {{- $copied := include "openstack-cinder-csi.nodeSettings" $own -}}
+    {{- $omitted := list -}}
+    {{- range regexFindAll "(?m)^[ \t]*[\\w-]+[ \t]*=" (toString $own) -1 -}}
+      {{- if not (contains (print "\n" (trim .)) $copied) }}{{ $omitted = append $omitted (trimSuffix "=" . | trim) }}{{ end -}}
+    {{- end -}}
+    {{- with $omitted }}{{ $note = printf "Nodes do not use these keys of csi.plugin.nodePlugin.cloudConfig, so they are left out: %s." (uniq . | join ", ") }}{{ end -}}
+  {{- else if include "openstack-cinder-csi.nodesShare" . -}}
+    {{- $note = "Nodes read the controller's cloud.conf. They need no credentials: write its sections [BlockStorage] and [Metadata] into csi.plugin.nodePlugin.cloudConfig." -}}
+  {{- else if or .Values.hosted.cluster (not (include "openstack-cinder-csi.cloudConfig" . | fromJson).text) -}}
+    {{- $note = "The chart cannot read cloud.conf, so nodes use the default settings. If it sets node-volume-attach-limit, rescan-on-resize, search-order or request-timeout, write its sections [BlockStorage] and [Metadata] into csi.plugin.nodePlugin.cloudConfig." -}}
+    {{- if .Values.hosted.cluster }}{{ $note = print $note " Set that value in both releases." }}{{ end -}}
+  {{- end -}}
+  {{- with $note }}{{ include "openstack-cinder-csi.note" (list $ .) }}{{ end -}}
+  {{- if include "openstack-cinder-csi.nodesKeepInjector" . -}}
+    {{- include "openstack-cinder-csi.note" (list . "The node pods keep their annotations and their token, so an injector may still give them credentials. They need none: move its annotations to csi.plugin.controllerPlugin.podAnnotations.") -}}
+  {{- end -}}
+{{- end -}}
+
+{{/*
+"true" if an injector may bring cloud.conf to the installed node pods, although they no longer read it. The injector logs
+in with the pod's token, and the pods would not start without one.
+*/}}
+{{- define "openstack-cinder-csi.nodesKeepInjector" -}}
+  {{- $hasToken := and .Installed.nodes (dig "spec" "template" "spec" "automountServiceAccountToken" true .Installed.nodes) -}}
+  {{- $annotated := or .Values.csi.plugin.nodePlugin.podAnnotations .Values.commonAnnotations -}}
+  {{- $ownFile := or (ne (toString .Values.secret.enabled) "true") .Values.secret.path -}}
+  {{- if and $hasToken $annotated $ownFile (not (include "openstack-cinder-csi.nodesShare" .)) }}true{{ end -}}
+{{- end -}}
+
+{{/*
+The volumes, mounts and environment variables of the values that the node plugin gets, as JSON. Unless it shares the
+controller's cloud.conf, it gets nothing that can hold a credential. The exception is a volume or a variable that its
+extra arguments refer to, because it would not start without that.
+*/}}
+{{- define "openstack-cinder-csi.nodeExtras" -}}
+  {{- $all := set (include "openstack-cinder-csi.files" (list . dict) | fromJson) "env" .Values.csi.plugin.extraEnv -}}
+  {{- if include "openstack-cinder-csi.nodesShare" . -}}
+    {{- toJson $all -}}
+  {{- else -}}
+    {{- $args := include "openstack-cinder-csi.args" (list . "nodePlugin" list) -}}
+    {{- $needed := list -}}
+    {{- range $all.mounts }}{{ if contains (trimSuffix "/" (toString .mountPath)) $args }}{{ $needed = append $needed .name }}{{ end }}{{ end -}}
+    {{- $volumes := list -}}
+    {{- range $all.volumes -}}
+      {{- $confidential := and (or .secret .projected .csi) (not (has .name $needed)) -}}
+      {{- if not (or $confidential (has .name (list "cloud-config" "cacert"))) }}{{ $volumes = append $volumes . }}{{ end -}}
+    {{- end -}}
+    {{- $mounts := list -}}
+    {{- range $all.mounts }}{{ if include "openstack-cinder-csi.named" (list $volumes (toString .name)) | fromJson }}{{ $mounts = append $mounts . }}{{ end }}{{ end -}}
+    {{- $env := list -}}
+    {{- range $all.env -}}
+      {{- $confidential := or (hasPrefix "OS_" (toString .name)) (dig "valueFrom" "secretKeyRef" "" .) -}}
+      {{- if or (not $confidential) (contains (printf "$(%v)" .name) $args) }}{{ $env = append $env . }}{{ end -}}
+    {{- end -}}
+    {{- toJson (dict "volumes" $volumes "mounts" $mounts "env" $env) -}}
   {{- end -}}
 {{- end -}}

@@ -14,7 +14,7 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- with .Installed.workload -}}
       {{- $_ = set $.Installed "nodes" (lookup "apps/v1" "DaemonSet" $.Release.Namespace (printf "%s-nodeplugin" (trimSuffix "-controllerplugin" .metadata.name))) -}}
     {{- end -}}
-    {{- include "openstack-cinder-csi.unsetFormerTags" . -}}
+    {{- include "openstack-cinder-csi.dropUnsafeKeptValues" . -}}
     {{- include "openstack-cinder-csi.inherit" (list . $reused) -}}
     {{- include "openstack-cinder-csi.noteUnknown" . -}}
 
@@ -28,9 +28,12 @@ Completes the values in place and looks at the cluster, once. Every template beg
     {{- $create := and $used (eq (toString .Values.secret.create) "true") -}}
     {{- include "openstack-cinder-csi.planSecret" (list . $name (ternary .Values.secret.data dict $create) $create) -}}
     {{- if $create }}{{ $_ = set .Installed.secret "render" true }}{{ end -}}
-    {{- if .Installed.other }}{{ include "openstack-cinder-csi.checkSidecars" . }}{{ end -}}
+    {{- include "openstack-cinder-csi.noteNodeConfig" . -}}
     {{- include "openstack-cinder-csi.checkSnapshotController" . -}}
-    {{- $_ = set .Installed "sidecars" (include "openstack-cinder-csi.sidecars" . | fromJsonArray) -}}
+    {{- if ne .Values.hosted.cluster "workload" -}}
+      {{- $_ = set .Installed "sidecars" (include "openstack-cinder-csi.sidecars" . | fromJsonArray) -}}
+      {{- include "openstack-cinder-csi.checkSidecars" . -}}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 

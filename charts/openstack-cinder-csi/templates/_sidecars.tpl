@@ -61,43 +61,12 @@ supported: the values of an old release may still have them.
   {{- if include "openstack-cinder-csi.tooOld" . -}}
     {{- $image = (index ((first .).Files.Get "files/values.yaml" | fromYaml).csi $name).image -}}
   {{- end -}}
-  {{- $tag := $image.tag -}}
-  {{- if not $tag }}{{ $tag = include "openstack-cinder-csi.defaultTag" (list (first .) $name $image.repository) }}{{ end -}}
-  {{- printf "%s:%v" $image.repository $tag -}}
+  {{- printf "%s:%v" $image.repository ($image.tag | default (include "openstack-cinder-csi.currentTag" $name)) -}}
 {{- end -}}
 
-{{/*
-The tag of a sidecar whose values have none, from the root, its name and its repository. Values that were written for
-charts up to 0.7.0 can name a mirror that has only the versions of those charts, so a mirror keeps these versions.
-*/}}
-{{- define "openstack-cinder-csi.defaultTag" -}}
-  {{- $name := index . 1 -}}
-  {{- $current := get (dict "provisioner" "v6.4.1" "attacher" "v4.13.1" "resizer" "v2.3.1" "snapshotter" "v8.7.1") $name -}}
-  {{- $mirrored := get (include "openstack-cinder-csi.formerTags" . | fromJson) $name -}}
-  {{- if include "openstack-cinder-csi.public" (last .) -}}
-    {{- $current -}}
-  {{- else -}}
-    {{- include "openstack-cinder-csi.note" (list (first .) (printf "csi-%s stays at %s, which lacks security fixes, because its repository is a mirror. Copy %s to the mirror, and set csi.%s.image.tag to it." $name $mirrored $current $name)) -}}
-    {{- $mirrored -}}
-  {{- end -}}
-{{- end -}}
-
-{{/* The tags in the values.yaml of charts up to 0.7.0, as JSON. */}}
-{{- define "openstack-cinder-csi.formerTags" -}}
-  {{- dict "provisioner" "v6.3.0" "attacher" "v4.13.0" "resizer" "v2.3.0" "snapshotter" "v8.7.0" | toJson -}}
-{{- end -}}
-
-{{/*
-Unsets the former default tag of a sidecar whose mirrored tag is in the annotation underlay/kept-values. The former
-default comes with --reuse-values or a copy of the old values.yaml, and must not replace the tag that the mirror has.
-*/}}
-{{- define "openstack-cinder-csi.unsetFormerTags" -}}
-  {{- $kept := dig "metadata" "annotations" "underlay/kept-values" "" .Installed.workload | default "{}" | fromJson -}}
-  {{- range $name, $former := include "openstack-cinder-csi.formerTags" . | fromJson -}}
-    {{- $image := (index $.Values.csi $name).image -}}
-    {{- $isKept := and (eq (toString $.Values.keepInstalled) "true") (dig "csi" $name "image" "tag" "" $kept) -}}
-    {{- if and $isKept (eq (toString $image.tag) $former) }}{{ $_ := set $image "tag" nil }}{{ end -}}
-  {{- end -}}
+{{/* The version of a sidecar that this chart is released with, from its name. */}}
+{{- define "openstack-cinder-csi.currentTag" -}}
+  {{- get (dict "provisioner" "v6.4.1" "attacher" "v4.13.1" "resizer" "v2.3.1" "snapshotter" "v8.7.1") . -}}
 {{- end -}}
 
 {{- define "openstack-cinder-csi.tooOld" -}}
@@ -112,12 +81,29 @@ default comes with --reuse-values or a copy of the old values.yaml, and must not
   {{- if regexMatch "^(registry\\.k8s\\.io|k8s\\.gcr\\.io|quay\\.io/k8scsi)/" . }}true{{ end -}}
 {{- end -}}
 
-{{/* Stops where a sidecar from a mirror would be replaced by a public one, which the nodes may not reach. */}}
+{{/*
+Stops if a sidecar from a mirror has no tag, because the chart cannot know which versions the mirror has. It also stops
+where a public image, which the nodes may not reach, would replace an installed one that is too old. Any other tag is the
+user's choice, and gets a note if it is outdated: --reuse-values brings the default tags of an earlier chart.
+*/}}
 {{- define "openstack-cinder-csi.checkSidecars" -}}
-  {{- range $name := list "provisioner" "attacher" "resizer" "snapshotter" -}}
-    {{- $image := (index $.Values.csi $name).image -}}
-    {{- if and (include "openstack-cinder-csi.tooOld" (list $ $name)) (not (include "openstack-cinder-csi.public" $image.repository)) -}}
-      {{- fail (printf "\n\n%s:%s is too old to work. Copy %s to your mirror, and set csi.%s.image.tag.\n" $image.repository $image.tag (include "openstack-cinder-csi.sidecarImage" (list $ $name)) $name) -}}
+  {{- $defaults := (.Files.Get "files/values.yaml" | fromYaml).csi -}}
+  {{- $problems := list -}}
+  {{- range .Installed.sidecars -}}
+    {{- $image := (index $.Values.csi .name).image -}}
+    {{- $current := include "openstack-cinder-csi.currentTag" .name -}}
+    {{- $isMirror := not (include "openstack-cinder-csi.public" $image.repository) -}}
+    {{- $tooOld := include "openstack-cinder-csi.tooOld" (list $ .name) -}}
+    {{- $version := regexFind "^v?[0-9]+\\.[0-9]+\\.[0-9]+" (toString $image.tag) -}}
+    {{- $setTag := printf "set csi.%s.image.tag=%s." .name $current -}}
+    {{- $copy := printf "Copy %s:%s to %s:%[2]s, and %[4]s" (index $defaults .name).image.repository $current $image.repository $setTag -}}
+    {{- if and $isMirror (not $image.tag) -}}
+      {{- $problems = append $problems (printf "csi-%s comes from a mirror, and has no tag. %s" .name $copy) -}}
+    {{- else if and $isMirror $tooOld $.Installed.other -}}
+      {{- $problems = append $problems (printf "%s:%s is too old to work. %s" $image.repository $image.tag $copy) -}}
+    {{- else if and $version (not $tooOld) (semverCompare (print "<" $current) $version) -}}
+      {{- include "openstack-cinder-csi.note" (list $ (printf "csi-%s %s is outdated, and may lack security fixes. %s" .name $version (ternary $copy (print "To update it, " $setTag) $isMirror))) -}}
     {{- end -}}
   {{- end -}}
+  {{- with $problems }}{{ fail (printf "\n\n%s\n" (join "\n" .)) }}{{ end -}}
 {{- end -}}

@@ -20,7 +20,7 @@
       {{- $env = append $env . -}}
     {{- else if and (eq .name "CLUSTER_NAME") .value -}}
       {{- $_ = set $values "clusterID" .value -}}
-    {{- else if not (has .name (list "CLOUD_CONFIG" "CSI_ENDPOINT" "NODE_ID")) -}}
+    {{- else if not (has .name (list "CLOUD_CONFIG" "CSI_ENDPOINT" "NODE_ID" "NODE_CLOUD_CONF")) -}}
       {{- $env = append $env . -}}
     {{- end -}}
   {{- end -}}
@@ -41,11 +41,22 @@
     {{- with include "openstack-cinder-csi.named" (list .spec.template.spec.volumes "kubelet-dir") | fromJson | dig "hostPath" "path" "" -}}
       {{- $_ = set $nodes "kubeletDir" . -}}
     {{- end -}}
-    {{- /* The nodes of the other chart read the controller's file, and this chart can copy their part only from a Secret. */ -}}
-    {{- $_ = set $nodes "sharedCloudConfig" (and $.Installed.other (or (not $source.secret.enabled) (hasKey $source.secret "path"))) -}}
     {{- $_ = set $plugin "nodePlugin" $nodes -}}
   {{- end -}}
   {{- toJson $values -}}
+{{- end -}}
+
+{{/*
+Removes two kinds of values that charts up to 0.8.0 recorded in underlay/kept-values, and that only the user may set: the
+tags of mirrored sidecars, and sharedCloudConfig.
+*/}}
+{{- define "openstack-cinder-csi.dropUnsafeKeptValues" -}}
+  {{- with dig "metadata" "annotations" "underlay/kept-values" "" .Installed.workload -}}
+    {{- $kept := fromJson . -}}
+    {{- $_ := unset (dig "csi" "plugin" "nodePlugin" dict $kept) "sharedCloudConfig" -}}
+    {{- range list "provisioner" "attacher" "resizer" "snapshotter" }}{{ $_ = unset (dig "csi" . "image" dict $kept) "tag" }}{{ end -}}
+    {{- $_ = set $.Installed.workload.metadata.annotations "underlay/kept-values" (toJson $kept) -}}
+  {{- end -}}
 {{- end -}}
 
 {{/* Where the installed controller has its cloud.conf, and its other volumes. */}}
@@ -136,7 +147,7 @@
   {{- toJson $values -}}
 {{- end -}}
 
-{{/* The installed sidecars. A mirror has the versions that run, and perhaps not those of this chart. */}}
+{{/* The installed sidecars. A mirror is kept because the nodes may reach no other registry, but its outdated tag is not. */}}
 {{- define "openstack-cinder-csi.installedSidecars" -}}
   {{- $root := first . -}}
   {{- $sidecars := dict -}}
@@ -146,7 +157,7 @@
       {{- $repository := regexReplaceAll ":[^/]*$" .image "" -}}
       {{- $named := (index $root.Values.csi $name).image.repository -}}
       {{- if and (ne $repository .image) (not (include "openstack-cinder-csi.public" $repository)) (or (eq $named $repository) (include "openstack-cinder-csi.public" $named)) -}}
-        {{- $_ := set $values "image" (dict "repository" $repository "tag" (trimPrefix (print $repository ":") .image)) -}}
+        {{- $_ := set $values "image" (dict "repository" $repository) -}}
       {{- end -}}
       {{- $env := list }}{{ range .env }}{{ if ne .name "ADDRESS" }}{{ $env = append $env . }}{{ end }}{{ end -}}
       {{- $_ := set $values "extraEnv" $env -}}

@@ -92,6 +92,8 @@ spec:
             {{- $env := list
               (dict "name" "CLOUD_CONFIG" "value" $config.path)
               (dict "name" "CLUSTER_NAME" "value" .Values.clusterID) }}
+            {{- /* The controller warns if its cloud.conf has settings that the nodes lack. */}}
+            {{- with include "openstack-cinder-csi.nodeConfig" . }}{{ $env = append $env (dict "name" "NODE_CLOUD_CONF" "value" .) }}{{ end }}
             {{- include "openstack-cinder-csi.join" (list $env .Values.csi.plugin.extraEnv "name") | fromJsonArray | toYaml | nindent 12 }}
           ports:
             - name: http

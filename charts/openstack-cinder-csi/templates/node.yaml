@@ -7,9 +7,8 @@
 {{- $name := printf "%s-nodeplugin" (include "openstack-cinder-csi.name" .) -}}
 {{- /* Where something of the user's own brings /etc/config, such as an injector, this stays beside it. */ -}}
 {{- $folder := or (eq (toString .Values.secret.enabled) "true") (eq (toString .Values.secret.hostMount) "true") | ternary "/etc/config" "/etc/node-config" -}}
-{{- $file := $config | empty | ternary (include "openstack-cinder-csi.cloudConfig" . | fromJson).file "cloud.conf" -}}
 {{- $shared := include "openstack-cinder-csi.nodesShare" . -}}
-{{- $path := empty $shared | ternary (printf "%s/%s" $folder $file) (include "openstack-cinder-csi.cloudConfig" . | fromJson).path -}}
+{{- $path := empty $shared | ternary (print $folder "/cloud.conf") (include "openstack-cinder-csi.cloudConfig" . | fromJson).path -}}
 {{- $args := include "openstack-cinder-csi.args" (list . "nodePlugin" (list
   "--endpoint=unix:///csi/csi.sock"
   (printf "--cloud-config=%s" $path)
@@ -26,19 +25,11 @@
   (dict "name" "kubelet-dir" "mountPath" $kubelet "mountPropagation" "Bidirectional")
   (dict "name" "pods-probe-dir" "mountPath" "/dev")
   (dict "name" "temporary" "mountPath" "/tmp") -}}
-{{- $files := include "openstack-cinder-csi.files" (list . dict) | fromJson -}}
-{{- $more := $files.mounts -}}
-{{- $volumes := $files.volumes -}}
+{{- $extras := include "openstack-cinder-csi.nodeExtras" . | fromJson -}}
+{{- $volumes := $extras.volumes -}}
 {{- if not $shared -}}
-  {{- $connection := list "cloud-config" "cacert" -}}
-  {{- $source := empty $config | ternary (dict "secret" (dict "secretName" (include "openstack-cinder-csi.secretName" .))) (dict "configMap" (dict "name" $name)) -}}
-  {{- $volumes = list (set $source "name" "config") -}}
-  {{- $mounts = append $mounts (dict "name" "config" "mountPath" $folder "readOnly" true) -}}
-  {{- $more = list -}}
-  {{- range $files.mounts }}{{ if not (has .name $connection) }}{{ $more = append $more . }}{{ end }}{{ end -}}
-  {{- range $files.volumes }}{{ if not (has .name $connection) }}{{ $volumes = append $volumes . }}{{ end }}{{ end -}}
-{{- end -}}
-{{- if $config -}}
+{{- $volumes = prepend $volumes (dict "name" "config" "configMap" (dict "name" $name)) -}}
+{{- $mounts = append $mounts (dict "name" "config" "mountPath" $folder "readOnly" true) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -77,7 +68,7 @@ spec:
     spec:
       serviceAccountName: csi-cinder-node-sa
       {{- /* An injector that brings cloud.conf logs in with the pod's token. */}}
-      automountServiceAccountToken: {{ and $shared (or $own.podAnnotations .Values.commonAnnotations) | empty | not }}
+      automountServiceAccountToken: {{ or (and $shared (or $own.podAnnotations .Values.commonAnnotations)) (include "openstack-cinder-csi.nodesKeepInjector" .) | empty | not }}
       priorityClassName: {{ .Values.priorityClassName | default "system-node-critical" | quote }}
       # The metadata service answers the node, not every pod network.
       hostNetwork: true
@@ -103,7 +94,7 @@ spec:
           {{- /* mount records options such as _netdev in this file, and fails if its default location is read-only. */}}
           {{- $env := list (dict "name" "LIBMOUNT_UTAB" "value" "/tmp/utab") }}
           env:
-            {{- include "openstack-cinder-csi.join" (list $env .Values.csi.plugin.extraEnv "name") | fromJsonArray | toYaml | nindent 12 }}
+            {{- include "openstack-cinder-csi.join" (list $env $extras.env "name") | fromJsonArray | toYaml | nindent 12 }}
           ports:
             - name: health
               containerPort: {{ $port }}
@@ -127,7 +118,7 @@ spec:
             privileged: true
             readOnlyRootFilesystem: true
           volumeMounts:
-            {{- include "openstack-cinder-csi.join" (list $mounts $more "mountPath") | fromJsonArray | toYaml | nindent 12 }}
+            {{- include "openstack-cinder-csi.join" (list $mounts $extras.mounts "mountPath") | fromJsonArray | toYaml | nindent 12 }}
       volumes:
         - name: socket-dir
           hostPath:

@@ -200,7 +200,7 @@ func TestDriverChart_UserValues(t *testing.T) {
 		},
 		"capi.yaml": {
 			"value: team-a-production\n", `"mirror.example.org/k8s/sig-storage/csi-provisioner:v5.3.0"`, `"registry.example.com/underlay/csi:v1"`, "!k8scloudprovider", "# snapshotController",
-			"# nodes mount it",
+			"# nodes use the default settings",
 		},
 		"first-charts.yaml": {"value: /etc/config/cloud-config\n", "allowVolumeExpansion: false\n", "is-default-class"},
 		"host.yaml": {
@@ -225,9 +225,6 @@ func TestDriverChart_UserValues(t *testing.T) {
 			controller, node := driverPods(t, rendered.Objects)
 			runs(t, controller)
 			runs(t, node)
-			if strings.Contains(rendered.Notes, "could not be read, so nodes mount it") {
-				return // without a cluster nobody knows what is in a Secret that is there
-			}
 			config := helm.Find[*v1.ConfigMap](t, rendered.Objects, driverNode).Data["cloud.conf"]
 			if text := fmt.Sprint(node, config); strings.Contains(text, "hidden") || strings.Contains(text, "Global") || strings.Contains(text, "secretName") {
 				t.Errorf("nodes have credentials: %s", text)
@@ -450,12 +447,15 @@ func TestDriverChart_UpgradeUserValues(t *testing.T) {
 			now := identities(t, cluster)
 			maps.DeleteFunc(now, func(name string, _ types.UID) bool { return kept[name] == "" }) // classes of the user's
 			same(t, "what was recreated", now, kept)
-			if controller, node := driverPods(t, upgraded.Objects); file == "host.yaml" || file == "injected.yaml" {
-				if path := variable(controller.Containers[0], "CLOUD_CONFIG"); !slices.Contains(node.Containers[0].Args, "--cloud-config="+path) || !strings.HasSuffix(path, config) {
-					t.Errorf("the controller reads %s, want %s, and nodes have %q", path, config, node.Containers[0].Args)
-				}
-			} else if got := helm.Find[*v1.ConfigMap](t, upgraded.Objects, driverNode).Data["cloud.conf"]; !strings.Contains(got, config) || strings.Contains(got, "hidden") {
+			got := nodeConf(t, upgraded)
+			if strings.Contains(got, "hidden") {
 				t.Errorf("nodes are told %s", got)
+			}
+			if controller, _ := driverPods(t, upgraded.Objects); file == "host.yaml" || file == "injected.yaml" {
+				got = variable(controller.Containers[0], "CLOUD_CONFIG")
+			}
+			if !strings.Contains(got, config) {
+				t.Errorf("got %s, want %s", got, config)
 			}
 			cluster.Uninstall(t, release)
 		})

@@ -1,17 +1,9 @@
 package charts_test
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
-	v1 "k8s.io/api/core/v1"
-
-	"underlay/internal/lists"
-	"underlay/internal/testing/releases"
 	"underlay/pkg/migration"
 	"underlay/test/internal/helm"
 )
@@ -57,39 +49,6 @@ csi:
 
 	older := helm.Render(t, driverRelease(gates), "--set=csi.provisioner.image.tag=v5.3.0,csi.resizer.image.tag=v1.14.0")
 	hasTexts(t, "older sidecars", older, "HonorPVReclaimPolicy=true", "RecoverVolumeExpansionFailure=true")
-}
-
-// TestSidecars_MirrorWithoutTag: the mirror may have only the images of 0.7.0.
-func TestSidecars_MirrorWithoutTag(t *testing.T) {
-	values, mirrors := "csi:\n", []string{}
-	for _, name := range []string{"provisioner", "attacher", "resizer", "snapshotter"} {
-		values += fmt.Sprintf("  %s: {image: {repository: mirror.example.com/csi-%[1]s}}\n", name)
-		mirrors = append(mirrors, "mirror.example.com/csi-"+name)
-	}
-	sidecarImages := func(rendered helm.Rendered) []string {
-		controller, _ := driverPods(t, rendered.Objects)
-		return lists.Map(controller.Containers[1:], func(c v1.Container) string { return c.Image })
-	}
-	rendered := helm.Render(t, driverRelease(values))
-	same(t, "images", sidecarImages(rendered), sidecarImages(helm.Render(t, asReleased(t, driverRelease(values), releases.V070))))
-
-	// Following the notes gives the default versions, which the values describe.
-	var flags, want []string
-	for _, note := range regexp.MustCompile(`Copy (\S+) to the mirror, and set (csi\.\w+\.image\.tag) to it`).FindAllStringSubmatch(rendered.Notes, -1) {
-		flags = append(flags, "--set="+note[2]+"="+note[1])
-	}
-	described, err := os.ReadFile(filepath.Join(driverRelease("").Chart, "values.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, image := range sidecarImages(helm.Render(t, driverRelease(""))) {
-		_, tag, _ := strings.Cut(image, ":")
-		want = append(want, mirrors[i]+":"+tag)
-		same(t, "values.yaml names "+tag, strings.Contains(string(described), "Defaults to "+tag+"."), true)
-	}
-	updated := helm.Render(t, driverRelease(values), flags...)
-	same(t, "updated images", sidecarImages(updated), want)
-	same(t, "a note remains", strings.Contains(updated.Notes, "mirror"), false)
 }
 
 func TestSidecars_RetryInterval(t *testing.T) {

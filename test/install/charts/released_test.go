@@ -145,6 +145,18 @@ csi:
   snapshotter: {image: {tag: v8.7.0}}`),
 			[]string{"csi-provisioner:v6.3.0", "csi-attacher:v4.13.0", "csi-resizer:v2.3.0", "csi-snapshotter:v8.7.0"},
 		},
+		{
+			releases.V080, controllerRelease("image: {repository: registry.test/ccm, tag: v1}\ncluster: {name: blue, cidr: 10.244.0.0/16}"),
+			[]string{"registry.test/ccm:v1", "value: blue", "--cluster-cidr=10.244.0.0/16"},
+		},
+		{
+			releases.V080, driverRelease(`
+secret: {enabled: true, create: true, data: {cloud.conf: "[BlockStorage]\nnode-volume-attach-limit=7"}}
+csi:
+  plugin: {image: {repository: registry.test/csi, tag: v1}}
+  attacher: {image: {repository: mirror.example.com/csi-attacher, tag: v4.13.1}}`),
+			[]string{"registry.test/csi:v1", "mirror.example.com/csi-attacher:v4.13.1", "    [BlockStorage]\n    node-volume-attach-limit=7\n"},
+		},
 	} {
 		t.Run(test.from.Version+" "+test.release.Name, func(t *testing.T) {
 			release := test.release
@@ -155,21 +167,6 @@ csi:
 			cluster.Rollback(t, release, 1)
 		})
 	}
-}
-
-// TestReleased_ReuseValuesKeepsSidecars: --reuse-values passes the default tags of one chart to the next.
-func TestReleased_ReuseValuesKeepsSidecars(t *testing.T) {
-	const mirror, mirrored = "--set=csi.attacher.image.repository=mirror.example.com/csi-attacher", "mirror.example.com/csi-attacher:v4.10.0"
-	cluster := helm.Start(t, helm.V4)
-	release := installed(t, cluster, driverRelease("csi: {attacher: {image: {repository: mirror.example.com/csi-attacher}}}"), "reused")
-	defer cluster.Uninstall(t, release)
-	released := asReleased(t, release, releases.V070)
-	cluster.Upgrade(t, released, driverImage, mirror)
-	hasTexts(t, "with --reuse-values", cluster.Upgrade(t, release, "--reuse-values"), mirrored, "csi-provisioner:v6.3.0")
-	hasTexts(t, "with keepInstalled=false", planned(t, cluster, release, driverImage, "--set=keepInstalled=false,csi.attacher.image.tag=v4.13.0"),
-		"csi-attacher:v4.13.0")
-	hasTexts(t, "the next upgrade", cluster.Upgrade(t, release, driverImage, mirror), mirrored)
-	hasTexts(t, "the rollback with --reuse-values", cluster.Upgrade(t, released, "--reuse-values"), mirrored, "csi-provisioner:v6.3.0")
 }
 
 func TestUpgrade_WarnsOfDroppedRoutes(t *testing.T) {

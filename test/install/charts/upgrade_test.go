@@ -191,7 +191,7 @@ func TestUpgrade_KeepsSecret(t *testing.T) {
 	}
 }
 
-// TestUpgrade_KeepsDriversPods: the file on the hosts, the kubelet's folder, a mirror's versions and the classes stay.
+// TestUpgrade_KeepsDriversPods: the file on the hosts, the kubelet's folder, a mirror and the classes stay.
 func TestUpgrade_KeepsDriversPods(t *testing.T) {
 	cluster := helm.Start(t, helm.V4)
 	release := installed(t, cluster, driverRelease(`
@@ -210,13 +210,14 @@ csi:
 	if _, err := cluster.Client.PolicyV1().PodDisruptionBudgets(release.Namespace).Create(t.Context(), budget, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := cluster.Try(t, release, "upgrade", driverImage)
+	const tag, noController = "--set=csi.attacher.image.tag=v4.10.0", "--set=csi.snapshotController.enabled=false"
+	_, err := cluster.Try(t, release, "upgrade", driverImage, tag)
 	refused(t, err, "csi.snapshotController.enabled=false")
-	_, err = cluster.Try(t, release, "upgrade", driverImage, "--set=csi.attacher.image.tag=v2.2.0")
+	_, err = cluster.Try(t, release, "upgrade", driverImage, noController, "--set=csi.attacher.image.tag=v2.2.0")
 	refused(t, err, "set csi.attacher.image.tag")
 
-	cluster.Upgrade(t, release, driverImage, "--set=csi.snapshotController.enabled=false")
-	objects := planned(t, cluster, release, driverImage).Objects
+	cluster.Upgrade(t, release, driverImage, tag, noController)
+	objects := planned(t, cluster, release, driverImage, tag, "--set=csi.plugin.nodePlugin.sharedCloudConfig=true").Objects
 	controller := helm.Find[*appsv1.Deployment](t, objects, "cinder-controllerplugin").Spec.Template.Spec
 	node := helm.Find[*appsv1.DaemonSet](t, objects, "cinder-nodeplugin").Spec.Template.Spec
 	for _, pod := range []v1.PodSpec{controller, node} {
