@@ -12,9 +12,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
-	informers "k8s.io/client-go/informers/discovery/v1"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
@@ -43,6 +45,9 @@ const (
 	byService = "service"
 )
 
+// ErrForbidden is wrapped by the error of Watch.Of while the controller has no permission to list EndpointSlices.
+var ErrForbidden = errors.New("permission denied")
+
 // Watch caches the EndpointSlices of all Services. It starts with the first call of Of: a cluster
 // that does not need it spends no memory on it, and needs no right to list them.
 type Watch struct {
@@ -51,6 +56,8 @@ type Watch struct {
 	started  chan struct{}
 	// lastError is the error of the last attempt to list or watch.
 	lastError atomic.Pointer[error]
+	// forbidden is the error of a forbidden list, until a list or a watch succeeds. The cache is not updated meanwhile.
+	forbidden atomic.Pointer[error]
 }
 
 // New returns a Watch. It calls changed for each Service whose slices were added, changed or
@@ -58,7 +65,7 @@ type Watch struct {
 func New(client kubernetes.Interface, changed func(namespace, service string)) (*Watch, error) {
 	w := &Watch{started: make(chan struct{})}
 	w.start = sync.OnceFunc(func() { close(w.started) })
-	w.informer = informers.NewEndpointSliceInformer(client, metav1.NamespaceAll, 0, cache.Indexers{
+	w.informer = cache.NewSharedIndexInformer(w.newListWatch(client), &discovery.EndpointSlice{}, 0, cache.Indexers{
 		byService: func(object any) ([]string, error) {
 			if slice, ok := object.(*discovery.EndpointSlice); ok {
 				return []string{slice.Namespace + "/" + slice.Labels[discovery.LabelServiceName]}, nil
@@ -92,6 +99,29 @@ func New(client kubernetes.Interface, changed func(namespace, service string)) (
 	return w, nil
 }
 
+// newListWatch returns the informer's source, which keeps w.forbidden up to date.
+func (w *Watch) newListWatch(client kubernetes.Interface) cache.ListerWatcher {
+	all := client.DiscoveryV1().EndpointSlices(metav1.NamespaceAll)
+	return cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+			list, err := all.List(ctx, options)
+			if err == nil {
+				w.forbidden.Store(nil)
+			} else if apierrors.IsForbidden(err) {
+				w.forbidden.Store(&err)
+			}
+			return list, err
+		},
+		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+			events, err := all.Watch(ctx, options)
+			if err == nil {
+				w.forbidden.Store(nil)
+			}
+			return events, err
+		},
+	}, client)
+}
+
 // Run watches from the first call of Of until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
 	select {
@@ -105,10 +135,12 @@ func (w *Watch) Run(ctx context.Context) {
 // the initial list.
 func (w *Watch) Of(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
 	w.start()
-	if !w.informer.HasSynced() {
-		if err := w.await(ctx); err != nil {
-			return nil, fmt.Errorf("list EndpointSlices: %w", rights.Explain(err, rights.EndpointSlices))
-		}
+	err := w.await(ctx)
+	if forbidden := w.forbidden.Load(); forbidden != nil {
+		err = fmt.Errorf("%w: %w", ErrForbidden, *forbidden)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list EndpointSlices: %w", rights.Explain(err, rights.EndpointSlices))
 	}
 	objects, err := w.informer.GetIndexer().ByIndex(byService, service.Namespace+"/"+service.Name)
 	if err != nil {

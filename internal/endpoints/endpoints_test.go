@@ -2,9 +2,11 @@ package endpoints_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/fake"
 	kubetesting "k8s.io/client-go/testing"
 
@@ -150,6 +153,31 @@ func TestRefused(t *testing.T) {
 		time.Sleep(time.Minute)
 		if all, err := w.Of(t.Context(), service("web")); err != nil || len(all) != 1 {
 			t.Errorf("with the right to list: got %v, %v, want one slice", all, err)
+		}
+	})
+}
+
+// The cache of a watch that cannot be renewed would show the pods where they no longer are.
+func TestWatch_PermissionRevoked(t *testing.T) {
+	client := kubetest.NewAPI(slice("web-1", "web", "10.244.0.1"))
+	var revoked atomic.Bool
+	forbidden := apierrors.NewForbidden(schema.GroupResource{Group: "discovery.k8s.io", Resource: "endpointslices"}, "", nil)
+	client.PrependReactor("list", "endpointslices", func(kubetesting.Action) (bool, runtime.Object, error) { return revoked.Load(), nil, forbidden })
+	client.PrependWatchReactor("endpointslices", func(kubetesting.Action) (bool, watch.Interface, error) {
+		if revoked.Load() {
+			return true, nil, forbidden
+		}
+		events := watch.NewFake()
+		time.AfterFunc(time.Minute, events.Stop) // the API server ends each watch after some minutes
+		return true, events, nil
+	})
+	watching(t, client, func(t *testing.T, w *endpoints.Watch, _ *changeLog) {
+		for _, want := range []error{nil, endpoints.ErrForbidden, nil} {
+			revoked.Store(want != nil)
+			time.Sleep(5 * time.Minute)
+			if _, err := w.Of(t.Context(), service("web")); !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
 		}
 	})
 }
