@@ -42,6 +42,9 @@ const (
 	// UnwatchedTag marks a load balancer whose pools were adopted from another controller without health monitors,
 	// although the Service would need them. No monitors are added to those pools.
 	UnwatchedTag = "underlay_unwatched"
+	// FollowsPodsTag marks a pool of the provider ovn whose members are only the nodes with a pod, while its Service has
+	// externalTrafficPolicy=Local.
+	FollowsPodsTag = "underlay_follows_pods"
 
 	clusterTagPrefix = "underlay_cluster_"
 	aliasTagPrefix   = "underlay_kubernetes_"

@@ -74,9 +74,9 @@ var (
 	}
 	// EndpointSlices is the right to see which pods are behind a Service.
 	EndpointSlices = Right{
-		Name: "pod-members", Feature: PodMembers,
+		Name: "pod-members", Feature: LoadBalancers,
 		Rule:    rule("discovery.k8s.io", []string{"endpointslices"}, "list", "watch"),
-		Without: "Services without NodePorts get no load balancer.",
+		Without: "Services without NodePorts get no load balancer, and with the provider ovn, externalTrafficPolicy Local sends traffic to nodes without a pod.",
 	}
 	// GatedPods is the right to see which pods wait for their load balancers, and PodStatus the right to set their
 	// readiness gate.

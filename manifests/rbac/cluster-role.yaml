@@ -21,7 +21,8 @@ rules:
   - apiGroups: [""]
     resources: [services/status]
     verbs: [patch]
-  # Pods, which are the members of load balancers where a Service has no NodePorts.
+  # Pods, which are the members of load balancers where a Service has no NodePorts. With the provider ovn and
+  # externalTrafficPolicy: Local, their nodes are the members.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [list, watch]

@@ -17,8 +17,8 @@ import (
 )
 
 // newBalancers creates the load balancer feature, or returns nil if cloud.conf disables it. Pods
-// can be members only if p.endpoints is set.
-func (p *Provider) newBalancers() *loadbalancer.Controller {
+// can be members only if podRoutes is true, which means that they are reachable from outside the cluster.
+func (p *Provider) newBalancers(podRoutes bool) *loadbalancer.Controller {
 	if !p.config.LoadBalancer.Enabled {
 		return nil
 	}
@@ -31,18 +31,19 @@ func (p *Provider) newBalancers() *loadbalancer.Controller {
 		Certificates: p.client,
 		Secrets:      p.secrets.Of,
 
+		LocalEndpoints:   p.endpoints.Of,
 		FrameworkWorkers: p.options.ServiceWorkers,
 	}
-	if p.endpoints != nil {
+	if podRoutes {
 		options.Endpoints, options.Pods = p.endpoints.Of, p.kubernetes
 	}
 	return loadbalancer.New(p.client, p.options.As(serviceController), identityOf(p.kubernetes), p.listNodes, p.listServices, options)
 }
 
-// watchPods creates the watch of the pods that load balancers send traffic to. It returns nil if pods are not reachable
-// from outside the cluster.
+// watchPods creates the watch of the pods that load balancers send traffic to. It returns nil if cloud.conf disables
+// load balancers.
 func (p *Provider) watchPods() (*endpoints.Watch, error) {
-	if p.routes == nil || p.config.Route.AddressPairsOnly || !p.config.LoadBalancer.Enabled {
+	if !p.config.LoadBalancer.Enabled {
 		return nil, nil
 	}
 	return endpoints.New(p.kubernetes, func(namespace, service string) { p.balancers.EndpointsChanged(namespace, service) })

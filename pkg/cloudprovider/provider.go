@@ -88,7 +88,7 @@ type Provider struct {
 	routes     *routes.Controller       // nil: routes are off
 	gate       *routes.Gate             // nil: routes are off
 	balancers  *loadbalancer.Controller // nil: load balancers are off
-	endpoints  *endpoints.Watch         // nil: no load balancer has pods as members
+	endpoints  *endpoints.Watch         // nil: load balancers are off
 	secrets    *secrets.Watch           // the Secrets that Services name
 	drain      *drain
 	running    sync.WaitGroup // background work of Initialize
@@ -139,7 +139,7 @@ func New(cfg *config.Config, client *openstack.Client, kube kubernetes.Interface
 		return nil, err
 	}
 	p.secrets = secrets.New(kube, func(namespace, name string) { p.balancers.SecretChanged(namespace, name) })
-	p.balancers = p.newBalancers()
+	p.balancers = p.newBalancers(p.routes != nil && !p.config.Route.AddressPairsOnly)
 	client.SetPortScope(p.portScope)
 	return p, nil
 }
@@ -211,8 +211,7 @@ func (p *Provider) disableRoutesOnOverlay(ctx context.Context) {
 		Reason:     "--allocate-node-cidrs and --configure-cloud-routes are set, which distributions do for any pod network, but cloud.conf names no router; set router-id in [Route] to turn pod routes on",
 		Surprising: p.config.Route.Present,
 	}
-	p.endpoints = nil
-	p.balancers = p.newBalancers()
+	p.balancers = p.newBalancers(false)
 }
 
 func (p *Provider) nodesHadRoutes(ctx context.Context) bool {

@@ -279,12 +279,13 @@ func (cl *cluster) ensure(s *v1.Service) error {
 	for i := range found.Items {
 		nodes = append(nodes, &found.Items[i])
 	}
+	list := func(ctx context.Context, s *v1.Service) ([]*discovery.EndpointSlice, error) {
+		return endpoints.List(ctx, cl.kube, s)
+	}
 	controller := loadbalancer.New(cl.client, cl.kube,
 		func(context.Context) (string, error) { return clusterUID, nil },
 		func() []*v1.Node { return nodes }, func() []*v1.Service { return []*v1.Service{s} },
-		loadbalancer.Options{Config: cl.conf.LoadBalancer, ClusterName: "blue", Endpoints: func(ctx context.Context, s *v1.Service) ([]*discovery.EndpointSlice, error) {
-			return endpoints.List(ctx, cl.kube, s)
-		}})
+		loadbalancer.Options{Config: cl.conf.LoadBalancer, ClusterName: "blue", Endpoints: list, LocalEndpoints: list})
 	status, err := controller.EnsureLoadBalancer(klog.NewContext(cl.t.Context(), logr.Discard()), "blue", s, nodes)
 	if err == nil {
 		cl.change(s.Name, func(s *v1.Service) { s.Status.LoadBalancer = *status })

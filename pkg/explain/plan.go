@@ -90,6 +90,10 @@ func (s *tracer) dryRun(ctx context.Context, service *v1.Service) (previews, err
 			}
 			return secret, err
 		},
+		LocalEndpoints: func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
+			all := s.read.Endpoints(ctx, service)
+			return all.Value, all.Err
+		},
 	}
 	if s.Config.Route.Present && !s.Config.Route.AddressPairsOnly && s.RoutesDropped == "" {
 		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {

@@ -41,6 +41,9 @@ type Options struct {
 	// Endpoints returns the EndpointSlices of a Service whose members depend on its pods. It is nil if load balancers
 	// cannot reach pod IPs.
 	Endpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
+	// LocalEndpoints returns the EndpointSlices of a Service whose members are the nodes with a pod. If it is nil, or its
+	// error wraps endpoints.ErrForbidden, all nodes are members.
+	LocalEndpoints func(context.Context, *v1.Service) ([]*discovery.EndpointSlice, error)
 	// Pods is the client that reads pods and sets their load balancer readiness gates. If it is nil, readiness gates are
 	// disabled.
 	Pods kubernetes.Interface

@@ -32,6 +32,7 @@
 //	replace*.go        failover and replacement; replace_assess.go decides, and replace.go carries out the decision
 //	address_guard.go   the lock and the final check before an address is attached, detached or released
 //	adoption.go        tagging the load balancers that kubernetes/cloud-provider-openstack created
+//	local_endpoints.go reading the pods of a Service whose members are the nodes with a pod
 //	stopped_nodes.go   delaying member updates while an amphora may be down together with a node
 //	tls_rollback.go    reverting TLS settings that HAProxy rejects
 //	preview.go         plans without writes, for the CLI

@@ -98,7 +98,9 @@ func (c *Controller) recordEventsAndSummary(ctx context.Context, r *reconcile, o
 		return
 	}
 	served := certificates.Served(observed.actual.Certificates, b)
-	c.states.setStateAndSummary(state, serviceSummary{service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b)})
+	c.states.setStateAndSummary(state, serviceSummary{
+		service: state.service, balancerID: b.ID, certificates: served, poolPorts: portsByPool(b), ignoresLocalPods: !observed.followsPods(),
+	})
 
 	c.warnOfChangedVIPs(ctx, observed, done)
 	c.warnOfExternalIPs(state.service, done)

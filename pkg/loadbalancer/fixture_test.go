@@ -316,11 +316,12 @@ func (f *fixture) start() *process {
 	}
 	p.controller = loadbalancer.New(client, f.kube, f.identity, listNodes, listServices, loadbalancer.Options{
 		Config: cfg.LoadBalancer, Classes: cfg.LoadBalancerClasses, ClusterName: clusterName,
-		Endpoints:    watch.Of,
-		Certificates: client,
-		Secrets:      certificates.Of,
-		Pods:         f.kube,
-		Events:       p.events,
+		Endpoints:      watch.Of,
+		LocalEndpoints: watch.Of,
+		Certificates:   client,
+		Secrets:        certificates.Of,
+		Pods:           f.kube,
+		Events:         p.events,
 	})
 	if _, err := nodes.Informer().AddEventHandler(p.controller.NodeHandler()); err != nil {
 		f.t.Fatal(err)

@@ -21,12 +21,18 @@ const debounce = 500 * time.Millisecond
 
 // EndpointsChanged schedules an update of a Service's members, if they depend on its pods. It does not block.
 func (c *Controller) EndpointsChanged(namespace, name string) {
-	if service := c.states.summary(namespace + "/" + name).service; service != nil && c.needsEndpoints(service) {
-		c.queue.add(keyOf(service), priorityPods, debounce)
+	known := c.states.summary(namespace + "/" + name)
+	if known.service == nil {
+		return
+	}
+	local := known.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal
+	if local && !known.ignoresLocalPods || c.needsEndpoints(known.service) {
+		c.queue.add(keyOf(known.service), priorityPods, debounce)
 	}
 }
 
-// needsEndpoints reports whether the Service's pool members depend on its pods. That is true in two cases:
+// needsEndpoints reports whether the Service's pool members depend on its pods with any provider. That is true in two
+// cases:
 //   - The pods are the members.
 //   - The Service has externalTrafficPolicy Local and a node is being removed. That node gets new connections only while
 //     it has pods of the Service.

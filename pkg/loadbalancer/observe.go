@@ -28,6 +28,8 @@ type kubeState struct {
 	services []*v1.Service
 	// endpointsErr is the error from reading the EndpointSlices of a Service whose members are pods.
 	endpointsErr error
+	// localEndpoints reads the EndpointSlices of a Service whose pools follow its pods.
+	localEndpoints localEndpointsReader
 	// cleaningUp is true if the Service no longer needs a load balancer.
 	cleaningUp bool
 	// since limits the age of cached lists of cloud resources: a list from before this time is read again.
@@ -151,13 +153,14 @@ func (c *Controller) readActualState(ctx context.Context, state *serviceState, k
 
 // backends holds the nodes and EndpointSlices from which a Service's pool members are computed.
 type backends struct {
-	nodes        []*v1.Node
-	endpoints    []*discovery.EndpointSlice
-	endpointsErr error
+	nodes          []*v1.Node
+	endpoints      []*discovery.EndpointSlice
+	endpointsErr   error
+	localEndpoints localEndpointsReader
 }
 
 func (c *Controller) readBackends(ctx context.Context, service *v1.Service) backends {
-	m := backends{nodes: c.listNodes()}
+	m := backends{nodes: c.listNodes(), localEndpoints: c.newLocalEndpointsReader(service)}
 	if c.options.Endpoints == nil || !c.needsEndpoints(service) {
 		return m
 	}
@@ -176,5 +179,5 @@ func (c *Controller) newKubeState(state *serviceState, cluster owner.Cluster, se
 		Config: c.options.Config, Classes: c.options.Classes,
 		Cluster: cluster, ClusterCIDRs: c.options.ClusterCIDRs,
 	}
-	return kubeState{Input: in, services: services.all, endpointsErr: m.endpointsErr, since: since}
+	return kubeState{Input: in, services: services.all, endpointsErr: m.endpointsErr, localEndpoints: m.localEndpoints, since: since}
 }

@@ -58,6 +58,7 @@ func (c *Controller) resolveDesiredState(ctx context.Context, observed *observat
 	facts.Services = observed.kube.services
 	facts.StoredCertificates = observed.actual.Certificates
 	facts.Certificates = set.Choose(ctx, in.Cluster, observed.intent.Secrets(), b, listErr)
+	observed.addLocalEndpoints(ctx, &facts)
 
 	observed.references = referenceChecker{in.Service.Annotations, facts}
 	observed.intent = observed.intent.Recording(facts)

@@ -67,6 +67,8 @@ type serviceSummary struct {
 	certificates []tree.Certificate
 	// poolPorts maps the ID of each pool on the load balancer to the port of its listener.
 	poolPorts map[string]int
+	// ignoresLocalPods is true if a reconcile has found that no pool of this version of the Service follows its pods.
+	ignoresLocalPods bool
 }
 
 // stateStore holds the in-memory state of each Service that this process reconciles or cleans up, by namespace/name.

@@ -105,7 +105,7 @@ func TestMetricsExist(t *testing.T) {
 		for _, command := range p.commands() {
 			for _, name := range ourMetric.FindAllString(command, -1) {
 				named[name] = true
-				if !declared[strings.TrimSuffix(name, "_bucket")] && name != owner.UnwatchedTag {
+				if !declared[strings.TrimSuffix(name, "_bucket")] && name != owner.UnwatchedTag && name != owner.FollowsPodsTag {
 					t.Errorf("%s: there is no metric %s", p.path, name)
 				}
 			}

@@ -171,6 +171,8 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 	}
 	// A Service that cannot be changed need not open anything new, nor follow its own NodePorts.
 	frozen := obstacles.freeze(port)
+	// With the policy Local and without any pod, no member could answer.
+	hopeless := w.wish(s).local && w.onOVN(s) && !slices.ContainsFunc(n.Nodes, func(node v1.Node) bool { return n.HasPod(node.Name, s) })
 	if pool := partsAt(n.balancerAt(shown(s)), port).pool; pool != nil {
 		for _, m := range pool.Members {
 			if w.disabled[m.Address] && !m.AdminStateUp {
@@ -191,7 +193,7 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 				return newBreach("Address", "%s arrives at %s", flow{p, name}, path.Service)
 			case path.Service != name && path.Lost != "" || !slices.Contains(want.may, end):
 				return newBreach("Progress", "%s has the stale member %s", name, path.Member)
-			case path.Lost != "" && !path.Down && !frozen:
+			case path.Lost != "" && !path.Down && !frozen && !hopeless:
 				return newBreach("Progress", "%s is lost at %s: %s", flow{p, name}, end, path.Lost)
 			case path.Arrives():
 				got = append(got, end)

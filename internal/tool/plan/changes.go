@@ -63,6 +63,9 @@ func Services(ctx context.Context, s *connect.Cluster, api cloudapi.Cloud) ([]lo
 		Secrets: func(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 			return secrets.Get(ctx, s.Kubernetes, namespace, name)
 		},
+		LocalEndpoints: func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {
+			return endpoints.List(ctx, s.Kubernetes, service)
+		},
 	}
 	if s.Setup.RoutesOff == "" && !s.Config.Route.AddressPairsOnly {
 		options.Endpoints = func(ctx context.Context, service *v1.Service) ([]*discovery.EndpointSlice, error) {

@@ -53,10 +53,12 @@ type memberRef struct{ pool, id string }
 // ovnMemberChange updates a pool of an ovn load balancer one member at a time. Connections fail for as long as a
 // deleted node is a member of a pool, so removals come first. Before it adds any member, it removes the obsolete
 // members of its own pool and of the pools in the SetMembers steps that directly follow.
+//
+// The exception is a step with AddFirst, whose obsolete members are removed after its new ones are added.
 type ovnMemberChange struct {
 	memberChangeBase
 	removals []memberRef
-	// remaining adds and updates members after the removals.
+	// remaining adds and updates members after the removals, and then removes the obsolete members that are left.
 	remaining *serialMemberChange
 }
 
@@ -69,6 +71,9 @@ func newOVNMemberChange(change memberChangeBase) *ovnMemberChange {
 			break
 		}
 		seen[s.Pool.ID] = true
+		if s.AddFirst {
+			continue
+		}
 		for _, id := range r.ovnMembers.obsoleteMemberIDs(&s) {
 			c.removals = append(c.removals, memberRef{pool: s.Pool.ID, id: id})
 		}

@@ -11,12 +11,14 @@ import (
 
 func TestRun_OVNMembers(t *testing.T) {
 	for name, c := range map[string]struct {
-		members []int
-		writes  []string
+		members  []int
+		addFirst bool
+		writes   []string
 	}{
-		"one leaves":        {[]int{1, 2, 3}, []string{http.MethodDelete}},
-		"one is replaced":   {[]int{1, 2, 3, 5}, []string{http.MethodDelete, http.MethodPost}},
-		"most are replaced": {[]int{1, 5, 6, 7}, []string{http.MethodPut}},
+		"one leaves":                       {[]int{1, 2, 3}, false, []string{http.MethodDelete}},
+		"one is replaced":                  {[]int{1, 2, 3, 5}, false, []string{http.MethodDelete, http.MethodPost}},
+		"one is replaced, and added first": {[]int{1, 2, 3, 5}, true, []string{http.MethodPost, http.MethodDelete}},
+		"most are replaced":                {[]int{1, 5, 6, 7}, false, []string{http.MethodPut}},
 	} {
 		withFixture(t, name, func(t *testing.T, w *fixture) {
 			w.must(plan.SetMembers{Pool: w.pool, Members: members(1, 2, 3, 4)})
@@ -24,7 +26,7 @@ func TestRun_OVNMembers(t *testing.T) {
 			w.actual.Balancer.Provider = tree.OVN
 			w.cloud.ResetCalls()
 
-			w.must(plan.SetMembers{Pool: w.pool, Members: members(c.members...)})
+			w.must(plan.SetMembers{Pool: w.pool, Members: members(c.members...), AddFirst: c.addFirst})
 
 			var writes []string
 			for _, call := range w.cloud.Calls() {

@@ -71,7 +71,7 @@ func (pl *planner) updateMembersOnly() []step.Step {
 			continue
 		}
 		ref := PoolRef{ID: l.Pool.ID, Key: l.Key()}
-		members = append(members, setMembers(ref, withCurrentMemberSettings(want.Pool.Members, l.Pool.Members), l.Pool, pl.balancer.VIP.SubnetID)...)
+		members = append(members, setMembers(ref, withCurrentMemberSettings(want.Pool.Members, l.Pool.Members), l.Pool, pl.balancer.VIP.SubnetID, want.Pool.FollowsPods)...)
 	}
 	if group := pl.desired.SecurityGroup; group == nil || len(group.PortIDs) == 0 {
 		return members

@@ -13,8 +13,8 @@ import (
 // setMembers returns the steps that replace the members of a pool if any member differs. Octavia puts a member without
 // a subnet into the subnet of the VIP, so an empty subnet ID is compared as vipSubnetID.
 // Source: https://docs.openstack.org/api-ref/load-balancer/v2/#create-member
-func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID string) []step.Step {
-	set, have := SetMembers{Pool: ref, Members: want}, pool.Members
+func setMembers(ref PoolRef, want []tree.Member, pool *tree.Pool, vipSubnetID string, addFirst bool) []step.Step {
+	set, have := SetMembers{Pool: ref, Members: want, AddFirst: addFirst}, pool.Members
 	var moved []tree.Target
 	for i := range want {
 		switch m, existing := &want[i], findMember(have, want[i].Target); {

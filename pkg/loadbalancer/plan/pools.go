@@ -44,7 +44,7 @@ func (pl *planner) ensureMembersAndMonitor(ref PoolRef, want, existing *tree.Poo
 	if pl.balancer.Provisioning == tree.Failed {
 		members = withCurrentSubnets(members, existing.Members)
 	}
-	steps = append(steps, setMembers(ref, members, existing, pl.balancer.VIP.SubnetID)...)
+	steps = append(steps, setMembers(ref, members, existing, pl.balancer.VIP.SubnetID, want.FollowsPods)...)
 	switch {
 	case want.Monitor == nil:
 	case existing.MonitorID == "" || replace:

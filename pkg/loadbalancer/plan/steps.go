@@ -108,6 +108,8 @@ type (
 		Pool                    PoolRef
 		Members                 []tree.Member
 		Added, Removed, Changed []tree.Target
+		// AddFirst is true if no member may be removed before the new ones are added.
+		AddFirst bool
 	}
 	// CreateMonitor creates a pool's health monitor.
 	CreateMonitor struct {

@@ -43,9 +43,10 @@ var (
 		Meaning: "A setting cannot be changed on an existing load balancer, or an adopted Service requests a different address than it has.",
 		Advice:  "Remove the setting, or apply it as the message says, for example by [a replacement](../how-to/replace-a-load-balancer.md)."})
 	UnwatchedTraffic = declareWarning(telemetry.Event{Reason: "UnwatchedTraffic",
-		Meaning: "With `externalTrafficPolicy: Local`, nodes without a pod drop traffic because the health monitor is missing or has only just started.",
+		Meaning: "With `externalTrafficPolicy: Local`, nodes without a pod drop traffic because the health monitor is missing or has only just started, " +
+			"or, with `ovn`, because Underlay may not read EndpointSlices or no member node has a pod.",
 		Advice: "If the monitor is new, wait. Otherwise, allow the load balancer to reach `healthCheckNodePort` and set `loadbalancer.openstack.org/enable-health-monitor: \"true\"`. " +
-			"With `ovn`, this [works only for TCP](../how-to/expose-a-service.md#client-source-ip-with-ovn)."})
+			"With `ovn`, [let the members follow the pods](../how-to/expose-a-service.md#client-source-ip-with-ovn), or do what the message says."})
 	ManualSettingKept = declareWarning(telemetry.Event{Reason: "ManualSettingKept",
 		Meaning: "An adopted load balancer keeps allowed CIDRs or a PROXY protocol setting that the Service does not specify.",
 		Advice:  "Set the value that you want in the Service."})

@@ -47,6 +47,8 @@ type Facts struct {
 	StoredCertificates []tree.Certificate
 	// Gateways are the external networks that are reachable from the subnet of the IPv4 VIP.
 	Gateways Gateways
+	// LocalEndpoints is required if Intent.NeedsLocalEndpoints is true.
+	LocalEndpoints LocalEndpoints
 }
 
 // Gateways lists the external networks that a subnet's routers connect to.

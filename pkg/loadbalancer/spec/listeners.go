@@ -14,6 +14,7 @@ import (
 // resolveListeners sets the desired listener, pool, members and monitor of each port.
 func (r *resolver) resolveListeners() {
 	builder := r.newListenerBuilder()
+	r.followsPods = builder.mayFollowPods()
 	builder.setAdoptedDescription()
 	builder.skipNewNodesIfSelectorInvalid()
 	all := builder.preservedMetricsListeners()
@@ -57,6 +58,7 @@ func (builder *listenerBuilder) buildListener(port portIntent) *tree.Listener {
 		l.Tags, l.Pool.Tags = []string{builder.balancerName}, []string{builder.balancerName}
 	}
 	builder.preserveNames(l)
+	builder.tagPoolIfFollowingPods(p, l.Pool)
 	return l
 }
 

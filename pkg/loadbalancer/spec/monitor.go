@@ -84,12 +84,13 @@ func (builder *listenerBuilder) tagBalancerIfUnmonitored(p *portIntent, monitor 
 
 // warnAboutMissingMonitor warns if the requested monitor is unsupported, or if traffic might be lost because no monitor
 // detects the nodes without a pod.
-func (r *resolver) warnAboutMissingMonitor(p *portIntent, monitor *tree.Monitor) {
+func (r *resolver) warnAboutMissingMonitor(p *portIntent, pool *tree.Pool) {
+	monitor := pool.Monitor
 	if monitor == nil && p.monitor.enabled.value {
 		r.addAdvice(SettingNotSupported, "port %s has no health monitor: the provider %s does not support one for %s", p.key, text.Short(r.caps.Provider), p.key.Transport)
 	}
 	r.warnIfHTTPCheckUnsupported(p, monitor)
-	if p.healthCheckNodePort == 0 || monitor != nil && monitor.Type == "HTTP" {
+	if p.healthCheckNodePort == 0 || pool.FollowsPods || monitor != nil && monitor.Type == "HTTP" {
 		return
 	}
 	if !canProbeKubeProxy(p.key.Transport, r.caps) {

@@ -27,9 +27,10 @@ func (builder *listenerBuilder) buildPool(p *portIntent) *tree.Pool {
 	if !builder.caps.Has(tree.Weights) {
 		pool.Members = slices.DeleteFunc(pool.Members, func(m tree.Member) bool { return *m.Weight == 0 })
 	}
+	builder.followPods(p, pool)
 	builder.reuseAdoptedPool(p, pool)
 	builder.preserveMemberSettings(p, pool.Members, monitorPort)
-	builder.warnAboutMissingMonitor(p, monitor)
+	builder.warnAboutMissingMonitor(p, pool)
 	builder.tagBalancerIfUnmonitored(p, monitor)
 	return pool
 }

@@ -26,6 +26,8 @@ type resolver struct {
 	vipFamilies []v1.IPFamily
 	// backends lists the node addresses that become members, sorted by address.
 	backends []backend
+	// followsPods is the result of mayFollowPods. resolveListeners sets it.
+	followsPods bool
 	// preservedMemberSubnets holds the subnet ID of each existing member that keeps its current subnet.
 	preservedMemberSubnets map[tree.Target]*string
 	// legacyRestriction lists the ports that stay closed to the IPv6 internet because Underlay 0.3.0 closed them.

@@ -115,7 +115,8 @@ func (r *resolver) memberSubnets(family v1.IPFamily) []string {
 		ids.Insert(vipSubnetID)
 	}
 	for _, m := range r.backends {
-		if pods && vipSubnetID == "" && m.family == family && m.subnet != "" {
+		mayBecomeMember := pods && vipSubnetID == "" || r.followsPods && r.hasLocalPolicy()
+		if mayBecomeMember && m.family == family && m.subnet != "" {
 			ids.Insert(m.subnet)
 		}
 	}

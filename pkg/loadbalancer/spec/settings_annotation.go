@@ -102,6 +102,7 @@ func (intent Intent) Recording(f Facts) Intent {
 	r.recordGlobalIPv6Access(&intent.applied)
 	r.recordOpenIPv4Ports(&intent.applied)
 	r.recordFloatingIPRequest(&intent.applied)
+	r.recordFollowsPods(&intent.applied)
 	return intent
 }
 

@@ -17,6 +17,8 @@ type Pool struct {
 	// Members are sorted by Target. A pool returned by a list call has only MemberIDs.
 	Members   []Member
 	MemberIDs []string
+	// FollowsPods is true in a desired pool whose members are the nodes with a pod of the Service.
+	FollowsPods bool
 	// MonitorID is empty if the pool has no health monitor. The meaning of a nil Monitor depends on the pool: in an
 	// actual pool the monitor is absent or has not been read, and in a desired pool no monitor is wanted.
 	MonitorID string

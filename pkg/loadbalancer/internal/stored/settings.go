@@ -22,6 +22,9 @@ type Settings struct {
 	Tags, BalancerTags, ListenerTags, PoolTags Entry[List]
 	// ManageSecurityGroups records that manage-security-groups was enabled in cloud.conf.
 	ManageSecurityGroups Entry[BoolSetting]
+	// FollowsPods records that, with the provider ovn and externalTrafficPolicy=Local, only the nodes with a pod are
+	// members. It is absent for a Service that already had this policy under an earlier release or another controller.
+	FollowsPods Entry[BoolSetting]
 
 	// SharedWith is the name of the load balancer, if the Service uses one that it does not own.
 	SharedWith Entry[string]
@@ -108,6 +111,7 @@ var fields = map[string]func(*Settings) untypedEntry{
 	"listener-tags":          func(s *Settings) untypedEntry { return &s.ListenerTags },
 	"pool-tags":              func(s *Settings) untypedEntry { return &s.PoolTags },
 	"manage-security-groups": func(s *Settings) untypedEntry { return &s.ManageSecurityGroups },
+	"follows-pods":           func(s *Settings) untypedEntry { return &s.FollowsPods },
 	sharedWithKey:            func(s *Settings) untypedEntry { return &s.SharedWith },
 	"shared-port-id":         func(s *Settings) untypedEntry { return &s.SharedPortID },
 	"replaces":               func(s *Settings) untypedEntry { return &s.Replaces },
