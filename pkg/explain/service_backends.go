@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"underlay/internal/lists"
@@ -76,6 +77,11 @@ func (f *serviceFacts) local() bool {
 	return f.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal
 }
 
+// followsPods reports whether only the nodes with a pod should be members of a pool, which may be nil.
+func (f *serviceFacts) followsPods(p *tree.Pool) bool {
+	return f.balancer.Value != nil && spec.FollowsPods(f.service, f.balancer.Value.Provider, p)
+}
+
 // hasOwnPool reports whether a listener, which may be nil, is the Service's and has a pool.
 func (f *serviceFacts) hasOwnPool(l *tree.Listener) bool {
 	return l != nil && l.Pool != nil && !f.foreign(l)
@@ -102,9 +108,13 @@ func (f *serviceFacts) backends() *backends {
 			}
 			m.all, has[b.label()], has[member.String()] = append(m.all, b), true, true
 		}
-		if port.NodePort != 0 {
+		switch {
+		case port.NodePort != 0 && f.followsPods(f.pool(l)):
+			withPod := nodesOf(pods, (*target).ready)
+			m.missing = append(m.missing, lists.Filter(f.missingFrom(has), withPod.Has)...)
+		case port.NodePort != 0:
 			m.missing = append(m.missing, f.missingFrom(has)...)
-		} else if len(has) > 0 {
+		case len(has) > 0:
 			m.missing = append(m.missing, missingPods(pods, has)...)
 		}
 	}
@@ -140,6 +150,17 @@ func (f *serviceFacts) targets(port v1.ServicePort) (all []target) {
 		}
 	}
 	return all
+}
+
+// nodesOf returns the names of the nodes of the pods that fit.
+func nodesOf(pods []target, fits func(*target) bool) sets.Set[string] {
+	names := sets.New[string]()
+	for _, pod := range Pointers(pods) {
+		if fits(pod) {
+			names.Insert(ptr.Deref(pod.NodeName, ""))
+		}
+	}
+	return names
 }
 
 // byTarget returns the first pod at each address and port.

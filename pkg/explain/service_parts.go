@@ -8,6 +8,10 @@ import (
 	"strings"
 	"time"
 
+	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
+
+	"underlay/internal/lists"
 	"underlay/internal/neutron"
 	"underlay/internal/owner"
 	"underlay/internal/step"
@@ -198,6 +202,8 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 	case monitor != nil && monitor.Disabled:
 		return broken(hopPools, "the health monitor for "+key.String()+" is disabled", "The health monitor was disabled, so unhealthy members also receive connections.",
 			f.whenActive(text.Commandf("openstack loadbalancer healthmonitor set --enable --wait %s", monitor.ID))...).asAside().losslessIf(len(idle) == 0)
+	case f.followsPods(p):
+		return f.followedPodsHop(key, m, idle, described)
 	case blind && len(idle) > 0:
 		return broken(hopPools, key.String()+" is also sent to nodes without a pod: "+joinTruncated(idle), "With externalTrafficPolicy Local, only nodes with a pod respond, and this load balancer cannot detect which nodes those are.",
 			"# run a pod on every node or, if the pods do not need the client source IP, run:",
@@ -207,6 +213,19 @@ func (f *serviceFacts) monitorHop(key tree.Key, p *tree.Pool, m *backends) Hop {
 			f.annotate("enable-health-monitor", "true")).asAside()
 	}
 	return ok(hopPools, described)
+}
+
+// followedPodsHop checks a pool whose members should be the nodes with a pod. idle are its members without a ready pod.
+// They are no fault while their pod terminates, or while no member has a ready pod, which other hops report.
+func (f *serviceFacts) followedPodsHop(key tree.Key, m *backends, idle []string, monitor string) Hop {
+	for _, e := range endpointsOf(f.endpoints.Value, func(e *discovery.Endpoint) bool { return ptr.Deref(e.Conditions.Serving, false) }) {
+		idle = lists.Filter(idle, func(node string) bool { return node != ptr.Deref(e.NodeName, "") })
+	}
+	if len(idle) == 0 || !slices.ContainsFunc(m.all, func(b backend) bool { return b.key == key && b.takes() }) {
+		return ok(hopPools, monitor+"; the members follow the pods")
+	}
+	return f.waitsForController(hopPools, key.String()+" is also sent to nodes without a pod: "+joinTruncated(idle),
+		"The members are out of date. If the controller manager is running and may list and watch EndpointSlices, it updates them within seconds.", spec.UnwatchedTraffic).asAside()
 }
 
 func (f *serviceFacts) pool(l *tree.Listener) *tree.Pool {

@@ -14,6 +14,7 @@ import (
 	"underlay/internal/nodestate"
 	"underlay/internal/step"
 	"underlay/internal/text"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // proxy is the program that forwards connections from a node's NodePorts to the pods.
@@ -116,7 +117,7 @@ func (f *serviceFacts) proxyHop(m *backends) Hop {
 		return h
 	}
 	h.Evidence = step.Count(len(hosts), "node") + " Ready" + h.Evidence
-	if check := f.service.Spec.HealthCheckNodePort; f.local() && check != 0 {
+	if check := f.service.Spec.HealthCheckNodePort; f.local() && check != 0 && f.balancer.Value.Provider != tree.OVN {
 		h.Evidence += fmt.Sprintf("; Octavia probes it on port %d", check)
 	}
 	return h
