@@ -170,14 +170,15 @@ func changes(call simulator.Call) bool {
 }
 
 // writes are the calls since the last change of builds that have changed something in the cloud. The first tag on the
-// router is left out, because releases before 0.6.0 added none.
+// router is left out, because releases before 0.6.0 added none. So are deletions of security group rules, because releases
+// up to 0.8.0 kept Neutron's default rules; look shows whether any other rule is gone.
 func (w *cluster) writes() []string {
 	var all []string
 	tagged := false
 	for _, call := range w.Cloud.Calls() {
 		if !tagged && call.Method == http.MethodPut && strings.Contains(call.Path, "/tags/underlay_routes_") {
 			tagged = true
-		} else if changes(call) {
+		} else if changes(call) && !strings.Contains(call.Path, "/security-group-rules/") {
 			all = append(all, call.Method+" "+call.Path)
 		}
 	}
@@ -207,6 +208,11 @@ func (w *cluster) look() state {
 	for i := range seen.Ports {
 		seen.Ports[i].Revision, seen.Ports[i].Updated = 0, time.Time{}
 		slices.Sort(seen.Ports[i].SecurityGroups)
+	}
+	for i, group := range seen.Groups {
+		seen.Groups[i].Rules = slices.DeleteFunc(group.Rules, func(r simulator.SecurityRuleState) bool {
+			return strings.HasPrefix(group.Name, "lb-sg-") && r.Direction == "egress" && r.Description == ""
+		})
 	}
 	for i := range seen.FloatingIPs {
 		seen.FloatingIPs[i].Revision = 0
