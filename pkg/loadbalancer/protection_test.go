@@ -105,7 +105,7 @@ func TestProtection_NewServiceIsRefused(t *testing.T) {
 			s.Spec.LoadBalancerSourceRanges = []string{"10.0.7.0/24"}
 		}, 1433, "cannot be enforced"},
 		"a cloud without security groups": {nil, false, fromOffice, 80, "the cloud has no security groups"},
-		"a peer port":                     {nil, true, fromOffice, 1025, "use a port other than 1025"},
+		"a peer port":                     {nil, true, fromOffice, 1025, "instead of 1025"},
 		"TLS to members with PROXY":       {nil, true, annotate("tls-secrets", "web", "tls-to-members", "true", "proxy-protocol", "v2"), 443, "plain text"},
 		"internal-lb in a class":          {[]string{`[LoadBalancerClass "private"]`, "internal-lb=true"}, true, annotate("class", "private"), 80, `[LoadBalancerClass "private"] internal-lb`},
 	} {

@@ -60,6 +60,8 @@ func TestAdmitPorts(t *testing.T) {
 		"peer port without ranges":        {edits{withPorts(1025)}, "[1025]"},
 		"peer port that serves":           {edits{ranges, published, withPorts(1025)}, "[1025]"},
 		"a new listener's peer port":      {edits{ranges, published, withPorts(80, 1026), withRecord(`{"admitted-ports":"TCP/1026"}`)}, "[1026], refused"},
+		"near the peer ports, new":        {edits{ranges, withPorts(1030)}, "[1030]"},
+		"near the peer ports, added":      {edits{ranges, published, existing, withPorts(80, 1030)}, "[80], refused"},
 		"plain text":                      {edits{plainText}, "[81], refused"},
 		"plain text, lost":                {edits{plainText, published}, "[80 81]"},
 		"plain text, and was encrypted":   {edits{plainText, published, withRecord(`{"protections":"tls-to-members"}`)}, "invalid"},

@@ -15,7 +15,11 @@ import (
 // octavia/network/drivers/neutron/allowed_address_pairs.py, _update_security_group_rules.
 const firstPeerPort = 1025
 
-// isPeerPort reports whether a port is a peer port of an amphora with the given number of listeners.
+// peerPortDrift is how much higher the peer ports of an existing load balancer are assumed to be. A new listener gets the
+// port after the highest one in use, so each replaced listener moves the range up by one.
+const peerPortDrift = 16
+
+// isPeerPort reports whether a port is a peer port of an amphora that has had the given number of listeners.
 func isPeerPort(key tree.Key, listeners int) bool {
 	return key.Transport == tree.TCP && firstPeerPort <= key.Port && key.Port < firstPeerPort+listeners
 }
@@ -27,26 +31,31 @@ func (r *resolver) checkPeerPorts() {
 	}
 	current, planned := r.countListeners()
 	add := func(exposed tree.Key, affects func(*portIntent) bool) {
-		cause := fmt.Sprintf("an amphora opens one TCP port for each listener to all clients, starting at %d, and that includes port %d", firstPeerPort, exposed.Port)
-		r.addMissingProtection(r.unenforcedRestriction(SourceRangesNotEnforced, cause, fmt.Sprintf("use a port other than %d", exposed.Port), affects))
+		cause := fmt.Sprintf("an amphora opens one TCP port for each listener to all clients, starting at %d, and that can include port %d", firstPeerPort, exposed.Port)
+		advice := fmt.Sprintf("use a port above %d instead of %d", firstPeerPort+planned+peerPortDrift, exposed.Port)
+		r.addMissingProtection(r.unenforcedRestriction(SourceRangesNotEnforced, cause, advice, affects))
 	}
 	isNew := func(p *portIntent) bool { return !r.serves(p) }
+	changesBalancer := r.facts.Balancer != nil && (r.wasPublished() || r.facts.Shared)
+	addsListener := func(p *portIntent) bool { return changesBalancer && isNew(p) && r.actualListener(p.key) == nil }
 	for _, p := range lists.Pointers(r.ports) {
 		switch {
-		case !isPeerPort(p.key, planned) || !r.restrictsClients(p):
-		case isNew(p) || isPeerPort(p.key, current):
+		case !isPeerPort(p.key, planned+peerPortDrift) || !r.restrictsClients(p):
+		case isPeerPort(p.key, current), isNew(p) && isPeerPort(p.key, planned), addsListener(p):
 			add(p.key, func(other *portIntent) bool { return other.key == p.key })
-		default:
+		case isPeerPort(p.key, planned):
 			add(p.key, isNew)
+		case slices.ContainsFunc(lists.Pointers(r.ports), addsListener):
+			add(p.key, addsListener)
 		}
 	}
-	if r.facts.Balancer == nil {
+	if !changesBalancer || !slices.ContainsFunc(lists.Pointers(r.ports), addsListener) {
 		return
 	}
-	for _, l := range lists.Pointers(r.facts.Balancer.Listeners) {
-		becomesPeerPort := isPeerPort(l.Key(), planned) && !isPeerPort(l.Key(), current)
-		if becomesPeerPort && !r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) && rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(r.vipFamilies...) {
-			add(l.Key(), isNew)
+	for _, l := range r.ListenersOfOthers(r.facts.Balancer) {
+		mayBecomePeerPort := isPeerPort(l.Key(), planned+peerPortDrift) && !isPeerPort(l.Key(), current)
+		if mayBecomePeerPort && rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(r.vipFamilies...) {
+			add(l.Key(), addsListener)
 		}
 	}
 }

@@ -59,8 +59,7 @@ func TestSharedNetwork_VIPGroupsEndTheWarning(t *testing.T) {
 	for want, groups := range map[string][]string{spec.OnExternalNetwork: nil, "": {id("7")}} {
 		e := onSharedNetwork()
 		e.Service.Annotations["service.beta.kubernetes.io/openstack-internal-load-balancer"] = "true"
-		e.facts.Balancer.VIPSecurityGroupIDs, e.Settings = groups, `{"open-ipv4-ports":"TCP/80"}`
-		e.Service.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: e.facts.Balancer.VIP.Address}}
+		e.facts.Balancer.VIPSecurityGroupIDs, e.Settings = groups, `{"floating-ip-request":"none"}`
 		if _, _, notices := resolve(t, e.Input, e.facts); reasons(notices) != want {
 			t.Errorf("with the groups %v: got %v", groups, notices)
 		}
