@@ -40,9 +40,7 @@ func (c *Controller) observeAssignedResources(ctx context.Context, kube kubeStat
 	}
 	assigned := assign.Of(in, kube.Service, kube.cleaningUp)
 	if kube.Settings == "" && assign.HasForeignStatus(kube.Service, assigned) {
-		kube.Service = kube.Service.DeepCopy()
-		kube.Service.Status.LoadBalancer = v1.LoadBalancerStatus{}
-		assigned = assign.Of(in, kube.Service, kube.cleaningUp)
+		kube.Service, assigned = assign.WithoutStatus(kube.Service, assigned, kube.cleaningUp)
 	}
 	kube.Input = kube.Using(assigned.Actual)
 	return &observation{kube: kube, assigned: assigned, actual: assigned.Actual, projectBalancers: in.Balancers, projectGroups: in.Groups}, nil

@@ -6,6 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 
+	"underlay/internal/lists"
 	"underlay/pkg/loadbalancer/spec"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -28,6 +29,20 @@ func HasForeignStatus(service *v1.Service, assigned Grant) bool {
 		}
 	}
 	return !slices.ContainsFunc(spec.ShownAddresses(service), a.isFloatingIPOfLostBalancer)
+}
+
+// WithoutStatus returns a copy of a Service with a foreign status, in which the status is empty, and the resources that are
+// assigned to that copy. An address of another load balancer of the project remains in Grant.Lost, so that it is still
+// removed from the status.
+func WithoutStatus(service *v1.Service, assigned Grant, cleaningUp bool) (*v1.Service, Grant) {
+	service = service.DeepCopy()
+	service.Status.LoadBalancer = v1.LoadBalancerStatus{}
+	l, next := newLookup(assigned.Input), Of(assigned.Input, service, cleaningUp)
+	next.Lost = lists.Filter(assigned.Lost, func(address string) bool {
+		f := l.floatingIP(address)
+		return len(l.balancersWithVIP(address)) > 0 || f != nil && l.balancerOnPort(f.PortID) != nil
+	})
+	return service, next
 }
 
 // recordsBalancer reports whether the Service has an annotation or a condition that is written only with the address of
