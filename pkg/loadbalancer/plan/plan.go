@@ -46,7 +46,12 @@ func (pl *planner) buildOrderedSteps() []step.Step {
 		if pl.desired.ReplacementListeners != nil {
 			pl.desired.Balancer.Listeners = pl.desired.ReplacementListeners
 		}
-		return slices.Concat(first, removeFloatingIP, pl.createBalancer(), pl.updateSecurityGroupRules(), attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
+		// With ovn, the new VIP is open to all that the rules allow. But a previous load balancer may still need them.
+		create := slices.Concat(pl.updateSecurityGroupRules(), pl.createBalancer())
+		if len(pl.actual.Former) > 0 {
+			create = slices.Concat(pl.createBalancer(), pl.updateSecurityGroupRules())
+		}
+		return slices.Concat(first, removeFloatingIP, create, attachFloatingIP, pl.updatePortDescription(), pl.ensureSecurityGroup(), pl.createRemainingChildren(), pl.pruneSecurityGroups(), last)
 	}
 	return slices.Concat(first, removeFloatingIP, pl.failoverIfNeeded(), pl.updateBalancer(), pl.updateAllowedCIDRs(), pl.updateSecurityGroupRules(),
 		pl.ensureSecurityGroup(), pl.ensureListeners(), pl.deleteObsoleteChildren(), pl.pruneSecurityGroups(), attachFloatingIP, pl.updatePortDescription(), last)
