@@ -17,7 +17,8 @@ Annotation values are strings, so quote numbers and booleans. For examples, see 
 - In per-port annotations, ` + "`PORT`" + ` is the port's name or number. The name takes precedence over the number, and both override the Service-wide annotation. Kubernetes allows 63 characters after the slash.
 - A default is a value or a [cloud.conf](cloud-conf.md) setting; "class" means the Service's ` + "`[LoadBalancerClass]`" + `. Defaults do not override [preserved settings](../how-to/move-to-underlay.md#preserved-manual-settings).
 - "Requires" gives the minimum Octavia API version and any unsupported providers. An unsupported setting causes a warning, or an error if ignoring it would allow more clients or weaken TLS.
-- Unknown annotations and [invalid values](../how-to/move-to-underlay.md#invalid-annotation-values) cause warnings.
+- Unknown annotations and [invalid values](../how-to/move-to-underlay.md#invalid-annotation-values) cause warnings. An unknown
+  annotation that may mean a protection [keeps new ports closed](../how-to/expose-a-service.md#when-a-port-is-not-opened).
 - "Only in Underlay" marks annotations that Underlay introduced.
 `
 

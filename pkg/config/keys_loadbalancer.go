@@ -111,7 +111,7 @@ var serviceKeys = []Key{
 		Meaning: "Open the NodePorts on the nodes' ports with a security group for each Service.",
 		field:   at(func(l *LoadBalancer) any { return &l.ManageSecurityGroups })},
 	{Name: "allow-unenforced-ranges", Kind: Bool, Default: "false", UsedBy: Controller,
-		Meaning: "Accept a new Service with a warning even if it is publicly reachable despite its source ranges or internal annotation.",
+		Meaning: "Open a new port with a warning even if the cloud cannot enforce its source ranges or internal annotation.",
 		field:   at(func(l *LoadBalancer) any { return &l.AllowUnenforcedRanges })},
 	{Name: "node-selector", Kind: Labels, UsedBy: Controller,
 		Meaning: "A node must have all of these labels to become a member.",

@@ -21,6 +21,9 @@ there is none yet, pass the values that you plan to use, because --cluster-name
 affects which load balancers match. To preview a configuration change, pass an
 edited copy of cloud.conf.
 
+It also lists each Service that works now, but would be refused if it were
+deleted and created again. Run it with the new version before an upgrade.
+
 Exit code: 0 no changes; 1 a request failed, a Service is invalid, or a node
 cannot get a route; 2 changes are pending.`,
 		Example: "  underlay plan\n  underlay plan --cloud-config cloud.conf --cluster-name blue --cluster-cidr 10.244.0.0/16",

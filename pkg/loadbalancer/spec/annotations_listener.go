@@ -73,7 +73,7 @@ var (
 	hstsPreload = tlsGroup.declare(Annotation{Name: "hsts-preload", Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.27, not `ovn`",
 		Meaning: "Allow browsers to include the domain in their HSTS preload lists. Needs `hsts-max-age`."})
 	tlsToMembers = tlsGroup.declare(Annotation{Name: "tls-to-members", Kind: Bool, PerPort: true, Default: "`false`", Needs: "Octavia 2.8, not `ovn`",
-		Meaning: "Use TLS to the members too, on ports that are `http` or `terminated-https`."})
+		Meaning: "Use TLS to the members too, on ports that are `http` or `terminated-https`. It cannot be combined with `proxy-protocol`."})
 )
 
 var (
