@@ -93,11 +93,14 @@ func TestService_Setups(t *testing.T) {
 			w.service(annotated("health-monitor-http-path", "/healthy"))
 			w.members("ERROR")
 		}, want{"NodePorts", "GET /healthy", "/healthy"}},
-		"UDP and Local on OVN": {func(w *cluster) {
+		"UDP and Local on OVN, created by an earlier release": {func(w *cluster) {
 			w.configure(append(ovn, "create-monitor=true", "manage-security-groups=true")...)
 			w.service(local, func(s *v1.Service) { s.Spec.Ports[0].Protocol = v1.ProtocolUDP })
 			w.changePods(func(p *v1.Pod) { p.Spec.Containers[0].Ports[0].Protocol = v1.ProtocolUDP })
 			w.setPods(func(slice *discovery.EndpointSlice) { slice.Endpoints = slice.Endpoints[:1] })
+			for _, pool := range w.balancer().Pools {
+				w.cloud.EditLoadBalancer(pool.ID, map[string]any{"tags": []string{w.balancer().Name}})
+			}
 		}, want{"pools", "cannot detect", "externalTrafficPolicy"}},
 
 		"kube-proxy on one node of two": {func(w *cluster) { w.service(); w.readyKubeProxy(0) }, want{"kube-proxy", "no kube-proxy pod", "describe daemonset"}},

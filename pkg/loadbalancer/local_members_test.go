@@ -208,6 +208,19 @@ func TestLocalMembers_KeepFollowing(t *testing.T) {
 	}
 }
 
+func TestLocalMembers_AddressOfAnotherControllerIsNoProof(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newOVNFixture(t)
+		w.service("web", func(s *v1.Service) {
+			local(s)
+			s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: "198.51.100.7"}}
+		})
+		defer w.start().end()
+		pass(5 * time.Minute)
+		w.wantMemberNodes("after MetalLB", "web", 1)
+	})
+}
+
 func TestLocalMembers_ExistingServiceKeepsAllNodes(t *testing.T) {
 	for creator, tagged := range map[string]bool{"upstream": false, "0.8.0": true} {
 		t.Run(creator, func(t *testing.T) {

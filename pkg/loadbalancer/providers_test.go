@@ -118,8 +118,11 @@ func TestOVN_IgnoredFlavorAndZoneAreAdvice(t *testing.T) {
 }
 
 func TestOVN_MonitorEndsWarningAboutLocalPolicy(t *testing.T) {
-	life(t, 2, []string{"lb-provider=ovn"}, nil, func(t *testing.T, w *fixture, p *process) {
-		w.change("web", local)
+	inBubble(t, func(t *testing.T) {
+		w := newOVNFixture(t)
+		w.upstreamLocalService(true, local)
+		p := w.start()
+		defer p.end()
 		pass(2 * time.Minute)
 		if len(containing(p.said(), "enable-health-monitor")) == 0 {
 			t.Error("no warning names the annotation")
