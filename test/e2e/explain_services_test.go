@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -170,6 +172,14 @@ func providerOVN(o *operator) {
 	o.expose("udp", func(s *corev1.ServiceSpec) {
 		s.ExternalTrafficPolicy, s.Ports[0].Protocol = corev1.ServiceExternalTrafficPolicyLocal, corev1.ProtocolUDP
 	})
+	o.shell.Works("svc/udp")
+
+	// Make it a Service of an earlier release, whose members do not follow the pods.
+	o.stopController()
+	o.Cloud.EditLoadBalancer(o.balancer().Pools[0].ID, simulator.Attributes{"tags": []string{o.balancer().Name}})
+	o.Edit("udp", func(s *corev1.Service) { s.Annotations["loadbalancer.openstack.org/load-balancer-settings"] = "{}" })
+	o.Lead(quick...)
+	o.Until(time.Minute, "all nodes are members", func(context.Context) bool { return len(o.balancer().Pools[0].Members) > 1 })
 	o.shell.Fix("svc/udp", "externalTrafficPolicy")
 	o.shell.Works("svc/udp")
 
