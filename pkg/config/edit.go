@@ -30,9 +30,10 @@ func (r Reading) EditSince(start Reading, program Program) Edit {
 	}
 	for _, p := range r.Problems {
 		switch {
-		case p.Severity == Error:
+		case p.IsFatal():
 			edit.Errors = append(edit.Errors, p.line())
-		case p.Severity == Warning && p.Section != globalSection.Name && !slices.ContainsFunc(start.Problems, p.sameSubject):
+		case slices.ContainsFunc(start.Problems, p.sameSubject):
+		case p.Kind == ProtectionIgnored, p.Severity == Warning && p.Section != globalSection.Name:
 			edit.Warnings = append(edit.Warnings, p.line())
 		}
 	}

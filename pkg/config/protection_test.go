@@ -44,3 +44,17 @@ func TestIgnoredProtections(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoredProtections_EditIsNotFatal(t *testing.T) {
+	reading := func(lines string) config.Reading {
+		conf, report := read(sound + lines)
+		return config.Reading{Config: conf, Problems: report.Problems}
+	}
+	ignoring := reading("[Global]\ninternal-lb=true\n")
+	if edit := ignoring.EditSince(ignoring, config.Controller); len(edit.Errors)+len(edit.Warnings) > 0 {
+		t.Errorf("without an edit: got %+v", edit)
+	}
+	if edit := ignoring.EditSince(reading(""), config.Controller); len(edit.Errors) > 0 || len(edit.Warnings) != 1 {
+		t.Errorf("after the line was added: got %+v, want one warning", edit)
+	}
+}
