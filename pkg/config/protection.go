@@ -41,10 +41,10 @@ func MeantProtection(name, value string) Protection {
 	switch {
 	case words.meanInternal(value):
 		return Internal
-	case IsOff(value):
+	case IsOff(value), words.Have("passthrough"):
 		return ""
 	case words.meanSourceRanges():
-		if value == "0.0.0.0/0" {
+		if slices.Contains(strings.Split(strings.ReplaceAll(value, " ", ""), ","), "0.0.0.0/0") {
 			return ""
 		}
 		return SourceRanges
@@ -102,8 +102,9 @@ func (w NameWords) meanInternal(value string) bool {
 }
 
 func (w NameWords) meanSourceRanges() bool {
-	ofSources := w.Have("source", "allowed", "allow") && w.Have("range", "ranges", "cidr", "cidrs", "ips", "sources")
-	return w.Have("sourcerange", "allowedcidr", "whitelist", "allowlist") || ofSources && !w.Have("unenforced")
+	ofSources := w.Have("source") && w.Have("range", "ranges", "cidr", "cidrs")
+	allowed := w.Have("allowed", "allow") && w.Have("range", "ranges", "cidr", "cidrs", "ips", "sources") && !w.Have("unenforced")
+	return ofSources || allowed || w.Have("sourcerange", "allowedcidr", "whitelist", "allowlist")
 }
 
 // ignoredSetting is a line that has no effect, because its key or its section is unknown.

@@ -148,19 +148,7 @@ func TestInternalIPv4_PublicVIP(t *testing.T) {
 func TestInternalIPv4_MigratedPublicVIPStaysOpen(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w := newFixtureOnExternalNetwork(t)
-		name := "kube_service_" + clusterName + "_shop_web"
-		member := map[string]any{"name": nodeName(0), "address": w.nodes()[0].Status.Addresses[0].Address, "protocol_port": 30080, "subnet_id": w.cloud.Nodes.SubnetIDs[0]}
-		b := w.cloud.AddLoadBalancer(simulator.Attributes{
-			"name": name, "provider": "amphora", "vip_subnet_id": w.cloud.Nodes.SubnetIDs[0], "tags": []string{name},
-			"listeners": []any{map[string]any{
-				"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "tags": []string{name}, "allowed_cidrs": []string{"0.0.0.0/0"},
-				"default_pool": map[string]any{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN", "members": []any{member}},
-			}},
-		})
-		w.service("web", func(s *v1.Service) {
-			internal(s)
-			s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: b.VIPAddress}}
-		})
+		b := w.upstreamBalancerAtVIP(internal)
 		defer w.start().end()
 		pass(3 * time.Minute)
 		w.checkAllowed(80, "0.0.0.0/0")
@@ -187,5 +175,35 @@ func TestInternalIPv4_RefusedAtOpenPublicVIP(t *testing.T) {
 		w.service("web", internal)
 		pass(3 * time.Minute)
 		p.refusedFor("cannot be enforced on external network")
+	})
+}
+
+// upstreamBalancerAtVIP adds the Service web and a load balancer of cloud-provider-openstack without a floating IP.
+func (f *fixture) upstreamBalancerAtVIP(change func(*v1.Service)) simulator.LoadBalancerState {
+	name := "kube_service_" + clusterName + "_shop_web"
+	member := map[string]any{"name": nodeName(0), "address": f.nodes()[0].Status.Addresses[0].Address, "protocol_port": 30080, "subnet_id": f.cloud.Nodes.SubnetIDs[0]}
+	b := f.cloud.AddLoadBalancer(simulator.Attributes{
+		"name": name, "provider": "amphora", "vip_subnet_id": f.cloud.Nodes.SubnetIDs[0], "tags": []string{name},
+		"listeners": []any{map[string]any{
+			"name": "listener_0_" + name, "protocol": "TCP", "protocol_port": 80, "tags": []string{name}, "allowed_cidrs": []string{"0.0.0.0/0"},
+			"default_pool": map[string]any{"name": "pool_0_" + name, "protocol": "TCP", "lb_algorithm": "ROUND_ROBIN", "members": []any{member}},
+		}},
+	})
+	f.service("web", func(s *v1.Service) {
+		change(s)
+		s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: b.VIPAddress}}
+	})
+	return b
+}
+
+func TestInternalIPv4_OperatorsPrivateRangesAreKept(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixtureOnExternalNetwork(t)
+		w.upstreamBalancerAtVIP(func(*v1.Service) {})
+		defer w.start().end()
+		pass(5 * time.Minute)
+		w.restrictPort(80, strings.Fields(privateIPv4)...)
+		pass(10 * time.Minute)
+		w.checkAllowed(80, privateIPv4)
 	})
 }

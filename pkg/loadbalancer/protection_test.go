@@ -287,3 +287,49 @@ func TestUnknownKey_InConfigSparesOtherServices(t *testing.T) {
 		}
 	})
 }
+
+func TestProtection_RangesApplyWhileAllPortsAreRefused(t *testing.T) {
+	life(t, 1, nil, nil, func(_ *testing.T, w *fixture, _ *process) {
+		w.change("web", func(s *v1.Service) { firstPortAt(1030)(s); fromOffice(s) })
+		pass(3 * time.Minute)
+		w.wantListeners(80)
+		w.checkAllowed(80, "192.0.2.0/24")
+	})
+}
+
+func TestPeerPorts_LostListenerIsNotNew(t *testing.T) {
+	life(t, 1, nil, fromOffice, func(_ *testing.T, w *fixture, _ *process) {
+		l, _, _ := w.listenerAt(443)
+		w.cloud.DeleteLoadBalancerPart(l.DefaultPoolID)
+		w.cloud.DeleteLoadBalancerPart(l.ID)
+		pass(10 * time.Minute)
+		w.wantListeners(443, 1030)
+	}, tcp(443), tcp(1030))
+}
+
+func TestProtection_ListenerMissingAtUpgrade(t *testing.T) {
+	life(t, 1, []string{"lb-provider=ovn"}, nil, func(_ *testing.T, w *fixture, p *process) {
+		p.end()
+		w.change("web", fromOffice)
+		l, _, _ := w.listenerAt(81)
+		w.cloud.DeleteLoadBalancerPart(l.ID)
+		defer w.start().end()
+		pass(10 * time.Minute)
+		w.wantListeners(80, 81)
+	}, tcp(80), tcp(81))
+}
+
+func TestProtection_RestoredServiceKeepsListenerAtPublicVIP(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w := newFixtureOnExternalNetwork(t)
+		p := w.start()
+		w.service("web", nil, tcp(1025), tcp(8025))
+		w.settle(3 * time.Minute)
+		p.end()
+		w.lose("web")
+		w.service("web", fromOffice, tcp(1025), tcp(8025))
+		defer w.start().end()
+		pass(10 * time.Minute)
+		w.wantListeners(1025, 8025)
+	})
+}

@@ -18,10 +18,14 @@ const conditionReady = "LoadBalancerReady"
 // balancers, such as MetalLB. That is assumed unless an annotation, a load balancer or a floating IP shows that this
 // cloud has served the Service. assigned is the result of Of for the Service.
 func HasForeignStatus(service *v1.Service, assigned Grant) bool {
-	if len(service.Status.LoadBalancer.Ingress) == 0 || recordsBalancer(service) || assigned.MissingID != "" {
+	if len(service.Status.LoadBalancer.Ingress) == 0 || recordsBalancer(service) {
 		return false
 	}
 	a := newAssigner(newLookup(assigned.Input), service)
+	// Old releases of cloud-provider-openstack write only the ID. But so does a user, for a Service that was then rejected.
+	if assigned.MissingID != "" && !a.wasRejected() {
+		return false
+	}
 	for _, b := range assigned.Input.Trees {
 		adopted := assigned.Owned && b.ID == assigned.Balancer.ID && !a.hasClusterTag(b)
 		if adopted || a.statusMayHaveAddressOf(b) {
@@ -50,6 +54,12 @@ func WithoutStatus(service *v1.Service, assigned Grant, cleaningUp bool) (*v1.Se
 func recordsBalancer(service *v1.Service) bool {
 	annotated := service.Annotations[spec.LoadBalancerAddress] != "" || service.Annotations[spec.LoadBalancerSettings] != ""
 	return annotated || meta.IsStatusConditionTrue(service.Status.Conditions, conditionReady)
+}
+
+// wasRejected reports whether the controller found the Service invalid, or refused its request to share a load balancer.
+func (a *assigner) wasRejected() bool {
+	ready := meta.FindStatusCondition(a.service.Status.Conditions, conditionReady)
+	return ready != nil && (ready.Reason == "Invalid" || ready.Reason == "Refused")
 }
 
 // statusMayHaveAddressOf reports whether the Service's status has an address of b, or a host name instead of an address.

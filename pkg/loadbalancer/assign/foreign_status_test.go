@@ -47,6 +47,10 @@ func TestHasForeignStatus(t *testing.T) {
 			balancer("10.0.0.5")(s, in)
 			s.Status.LoadBalancer.Ingress[0] = v1.LoadBalancerIngress{Hostname: "web.example.org"}
 		}, false},
+		"the ID in a rejected Service": {func(s *v1.Service, _ *assign.Input) {
+			s.Annotations[spec.LoadBalancerID] = balancerID
+			s.Status.Conditions = []metav1.Condition{{Type: "LoadBalancerReady", Status: metav1.ConditionFalse, Reason: "Invalid"}}
+		}, true},
 		"the ready condition": {func(s *v1.Service, _ *assign.Input) {
 			s.Status.Conditions = []metav1.Condition{{Type: "LoadBalancerReady", Status: metav1.ConditionTrue}}
 		}, false},

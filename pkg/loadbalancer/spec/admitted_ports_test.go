@@ -48,7 +48,8 @@ func TestAdmitPorts(t *testing.T) {
 		"consent":                         {edits{ovn, ranges, consent}, "[80 81]"},
 		"consent is not for a typo":       {edits{withAnnotations("internal", "true"), consent}, "invalid"},
 		"one port has a listener":         {edits{ovn, ranges, published, existing}, "[80], refused"},
-		"a listener that never served":    {edits{ovn, ranges, existing}, "invalid"},
+		"a listener that never served":    {edits{ovn, ranges, existing, func(e *exposure) { e.facts.Balancer.AdditionalVIPs = nil }}, "invalid"},
+		"a listener at a global address":  {edits{ovn, ranges, existing}, "[80], refused"},
 		"lost":                            {edits{ovn, ranges, published, onNodes}, "[80 81]"},
 		"lost, with a refused port":       {edits{ovn, ranges, published, withRecord(`{"clients-limited-by":"nodes","admitted-ports":"TCP/81"}`)}, "[81], refused"},
 		"a copied record":                 {edits{ovn, ranges, withRecord(`{"clients-limited-by":"nodes","admitted-ports":"TCP/81"}`)}, "invalid"},
@@ -106,7 +107,7 @@ func TestInternalIPv4_Clients(t *testing.T) {
 		"open before the upgrade":     {edits{annotated, published, openRule}, all},
 		"open, and never published":   {edits{annotated, openRule}, private},
 		"open while it was external":  {edits{annotated, published, openRule, withRecord(`{"clients-limited-by":"nodes"}`)}, private},
-		"open by its former ranges":   {edits{annotated, published, openRule, withRecord(`{"open-ipv4-ports":"none"}`)}, private},
+		"open by its former ranges":   {edits{annotated, published, openRule, withRecord(`{"open-ipv4-ports":"not applicable"}`)}, private},
 		"recorded, and group deleted": {edits{annotated, published, withRecord(`{"open-ipv4-ports":"TCP/80"}`)}, all},
 		"a copied record":             {edits{annotated, withRecord(`{"open-ipv4-ports":"TCP/80"}`)}, private},
 	} {

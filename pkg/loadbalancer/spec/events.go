@@ -32,7 +32,7 @@ var (
 		Advice: "Use the suggested name, add the port, or remove the annotation."})
 	UnknownConfigKey = declareWarning(telemetry.Event{Reason: "UnknownConfigKey",
 		Meaning: "`cloud.conf` has a key without effect that may mean a protection, so [no new public port is opened](../how-to/expose-a-service.md#when-a-port-is-not-opened).",
-		Advice:  "Run `underlay config check`, [correct the line](../how-to/change-cloud-conf.md) and restart the controller manager."})
+		Advice:  "Run `underlay config check FILE`, [correct the line](../how-to/change-cloud-conf.md) and restart the controller manager."})
 	NodePortsExposed = declareWarning(telemetry.Event{Reason: "NodePortsExposed",
 		Meaning: "An internal Service uses `ovn`, a member node has a public address, and a security group rule lets all clients reach the NodePorts there.",
 		Advice:  "If the rule is in the Service's managed group, set `spec.loadBalancerSourceRanges`. Otherwise, [narrow the rule](../how-to/expose-a-service.md#security-groups)."})

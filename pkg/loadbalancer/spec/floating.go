@@ -107,8 +107,7 @@ func (r *resolver) resolveFloatingIP() {
 		return
 	}
 	if r.isAddressInVIPNetwork(desired.Address) {
-		r.rejectFloatingIP(desired, Problem{r.floating.address.key, desired.Address, "is in the load balancer's network, which has no floating IPs",
-			"make the Service internal with " + internalLB + ", or use the address of a floating IP"})
+		r.rejectFloatingIP(desired, Problem{Key: r.floating.address.key, Value: desired.Address, Message: "is in the load balancer's network, which has no floating IPs", Advice: "make the Service internal with " + internalLB + ", or use the address of a floating IP"})
 	}
 	networks := r.facts.possibleFloatingNetworkIDs()
 	desired.NetworkID = r.chooseFloatingNetwork(networks)
@@ -181,7 +180,7 @@ func (r *resolver) markIfFloatingIPUnusable(desired *tree.DesiredFloatingIP) boo
 	desired.Unusable = true
 	const why = "names a user-created port, on which the provider ovn ignores floating IPs"
 	if desired.Address != "" {
-		r.rejectFloatingIP(desired, Problem{r.vip.port.key, "", why, "remove it, or make the Service internal"})
+		r.rejectFloatingIP(desired, Problem{Key: r.vip.port.key, Message: why, Advice: "remove it, or make the Service internal"})
 	}
 	if desired.Address == "" || r.hasIngress {
 		r.warn(SettingNotSupported, "%s %s, so none is attached; remove it to get one", r.vip.port.key, why)
@@ -196,11 +195,11 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 	case choice.id != "":
 		desired.SubnetIDs = []string{choice.id}
 		if s := r.facts.subnet(choice.id); s != nil && s.NetworkID != network && desired.Address == "" {
-			r.rejectSubnetSelector(desired, Problem{floatSubnetID, choice.id, "is not a subnet of network " + network, "choose a subnet of that network, or set floating-network-id"})
+			r.rejectSubnetSelector(desired, Problem{Key: floatSubnetID, Value: choice.id, Message: "is not a subnet of network " + network, Advice: "choose a subnet of that network, or set floating-network-id"})
 		}
 	case choice != subnetSelector{} && desired.Address == "":
 		if desired.SubnetIDs = choice.matchingSubnetIDs(r.facts.subnetsIn(network, v1.IPv4Protocol)); len(desired.SubnetIDs) == 0 {
-			r.rejectSubnetSelector(desired, Problem{choice.settingName(), "", "no IPv4 subnet of network " + network + " has " + choice.String(), "correct the subnet selection in the class, the annotations or cloud.conf"})
+			r.rejectSubnetSelector(desired, Problem{Key: choice.settingName(), Message: "no IPv4 subnet of network " + network + " has " + choice.String(), Advice: "correct the subnet selection in the class, the annotations or cloud.conf"})
 		}
 	}
 	for _, id := range desired.SubnetIDs {
@@ -215,7 +214,7 @@ func (r *resolver) resolveFloatingSubnets(desired *tree.DesiredFloatingIP) {
 // is the real cause.
 func (r *resolver) rejectSubnetSelector(desired *tree.DesiredFloatingIP, p Problem) {
 	if configured := r.floating.network; configured.key != "" && len(r.facts.ExternalNetworks) > 0 && !r.facts.isExternalNetwork(desired.NetworkID) {
-		p = Problem{configured.key, desired.NetworkID, "is not an external network", "choose one from `openstack network list --external`"}
+		p = Problem{Key: configured.key, Value: desired.NetworkID, Message: "is not an external network", Advice: "choose one from `openstack network list --external`"}
 	}
 	r.rejectFloatingIP(desired, p)
 }

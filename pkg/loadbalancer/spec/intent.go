@@ -53,6 +53,8 @@ type Intent struct {
 	internal, keepFloatingIP bool
 	// staysInternal is true if the Service is internal only because of an unknown key. See Input.staysInternal.
 	staysInternal bool
+	// mayBeMeantInternal is true if an unknown key may mean that the Service is internal.
+	mayBeMeantInternal bool
 	// pinnedAddress is the requested IPv4 address, which must not be released. See PinnedAddress.
 	pinnedAddress string
 	// families lists the Service's IP families, the preferred family first. It is never empty.

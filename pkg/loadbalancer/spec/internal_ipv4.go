@@ -88,7 +88,7 @@ func (r *resolver) needsIPv4Restriction() bool {
 // findOpenIPv4Ports returns the ports of a Service that stay open although needsIPv4Restriction is true.
 func (r *resolver) findOpenIPv4Ports() map[tree.Key]bool {
 	last, open := &r.lastApplied, map[tree.Key]bool{}
-	if !r.wasPublished() || r.wasExternal() {
+	if !r.wasPublished() || !last.OpenIPv4Ports.HasValue() && r.wasExternal() {
 		return open
 	}
 	recorded, lost := last.OpenIPv4Ports.Value().Items(), r.hasIngress && len(r.ownListeners()) == 0
@@ -120,32 +120,43 @@ func (r *resolver) hasPublishedPublicVIP() bool {
 // allowsIPv4Internet reports whether the port's listener or, with ovn, its managed rules now allow all IPv4 clients.
 func (r *resolver) allowsIPv4Internet(p *portIntent) bool {
 	if !r.managedGroupEnforcesRanges() {
-		l := r.actualListener(p.key)
-		return l != nil && r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) && !rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(v1.IPv4Protocol)
+		l := r.ownListener(p)
+		return l != nil && !rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(v1.IPv4Protocol)
 	}
-	opensPort := func(rule tree.Rule) bool {
-		fromAll := rule.RemoteGroupID == "" && cmp.Or(rule.RemotePrefix, "0.0.0.0/0") == "0.0.0.0/0" && rule.EtherType == string(v1.IPv4Protocol)
-		return fromAll && strings.EqualFold(rule.Protocol, string(p.key.Transport)) && rule.PortMin == int(p.port.NodePort)
-	}
-	return slices.ContainsFunc(r.facts.Groups, func(g tree.SecurityGroup) bool { return slices.ContainsFunc(g.Rules, opensPort) })
+	return slices.ContainsFunc(r.managedRulesOf(p), func(rule tree.Rule) bool { return rule.Remote() == anyAddressPrefix[v1.IPv4Protocol] })
 }
 
-// recordOpenIPv4Ports saves in applied which ports stay open. It saves stored.NoPort for every other Service that could
+// managedRulesOf returns the rules of the Service's security groups that open the port's NodePort to a range of addresses.
+func (r *resolver) managedRulesOf(p *portIntent) (rules []tree.Rule) {
+	for _, g := range r.facts.Groups {
+		rules = append(rules, lists.Filter(g.Rules, func(rule tree.Rule) bool {
+			ofPort := strings.EqualFold(rule.Protocol, string(p.key.Transport)) && rule.PortMin == int(p.port.NodePort)
+			return ofPort && rule.RemoteGroupID == "" && rule.RemoteAddressGroupID == ""
+		})...)
+	}
+	return rules
+}
+
+// recordOpenIPv4Ports saves in applied which ports stay open. It saves stored.Unrestricted for every other Service that could
 // need the restriction after an edit, so that its open ports are not mistaken for those of an older release.
 func (r *resolver) recordOpenIPv4Ports(applied *stored.Settings) {
-	var ports []string
 	switch {
 	case r.needsIPv4Restriction():
 		open := r.findOpenIPv4Ports()
-		ports = lists.Map(lists.Filter(r.ports, func(p portIntent) bool { return open[p.key] }), func(p portIntent) string { return p.key.String() })
+		ports := lists.Map(lists.Filter(r.ports, func(p portIntent) bool { return open[p.key] }), func(p portIntent) string { return p.key.String() })
+		applied.OpenIPv4Ports.Set(cmp.Or(stored.ListOf(ports), stored.NoPort))
 		if len(ports) == 0 && r.listenersCanRestrictClients() && !r.Adopted(r.facts.Balancer, r.facts.Shared) {
 			applied.LimitedBy.Set(stored.ByListeners)
 		}
 	case r.internal && r.managedGroupEnforcesRanges(), r.publicIPv4Network() != "":
-	default:
-		return
+		applied.OpenIPv4Ports.Set(stored.Unrestricted)
 	}
-	applied.OpenIPv4Ports.Set(cmp.Or(stored.ListOf(ports), stored.NoPort))
+}
+
+// restrictsIPv4 reports whether the settings say that the Service's ports allow only internal clients, except for those in
+// OpenIPv4Ports.
+func restrictsIPv4(settings *stored.Settings) bool {
+	return settings.OpenIPv4Ports.HasValue() && !settings.OpenIPv4Ports.Is(stored.Unrestricted)
 }
 
 // restrictIPv4Access sets r.ipv4Restriction, and reports the ports that the internet can still reach. resolveBackends must
@@ -161,7 +172,7 @@ func (r *resolver) restrictIPv4Access() {
 // internalIPv4Clients returns the private ranges, and the public ranges of the project's subnets and the pods.
 func (r *resolver) internalIPv4Clients() []netip.Prefix {
 	clients := prefixesOfFamily(neutron.PrivateRanges, v1.IPv4Protocol)
-	wasRestricted := r.lastApplied.OpenIPv4Ports.HasValue()
+	wasRestricted := restrictsIPv4(&r.lastApplied)
 	for _, p := range sortPrefixes(r.internalClientsWithVIPAndNodes(v1.IPv4Protocol, wasRestricted)) {
 		if p.Bits() > 0 && !neutron.Covered(p, clients) {
 			clients = append(clients, p)
@@ -250,7 +261,7 @@ func (r *resolver) warnAboutPublicNodePorts() {
 // block the IPv4 internet.
 func (m manualRanges) controllerRestrictedIPv4(l *tree.Listener) bool {
 	open, port := m.builder.lastApplied.OpenIPv4Ports, l.Key().String()
-	if !open.HasValue() || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
+	if !restrictsIPv4(&m.builder.lastApplied) || slices.Contains(open.Value().Items(), port) || m.allowed[port] != "" {
 		return false
 	}
 	allowed := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).value

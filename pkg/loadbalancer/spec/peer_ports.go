@@ -45,11 +45,11 @@ func (r *resolver) checkPeerPorts() {
 			add(p.key, func(other *portIntent) bool { return other.key == p.key })
 		case isPeerPort(p.key, planned):
 			add(p.key, isNew)
-		case slices.ContainsFunc(lists.Pointers(r.ports), addsListener):
+		default: // even if no port is new, so that the ports are recorded and a lost listener is not taken for a new one
 			add(p.key, addsListener)
 		}
 	}
-	if !changesBalancer || !slices.ContainsFunc(lists.Pointers(r.ports), addsListener) {
+	if !changesBalancer {
 		return
 	}
 	for _, l := range r.ListenersOfOthers(r.facts.Balancer) {

@@ -22,7 +22,18 @@ type Problem struct {
 	Value string
 	// Message describes the mistake, and Advice tells the user how to correct it.
 	Message, Advice string
+
+	ranges rangesState
 }
+
+// rangesState says whether the source ranges of a Service with a Problem can still be applied.
+type rangesState int
+
+const (
+	rangesDependOnKey rangesState = iota
+	rangesKnown
+	rangesUnknown
+)
 
 // Error formats the key, value, message and advice on one line.
 func (p Problem) Error() string {
@@ -64,7 +75,10 @@ func MembersUndetermined(in Input, err error) bool {
 // RangesUndetermined reports whether an error of Read or Resolve makes it impossible to tell which sources are allowed
 // to reach the Service and its members.
 func RangesUndetermined(err error) bool {
-	return hasProblemWithKey(err, sourceRanges, sourceRangesField, memberSubnetID, Prefix+memberSubnetID, Prefix+promRanges, Prefix+vipGroups)
+	keys := []string{sourceRanges, sourceRangesField, memberSubnetID, Prefix + memberSubnetID, Prefix + promRanges, Prefix + vipGroups}
+	return slices.ContainsFunc(Problems(err), func(p Problem) bool {
+		return p.ranges == rangesUnknown || p.ranges == rangesDependOnKey && slices.Contains(keys, p.Key)
+	})
 }
 
 func hasProblemWithKey(err error, keys ...string) bool {
@@ -89,7 +103,7 @@ func hasMultipleInternalIPs(n *v1.Node) bool {
 type problems []Problem
 
 func (all *problems) reject(key, value, message, advice string) {
-	*all = append(*all, Problem{key, value, message, advice})
+	*all = append(*all, Problem{Key: key, Value: value, Message: message, Advice: advice})
 }
 
 // join returns the problems as one error, sorted and without duplicates.

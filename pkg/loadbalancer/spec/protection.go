@@ -28,6 +28,15 @@ type missingProtection struct {
 	widens func(*portIntent) bool
 	// unenforced is true if the cloud cannot restrict the clients. allow-unenforced-ranges in cloud.conf accepts that.
 	unenforced bool
+	// unknownKey is true if the protection is only guessed from an unknown key.
+	unknownKey bool
+}
+
+// problemWith returns the problem, and says whether the Service's source ranges can be applied despite it.
+func (m *missingProtection) problemWith(ranges rangesState) Problem {
+	problem := m.problem
+	problem.ranges = ranges
+	return problem
 }
 
 const adviceAllowUnenforced = "; allow-unenforced-ranges=true in cloud.conf allows such a Service with a warning"
@@ -57,8 +66,8 @@ func (r *resolver) unenforcedRestriction(reason, cause, advice string, affects f
 
 // admitPorts decides what happens to each port that lacks a protection:
 //
-//	the port does not serve yet       → it is refused, and removed from r.ports
-//	it serves, and would get wider    → the Service is invalid, so that the port stays as it is
+//	the port would get wider          → the Service is invalid, so that the port stays as it is
+//	it does not serve yet             → it is refused, and removed from r.ports
 //	it serves, or cloud.conf consents → it is served and repaired, with a warning
 //
 // If all ports are refused, the Service is invalid too, so that no load balancer is created.
@@ -68,16 +77,16 @@ func (r *resolver) admitPorts() {
 	}
 	var refusals problems
 	refused := map[tree.Key]bool{}
-	for _, missing := range r.missingProtections {
+	for _, missing := range lists.Pointers(r.missingProtections) {
 		consented := missing.unenforced && r.config.AllowUnenforcedRanges
 		for _, p := range lists.Pointers(r.ports) {
 			switch {
 			case missing.affects != nil && !missing.affects(p):
+			case !consented && r.wouldWiden(missing, p):
+				r.problems = append(r.problems, missing.problemWith(rangesUnknown))
 			case !consented && !r.serves(p):
 				refused[p.key] = true
-				refusals = append(refusals, missing.problem)
-			case !consented && (r.becomesExternal() || missing.widens != nil && missing.widens(p)):
-				r.problems = append(r.problems, missing.problem)
+				refusals = append(refusals, missing.problemWith(rangesKnown))
 			default:
 				r.notices = append(r.notices, missing.warning)
 			}
@@ -94,6 +103,22 @@ func (r *resolver) admitPorts() {
 		r.ports = admitted
 	}
 	r.desired.AdmittedPorts = lists.Map(admitted, func(p portIntent) tree.Key { return p.key })
+}
+
+// wouldWiden reports whether applying the Service's settings would take a protection from a port that has it now.
+func (r *resolver) wouldWiden(missing *missingProtection, p *portIntent) bool {
+	if missing.unknownKey && r.liftsProtection(p) {
+		return true
+	}
+	return r.serves(p) && (r.becomesExternal() || missing.widens != nil && missing.widens(p))
+}
+
+// ownListener returns the Service's existing listener for the port, or nil.
+func (r *resolver) ownListener(p *portIntent) *tree.Listener {
+	if l := r.actualListener(p.key); l != nil && r.ownsListenerOrPool(l.Tags, l.Name, l.Pool) {
+		return l
+	}
+	return nil
 }
 
 // RefusedPortsError means that some ports of a Service are not opened, because a protection is missing.
@@ -120,14 +145,20 @@ func (r *resolver) serves(p *portIntent) bool {
 // findServingPorts returns the ports for which serves is true, written as in "TCP/80".
 func (r *resolver) findServingPorts() map[string]bool {
 	var ports []string
-	if r.internal || r.exemptions.hasFloatingIP || r.wasPublished() {
-		ports = lists.Map(r.ownListeners(), func(l *tree.Listener) string { return l.Key().String() })
+	if r.isReachable() {
+		builder := r.newListenerBuilder()
+		for _, p := range lists.Pointers(r.ports) {
+			// A pool without a listener shows that the listener was deleted.
+			if builder.existingByKey[p.key] != nil || len(builder.unattachedPools[int(p.port.NodePort)]) > 0 {
+				ports = append(ports, p.key.String())
+			}
+		}
 	}
 	switch recorded := r.lastApplied.AdmittedPorts; {
 	case !r.hasIngress:
 	case recorded.HasValue():
 		ports = append(ports, recorded.Value().Items()...)
-	case len(ports) == 0: // the load balancer is lost, and no port was refused at the last reconcile
+	case len(r.ownListeners()) == 0: // the load balancer is lost, and no port was refused at the last reconcile
 		ports = lists.Map(r.ports, func(p portIntent) string { return p.key.String() })
 	}
 	serving := map[string]bool{}
@@ -135,6 +166,13 @@ func (r *resolver) findServingPorts() map[string]bool {
 		serving[port] = true
 	}
 	return serving
+}
+
+// isReachable reports whether clients can reach the Service's listeners. That is false while a new Service waits for its
+// floating IP.
+func (r *resolver) isReachable() bool {
+	atVIP := r.internal || r.publicIPv4Network() != "" || r.mayHaveGlobalVIP()
+	return atVIP || r.exemptions.hasFloatingIP || r.wasPublished()
 }
 
 // wasPublished reports whether the Service has had an address, even if its status has been cleared since.

@@ -68,6 +68,7 @@ func (intent Intent) Resolve(f Facts) (tree.Desired, []Notice, error) {
 	r.checkMemberSubnets()
 	r.warnAboutUnroutedPods()
 	r.resolveFloatingIP()
+	r.withholdFloatingIP()
 	r.blockCreationIfPlacementInvalid()
 	r.checkRestrictions()
 	r.resolveSecurityGroup()

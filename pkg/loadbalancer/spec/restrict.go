@@ -107,7 +107,7 @@ func (r *resolver) checkRestrictions() {
 	}
 	for _, name := range floatingSubnetAnnotations {
 		if requested := r.annotations.text(name, ""); len(forbiddenValues(&r.config, name, requested.value)) > 0 {
-			ip.BlockedReason = Problem{requested.key, requested.value, notAllowedMessage(config.RestrictCloudIDs), restrictionAdvice[config.RestrictCloudIDs]}.Error()
+			ip.BlockedReason = Problem{Key: requested.key, Value: requested.value, Message: notAllowedMessage(config.RestrictCloudIDs), Advice: restrictionAdvice[config.RestrictCloudIDs]}.Error()
 		}
 	}
 }

@@ -115,7 +115,9 @@ func (intent Intent) Settings(actual tree.Actual, complete bool) string {
 	if !complete {
 		all = all.Merge(intent.lastApplied)
 		all.Protections, all.AdmittedPorts = intent.applied.Protections, intent.applied.AdmittedPorts
-		all.OpenIPv4Ports = cmp.Or(intent.applied.OpenIPv4Ports, all.OpenIPv4Ports)
+		if restrictsIPv4(&intent.applied) {
+			all.OpenIPv4Ports = intent.applied.OpenIPv4Ports
+		}
 	}
 	// Record that the Service is internal even after an incomplete reconcile, because its status gets the VIP anyway.
 	// If the Service later becomes external, explicitlyRequestsFloatingIP needs this entry to detect the change.
@@ -180,7 +182,9 @@ func (intent Intent) SettingsAhead(actual tree.Actual) string {
 	next := intent.lastAppliedWithManualCIDRs()
 	if intent.hasIngress && next.Exists() {
 		next.AdmittedPorts = cmp.Or(intent.applied.AdmittedPorts, next.AdmittedPorts)
-		next.OpenIPv4Ports = cmp.Or(intent.applied.OpenIPv4Ports, next.OpenIPv4Ports)
+		if restrictsIPv4(&intent.applied) {
+			next.OpenIPv4Ports = intent.applied.OpenIPv4Ports
+		}
 	}
 	if !next.Equal(intent.lastApplied) {
 		return next.String()

@@ -14,6 +14,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/internal/stored"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 // unknownAnnotation is a Service-wide annotation that has no effect, but seems to be meant for this controller.
@@ -59,15 +60,18 @@ func findUnknownAnnotations(service *v1.Service) (found []unknownAnnotation) {
 func mayBeOurKey(key string) bool {
 	prefix, name := path.Split(key)
 	words := config.SplitName(name)
+	ofKubernetes := config.SplitName(prefix).Have("service") && config.SplitName(prefix).Have("kubernetes")
 	switch {
-	case len(words) == 0:
-		return prefix == Prefix
-	case config.SplitName(key).Have("openstack"), serviceWideKeys()[name] != "" && prefix == "service.beta.kubernetes.io/":
+	case config.SplitName(prefix).Have("openstack"):
 		return true
+	case len(words) == 0:
+		return false
 	case prefix == "":
 		return exactKeyForName(name) != "" || strings.Contains(name, "-") && nearestKey(name) != ""
+	case ofKubernetes:
+		return words.Have("openstack") || serviceWideKeys()[name] != "" || words[:1].Have("load", "loadbalancer", "lb", "internal", "source")
 	default:
-		return config.SplitName(prefix).Have("service") && config.SplitName(prefix).Have("kubernetes") && words[:1].Have("load", "loadbalancer", "lb", "internal", "source")
+		return words.Have("openstack") && nearestKey(name) != ""
 	}
 }
 
@@ -81,6 +85,9 @@ func exactKeyForName(name string) string {
 
 // nearestKey returns the key of the known annotation whose name differs from name only by a typo, or "".
 func nearestKey(name string) string {
+	if strings.Contains(name, "external") { // it differs from "internal" by only two letters
+		return ""
+	}
 	return serviceWideKeys()[config.Misspelled(name, slices.Sorted(maps.Keys(serviceWideKeys())))]
 }
 
@@ -168,22 +175,52 @@ func (r *reader) checkIgnoredConfigKeys(intent *Intent) {
 	}
 }
 
-// addIgnoredProtection handles an unknown key that may request a protection that the Service does not have. If the
-// Service had that protection at the last reconcile, the key has probably replaced the right one, and the Service must not
-// lose the protection.
+// addIgnoredProtection handles an unknown key that may request a protection that the Service does not have. The key may
+// have replaced a working setting, so the Service must not lose a protection that it had at the last reconcile, or that
+// its load balancer has now.
 func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, problem Problem, warning Notice) {
+	intent.mayBeMeantInternal = intent.mayBeMeantInternal || meant == config.Internal
 	lost := func(name string) bool {
 		return intent.hadProtection(name) && !slices.Contains(intent.protections(), name)
 	}
 	switch {
 	case meant == config.Internal && intent.staysInternal:
 		intent.addAdvice(warning.Reason, "%s has no effect, but may be meant to protect the Service, which therefore stays internal; %s", problem.Key, problem.Advice)
-	case meant == config.SourceRanges && lost(string(meant)):
-		r.rejectWholeService(sourceRangesField, "", "is no longer set, and "+problem.Key+" "+problem.Message, problem.Advice)
-	case meant == config.TLS && slices.ContainsFunc(append([]string{string(meant)}, tlsSecuritySettings...), lost):
-		r.rejectWholeService(problem.Key, "", problem.Message, problem.Advice)
+	case slices.ContainsFunc(append([]string{string(config.SourceRanges), string(config.TLS)}, tlsSecuritySettings...), lost):
+		problem.ranges = rangesUnknown
+		r.problems, r.blockingKeys = append(r.problems, problem), append(r.blockingKeys, problem.Key)
 	default:
-		intent.addMissingProtection(missingProtection{problem: problem, warning: warning})
+		intent.addMissingProtection(missingProtection{problem: problem, warning: warning, unknownKey: true})
+	}
+}
+
+// liftsProtection reports whether the port now restricts its clients or terminates TLS, and would no longer do so.
+func (r *resolver) liftsProtection(p *portIntent) bool {
+	l := r.ownListener(p)
+	if l == nil {
+		return false
+	}
+	_, manualTLS := r.manualSettings.ValueForPort(p.key, tlsContainer)
+	if l.Protocol == tree.TerminatedHTTPS && p.listenerProtocol != tree.TerminatedHTTPS && !manualTLS {
+		return true
+	}
+	restricted := rangesFromAllowedCIDRs(l.Settings.AllowedCIDRs).blocksSomeClients(r.vipFamilies...)
+	if r.managedGroupEnforcesRanges() {
+		rules := r.managedRulesOf(p)
+		restricted = len(rules) > 0 && !slices.ContainsFunc(rules, func(rule tree.Rule) bool { return rule.Remote().Bits() == 0 })
+	}
+	return restricted && !r.restrictsClients(p) && !r.ipv4Restriction.appliesTo(p)
+}
+
+// withholdFloatingIP keeps a Service that is reached at its VIP from getting a floating IP while an unknown key may mean
+// that it is internal.
+func (r *resolver) withholdFloatingIP() {
+	if !r.mayBeMeantInternal || r.desired.FloatingIP == nil || r.exemptions.hasFloatingIP {
+		return
+	}
+	published, b := r.publishedAddresses[v1.IPv4Protocol], r.facts.Balancer
+	if b != nil && (published == "" || b.HasVIP(published)) || r.isAddressInVIPNetwork(published) {
+		r.desired.FloatingIP = &tree.DesiredFloatingIP{Unusable: true}
 	}
 }
 
@@ -192,7 +229,7 @@ func (r *reader) addIgnoredProtection(intent *Intent, meant config.Protection, p
 func (in Input) staysInternal() bool {
 	requested := slices.ContainsFunc(in.Config.IgnoredProtections, func(key config.IgnoredProtection) bool { return key.Meant == config.Internal }) ||
 		slices.ContainsFunc(findUnknownAnnotations(in.Service), func(a unknownAnnotation) bool { return a.meant == config.Internal })
-	if !requested || in.Service.Annotations[internalLB] != "" || len(in.Service.Status.LoadBalancer.Ingress) == 0 {
+	if !requested || in.Service.Annotations[internalLB] != "" {
 		return false
 	}
 	return slices.Contains(in.lastApplied().Protections.Value().Items(), string(config.Internal))
@@ -229,9 +266,9 @@ func (intent *Intent) protections() (names []string) {
 	return names
 }
 
-// hadProtection reports whether the Service had an address and the named protection at the last reconcile.
+// hadProtection reports whether the Service had the named protection at the last reconcile.
 func (intent *Intent) hadProtection(name string) bool {
-	return intent.hasIngress && slices.Contains(intent.lastApplied.Protections.Value().Items(), name)
+	return slices.Contains(intent.lastApplied.Protections.Value().Items(), name)
 }
 
 func (intent *Intent) recordProtections(applied *stored.Settings) {

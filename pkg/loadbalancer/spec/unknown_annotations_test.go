@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"underlay/pkg/loadbalancer/spec"
+	"underlay/pkg/loadbalancer/tree"
 )
 
 func TestAnnotations_WithoutPrefix(t *testing.T) {
@@ -74,6 +75,9 @@ func TestUnknownAnnotations_Protections(t *testing.T) {
 		{spec.Prefix + "external", "true", warned},
 		{spec.Prefix + "timeout-client", "5", warned},
 		{spec.Prefix + "keep-floating-ip", "true", warned},
+		{spec.Prefix + "source-ranges", "0.0.0.0/0, ::/0", warned},
+		{spec.Prefix + "preserve-source-ips", "true", warned},
+		{spec.Prefix + "ssl-passthrough", "true", warned},
 		{spec.Prefix + "team", "shop", warned},
 
 		{beta + "aws-load-balancer-internal", "true", ignored},
@@ -86,6 +90,8 @@ func TestUnknownAnnotations_Protections(t *testing.T) {
 		{"octavia.ingress.kubernetes.io/internal", "true", ignored},
 		{"core.openstack.org/ingress_create", "false", ignored},
 		{"tls", "enabled", ignored},
+		{"checksum/openstack-certs", "abc", ignored},
+		{beta + "openstack-external-load-balancer", "true", ignored},
 	} {
 		e := newExposure(func(e *exposure) { e.Service.Annotations = map[string]string{c.key: c.value} })
 		intent, err := spec.Read(e.Input)
@@ -159,6 +165,28 @@ func TestUnknownAnnotations_KeepFloatingIP(t *testing.T) {
 		}
 		if service.Annotations[spec.Prefix+"keep-floatingip"] = "false"; spec.AsksToKeep(service) {
 			t.Errorf("%s overrides keep-floatingip", key)
+		}
+	}
+}
+
+// Without a record of the last reconcile, the load balancer shows which protections the Service has.
+func TestUnknownAnnotations_ListenerKeepsProtection(t *testing.T) {
+	for name, edit := range map[string]func(*tree.Listener){
+		"nothing":       nil,
+		"source ranges": func(l *tree.Listener) { l.Settings.AllowedCIDRs = []string{"192.0.2.0/24"} },
+		"TLS":           func(l *tree.Listener) { l.Protocol = tree.TerminatedHTTPS },
+	} {
+		e := newExposure((*exposure).existing, (*exposure).publishVIP, withAnnotations("internal", "true"))
+		if edit != nil {
+			edit(&e.facts.Balancer.Listeners[0])
+		}
+		intent, _ := spec.Read(e.Input)
+		desired, _, err := intent.Resolve(e.facts)
+		if spec.RangesUndetermined(err) != (edit != nil) {
+			t.Errorf("%s: got %v", name, err)
+		}
+		if !desired.FloatingIP.Unusable {
+			t.Errorf("%s: the Service would get a floating IP", name)
 		}
 	}
 }

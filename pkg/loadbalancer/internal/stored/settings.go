@@ -49,7 +49,7 @@ type Settings struct {
 	// opened when the load balancer is recreated.
 	AdmittedPorts Entry[List]
 	// OpenIPv4Ports lists the ports that stay open to all IPv4 clients while the Service is internal and has no source
-	// ranges, or is NoPort.
+	// ranges. It can also be NoPort or Unrestricted.
 	OpenIPv4Ports Entry[List]
 	// GlobalIPv6 and IPv6Clients record who is allowed to connect to the Service's global IPv6 address. Only one of
 	// them is set: IPv6Clients for an internal Service that outside clients might use, and GlobalIPv6 otherwise. With a

@@ -79,8 +79,13 @@ type List string
 // EveryPort is the item of Settings.ConfinedPorts that stands for the whole Service.
 const EveryPort = "all"
 
-// NoPort is the value of Settings.OpenIPv4Ports if no port stays open.
-const NoPort List = "none"
+// The values of Settings.OpenIPv4Ports that are not ports.
+const (
+	// NoPort means that all ports allow only internal clients.
+	NoPort List = "none"
+	// Unrestricted means that the Service is external or has source ranges, so that the default does not apply.
+	Unrestricted List = "not applicable"
+)
 
 // ListOf returns the stored form of the items.
 func ListOf(items []string) List { return List(strings.Join(items, ",")) }
