@@ -88,31 +88,48 @@ func TestAdmitPorts(t *testing.T) {
 	}
 }
 
-func TestInternalIPv4_Clients(t *testing.T) {
+func TestAdmitPorts_ExistingBalancer(t *testing.T) {
 	type edits = []exposureEdit
-	const private, all = "[10.0.0.0/8 172.16.0.0/12 192.168.0.0/16]", "[0.0.0.0/0]"
-	ovn, managed, published := (*exposure).ovn, (*exposure).managed, (*exposure).publishVIP
-	annotated := func(e *exposure) { e.Service.Annotations = map[string]string{internalKey: "true"} }
-	openRule := func(e *exposure) {
-		rule := tree.RuleMatch{Direction: "ingress", EtherType: "IPv4", Protocol: "tcp", PortMin: 30080, PortMax: 30080, RemotePrefix: "0.0.0.0/0"}
-		e.facts.Groups = []tree.SecurityGroup{{ID: "own", Rules: []tree.Rule{{RuleMatch: rule}}}}
-	}
+	ovn, ranges := (*exposure).ovn, (*exposure).ranges
+	balancer := func(change func(*tree.Balancer)) exposureEdit { return func(e *exposure) { change(e.facts.Balancer) } }
+	firstListenerAt1030 := balancer(func(b *tree.Balancer) { b.Listeners[0].Port = 1030 })
+	guestAt1030 := balancer(func(b *tree.Balancer) {
+		b.Listeners = append(b.Listeners, tree.Listener{
+			Protocol: tree.TCP, Port: 1030, Tags: []string{"kube_service_blue_shop_guest"}, Settings: tree.ListenerSettings{AllowedCIDRs: []string{"192.0.2.0/24"}},
+		})
+	})
+	poolOf81 := balancer(func(b *tree.Balancer) {
+		b.Pools = []tree.Pool{{Name: "pool_1_" + b.Name, Members: []tree.Member{{Target: tree.Target{Address: "10.0.0.11", Port: 30081}}}}}
+	})
+	encrypted := balancer(func(b *tree.Balancer) {
+		b.Listeners[0].Protocol, b.Listeners[0].Pool = tree.HTTP, &tree.Pool{Protocol: tree.HTTP, Settings: tree.PoolSettings{TLSEnabled: new(true)}}
+	})
+	const refusesSome, appliesRanges, frozen = "refuses some ports", "invalid, applies ranges", "invalid, keeps ranges"
 	for name, c := range map[string]struct {
 		edits edits
 		want  string
 	}{
-		"new":                         {edits{annotated}, private},
-		"internal-lb":                 {edits{(*exposure).internal}, all},
-		"internal-lb and annotation":  {edits{(*exposure).internal, annotated}, private},
-		"open before the upgrade":     {edits{annotated, published, openRule}, all},
-		"open, and never published":   {edits{annotated, openRule}, private},
-		"open while it was external":  {edits{annotated, published, openRule, withRecord(`{"clients-limited-by":"nodes"}`)}, private},
-		"open by its former ranges":   {edits{annotated, published, openRule, withRecord(`{"open-ipv4-ports":"not applicable"}`)}, private},
-		"recorded, and group deleted": {edits{annotated, published, withRecord(`{"open-ipv4-ports":"TCP/80"}`)}, all},
-		"a copied record":             {edits{annotated, withRecord(`{"open-ipv4-ports":"TCP/80"}`)}, private},
+		"all ports are refused":          {edits{ranges, withPorts(1030)}, appliesRanges},
+		"a pool shows a lost listener":   {edits{ovn, ranges, withPorts(80, 81), poolOf81}, ""},
+		"a port may open an own port":    {edits{ranges, withPorts(80, 1030), firstListenerAt1030}, refusesSome},
+		"a port may open a guest's port": {edits{withPorts(80, 81), guestAt1030}, refusesSome},
+		"no port is added":               {edits{guestAt1030}, ""},
+		"a pool would lose TLS":          {edits{withAnnotations("port.80.protocol", "http", "tls-to-members", "true", "proxy-protocol", "v2"), encrypted}, frozen},
 	} {
-		if got := newExposure(append(edits{ovn, managed}, c.edits...)...).outcome(t); got != c.want {
-			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		e := newExposure(append(edits{(*exposure).existing, (*exposure).publishVIP}, c.edits...)...)
+		e.facts.Balancer.Provider = e.Config.LBProvider
+		intent, _ := spec.Read(e.Input)
+		var got string
+		switch desired, _, err := intent.Resolve(e.facts); {
+		case spec.RangesUndetermined(err):
+			got = frozen
+		case err != nil:
+			got = appliesRanges
+		case desired.Refusal != nil:
+			got = refusesSome
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }

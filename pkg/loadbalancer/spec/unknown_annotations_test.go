@@ -190,3 +190,12 @@ func TestUnknownAnnotations_ListenerKeepsProtection(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownAnnotations_AttachedFloatingIPStaysManaged(t *testing.T) {
+	e := newExposure((*exposure).existing, withAnnotations("internal", "true"))
+	e.facts.Balancer.VIP.PortID = "vip"
+	intent, _ := spec.Read(e.Using(tree.Actual{Balancer: e.facts.Balancer, FloatingIPs: []tree.FloatingIP{{Address: "203.0.113.5", PortID: "vip"}}}))
+	if desired, _, err := intent.Resolve(e.facts); err != nil || desired.FloatingIP.Unusable {
+		t.Errorf("got %+v and %v, want a usable floating IP", desired.FloatingIP, err)
+	}
+}
