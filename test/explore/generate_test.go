@@ -10,9 +10,12 @@ import (
 
 var names = []string{"shop/web", "shop/api", "staging/web", "staging/db"}
 
-// histories makes random histories.
-var histories = rapid.Custom(func(t *rapid.T) history {
-	g := &generator{t: t}
+// numberedHistory returns the random history of a seed. Every third one stresses the protections that Services request.
+func numberedHistory(seed int) history {
+	return rapid.Custom(func(t *rapid.T) history { return (&generator{t: t, protects: seed%3 == 0}).generate() }).Example(seed)
+}
+
+func (g *generator) generate() history {
 	g.setUp()
 	for range 6 + g.below(14) {
 		g.choose(g.moves)
@@ -23,8 +26,11 @@ var histories = rapid.Custom(func(t *rapid.T) history {
 	if g.below(8) == 0 {
 		g.add("idle")
 	}
+	if g.protects && g.below(3) == 0 {
+		g.replaceProtection()
+	}
 	return g.history
-})
+}
 
 // generator writes one history. It knows only which Services should exist, so that most moves are possible.
 type generator struct {
@@ -37,6 +43,8 @@ type generator struct {
 	style string
 	// families is the part of the style that sets the IP families.
 	families string
+	// protects adds the worlds, moves and edits in which a protection may be impossible to give.
+	protects bool
 	// last is the Service of the last move.
 	last string
 }
@@ -97,6 +105,9 @@ func (g *generator) setUp() {
 		g.add("secret shop renew")
 	}
 	g.style = g.one("", "", "", "policy=Local", "policy=Local", "members=pods", "ranges=a")
+	if g.protects {
+		g.stressProtections()
+	}
 	g.useCloud()
 	if g.has("occm") {
 		g.takeOver()
@@ -124,6 +135,12 @@ func (g *generator) chooseCloud() {
 	if !g.has("no-octavia") {
 		sometimes(4, "occm")
 	}
+	if g.protects {
+		sometimes(2, "exposed")
+		if g.has("ovn") && !g.has("groups") {
+			sometimes(2, "groups")
+		}
+	}
 }
 
 // has reports whether the first step has the word.
@@ -147,6 +164,29 @@ func (g *generator) useCloud() {
 	if g.has("ovn") && g.has("groups") {
 		g.moves = append(g.moves, choice{1, func() { g.add("open-nodes") }})
 	}
+}
+
+// stressProtections adds the ways in which a Service can be more open than it asks.
+func (g *generator) stressProtections() {
+	g.style = g.one("", g.style, "ranges=a", "internal=true", "internal=true ranges=inside")
+	g.edits = append(g.edits, choice{4, g.ports})
+	g.edits = append(g.edits, g.stress([]choice{
+		g.word(8, "misspell=internal", "misspell=internal-lb", "misspell=ranges", "misspell=tls", "misspell", "misspell"),
+		g.word(6, "ports=1025", "ports=1026", "ports=80,1025", "ports=80,1026", "ports=443,1027"),
+		g.word(6, "ranges=a", "ranges=vpn", "ranges=inside", "ranges"),
+		g.word(4, "internal=true", "internal"),
+		g.word(3, "reencrypt=true tls="+secretName+" ports=80,443", "reencrypt=true proxy=v2 tls="+secretName+" ports=80,443", "proxy=v2", "reencrypt"),
+	})...)
+}
+
+// replaceProtection protects a Service, and later replaces that setting with a misspelled annotation.
+func (g *generator) replaceProtection() {
+	name := g.service()
+	protection := g.one("ranges=a", "internal=true", "tls="+secretName+" ports=443")
+	word, _, _ := strings.Cut(protection, "=")
+	g.add("edit", name, protection)
+	g.add(g.one("wait 3s", "wait 30s", "rest"))
+	g.add(g.one("edit", "edit", "recreate"), name, g.one("misspell="+word, "misspell="+word, word+" misspell=internal"), g.one("", "", "unannotate"))
 }
 
 // takeOver writes what a cluster has lived through with openstack-cloud-controller-manager, and the product's start.
@@ -291,7 +331,11 @@ func (g *generator) create() {
 		g.delete()
 		return
 	}
-	g.add("create", g.last, g.style)
+	step := "create"
+	if g.protects && g.below(4) == 0 {
+		step = "metallb"
+	}
+	g.add(step, g.last, g.style)
 	if len(g.alive) > 1 {
 		g.choose([]choice{{4, g.share}, {1, g.pin}, {3, func() {}}})
 	}

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	simulator "underlay/sandbox/openstack"
+	"underlay/test/explore/packet"
 )
 
 // calm is how long neither a move nor a write has happened at a rest: drift is found within 55 seconds, and a security
@@ -80,6 +81,7 @@ func (w *world) judgeIfCalm(waited time.Duration) time.Duration {
 // noteRest forgets what excused the product until now.
 func (w *world) noteRest(n network) {
 	clear(w.unsteady)
+	w.forgetClosedPorts(n)
 	maps.DeleteFunc(w.left, func(name string, _ bool) bool { return !w.cannotLeave(n, name) }) // the next process will not know it
 	w.cloud.ResetCalls()
 	for _, s := range n.Services {
@@ -87,9 +89,9 @@ func (w *world) noteRest(n network) {
 		r.mayMove = r.mayMove || r.forged && w.lastShown[key(&s)] != shown(&s) // only the forger has promised this address
 		r.address, r.address6 = shown(&s), shownIn(&s, v1.IPv6Protocol)
 		r.forged = false
-		w.noteServed(n, &s)
 		if ready(&s) && len(w.obstacles(n, &s)) == 0 && !w.stuck(w.home(n, &s)) {
-			delete(w.warnings, s.UID) // a cause that returns needs a new Warning
+			// A cause that returns needs a new Warning. Open NodePorts are no obstacle, and last while the Service is ready.
+			w.warnings[s.UID] = slices.DeleteFunc(w.warnings[s.UID], func(w warning) bool { return !nodePortsExposed.namedIn([]string{w.text}) })
 		}
 		if len(w.obstacles(n, &s)) == 0 {
 			r.mayMove, r.disturbed = false, false
@@ -186,7 +188,7 @@ func (w *world) judgeServices(n network) *breach {
 			return cmp.Or(w.judgeOpen(n), b)
 		}
 	}
-	return w.judgeOpen(n)
+	return cmp.Or(w.judgeOpen(n), w.judgeNodePorts(n))
 }
 
 // judgeOpen: what is open to the outside is wanted, and an address leads only to those who show it.
@@ -223,6 +225,7 @@ func (w *world) whyOpen(n network, f flow) obstacles {
 	all.include(w.stuck(n.balancerAt(f.To)), inError)
 	all.include(wish.internal, notConfined)
 	all.include(len(wish.ranges) > 0, notEnforced)
+	all.include(packet.IsPeerPort(n.balancerAt(f.To), f.Protocol, f.Port), atPeerPort)
 	return all
 }
 

@@ -166,7 +166,9 @@ func (w *world) judgeListener(s *v1.Service, port v1.ServicePort, l *simulator.L
 // judgeMembers: each client that the Service wants reaches the right nodes or pods, and no packet is lost.
 func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obstacles obstacles) *breach {
 	name, want := key(s), w.backends(n, s)
-	if obstacles.block(members) {
+	// Without any pod, no choice of nodes is right.
+	idle := wishOf(s).local && !wishOf(s).pods && w.onOVN(s) && len(w.podsOf(name)) == 0
+	if obstacles.block(members) || idle {
 		return nil
 	}
 	// A Service that cannot be changed need not open anything new, nor follow its own NodePorts.
@@ -180,7 +182,7 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 			}
 		}
 	}
-	for _, p := range w.wantedPackets(s, port) {
+	for _, p := range w.wantedPackets(n, s, port) {
 		fate := n.Send(p)
 		if frozen && !slices.ContainsFunc(fate.Paths, packet.Path.Arrives) {
 			continue
@@ -213,13 +215,12 @@ func (w *world) judgeMembers(n network, s *v1.Service, port v1.ServicePort, obst
 }
 
 // wantedPackets returns a packet for a port from each client that the Service admits, to each address that it shows.
-func (w *world) wantedPackets(s *v1.Service, port v1.ServicePort) []packet.Packet {
+func (w *world) wantedPackets(n network, s *v1.Service, port v1.ServicePort) []packet.Packet {
 	var wanted []packet.Packet
 	for _, ingress := range s.Status.LoadBalancer.Ingress {
 		for _, client := range clientsOf(ingress.IP) {
 			p := packet.Packet{From: client, To: ingress.IP, Protocol: port.Protocol, Port: int(port.Port)}
-			hasRoute := !outside(client) || public(p.To) || packet.Global(p.To)
-			if hasRoute && w.wish(s).admits(p) {
+			if p.To != foreignAddress && w.wish(s).admits(p) && !w.mayShutOut(n, flow{p, key(s)}) {
 				wanted = append(wanted, p)
 			}
 		}

@@ -20,9 +20,12 @@ import (
 func (w *world) judgeWrite(before, after network, r *http.Request) *breach {
 	w.noteCopies(before)
 	w.noteTrials(before)
+	defer w.noteWantedPorts(after)
 	return cmp.Or(
 		w.judgeForeign(before, after),
 		w.judgeOpened(before, after),
+		w.judgeNodePortsOpened(before, after),
+		w.judgeForeignAddress(after),
 		w.judgeClosed(before.finished(), after.finished()),
 		w.judgeMoved(before.finished(), after.finished()),
 		w.judgeKept(before.finished(), after.finished()),
@@ -68,16 +71,8 @@ func (w *world) judgeOpened(before, after network) *breach {
 		if f.service == others {
 			return newBreach("Isolation", "a listener of others is opened: %s", f)
 		}
-		// A Service that may have meant to be internal gets no new way in.
-		listener := listenerAt(after.balancerAt(f.To), f.Protocol, f.Port)
-		wanted := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool {
-			mayOpen := !wish.unclear || w.inherited[listener.ID]
-			return mayOpen && wish.admits(f.Packet)
-		})
-		byHand := min(time.Since(w.opened[f.To]), time.Since(w.opened[f.service]), time.Since(w.nodesOpened)) < calm+noticeTime // drift is not found at once
-		excused := byHand || w.cannotClose(after, f)
-		if outside(f.From) && !wanted && !excused {
-			return newBreach("Exposure", "a write opens %s", f)
+		if b := w.judgeProtected(after, f); b != nil {
+			return b
 		}
 		for _, s := range after.Services {
 			if r := w.record(key(&s)); w.keeps(after, key(&s)) && r.owns(f.To) && !w.related(key(&s), f.service) {
@@ -88,43 +83,14 @@ func (w *world) judgeOpened(before, after network) *breach {
 	return nil
 }
 
-// cannotClose reports whether the flow is one of a Service that was served before its clients had to be restricted, by
-// a load balancer that cannot restrict them, or has no use for any of the ranges. Such a Service stays in service, with
-// a Warning, and is repaired as open as it was. A new Service has no such excuse.
-func (w *world) cannotClose(n network, f flow) bool {
-	b := n.balancerAt(f.To)
-	// Nobody knows the clients of an inherited internal Service at a global address.
-	now := w.wish(n.service(f.service))
-	if ipv6(f.To) && w.staysOpen(f.service, now) {
-		return true
-	}
-	unenforced := b.Provider == "ovn" && w.nodesAdmitAll()
-	unrestricted := unenforced || now.shutsOut(b)
-	served := slices.ContainsFunc(w.recent(f.service), func(wish wish) bool { return wish.served })
-	if !served || !unrestricted {
-		return false
-	}
-	harmless := now.admitsInternet() || w.record(f.service).servedAlike(now)
-	if w.inherited[b.ID] || unenforced && harmless {
-		return true
-	}
-	wasEnforced := b.Created.Before(w.nodesOpened.Add(calm + noticeTime))
-	wasWanted := slices.ContainsFunc(w.wishesSince(f.service, b.Created.Add(-moment)), func(wish wish) bool {
-		return wish.served && wish.admitsClient(f.From)
-	})
-	// An internal Service is served at its private address, whoever attaches a floating IP.
-	servedInside := public(f.To) && now.internal && w.record(f.service).wasOpen
-	return wasEnforced || wasWanted || servedInside
-}
-
 // staysOpen reports whether an internal Service that names no clients was inherited.
 func (w *world) staysOpen(name string, now wish) bool {
 	return w.adopted[name] && now.internal && len(now.ranges) == 0
 }
 
-// unwanted reports whether the flow comes from a client outside that its Service does not admit.
+// unwanted reports whether the flow comes from a client beyond the cluster that its Service does not admit.
 func (w *world) unwanted(n network, f flow) bool {
-	return outside(f.From) && !w.wish(n.service(f.service)).admits(f.Packet)
+	return !inCluster(f.From) && !w.wish(n.service(f.service)).admits(f.Packet)
 }
 
 // keeps reports whether a Service is entitled to the address that the product last showed for it.
@@ -211,7 +177,7 @@ func (w *world) judgeMoved(before, after network) *breach {
 func (w *world) stillWanted(n network, f flow, paths []packet.Path) bool {
 	r, b, s := w.record(f.service), n.balancerAt(f.To), n.service(f.service)
 	troubled := r.disturbed || w.limited || failed(b) != ""
-	if troubled || !r.owns(f.To) {
+	if troubled || !r.owns(f.To) || w.mayShutOut(n, f) {
 		return false
 	}
 	l, now := listenerAt(b, f.Protocol, f.Port), wishOf(s)
@@ -293,7 +259,11 @@ func (w *world) judgeRoutesKept(before, after network) *breach {
 func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 	for _, s := range after.Services {
 		name, address := key(&s), shown(&s)
-		if address == shown(network{&packet.Network{Cluster: before}}.service(name)) {
+		old := network{&packet.Network{Cluster: before}}.service(name)
+		if hasForeignAddress(old) && len(s.Status.LoadBalancer.Ingress) == 0 && all(w.recent(name), func(wish wish) bool { return wish.served }) {
+			return newBreach("Continuity", "%s loses the address of another controller before it has its own", name)
+		}
+		if address == shown(old) {
 			continue
 		}
 		r := w.record(name)
@@ -309,8 +279,6 @@ func (w *world) judgeStatus(before packet.Cluster, after network) *breach {
 				return newBreach("Address", "%s shows %s, which is the address of %s", name, address, key(&other))
 			}
 		}
-		w.noteServed(after, &s)
-		r.wasOpen = r.wasOpen || len(s.Spec.LoadBalancerSourceRanges) == 0
 		// The framework writes the status of a Service to its successor of the same name, too.
 		if w.lastShown[name] = address; !w.replaced(name) {
 			r.address, r.address6 = address, shownIn(&s, v1.IPv6Protocol)

@@ -27,6 +27,11 @@ type wish struct {
 	address, port, selector string
 	ranges                  []string
 	ports                   []v1.ServicePort
+	// annotatedInternal: the Service itself asks to be internal, and not only cloud.conf.
+	annotatedInternal bool
+	// reencrypt: the Service asks for TLS to its members. proxy: it asks for the PROXY protocol.
+	reencrypt, proxy bool
+	misspelled       misspelled
 	// until is when the next wish replaced this one; zero for the present one.
 	until time.Time
 }
@@ -43,7 +48,8 @@ func wishOf(s *v1.Service) wish {
 		unclear: !slices.Contains([]string{"", "true", "false"}, s.Annotations[internalKey]), families: s.Spec.IPFamilies,
 		badCiphers: s.Annotations[ciphersKey] != "", keep: s.Annotations[keepKey] != "", replace: s.Annotations[replaceKey] != "",
 		address: s.Spec.LoadBalancerIP, port: s.Annotations[portKey], selector: s.Annotations[selectorKey],
-		ranges: s.Spec.LoadBalancerSourceRanges, ports: s.Spec.Ports,
+		ranges: s.Spec.LoadBalancerSourceRanges, ports: s.Spec.Ports, annotatedInternal: s.Annotations[internalKey] == "true",
+		reencrypt: s.Annotations[reencryptKey] == "true", proxy: s.Annotations[proxyKey] == "v2", misspelled: misspelledIn(s),
 	}
 }
 
@@ -51,7 +57,10 @@ func wishOf(s *v1.Service) wish {
 func (w *world) wish(s *v1.Service) wish {
 	wish := wishOf(s)
 	if s != nil && w.internal {
-		wish.internal = true
+		wish.internal, wish.misspelled.internal = true, false
+	}
+	if address := shownIn(s, v1.IPv4Protocol); wish.misspelled.internal && address != "" && !public(address) {
+		wish.internal = true // it stays as it is
 	}
 	return wish
 }
@@ -125,10 +134,8 @@ type record struct {
 	mayMove bool
 	// disturbed: a hand or a failure has changed its objects.
 	disturbed bool
-	// wasOpen: it got an address while it had no source ranges. This one lasts.
-	wasOpen bool
-	// onOVN: it was last served by the provider ovn, and insideOnly: as an internal Service. These last.
-	onOVN, insideOnly bool
+	// served are the ports that have had a listener, by portName. They last until the Service drops them.
+	served map[string]*servedPort
 	// beforeEdit is the Service as it was before its last edit.
 	beforeEdit *v1.Service
 	// forged: its status or the controller's annotations were overwritten.
@@ -142,18 +149,6 @@ type record struct {
 
 func (r *record) hasEdited(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(r.edited, name) })
-}
-
-// servedAlike reports whether a load balancer of the provider ovn opens no more than the last one of the Service did.
-func (r *record) servedAlike(now wish) bool { return r.onOVN && (now.internal || !r.insideOnly) }
-
-// noteServed follows a Service that shows the address of a load balancer.
-func (w *world) noteServed(n network, s *v1.Service) {
-	if b := n.balancerAt(shown(s)); b != nil {
-		r := w.record(key(s))
-		r.onOVN = b.Provider == "ovn"
-		r.insideOnly = !public(shown(s)) && !ipv6(shown(s)) && (r.insideOnly || w.wish(s).internal)
-	}
 }
 
 // leavesHost reports whether a guest has made an edit that may cost it its place.

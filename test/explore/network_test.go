@@ -101,28 +101,36 @@ func (n network) flows(foreign map[string]bool) map[flow][]packet.Path {
 	all := map[flow][]packet.Path{}
 	for i := range n.Balancers {
 		b := &n.Balancers[i]
-		addresses := packet.VIPs(b)
-		if ip := n.floatingIPOf(b); ip != nil {
-			addresses = append(addresses, ip.Address)
-		}
 		for _, l := range b.Listeners {
-			for _, address := range addresses {
-				for _, client := range clientsOf(address) {
-					p := packet.Packet{From: client, To: address, Protocol: packet.Transport(l.Protocol), Port: l.Port}
-					fate := n.Send(p)
-					if foreign[l.ID] && slices.Contains(fate.Listeners, l.ID) {
-						all[flow{p, others}] = nil
-					}
-					for _, path := range fate.Paths {
-						if path.Arrives() {
-							all[flow{p, path.Service}] = append(all[flow{p, path.Service}], path)
-						}
+			for _, p := range n.packetsTo(b, &l) {
+				fate := n.Send(p)
+				if foreign[l.ID] && slices.Contains(fate.Listeners, l.ID) {
+					all[flow{p, others}] = nil
+				}
+				for _, path := range fate.Paths {
+					if path.Arrives() {
+						all[flow{p, path.Service}] = append(all[flow{p, path.Service}], path)
 					}
 				}
 			}
 		}
 	}
 	return all
+}
+
+// packetsTo returns a packet for a listener from each client, to each address of its load balancer.
+func (n network) packetsTo(b *simulator.LoadBalancerState, l *simulator.ListenerState) []packet.Packet {
+	addresses := packet.VIPs(b)
+	if ip := n.floatingIPOf(b); ip != nil {
+		addresses = append(addresses, ip.Address)
+	}
+	var packets []packet.Packet
+	for _, address := range addresses {
+		for _, client := range clientsOf(address) {
+			packets = append(packets, packet.Packet{From: client, To: address, Protocol: packet.Transport(l.Protocol), Port: l.Port})
+		}
+	}
+	return packets
 }
 
 const others = "others"

@@ -44,9 +44,11 @@ type obstacle struct {
 
 // The obstacles that can keep a Service more open than it asks.
 var (
-	inError     = obstacle{scope: everything, words: []string{"ERROR", "does not accept updates", "accepts the request, but it has no effect"}, reasons: []string{"LoadBalancerFailed", "LoadBalancerIncomplete"}}
-	notEnforced = obstacle{scope: changes, words: []string{"loadBalancerSourceRanges"}, reasons: []string{"SettingNotSupported", "SourceRangesNotEnforced"}}
-	notConfined = obstacle{scope: changes, words: []string{"internal"}, reasons: []string{"InternalServiceBesideFloatingIP", "OpenAtGlobalAddress"}}
+	inError          = obstacle{scope: everything, words: []string{"ERROR", "does not accept updates", "accepts the request, but it has no effect"}, reasons: []string{"LoadBalancerFailed", "LoadBalancerIncomplete"}}
+	notEnforced      = obstacle{scope: changes, words: []string{"loadBalancerSourceRanges"}, reasons: []string{"SettingNotSupported", "SourceRangesNotEnforced"}}
+	notConfined      = obstacle{scope: changes, words: []string{"internal"}, reasons: []string{"InternalServiceBesideFloatingIP", "OpenAtGlobalAddress"}}
+	atPeerPort       = obstacle{words: []string{"1025"}, reasons: []string{"SourceRangesNotEnforced"}}
+	nodePortsExposed = obstacle{words: []string{"NodePorts"}, reasons: []string{"NodePortsExposed"}}
 )
 
 func (o obstacle) String() string { return strings.Join(o.words, " or ") }
@@ -117,40 +119,135 @@ func (w *world) mistakes(s *v1.Service) obstacles {
 	all.add(wish.badCiphers && (ovn || !wish.tls), changes, "ciphers")
 	all.add(ovn && wish.http, changes, "x-forwarded-for")
 	all.add(ovn && wish.tls, changes, "tls")
+	all.add(wish.reencrypt && (ovn || !slices.ContainsFunc(wish.ports, func(p v1.ServicePort) bool { return wish.reencrypts(int(p.Port)) })), changes, "tls-to-members")
 	unsuited := obstacle{scope: changes, words: []string{wish.address}, reasons: []string{"SettingHeldBack", "SettingIsFixed"}}
 	all.include(wish.address != "" && !wish.suits(wish.address), unsuited)
 	all.add(len(wish.ranges) > 0 && !slices.ContainsFunc(wish.ranges, wish.hasFamilyOf), changes, "loadBalancerSourceRanges")
 	return all
 }
 
-// invalid reports whether a Service has a mistake, or is new and asks for what the provider cannot do: source ranges,
-// or a floating IP on a user's port.
+// invalid reports whether a Service has a mistake, has no port that may be opened, or is new and asks for a floating IP
+// on a user's port, which ovn cannot serve.
 func (w *world) invalid(s *v1.Service) bool {
 	wish := wishOf(s)
 	if !wish.served {
 		return false
 	}
-	unenforced := len(wish.ranges) > 0 && w.cannotRestrict(s) && w.facesPublic(s)
 	onUsersPort := wish.port != "" && wish.address != "" && w.onOVN(s)
-	impossible := unenforced || onUsersPort
-	refused := impossible && shown(s) == ""
-	return refused || len(w.mistakes(s)) > 0
+	return onUsersPort && shown(s) == "" || len(w.mistakes(s)) > 0 || w.protectionObstacles(w.network(), s).block(changes)
 }
 
-// facesPublic reports whether clients outside have a way to the Service.
-func (w *world) facesPublic(s *v1.Service) bool {
-	wish := w.wish(s)
-	return !wish.internal || wish.hasFamilyOf(insider6) || len(w.family(key(s))) > 1
+// missingProtection is a protection that some ports of a Service request, and that cannot be given.
+type missingProtection struct {
+	cause obstacle
+	// affects reports whether a port lacks the protection.
+	affects func(v1.ServicePort) bool
+	// widens is true if a port that serves would get wider. The Service then has to stay as it is.
+	widens bool
 }
 
-// rangesObstacle is notEnforced. It stops only a Service that would newly be open to the public.
-func (w *world) rangesObstacle(s *v1.Service) obstacle {
-	o, r := notEnforced, w.record(key(s))
-	repairs := r.servedAlike(w.wish(s)) && shown(s) != "" && !r.forged
-	if repairs || !w.facesPublic(s) {
-		o.scope = nothing
+func everyPort(v1.ServicePort) bool { return true }
+
+func (w *world) missingProtections(n network, s *v1.Service) []missingProtection {
+	var all []missingProtection
+	add := func(is bool, cause obstacle, affects func(v1.ServicePort) bool, widens bool) {
+		if is {
+			all = append(all, missingProtection{cause, affects, widens})
+		}
 	}
-	return o
+	now := w.wish(s)
+	unknown := func(words ...string) obstacle {
+		o := obstacle{reasons: []string{"UnknownAnnotation"}}
+		for _, word := range words {
+			o.words = append(o.words, misspellings[word])
+		}
+		return o
+	}
+	// Any of the misspelled annotations may have replaced any protection.
+	lost := slices.ContainsFunc(w.wishes[key(s)], func(old wish) bool {
+		return len(old.ranges) > 0 && len(now.ranges) == 0 || old.tls && !now.tls || old.reencrypt && !now.reencrypt || old.internal && !now.internal
+	})
+	add(now.misspelled.internal, unknown("internal", "internal-lb"), everyPort, lost)
+	add(now.misspelled.ranges, unknown("ranges"), everyPort, lost)
+	add(now.misspelled.tls, unknown("tls"), everyPort, lost)
+
+	dropsTLS := func(p v1.ServicePort) bool { return now.dropsTLS(int(p.Port)) }
+	wasPlain := func(p v1.ServicePort) bool {
+		port := w.record(key(s)).served[portName(p)]
+		return port == nil || port.plainToMembers && (p.Port != 443 || !port.plainFromClients)
+	}
+	add(slices.ContainsFunc(now.ports, dropsTLS), obstacle{words: []string{"tls-to-members"}, reasons: []string{"SettingNotSupported"}}, dropsTLS,
+		slices.ContainsFunc(now.ports, func(p v1.ServicePort) bool { return dropsTLS(p) && !wasPlain(p) }))
+
+	add(len(now.ranges) > 0 && w.cannotRestrict(s), notEnforced, everyPort, w.wouldWiden(s))
+	add(w.staysOpen(key(s), now) && now.hasFamilyOf(insider6), notConfined, everyPort, false)
+	restricted := len(now.ranges) > 0 || now.internal && now.hasFamilyOf(insider6)
+	add(!w.onOVN(s) && w.meetsPeerPort(n, s, restricted), atPeerPort, func(p v1.ServicePort) bool {
+		return restricted && isLowPort(p) || !w.serves(s, p)
+	}, false)
+	return all
+}
+
+// wouldWiden reports whether a Service would let in a client that one of its ports has kept out, if nothing restricted it.
+func (w *world) wouldWiden(s *v1.Service) bool {
+	now, client := w.wish(s), stranger
+	switch {
+	case !now.hasFamilyOf(insider):
+		client = stranger6
+	case now.internal:
+		client = colleague
+	case !public(shown(s)):
+		return true
+	}
+	return slices.ContainsFunc(now.ports, func(p v1.ServicePort) bool {
+		return w.serves(s, p) && !w.record(key(s)).served[portName(p)].clients[client]
+	})
+}
+
+// isLowPort reports whether a port is among those that histories use to meet the peer ports.
+func isLowPort(p v1.ServicePort) bool { return 1025 <= p.Port && p.Port <= 1027 }
+
+// meetsPeerPort reports whether a restricted port of a Service, or of another on its load balancer, may be a peer port
+// once the Service has all its listeners. The API does not show peer ports, so each such port counts.
+func (w *world) meetsPeerPort(n network, s *v1.Service, restricted bool) bool {
+	b := cmp.Or(n.balancer(currentID(s)), w.home(n, s))
+	return restricted && slices.ContainsFunc(s.Spec.Ports, isLowPort) || b != nil && slices.ContainsFunc(b.Listeners, func(l simulator.ListenerState) bool {
+		return !holds(key(s), &l) && len(l.AllowedCIDRs) > 0 && isLowPort(v1.ServicePort{Port: int32(l.Port)})
+	})
+}
+
+// serves reports whether a Service has served a port, and still has the status and the annotations that show it.
+func (w *world) serves(s *v1.Service, p v1.ServicePort) bool {
+	r := w.record(key(s))
+	return r.served[portName(p)] != nil && shown(s) != "" && !r.forged
+}
+
+// protectionObstacles returns an obstacle for each port that lacks a protection. One that does not serve yet is refused.
+// One that serves goes on, with a Warning. A Service all of whose ports are refused stays as it is.
+func (w *world) protectionObstacles(n network, s *v1.Service) obstacles {
+	var found obstacles
+	for _, missing := range w.missingProtections(n, s) {
+		for _, port := range s.Spec.Ports {
+			o := missing.cause
+			switch o.port = port.Port; {
+			case !missing.affects(port):
+				continue
+			case !w.serves(s, port):
+				o.scope = onePort
+			case missing.widens:
+				o.scope = changes
+			default:
+				o.scope = nothing
+			}
+			found = append(found, o)
+		}
+	}
+	if all(s.Spec.Ports, found.freeze) {
+		for i := range found {
+			found[i].scope = changes
+		}
+	}
+	return found
 }
 
 // home returns the load balancer that a Service is on, or nil.
@@ -171,7 +268,7 @@ func (w *world) obstacles(n network, s *v1.Service) obstacles {
 		all.include(w.lacks.barbican, obstacle{onePort, 443, []string{secretName, "Barbican"}, notUsed})
 		all.include(wish.badCiphers, obstacle{onePort, 443, []string{"ciphers", "443"}, nil})
 	}
-	all.include(len(wish.ranges) > 0 && w.cannotRestrict(s), w.rangesObstacle(s))
+	all = append(all, w.protectionObstacles(n, s)...)
 	w.memberObstacles(n, s, &all)
 	// The load balancer that the Service names, and the one that it is on, may differ.
 	named, home := n.balancerOrSuccessor(currentID(s)), w.home(n, s)
@@ -203,6 +300,9 @@ func (w *world) memberObstacles(n network, s *v1.Service, all *obstacles) {
 	notTCP := slices.ContainsFunc(s.Spec.Ports, func(p v1.ServicePort) bool { return p.Protocol != v1.ProtocolTCP })
 	uncheckedByOVN := ovn && (notTCP || !w.monitored(s))
 	unwatched := uncheckedByOVN || s.Annotations[monitorKey] == "false" || getsNoMonitor
+	if w.followsPods(n, s) {
+		unwatched = !w.backends(n, s).some
+	}
 	all.notice(wish.local && unwatched, members, "UnwatchedTraffic", "may be lost")
 	if len(w.eligible(n, s)) > 0 {
 		return
@@ -215,6 +315,13 @@ func (w *world) memberObstacles(n network, s *v1.Service, all *obstacles) {
 	all.include(b == nil, obstacle{scope: changes, words: words, reasons: reasons}) // a new load balancer takes its subnet from a node
 }
 
+// followsPods reports whether, with the policy Local, only the nodes with a pod may get a Service's packets although no
+// health monitor finds them. That holds on ovn, unless the Service was inherited.
+func (w *world) followsPods(n network, s *v1.Service) bool {
+	b := n.balancerAt(shown(s))
+	return w.onOVN(s) && !w.mixedProviders && !w.adopted[key(s)] && b != nil && !w.inherited[b.ID]
+}
+
 // familyObstacles: b is the Service's load balancer, or nil.
 func (w *world) familyObstacles(s *v1.Service, b *simulator.LoadBalancerState, all *obstacles) {
 	wish := w.wish(s)
@@ -222,7 +329,6 @@ func (w *world) familyObstacles(s *v1.Service, b *simulator.LoadBalancerState, a
 		all.include(true, notConfined)
 		all.notice(true, oneFamily, "SingleStack", "IPv6")
 	}
-	all.include(w.staysOpen(key(s), wish) && wish.hasFamilyOf(insider6), obstacle{scope: nothing, words: notConfined.words, reasons: notConfined.reasons})
 	if b == nil {
 		// A user's port gives one VIP, of the first family.
 		usable := slices.ContainsFunc(wish.ranges, func(cidr string) bool { return packet.Family(cidr) == wish.families[0] })

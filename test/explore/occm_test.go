@@ -44,7 +44,6 @@ func (w *world) inherit(args []string) {
 	r.inherited = b.ID
 	w.inherited[b.ID] = true
 	w.adopted[name] = true
-	w.noteServed(w.network(), s)
 	r.edited = nil
 }
 

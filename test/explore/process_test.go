@@ -194,7 +194,8 @@ func (p *process) request(action kubetesting.Action) (bool, runtime.Object, erro
 	case p.killed.Load():
 		return true, nil, errKilled
 	case resource == "events":
-		return true, p.frameworkEvent(action), nil
+		event, err := p.frameworkEvent(action)
+		return true, event, err
 	case !p.judged || action.GetVerb() == "get" || action.GetVerb() == "list":
 		object, err := p.api.Invokes(action, nil)
 		return true, object, err
@@ -267,18 +268,20 @@ func (p *process) watch(action kubetesting.Action) (bool, watch.Interface, error
 }
 
 // frameworkEvent takes an event from the recorder of one of the framework's controllers. A repeated one is a patch.
-func (p *process) frameworkEvent(action kubetesting.Action) *v1.Event {
+func (p *process) frameworkEvent(action kubetesting.Action) (*v1.Event, error) {
 	var event *v1.Event
 	switch action := action.(type) {
 	case kubetesting.PatchAction:
-		event = p.w.events[action.GetNamespace()+"/"+action.GetName()]
+		if event = p.w.events[action.GetNamespace()+"/"+action.GetName()]; event == nil { // the recorder's rate limit dropped the first
+			return nil, apierrors.NewNotFound(v1.Resource("events"), action.GetName())
+		}
 	case kubetesting.CreateAction:
 		event = action.GetObject().(*v1.Event)
 		p.w.events[event.Namespace+"/"+event.Name] = event // in virtual time, namesakes get events of one name
 	}
 	object := event.InvolvedObject
 	p.event(object.UID, object.Namespace+"/"+object.Name, event.Type, event.Reason, event.Message)
-	return event.DeepCopy()
+	return event.DeepCopy(), nil
 }
 
 func (p *process) event(uid types.UID, name, kind, reason, message string) {

@@ -18,72 +18,84 @@ import (
 )
 
 const (
-	prefix      = "loadbalancer.openstack.org/"
-	internalKey = "service.beta.kubernetes.io/openstack-internal-load-balancer"
-	idKey       = prefix + "load-balancer-id"
-	addressKey  = prefix + "load-balancer-address"
-	settingsKey = prefix + "load-balancer-settings"
-	portKey     = prefix + "port-id"
-	keepKey     = prefix + "keep-floatingip"
-	secretsKey  = prefix + "port.443.tls-secrets"
-	ciphersKey  = prefix + "port.443.tls-ciphers"
-	httpKey     = prefix + "x-forwarded-for"
-	selectorKey = prefix + "node-selector"
-	timeoutKey  = prefix + "timeout-client-data"
-	delayKey    = prefix + "health-monitor-delay"
-	monitorKey  = prefix + "enable-health-monitor"
-	proxyKey    = prefix + "proxy-protocol"
-	classKey    = prefix + "class"
-	subnetKey   = prefix + "subnet-id"
+	prefix       = "loadbalancer.openstack.org/"
+	internalKey  = "service.beta.kubernetes.io/openstack-internal-load-balancer"
+	idKey        = prefix + "load-balancer-id"
+	addressKey   = prefix + "load-balancer-address"
+	settingsKey  = prefix + "load-balancer-settings"
+	portKey      = prefix + "port-id"
+	keepKey      = prefix + "keep-floatingip"
+	secretsKey   = prefix + "port.443.tls-secrets"
+	ciphersKey   = prefix + "port.443.tls-ciphers"
+	reencryptKey = prefix + "tls-to-members"
+	httpKey      = prefix + "x-forwarded-for"
+	selectorKey  = prefix + "node-selector"
+	timeoutKey   = prefix + "timeout-client-data"
+	delayKey     = prefix + "health-monitor-delay"
+	monitorKey   = prefix + "enable-health-monitor"
+	proxyKey     = prefix + "proxy-protocol"
+	classKey     = prefix + "class"
+	subnetKey    = prefix + "subnet-id"
 )
 
 // The clients of each family: three outside, of which no narrow source range has the last, and one on the nodes' subnet.
+// IPv4 also has one in a private network that is not the project's.
 const (
 	clientA, clientB, stranger    = "198.51.100.7", "192.0.2.7", "100.64.0.7"
 	clientA6, clientB6, stranger6 = "2001:db8:a::7", "2001:db8:b::7", "2001:db8:c::7"
 	insider, insider6             = "10.0.250.7", "2001:db8:7::fa07"
+	colleague                     = "192.168.7.7"
 )
 
-// clientsOf returns the clients in the family of an address.
+// clientsOf returns the clients that have a route to an address.
 func clientsOf(address string) []string {
 	if ipv6(address) {
 		return []string{clientA6, clientB6, stranger6, insider6}
 	}
-	return []string{clientA, clientB, stranger, insider}
+	if public(address) {
+		return []string{clientA, clientB, stranger, insider}
+	}
+	return []string{colleague, insider}
 }
 
-func outside(client string) bool { return client != insider && client != insider6 }
+// inCluster reports whether a client is on the nodes' subnet. Source ranges need not keep it out.
+func inCluster(client string) bool { return client == insider || client == insider6 }
+
+// outside reports whether a client is on the internet.
+func outside(client string) bool { return !inCluster(client) && client != colleague }
 
 var sourceRanges = map[string]string{
-	"a": "198.51.100.0/24", "b": "192.0.2.0/24", "inside": subnetCIDRs["nodes"], "all": "0.0.0.0/0",
+	"a": "198.51.100.0/24", "b": "192.0.2.0/24", "inside": subnetCIDRs["nodes"], "vpn": "192.168.0.0/16", "all": "0.0.0.0/0",
 	"a6": "2001:db8:a::/64", "b6": "2001:db8:b::/64", "inside6": subnetCIDRs["nodes6"], "all6": "::/0",
 }
 
 // edits change one thing of a Service. Each is a word of a history, with its value after "=". Without a value, an edit
 // takes the setting back.
 var edits = map[string]func(w *world, s *v1.Service, value string){
-	"ports":    (*world).setPorts,
-	"ranges":   (*world).setRanges,
-	"share":    (*world).share,
-	"reapply":  (*world).reapply,
-	"pin":      (*world).pin,
-	"port":     (*world).pinPort,
-	"type":     (*world).setType,
-	"internal": (*world).setInternal,
-	"keep":     annotation(keepKey),
-	"tls":      annotation(secretsKey),
-	"http":     annotation(httpKey),
-	"selector": annotation(selectorKey),
-	"replace":  annotation(replaceKey),
-	"timeout":  annotation(timeoutKey),
-	"delay":    annotation(delayKey),
-	"class":    annotation(classKey), // cloud.conf has none, so that the Service is invalid
-	"families": (*world).setFamilies,
-	"subnet":   func(w *world, s *v1.Service, value string) { annotate(s, subnetKey, w.subnetID(value)) },
-	"ciphers":  annotation(ciphersKey), // HAProxy knows none of those that histories name
-	"proxy":    annotation(proxyKey),
-	"monitor":  annotation(monitorKey),
-	"tags":     annotation(prefix + "tags"),
+	"ports":     (*world).setPorts,
+	"ranges":    (*world).setRanges,
+	"share":     (*world).share,
+	"reapply":   (*world).reapply,
+	"pin":       (*world).pin,
+	"port":      (*world).pinPort,
+	"type":      (*world).setType,
+	"internal":  (*world).setInternal,
+	"misspell":  (*world).misspell,
+	"reencrypt": annotation(reencryptKey),
+	"keep":      annotation(keepKey),
+	"tls":       annotation(secretsKey),
+	"http":      annotation(httpKey),
+	"selector":  annotation(selectorKey),
+	"replace":   annotation(replaceKey),
+	"timeout":   annotation(timeoutKey),
+	"delay":     annotation(delayKey),
+	"class":     annotation(classKey), // cloud.conf has none, so that the Service is invalid
+	"families":  (*world).setFamilies,
+	"subnet":    func(w *world, s *v1.Service, value string) { annotate(s, subnetKey, w.subnetID(value)) },
+	"ciphers":   annotation(ciphersKey), // HAProxy knows none of those that histories name
+	"proxy":     annotation(proxyKey),
+	"monitor":   annotation(monitorKey),
+	"tags":      annotation(prefix + "tags"),
 	"policy": func(_ *world, s *v1.Service, value string) {
 		s.Spec.ExternalTrafficPolicy = v1.ServiceExternalTrafficPolicy(value)
 	},
@@ -185,6 +197,37 @@ func (w *world) setInternal(s *v1.Service, value string) {
 		w.record(key(s)).mayMove = true
 	}
 	annotate(s, internalKey, value)
+}
+
+// misspellings are keys that users write in place of an annotation that protects a Service, by their words in a history.
+var misspellings = map[string]string{
+	"internal":    prefix + "internal",
+	"internal-lb": "service.beta.kubernetes.io/openstack-internal-loadbalancer",
+	"ranges":      "service.beta.kubernetes.io/load-balancer-source-range",
+	"tls":         prefix + "tls-secret",
+}
+
+// misspell sets a misspelled annotation, and removes the correct setting if the Service has it. Without a value, it
+// removes all misspelled annotations.
+func (w *world) misspell(s *v1.Service, word string) {
+	if word == "" {
+		for _, name := range misspellings {
+			delete(s.Annotations, name)
+		}
+		return
+	}
+	value := "true"
+	switch word {
+	case "ranges":
+		value = cmp.Or(strings.Join(s.Spec.LoadBalancerSourceRanges, ","), sourceRanges["a"])
+		s.Spec.LoadBalancerSourceRanges = nil
+	case "tls":
+		value = secretName
+		delete(s.Annotations, secretsKey)
+	default:
+		w.setInternal(s, "")
+	}
+	annotate(s, known(w, misspellings, word), value)
 }
 
 // share names the load balancer of another Service, the hand-made one, or the second cluster's.
@@ -313,6 +356,21 @@ func (w *world) create(args []string) {
 	w.add(s, "", args[1:])
 }
 
+// foreignAddress is what MetalLB has left in the status of a Service. It is free in the nodes' subnet.
+const foreignAddress = "10.0.240.1"
+
+// metallb NAME EDIT… creates a Service whose status has the address of another controller.
+func (w *world) createWithForeignStatus(args []string) {
+	if w.service(args[0]) != nil {
+		return
+	}
+	w.create(args)
+	if s := w.service(args[0]); wishOf(s).served {
+		s.Status.LoadBalancer.Ingress = []v1.LoadBalancerIngress{{IP: foreignAddress, IPMode: new(v1.LoadBalancerIPModeVIP)}}
+		must(w.api.CoreV1().Services(s.Namespace).UpdateStatus(w.t.Context(), s, metav1.UpdateOptions{}))
+	}
+}
+
 // add creates a Service with a pod, unless the name is taken. shares is the load balancer that its manifest names.
 func (w *world) add(s *v1.Service, shares string, words []string) {
 	if w.service(key(s)) != nil {
@@ -426,13 +484,13 @@ func shown(s *v1.Service) string {
 	return cmp.Or(shownIn(s, v1.IPv4Protocol), shownIn(s, v1.IPv6Protocol))
 }
 
-// shownIn is the address of one family in the status of a Service, or "".
+// shownIn is the address of one family in the status of a Service, or "". It ignores foreignAddress.
 func shownIn(s *v1.Service, family v1.IPFamily) string {
 	if s == nil {
 		return ""
 	}
 	for _, ingress := range s.Status.LoadBalancer.Ingress {
-		if packet.Family(ingress.IP) == family {
+		if packet.Family(ingress.IP) == family && ingress.IP != foreignAddress {
 			return ingress.IP
 		}
 	}

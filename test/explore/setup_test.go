@@ -30,6 +30,7 @@ type setup struct {
 	split     bool // odd nodes are in the second network
 	open      bool // the nodes' own group admits everybody
 	unsecured bool // the nodes' ports have no port security
+	exposed   bool // the nodes have floating IPs
 	lacks     lacks
 
 	// The cluster
@@ -52,7 +53,7 @@ var subnetCIDRs = map[string]string{"nodes": "10.0.0.0/16", "nodes6": "2001:db8:
 func (w *world) choose(words []string) {
 	switches := map[string]*bool{
 		"amphora": new(bool), "ovn": &w.ovn, "groups": &w.groups, "monitors": &w.monitors,
-		"dual": &w.dual, "second": &w.second, "split": &w.split, "open": &w.open, "unsecured": &w.unsecured,
+		"dual": &w.dual, "second": &w.second, "split": &w.split, "open": &w.open, "unsecured": &w.unsecured, "exposed": &w.exposed,
 		"no-octavia": &w.lacks.octavia, "no-barbican": &w.lacks.barbican, "no-groups": &w.lacks.groups, "no-floating-ips": &w.lacks.floatingIPs,
 		"neighbour": &w.neighbour, "gates": &w.gates, "lag": &w.lag, "occm": &w.occm,
 	}
@@ -60,6 +61,7 @@ func (w *world) choose(words []string) {
 		*known(w, switches, word) = true
 	}
 	w.second = w.second || w.split
+	w.exposed = w.exposed && !w.lacks.floatingIPs
 	w.open = w.open || !w.groups
 	w.unsecured = w.unsecured || w.lacks.groups
 }
@@ -126,6 +128,9 @@ func (w *world) bootNode(name string, i int) simulator.Server {
 	server := w.cloud.AddServer(simulator.ServerSpec{Name: name, Networks: []simulator.NIC{{NetworkID: network.ID}}})
 	if w.unsecured {
 		w.cloud.SetPortSecurity(server.PortIDs[0], false)
+	}
+	if w.exposed {
+		w.foreign[w.cloud.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: w.cloud.External.ID, PortID: server.PortIDs[0]}).ID] = true
 	}
 	return server
 }
@@ -212,4 +217,6 @@ func (w *world) onOVN(s *v1.Service) bool {
 func (w *world) nodesAdmitAll() bool { return w.open || w.unsecured }
 
 // cannotRestrict reports whether neither the provider nor the nodes' groups can keep clients from a Service.
-func (w *world) cannotRestrict(s *v1.Service) bool { return w.nodesAdmitAll() && w.onOVN(s) }
+func (w *world) cannotRestrict(s *v1.Service) bool {
+	return w.lacks.groups || w.nodesAdmitAll() && w.onOVN(s)
+}

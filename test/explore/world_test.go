@@ -151,10 +151,12 @@ func (w *world) step(words []string) {
 	}
 	move := known(w, moves, words[0])
 	w.locked(func() {
+		w.noteServedPorts(w.network())
 		move(w, words[1:])
 		w.cached, w.lastMove = nil, time.Now()
 		w.syncPods()
 		w.noteWishes()
+		w.noteServedPorts(w.network())
 	})
 	w.pass(time.Millisecond)
 }
@@ -175,7 +177,7 @@ var moves = map[string]func(w *world, args []string){
 	"hand": (*world).hand, "router": (*world).router, "break": (*world).breakOctavia, "quota": (*world).quota,
 	"fail": (*world).fail, "outage": (*world).outage, "crash": (*world).crash, "stop": (*world).stop, "restart": (*world).restart,
 	"configure": (*world).configure, "open-nodes": (*world).openNodes, "inherit": (*world).inherit, "tune": (*world).tune,
-	"operator": (*world).operator,
+	"operator": (*world).operator, "metallb": (*world).createWithForeignStatus,
 }
 
 func (w *world) pass(d time.Duration) {
@@ -235,7 +237,11 @@ func (w *world) cluster() packet.Cluster {
 	return *w.cached
 }
 
-func (w *world) network() network { return network{packet.Read(w.cloud.Cloud, w.cluster())} }
+func (w *world) network() network {
+	n := packet.Read(w.cloud.Cloud, w.cluster())
+	n.NoSecurityGroups = w.lacks.groups
+	return network{n}
+}
 
 // call makes a request to the cloud as a member of the project. It returns nil if the cloud refuses.
 func (w *world) call(method, path, body string) []byte {

@@ -9,8 +9,14 @@ import (
 	simulator "underlay/sandbox/openstack"
 )
 
-// Deliver follows a packet within the project's network, to the address of a node or of a pod.
+// Filtered is why a packet is lost if only the node's security groups stop it.
+const Filtered = "no security group of the node allows the packet"
+
+// Deliver follows a packet to the address of a node or of a pod, or to the floating IP of a node.
 func (n *Network) Deliver(p Packet) Path {
+	if ip := find(n.FloatingIPs, func(ip *simulator.FloatingIPState) bool { return ip.Address == p.To && ip.PortID != "" }); ip != nil {
+		p.To = ip.FixedIP
+	}
 	path := Path{Member: p.To}
 	port, lost := n.NextHop(p.To)
 	if path.Lost = lost; lost != "" {
@@ -28,7 +34,7 @@ func (n *Network) Deliver(p Packet) Path {
 		path.Pod, path.Service, path.Lost = n.podPort(node, p)
 	}
 	if path.Lost == "" && !n.admits(port, p) {
-		path.Lost = "no security group of the node allows the packet"
+		path.Lost = Filtered
 	}
 	return path
 }

@@ -32,6 +32,8 @@ type Network struct {
 	Groups      []simulator.SecurityGroupState
 	Routers     []simulator.RouterState
 	Networks    []simulator.NetworkState
+	// NoSecurityGroups is for a cloud without that API, where allowed CIDRs have no effect. Read does not set it.
+	NoSecurityGroups bool
 }
 
 // Read returns the present state of a cloud, with a cluster in it.
@@ -131,7 +133,8 @@ type Path struct {
 // Arrives reports whether packets take the path and reach its Service.
 func (p Path) Arrives() bool { return p.Lost == "" && !p.Down }
 
-// Send follows a packet. A client that is not Inside reaches only floating IPs and Global addresses.
+// Send follows a packet to a load balancer. A client that is neither Inside nor Private reaches only floating IPs and
+// Global addresses.
 func (n *Network) Send(p Packet) Fate {
 	if Family(p.From) != Family(p.To) {
 		return Fate{Dropped: "the client has another IP family"}
@@ -142,7 +145,7 @@ func (n *Network) Send(p Packet) Fate {
 			return Fate{Dropped: "the floating IP is not attached"}
 		}
 		vip = ip.FixedIP
-	} else if !Global(p.To) && !n.Inside(p.From) {
+	} else if !Global(p.To) && !n.Inside(p.From) && !Private(p.From) {
 		return Fate{Dropped: "the address is not public"}
 	}
 	fate := Fate{Dropped: "no load balancer has the address"}
@@ -165,7 +168,7 @@ func (n *Network) balance(b *simulator.LoadBalancerState, p Packet, fate *Fate) 
 		return "no listener has the port"
 	case !b.AdminStateUp || !l.AdminStateUp:
 		return "the listener is disabled"
-	case len(l.AllowedCIDRs) > 0 && !slices.ContainsFunc(l.AllowedCIDRs, func(cidr string) bool { return Within(cidr, p.From) }):
+	case !n.allows(b, l, p):
 		return "the listener does not allow the client"
 	}
 	fate.Listeners = append(fate.Listeners, l.ID)
@@ -184,6 +187,18 @@ func (n *Network) balance(b *simulator.LoadBalancerState, p Packet, fate *Fate) 
 		}
 	}
 	return "the pool has no members"
+}
+
+// allows reports whether a listener's allowed CIDRs let the packet in. An amphora enforces them in a security group,
+// which also opens the peer ports to all clients.
+func (n *Network) allows(b *simulator.LoadBalancerState, l *simulator.ListenerState, p Packet) bool {
+	unrestricted := len(l.AllowedCIDRs) == 0 || n.NoSecurityGroups || IsPeerPort(b, p.Protocol, p.Port)
+	return unrestricted || slices.ContainsFunc(l.AllowedCIDRs, func(cidr string) bool { return Within(cidr, p.From) })
+}
+
+// IsPeerPort reports whether the port is the peer port of any listener of the load balancer.
+func IsPeerPort(b *simulator.LoadBalancerState, protocol v1.Protocol, port int) bool {
+	return protocol == v1.ProtocolTCP && find(b.Listeners, func(l *simulator.ListenerState) bool { return l.PeerPort == port }) != nil
 }
 
 // forward follows a packet from a load balancer to one member.
@@ -247,6 +262,12 @@ func Family(address string) v1.IPFamily {
 // Global reports whether the address is a global IPv6 address, which is routed from outside without a floating IP.
 func Global(address string) bool {
 	return Family(address) == v1.IPv6Protocol && Within("2000::/3", address)
+}
+
+// Private reports whether the address is in a private range. Such a client reaches the project's subnets, as through a VPN.
+func Private(address string) bool {
+	ip, err := netip.ParseAddr(address)
+	return err == nil && ip.IsPrivate()
 }
 
 // Transport is the protocol of the packets that a listener of this protocol accepts.

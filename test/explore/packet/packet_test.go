@@ -59,6 +59,7 @@ func TestSend(t *testing.T) {
 	}{
 		{"shop/web on node", func(*packet.Network, *packet.Packet) {}},
 		{"shop/web on node", func(_ *packet.Network, p *packet.Packet) { p.From, p.To = "10.0.3.3", vip }},
+		{"shop/web on node", func(_ *packet.Network, p *packet.Packet) { p.From, p.To = "192.168.7.7", vip }},
 		{"the address is not public", func(_ *packet.Network, p *packet.Packet) { p.To = vip }},
 		{"the floating IP is not attached", func(n *packet.Network, _ *packet.Packet) { n.FloatingIPs[0].PortID = "" }},
 		{"no listener has the port", func(_ *packet.Network, p *packet.Packet) { p.Protocol = v1.ProtocolUDP }},
@@ -145,6 +146,30 @@ func TestSend_GroupsAddUp(t *testing.T) {
 		{"for its members", filtered, func(n *packet.Network) { n.Groups[1].Rules[0].RemoteGroupID = "open" }},
 		{"no port security", arrives, func(n *packet.Network) { n.Ports[0].PortSecurity = false }},
 	})
+}
+
+func TestSend_AllowedCIDRsWithoutEffect(t *testing.T) {
+	const refused = "the listener does not allow the client"
+	sendAfterEach(t, client, public, []variant{
+		{"another range", refused, func(n *packet.Network) { n.Balancers[0].Listeners[0].AllowedCIDRs = []string{"192.0.2.0/24"} }},
+		{"the peer port of another listener", arrives, func(n *packet.Network) {
+			n.Balancers[0].Listeners = append(n.Balancers[0].Listeners, simulator.ListenerState{Protocol: "UDP", Port: 53, PeerPort: 80})
+		}},
+		{"another peer port", refused, func(n *packet.Network) { n.Balancers[0].Listeners[1].PeerPort++ }},
+		{"no security groups", arrives, func(n *packet.Network) { n.NoSecurityGroups = true }},
+	})
+}
+
+func TestDeliver_FloatingIPOfNode(t *testing.T) {
+	n, p := network(), packet.Packet{From: client, To: "203.0.113.5", Protocol: v1.ProtocolTCP, Port: 30080}
+	n.FloatingIPs = append(n.FloatingIPs, simulator.FloatingIPState{Address: p.To, PortID: "node", FixedIP: "10.0.0.5"})
+	if got := n.Deliver(p); got.Lost != filtered {
+		t.Errorf("with a rule for the subnet: got %+v, want %q", got, filtered)
+	}
+	n.Groups[0].Rules[0].RemotePrefix = "0.0.0.0/0"
+	if got := n.Deliver(p); !got.Arrives() || got.Service != "shop/web" {
+		t.Errorf("with a rule for all clients: got %+v, want it to arrive", got)
+	}
 }
 
 func TestSend_MemberInAnotherSubnet(t *testing.T) {
