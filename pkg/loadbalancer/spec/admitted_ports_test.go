@@ -62,7 +62,7 @@ func TestAdmitPorts(t *testing.T) {
 		"peer port that serves":           {edits{ranges, published, withPorts(1025)}, "[1025]"},
 		"a new listener's peer port":      {edits{ranges, published, withPorts(80, 1026), withRecord(`{"admitted-ports":"TCP/1026"}`)}, "[1026], refused"},
 		"near the peer ports, new":        {edits{ranges, withPorts(1030)}, "[1030]"},
-		"near the peer ports, added":      {edits{ranges, published, existing, withPorts(80, 1030)}, "[80], refused"},
+		"near the peer ports, added":      {edits{ranges, published, existing, withPorts(80, 81, 1030)}, "[80 81], refused"},
 		"plain text":                      {edits{plainText}, "[81], refused"},
 		"plain text, lost":                {edits{plainText, published}, "[80 81]"},
 		"plain text, and was encrypted":   {edits{plainText, published, withRecord(`{"protections":"tls-to-members"}`)}, "invalid"},
@@ -113,8 +113,9 @@ func TestAdmitPorts_ExistingBalancer(t *testing.T) {
 		"a pool shows a lost listener":   {edits{ovn, ranges, withPorts(80, 81), poolOf81}, ""},
 		"a port may open an own port":    {edits{ranges, withPorts(80, 1030), firstListenerAt1030}, refusesSome},
 		"a port may open a guest's port": {edits{withPorts(80, 81), guestAt1030}, refusesSome},
+		"a port would become public":     {edits{withAnnotations("source-range", "10.0.0.0/8"), withRecord(`{"protections":"internal"}`)}, frozen},
 		"no port is added":               {edits{guestAt1030}, ""},
-		"a pool would lose TLS":          {edits{withAnnotations("port.80.protocol", "http", "tls-to-members", "true", "proxy-protocol", "v2"), encrypted}, frozen},
+		"a pool would lose TLS":          {edits{withAnnotations("port.80.protocol", "http", "tls-to-members", "true", "proxy-protocol", "v2"), encrypted}, appliesRanges},
 	} {
 		e := newExposure(append(edits{(*exposure).existing, (*exposure).publishVIP}, c.edits...)...)
 		e.facts.Balancer.Provider = e.Config.LBProvider
@@ -131,5 +132,18 @@ func TestAdmitPorts_ExistingBalancer(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+// The listener of a removed port is deleted. Without a record, the load balancer would then look like a lost one.
+func TestAdmitPorts_RecordsThatAllAreRefused(t *testing.T) {
+	e := newExposure((*exposure).ovn, (*exposure).existing, (*exposure).publishVIP, (*exposure).ranges, withPorts(443), withRecord("{}"))
+	intent, _ := spec.Read(e.Input)
+	desired, _, _ := intent.Resolve(e.facts)
+	e.Settings = intent.RecordingPorts(desired).SettingsAhead(tree.Actual{Balancer: e.facts.Balancer, Owned: true})
+	e.facts.Balancer.Listeners = nil
+	e.Service.Annotations[spec.LoadBalancerSettings] = `{"clients-limited-by":"nodes"}`
+	if got := e.outcome(t); got != "refused" {
+		t.Errorf("with the record %s: got %s, want refused", e.Settings, got)
 	}
 }

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -76,14 +77,15 @@ func (r *resolver) admitPorts() {
 		return
 	}
 	var refusals problems
-	refused := map[tree.Key]bool{}
+	refused, widens := map[tree.Key]bool{}, false
 	for _, missing := range lists.Pointers(r.missingProtections) {
 		consented := missing.unenforced && r.config.AllowUnenforcedRanges
 		for _, p := range lists.Pointers(r.ports) {
 			switch {
 			case missing.affects != nil && !missing.affects(p):
 			case !consented && r.wouldWiden(missing, p):
-				r.problems = append(r.problems, missing.problemWith(rangesUnknown))
+				widens = true
+				r.problems = append(r.problems, missing.problemWith(r.rangesDespiteWidening(missing)))
 			case !consented && !r.serves(p):
 				refused[p.key] = true
 				refusals = append(refusals, missing.problemWith(rangesKnown))
@@ -102,7 +104,18 @@ func (r *resolver) admitPorts() {
 	if len(admitted) > 0 {
 		r.ports = admitted
 	}
-	r.desired.AdmittedPorts = lists.Map(admitted, func(p portIntent) tree.Key { return p.key })
+	if !widens {
+		r.desired.AdmittedPorts = append([]tree.Key{}, lists.Map(admitted, func(p portIntent) tree.Key { return p.key })...)
+	}
+}
+
+// rangesDespiteWidening says whether the source ranges can be applied while a port would get wider. They can if only its
+// encryption is at stake.
+func (r *resolver) rangesDespiteWidening(missing *missingProtection) rangesState {
+	if missing.unknownKey || missing.unenforced || r.becomesExternal() {
+		return rangesUnknown
+	}
+	return rangesKnown
 }
 
 // wouldWiden reports whether applying the Service's settings would take a protection from a port that has it now.
@@ -184,8 +197,8 @@ func (r *resolver) wasPublished() bool {
 // RecordingPorts returns a copy of the intent whose Settings method also returns the ports that are served while a
 // protection is missing. Only those are opened again if their listeners are lost. desired is the result of Resolve.
 func (intent Intent) RecordingPorts(desired tree.Desired) Intent {
-	if len(desired.AdmittedPorts) > 0 {
-		intent.applied.AdmittedPorts.Set(stored.ListOf(lists.Map(desired.AdmittedPorts, tree.Key.String)))
+	if desired.AdmittedPorts != nil {
+		intent.applied.AdmittedPorts.Set(cmp.Or(stored.ListOf(lists.Map(desired.AdmittedPorts, tree.Key.String)), stored.NoPort))
 	}
 	return intent
 }

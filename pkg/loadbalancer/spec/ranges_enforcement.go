@@ -117,10 +117,11 @@ func (r *resolver) checkSourceRangesEnforced() {
 	if r.caps.Provider == tree.OVN && !r.managedGroupEnforcesRanges() {
 		advice = "set manage-security-groups=true in cloud.conf, or choose another provider with lb-provider"
 	}
-	if r.facts.NoSecurityGroups {
+	found := r.findSourceRangeLeak(r.ports)
+	if found.cause == causeNoSecurityGroups {
 		advice = "remove it, and restrict the clients in the application"
 	}
-	switch found := r.findSourceRangeLeak(r.ports); {
+	switch {
 	case found.cause == "":
 		r.warnIfFamilyHasNoRanges()
 	case !found.certain:

@@ -33,8 +33,8 @@ type Desired struct {
 	// own load balancer.
 	Shared string
 
-	// AdmittedPorts are the ports that are served while a protection that the Service requests cannot be provided. The
-	// list is empty if no protection is missing.
+	// AdmittedPorts are the ports that are served while a protection that the Service requests cannot be provided. It is
+	// nil if no protection is missing, and empty if all ports are refused.
 	AdmittedPorts []Key
 	// Refusal explains why the other ports of the Service have no listener in Balancer, or is nil.
 	Refusal error

@@ -79,9 +79,9 @@ type List string
 // EveryPort is the item of Settings.ConfinedPorts that stands for the whole Service.
 const EveryPort = "all"
 
-// The values of Settings.OpenIPv4Ports that are not ports.
+// The values of Settings.OpenIPv4Ports and Settings.AdmittedPorts that are not ports.
 const (
-	// NoPort means that all ports allow only internal clients.
+	// NoPort stands for the empty list.
 	NoPort List = "none"
 	// Unrestricted means that the Service is external or has source ranges, so that the default does not apply.
 	Unrestricted List = "not applicable"
