@@ -12,7 +12,7 @@ import (
 // from the same manifest. Such a Service works only because its ports already serve.
 func (c *Controller) checkRecreation(ctx context.Context, state *serviceState, observed *observation) error {
 	b := observed.actual.Balancer
-	if b == nil || observed.invalidErr != nil {
+	if isValid := observed.invalidErr == nil; b == nil || !isValid {
 		return nil
 	}
 	next := &observation{kube: observed.kube}
@@ -24,8 +24,6 @@ func (c *Controller) checkRecreation(ctx context.Context, state *serviceState, o
 	}
 	next.intent, next.invalidErr = spec.Read(next.kube.Input)
 	next.actual.Certificates = observed.actual.Certificates
-	if err := c.resolveDesiredState(ctx, next, &state.certificates, nil); err != nil && next.invalidErr == nil {
-		return nil //nolint:nilerr // the cloud could not be read, which says nothing about the Service
-	}
+	_ = c.resolveDesiredState(ctx, next, &state.certificates, nil) // a failure to read the cloud says nothing about the Service
 	return cloud.Join(next.invalidErr, next.desired.Refusal)
 }
