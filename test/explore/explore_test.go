@@ -35,11 +35,9 @@ const shortRun = 250
 var skippedSeeds = map[int]string{
 	9: "documented limit: a Service becomes a guest on its own load balancer after its tags are removed",
 
-	21:  "fault: a conflict of tls-to-members holds back the restriction of an internal Service",
-	27:  "fault: all ports count as serving once the last listener is deleted",
+	27:  "fault: all ports of an invalid Service count as serving once its last listener is deleted",
 	138: "fault: as for 27",
-	132: "fault: a restart writes admitted-ports for an invalid Service",
-	156: "fault: as for 132",
+	156: "fault: a restart changes the condition of an invalid Service whose annotations were removed",
 }
 
 // logTo is the journal of the history that is played. Histories run one after the other.

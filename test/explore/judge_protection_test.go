@@ -20,7 +20,7 @@ func misspelledIn(s *v1.Service) misspelled {
 	return misspelled{
 		internal: (has("internal") || has("internal-lb")) && s.Annotations[internalKey] == "",
 		ranges:   has("ranges") && len(s.Spec.LoadBalancerSourceRanges) == 0,
-		tls:      has("tls") && s.Annotations[secretsKey] == "",
+		tls:      has("tls"), // secretsKey is for one port, and this may be meant for all
 	}
 }
 
