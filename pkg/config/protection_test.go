@@ -25,7 +25,7 @@ func TestIgnoredProtections(t *testing.T) {
 		"[LoadBalancer]\ninternal-lb=true\ninternal=true":    "",
 		"[LoadBalancer]\nenabled=false\ninternal=true":       "",
 		"[LoadBalancer]\ninternal-network-name=nodes":        "",
-		"[Networking]\ninternal-netork-name=nodes":          "",
+		"[Networking]\ninternal-netork-name=nodes":           "",
 		"[LoadBalancer]\ntls-insecure=true":                  "",
 		"[LoadBalancer]\nmonitor-interval=5s":                "",
 		"[LoadBalancer]\nallow-unenforced-range=true":        "",
