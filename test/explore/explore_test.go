@@ -33,11 +33,8 @@ const shortRun = 250
 
 // skippedSeeds are the histories that are known to fail, each with the reason. Only a run without -time skips them.
 var skippedSeeds = map[int]string{
-	9: "documented limit: a Service becomes a guest on its own load balancer after its tags are removed",
-
-	27:  "fault: all ports of an invalid Service count as serving once its last listener is deleted",
-	138: "fault: as for 27",
-	156: "fault: a restart changes the condition of an invalid Service whose annotations were removed",
+	9:   "documented limit: a Service becomes a guest on its own load balancer after its tags are removed",
+	156: "an invalid Service whose annotations were removed gets another message for the same cause after a restart",
 }
 
 // logTo is the journal of the history that is played. Histories run one after the other.

@@ -39,6 +39,11 @@ func TestAdmitPorts(t *testing.T) {
 		e.Config.IgnoredProtections = []config.IgnoredProtection{{Key: "[Global] restrict", Meant: config.Restrictions}}
 	}
 	plainText := withAnnotations("port.80.protocol", "http", "tls-to-members", "true", "proxy-protocol", "v2")
+	withoutListeners := func(e *exposure) { e.facts.Balancer.Listeners = nil }
+	guest := func(e *exposure) {
+		e.facts.Shared, e.facts.Balancer.Name, e.facts.Balancer.Tags = true, "host", nil
+		e.Settings = `{"clients-limited-by":"nodes","shared-with":"host"}`
+	}
 	onNodes := withRecord(`{"clients-limited-by":"nodes"}`)
 	for name, c := range map[string]struct {
 		edits edits
@@ -52,6 +57,9 @@ func TestAdmitPorts(t *testing.T) {
 		"a listener at a global address":  {edits{ovn, ranges, existing}, "[80], refused"},
 		"lost":                            {edits{ovn, ranges, published, onNodes}, "[80 81]"},
 		"lost, with a refused port":       {edits{ovn, ranges, published, withRecord(`{"clients-limited-by":"nodes","admitted-ports":"TCP/81"}`)}, "[81], refused"},
+		"the last listener was removed":   {edits{ovn, ranges, published, onNodes, existing, withoutListeners}, "invalid"},
+		"a guest joins again":             {edits{ovn, ranges, published, existing, withoutListeners, guest}, "[80 81]"},
+		"a guest has joined":              {edits{ovn, ranges, published, existing, withoutListeners, guest, func(e *exposure) { e.facts.Balancer.Tags = []string{"kube_service_blue_shop_web"} }}, "invalid"},
 		"a copied record":                 {edits{ovn, ranges, withRecord(`{"clients-limited-by":"nodes","admitted-ports":"TCP/81"}`)}, "invalid"},
 		"a rule for one NodePort":         {edits{ovn, managed, ranges, func(e *exposure) { e.nodeGroup("0.0.0.0/0") }}, "[81], refused"},
 		"lost, and listeners had ranges":  {edits{ovn, ranges, (*exposure).internal, published, withRecord(`{"clients-limited-by":"listeners"}`)}, "invalid"},
@@ -145,5 +153,12 @@ func TestAdmitPorts_RecordsThatAllAreRefused(t *testing.T) {
 	e.Service.Annotations[spec.LoadBalancerSettings] = `{"clients-limited-by":"nodes"}`
 	if got := e.outcome(t); got != "refused" {
 		t.Errorf("with the record %s: got %s, want refused", e.Settings, got)
+	}
+}
+
+func TestAdmitPorts_RecreationAddsNoOpenIPv6Address(t *testing.T) {
+	e := newExposure((*exposure).ovn, (*exposure).internal, (*exposure).dual, (*exposure).ranges, (*exposure).publishVIP, withRecord(`{"clients-limited-by":"nodes, internal"}`))
+	if _, desired, _ := resolve(t, e.Input, e.facts); len(desired.Balancer.AdditionalVIPs) > 0 {
+		t.Errorf("got the addresses %v, want only the one that the Service had", desired.Balancer.VIPs())
 	}
 }

@@ -233,7 +233,12 @@ func (intent Intent) withoutIPv6IfExposed(f Facts) Intent {
 	r.resolveBalancer()
 	r.resolveVIPSecurityGroups()
 	r.resolveBackends()
-	if found := r.findGlobalIPv6Leak(); found.certain && !r.wasReachableOverIPv6() && !r.config.AllowUnenforcedRanges {
+	found := r.findGlobalIPv6Leak()
+	if r.hasIngress && r.mayHaveGlobalVIP() && r.ranges.blocksSomeClients(v1.IPv6Protocol) && !r.caps.Has(tree.AllowedCIDRs) {
+		// The ports already serve, so they are not refused for unenforced source ranges.
+		found = worseLeak(found, r.findSourceRangeLeakForFamily(v1.IPv6Protocol, r.ports))
+	}
+	if found.certain && !r.wasReachableOverIPv6() && !r.config.AllowUnenforcedRanges {
 		intent.families = []v1.IPFamily{v1.IPv4Protocol}
 		intent.notices = slices.Clone(intent.notices)
 		intent.warnAboutMissingIPFamily(v1.IPv6Protocol, "there is no IPv6 address: the Service is internal, and a global address would be publicly reachable, because %s", found.cause)

@@ -70,7 +70,8 @@ func (r *resolver) recordFollowsPods(applied *stored.Settings) {
 // tagPoolIfFollowingPods saves the result of mayFollowPods on the port's desired pool. An existing pool is not updated
 // until the Service has externalTrafficPolicy=Local.
 func (builder *listenerBuilder) tagPoolIfFollowingPods(p *portIntent, pool *tree.Pool) {
-	if builder.followsPods && (p.healthCheckNodePort != 0 || builder.existingPool(p) == nil) {
+	existing := builder.existingPool(p)
+	if builder.followsPods && (p.healthCheckNodePort != 0 || existing == nil || hasFollowsPodsTag(existing)) {
 		pool.Tags = append(pool.Tags, owner.FollowsPodsTag)
 	}
 }

@@ -171,7 +171,7 @@ func (r *resolver) findServingPorts() map[string]bool {
 	case !r.hasIngress:
 	case recorded.HasValue():
 		ports = append(ports, recorded.Value().Items()...)
-	case len(r.ownListeners()) == 0: // the load balancer is lost, and no port was refused at the last reconcile
+	case r.hasLostBalancer(): // and no port was refused at the last reconcile
 		ports = lists.Map(r.ports, func(p portIntent) string { return p.key.String() })
 	}
 	serving := map[string]bool{}
@@ -179,6 +179,16 @@ func (r *resolver) findServingPorts() map[string]bool {
 		serving[port] = true
 	}
 	return serving
+}
+
+// hasLostBalancer reports whether the Service has no load balancer, or is a guest that has yet to join a recreated one.
+func (r *resolver) hasLostBalancer() bool {
+	b := r.facts.Balancer
+	if b == nil {
+		return true
+	}
+	joined := slices.ContainsFunc(b.Tags, r.isOwnBalancerName) || len(r.ownListeners()) > 0
+	return r.facts.Shared && r.lastApplied.SharedWith.Is(b.Label()) && !joined
 }
 
 // isReachable reports whether clients can reach the Service's listeners. That is false while a new Service waits for its
