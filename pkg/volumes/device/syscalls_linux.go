@@ -33,5 +33,13 @@ func setReadOnlyFlag(f *os.File, value int) error {
 	return unix.IoctlSetPointerInt(int(f.Fd()), unix.BLKROSET, value)
 }
 
+// tryMount mounts a filesystem read-only and unmounts it again. Unlike mount(8), it returns the kernel's error number.
+func tryMount(path, where, kind, options string) error {
+	if err := unix.Mount(path, where, kind, unix.MS_RDONLY, options); err != nil {
+		return err
+	}
+	return unix.Unmount(where, unix.MNT_DETACH)
+}
+
 // NewMounter returns a mounter that does not use systemd.
 func NewMounter() mount.Interface { return mount.NewWithoutSystemd("") }

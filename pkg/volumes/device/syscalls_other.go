@@ -22,5 +22,7 @@ func flushBuffers(*os.File) error { return errors.ErrUnsupported }
 
 func setReadOnlyFlag(*os.File, int) error { return errors.ErrUnsupported }
 
+func tryMount(_, _, _, _ string) error { return errors.ErrUnsupported }
+
 // NewMounter returns a mounter whose calls fail.
 func NewMounter() mount.Interface { return mount.New("") }

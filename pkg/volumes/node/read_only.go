@@ -46,57 +46,46 @@ func (s *Service) releaseProtection(ctx context.Context, number device.Number) {
 	}
 }
 
-// noReplayFlags are the mount options that skip the journal. btrfs has the first one from Linux 5.9
-// on.
-var noReplayFlags = map[string][]string{
-	"ext3": {"noload"}, "ext4": {"noload"}, "xfs": {"norecovery"}, "btrfs": {"rescue=nologreplay", "nologreplay"},
-}
-
 // mountForReaders mounts a filesystem and leaves its device read-only. The kernel refuses such a device
 // if the journal has to be replayed, as in every copy of a mounted volume. The journal is then replayed
-// if the driver may write, and otherwise skipped, which the result reports.
-func (s *Service) mountForReaders(ctx context.Context, d device.Disk, kind string, flags []string, req stageRequest) (skippedJournal bool, err error) {
-	mount := func(more ...string) error {
-		return s.mounter.MountSensitive(d.Path, req.path, kind, nil, slices.Concat(flags, more))
-	}
+// if the driver may write.
+func (s *Service) mountForReaders(ctx context.Context, d device.Disk, kind string, flags []string, req stageRequest) error {
+	mount := func() error { return s.mounter.MountSensitive(d.Path, req.path, kind, nil, flags) }
 	if err := device.SetReadOnly(d, true); err != nil {
-		return false, err
+		return err
 	}
 	refusal := mount()
+	if refusal == nil || !req.mayWrite() {
+		return refusal
+	}
+	if err := device.SetReadOnly(d, false); err != nil {
+		return err
+	}
+	refusal = mount()
+	if err := device.SetReadOnly(d, true); err != nil {
+		return err
+	}
 	if refusal == nil {
-		return false, nil
+		klog.FromContext(ctx).Info("The filesystem was not unmounted cleanly; replayed its journal", "volume", req.volumeID, "device", d.Path)
 	}
-	if req.mayWrite() {
-		if err := device.SetReadOnly(d, false); err != nil {
-			return false, err
-		}
-		refusal = mount()
-		if err := device.SetReadOnly(d, true); err != nil {
-			return false, err
-		}
-		if refusal == nil {
-			klog.FromContext(ctx).Info("The filesystem was not unmounted cleanly; replayed its journal", "volume", req.volumeID, "device", d.Path)
-			return false, nil
-		}
-	}
-	for _, flag := range noReplayFlags[kind] {
-		if mount(flag) == nil {
-			return true, nil
-		}
-	}
-	return false, refusal
+	return refusal
 }
 
-// journalSkipped is the answer to the call that has mounted a filesystem without its journal. An error
-// is the only way to the Pod's events. It is not final, so the kubelet repeats the call at once, and
-// that finds the volume staged.
-func journalSkipped(req stageRequest) error {
-	why := "another node may have it attached"
-	if req.mayWrite() { // the hypervisor protects the disk, or the journal is damaged
-		why = "the replay failed (see `journalctl -k` on this node)"
+// noReplayFlags are the mount options with which a user can skip the journal. The driver never adds
+// them, because files would be missing, even synced ones.
+var noReplayFlags = map[string]string{"ext3": "noload", "ext4": "noload", "xfs": "norecovery", "btrfs": "rescue=nologreplay"}
+
+// checkJournal returns an error if a read-only mount has failed because the journal is not replayed.
+func checkJournal(d device.Disk, kind string, req stageRequest) error {
+	flag, hasJournal := noReplayFlags[kind]
+	if !req.readOnly || !hasJournal || slices.Contains(req.flags, flag) || !device.NeedsReplay(d, kind) {
+		return nil
 	}
-	return errorf(codes.Unavailable, "volume %s was not unmounted cleanly, and is mounted without replaying its journal because %s. "+
-		"The Pod starts with the next attempt, but its latest files are missing or unreadable, even synced ones. "+
-		"To get them, restore the snapshot as ReadWriteOnce with readOnly: true in the Pod. "+
-		"If the volume's type is not multiattach, stop its Pods until it is detached, then start them again", req.volumeID, why)
+	why := "cannot be replayed while another node may have it attached (if its type is not multiattach, stop its Pods until it is detached, then start them again)"
+	if req.mayWrite() { // the hypervisor protects the disk, the journal is damaged, or a mount option is wrong
+		why = "could not be replayed (see `journalctl -k` on this node)"
+	}
+	return errorf(codes.FailedPrecondition, "volume %s is not mounted, because files would be missing: it crashed or was copied while it was mounted, and its journal %s. "+
+		"To get all files, clone the PVC as ReadWriteOnce and run a Pod with the clone; for several nodes, then stop that Pod and clone the clone as ReadOnlyMany. "+
+		"To do without the latest files, add %s to mountOptions of the PersistentVolume", req.volumeID, why, flag)
 }

@@ -94,7 +94,8 @@ func TestReadOnly_WritesNothing(t *testing.T) {
 				w.unchanged(func() {
 					for _, c := range readerCapabilities(kind) {
 						if tc.dirty {
-							want(t, "the first call", w.stage(c), codes.Unavailable, "without replaying its journal because another node may have it")
+							want(t, "stage", w.stage(c), codes.FailedPrecondition, "while another node may have it attached")
+							continue
 						}
 						w.twice("stage", func() error { return w.stage(c) })
 						w.twice("publish", func() error { return w.publish(c, w.target, false) })
@@ -155,8 +156,7 @@ func TestReadOnly_AttachedByAnEarlierDriver(t *testing.T) {
 			w.publishContext = context
 			w.copyFilesystem("ext4", small, true)
 			w.unchanged(func() {
-				want(t, "for many nodes", w.stage(readOnlyMany("ext4")), codes.Unavailable, "until it is detached")
-				w.must(w.stage(readOnlyMany("ext4")), w.unstage())
+				want(t, "for many nodes", w.stage(readOnlyMany("ext4")), codes.FailedPrecondition, "until it is detached")
 			})
 			w.must(w.stage(mountCapability("ext4", "ro")))
 			if _, err := os.Stat(filepath.Join(w.staging, "recent")); err != nil {
@@ -264,7 +264,8 @@ func TestReadOnly_FilesystemWithMarker(t *testing.T) {
 	w.publishContext = attachedAs(true)
 	w.unchanged(func() {
 		c := readOnlyMany("ext4")
-		want(t, "the first call", w.stage(c), codes.Unavailable, "without replaying its journal")
+		want(t, "stage", w.stage(c), codes.FailedPrecondition, "files would be missing")
+		c.GetMount().MountFlags = []string{"noload"}
 		w.must(w.stage(c), w.publish(c, w.target, false))
 		if got := w.read(); got != "kept" {
 			t.Errorf("got %q", got)
