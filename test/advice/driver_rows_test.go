@@ -278,6 +278,7 @@ var snapshotRows = []row{
 		w.cloud.SetBackupService(false)
 		w.snapshot("monday", w.volume, asBackup)
 		w.cloud.SetBackupService(true)
+		w.cloud.AddFault(simulator.Fault{Match: "DELETE /backups/*", Status: http.StatusForbidden}) // or the driver sees that the outage is over
 		return w.blocked(next)
 	}},
 	{name: "backup that the scheduler has not decided on", create: func(w *world) problem {

@@ -23,7 +23,7 @@ import (
 // ready, has failed or is deleted.
 func (c *copyOperation) backup(ctx context.Context) (volumeCopy, error) {
 	c.question = verdict.CreateBackup
-	if err := c.p.writes.wait(ctx, "create backup "+c.name); err != nil {
+	if err := c.p.writes.wait(ctx, c.backupKey()); err != nil {
 		return volumeCopy{}, readError(ctx, "wait", err)
 	}
 	for {
@@ -78,14 +78,27 @@ func backupWriteError(ctx context.Context, what string, err error) error {
 
 // requestBackup starts the backup, or deletes its source before a final error.
 func (c *copyOperation) requestBackup(ctx context.Context) error {
-	err := c.p.refusedBackups.recent(c.name)
-	if err == nil {
+	source, err := c.p.existingVolume(ctx, c.volumeID)
+	if err != nil {
+		return err
+	}
+	c.p.deleteDiscardedSources(ctx, source)
+	if err := checkNotDiscarded(source, c.name); err != nil {
+		return err
+	}
+	if err = c.checkBackup(ctx, source); err == nil {
 		var snapshot volumeCopy
 		if snapshot, err = c.takeSourceSnapshot(ctx); err != nil {
+			if remedyOf(err) == verdict.CinderFails() {
+				c.rememberRefusal(err)
+			}
 			return err
 		}
 		if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err == nil {
 			err = c.startBackup(ctx, snapshot)
+		}
+		if err != nil && !isRetriable(status.Code(err)) {
+			c.rememberRefusal(err)
 		}
 	}
 	if err == nil || isRetriable(status.Code(err)) {
@@ -123,8 +136,7 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 		return err
 	}
 	if temporary.Status == block.StatusGone {
-		if err := c.checkBackupQuota(ctx, snapshot.sizeGiB); err != nil {
-			c.p.deleteEmptyBackups(ctx, "") // may free quota for the next attempt
+		if err := c.checkBackupQuota(ctx, snapshot.sizeGiB); err != nil { // other backups may have started meanwhile
 			return err
 		}
 		if started, err := c.backUpSnapshot(ctx, source, snapshot, nil); started || err != nil {
@@ -134,44 +146,17 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 	temporary, err = c.ensureTemporaryVolume(ctx, temporary, source, snapshot)
 	switch {
 	case err == nil:
-		return c.backUpTemporaryVolume(ctx, source, temporary)
+		return c.sendBackup(ctx, source, block.BackupRequest{VolumeID: temporary.ID, Metadata: map[string]string{block.MetadataSourceVolume: source.ID}})
 	case isRetriable(status.Code(err)):
 		return err
 	}
+	c.probeOutage(ctx, source)
 	if started, err := c.backUpSnapshot(ctx, source, snapshot, err); started || err != nil {
 		return err
 	}
+	c.watchRefusal(ctx, source, snapshot, false)
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume of %d GiB, because Cinder's Ceph backup driver loses data without one: %s",
 		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
-}
-
-// backUpTemporaryVolume starts the backup, and remembers a refusal.
-func (c *copyOperation) backUpTemporaryVolume(ctx context.Context, source, temporary block.Volume) error {
-	err := c.sendBackup(ctx, source, block.BackupRequest{VolumeID: temporary.ID, Metadata: map[string]string{block.MetadataSourceVolume: source.ID}})
-	if err != nil && !isRetriable(status.Code(err)) {
-		c.p.refusedBackups.add(c.name, err)
-	}
-	return err
-}
-
-// checkBackupQuota returns an error if Cinder would refuse the backup for its quota. The sidecar repeats the request
-// until there is room, and each attempt would copy the volume first. Limits that cannot be read are left to Cinder.
-func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) error {
-	limits, _ := c.p.Limits(ctx)
-	for _, q := range []struct {
-		name                string
-		zero                bool
-		limit, used, needed int64
-	}{
-		{"backups", limits.ZeroBackups, limits.MaxBackups, limits.UsedBackups, 1},
-		{"backup-gigabytes", limits.ZeroBackupGigabytes, limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
-	} {
-		if q.zero || q.limit > 0 && q.used+q.needed > q.limit {
-			return withRemedy(status.Errorf(codes.ResourceExhausted, "create backup %s: %v: the quota for %s is %d, %d are used, and the backup needs %d",
-				c.name, cloud.ErrQuota, q.name, q.limit, q.used, q.needed), verdict.QuotaTooLow(q.name))
-		}
-	}
-	return nil
 }
 
 // backUpSnapshot starts a backup of the snapshot itself. started is false, without an error, if the backup needs a
@@ -198,8 +183,9 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	if driver == driverCeph || noVolume == nil && !preferred {
 		return false, nil
 	}
-	if unresolved := c.p.findUnresolved(ctx, unscheduled); unresolved != nil {
-		return false, c.refuseDuringOutage(ctx, *unresolved, noVolume)
+	if unresolved := c.unresolved(ctx, unscheduled); len(unresolved) > 0 {
+		c.watchRefusal(ctx, source, snapshot, true)
+		return false, c.refuseDuringOutage(ctx, unresolved[0], noVolume)
 	}
 	if driver == driverUnknown { // one backup from a snapshot is safe on Ceph too
 		if source.Encrypted { // Ceph would cut off the end, see planRestore
@@ -211,8 +197,9 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	}
 	return true, c.sendBackup(ctx, source, block.BackupRequest{
 		VolumeID: source.ID, SnapshotID: snapshot.id, Force: true,
-		Incremental: c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals, inZone),
-		Metadata:    map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
+		AvailabilityZone: zone, // Cinder's default, but it records only a requested zone if the backup fails; see deletionShowsService
+		Incremental:      c.incremental && others.continuesChain(source, snapshot, c.maxIncrementals, inZone),
+		Metadata:         map[string]string{metadataSnapshotSize: strconv.FormatInt(snapshot.sizeGiB, 10)},
 	})
 }
 
@@ -233,13 +220,14 @@ func (c *copyOperation) sendBackup(ctx context.Context, source block.Volume, req
 	metadata := maps.Clone(c.metadata)
 	delete(metadata, block.MetadataSourceVolume) // a VolumeSnapshotClass cannot set it
 	maps.Copy(metadata, request.Metadata)
-	request.Name, request.Description, request.AvailabilityZone, request.Metadata = c.name, "Created by "+block.DriverName, c.zone, metadata
+	request.Name, request.Description, request.Metadata = c.name, "Created by "+block.DriverName, metadata
+	request.AvailabilityZone = cmp.Or(request.AvailabilityZone, c.zone)
 	if namespace, name := source.Metadata[claimNamespace], source.Metadata[claimName]; name != "" {
 		metadata[claimNamespace], metadata[claimName] = namespace, name
 		request.Description = owner.TruncateName(request.Description + " for PVC " + namespace + "/" + name) // lists show no metadata
 	}
 	c.requested = true
-	b, err := sendPendingWrite(ctx, c.p.writes, "create backup "+c.name, func(ctx context.Context) (block.Backup, error) {
+	b, err := sendPendingWrite(ctx, c.p.writes, c.backupKey(), func(ctx context.Context) (block.Backup, error) {
 		return c.p.CreateBackup(ctx, request)
 	})
 	if errors.Is(err, cloud.ErrNoBackupService) { // final, so that the VolumeSnapshot can be deleted

@@ -1,58 +1,96 @@
 package controller
 
 import (
-	"maps"
-	"sync"
-	"time"
+	"context"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"underlay/internal/backoff"
+	"underlay/internal/cloud"
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
 )
 
-// After immediateRetries, each refusal of a backup is followed by a pause, which doubles.
-const (
-	immediateRetries    = 2
-	firstRefusalPause   = 15 * time.Minute
-	longestRefusalPause = 4 * time.Hour
-)
+// Each attempt at a backup takes a snapshot, and may copy the volume. The checks here refuse a backup before that.
 
-// refusedBackups delays further attempts at backups that Cinder has refused, for example by its policy. The sidecar
-// repeats the request every 30 seconds, and each attempt would copy the volume first. The zero value is ready to use.
-type refusedBackups struct {
-	mu     sync.Mutex
-	byName map[string]backupRefusal
-}
+func (c *copyOperation) backupKey() string { return "create backup " + c.name }
 
-type backupRefusal struct {
-	err   error
-	count int
-	until time.Time
-}
-
-func (r *refusedBackups) add(name string, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.DeleteFunc(r.byName, func(_ string, old backupRefusal) bool { return time.Since(old.until) > longestRefusalPause })
-	if r.byName == nil {
-		r.byName = map[string]backupRefusal{}
+// checkBackup returns an error if the backup is known to fail.
+func (c *copyOperation) checkBackup(ctx context.Context, source block.Volume) error {
+	if err := c.ensureBackupQuota(ctx, source.SizeGiB); err != nil {
+		return err
 	}
-	earlier, until := r.byName[name].count, time.Now()
-	if earlier >= immediateRetries {
-		until = until.Add(backoff.Delay(firstRefusalPause, longestRefusalPause, earlier-immediateRetries))
-	}
-	r.byName[name] = backupRefusal{err, earlier + 1, until}
+	return c.p.refusedRequests.check(ctx, c.backupKey())
 }
 
-// recent returns the last refusal of a backup, or nil if the backup should be attempted.
-func (r *refusedBackups) recent(name string) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	last := r.byName[name]
-	if !time.Now().Before(last.until) {
+// rememberRefusal records the final error of an attempt that has written to the cloud.
+func (c *copyOperation) rememberRefusal(err error) {
+	pause := pauseAfterRefusal
+	if fix := remedyOf(err).Text; c.refusalPersists != nil || fix == verdict.CinderFails().Text || fix == verdict.NoBackupService().Text {
+		pause = pauseAfterFailure
+	}
+	c.p.refusedRequests.add(c.backupKey(), err, pause, c.refusalPersists)
+}
+
+// ensureBackupQuota is checkBackupQuota, but first makes room by deleting backups that were never scheduled.
+func (c *copyOperation) ensureBackupQuota(ctx context.Context, sizeGiB int64) error {
+	refusal := c.checkBackupQuota(ctx, sizeGiB)
+	if refusal == nil {
 		return nil
 	}
-	refusal := status.Convert(last.err)
-	return withRemedy(status.Errorf(refusal.Code(), "%s; the next attempt is at %s, or at once for a new VolumeSnapshot",
-		refusal.Message(), last.until.UTC().Format("15:04 MST")), remedyOf(last.err))
+	all, _ := c.p.backupsOf(ctx, "")
+	for _, b := range all {
+		if !c.discardUnscheduled(ctx, b, all) {
+			continue
+		}
+		if _, err := c.p.awaitCopy(ctx, copyOfBackup(b), func(s block.SnapshotStatus) bool { return s != block.SnapshotDeleting }); err != nil {
+			return refusal
+		}
+		if refusal = c.checkBackupQuota(ctx, sizeGiB); refusal == nil {
+			return nil
+		}
+	}
+	return refusal
+}
+
+// checkBackupQuota returns an error if Cinder would refuse the backup for its quota. Limits that cannot be read are left
+// to Cinder.
+func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) error {
+	limits, _ := c.p.Limits(ctx)
+	for _, q := range []struct {
+		name                string
+		zero                bool
+		limit, used, needed int64
+	}{
+		{"backups", limits.ZeroBackups, limits.MaxBackups, limits.UsedBackups, 1},
+		{"backup-gigabytes", limits.ZeroBackupGigabytes, limits.MaxBackupGigabytes, limits.UsedBackupGigabytes, sizeGiB},
+	} {
+		if q.zero || q.limit > 0 && q.used+q.needed > q.limit {
+			return withRemedy(status.Errorf(codes.ResourceExhausted, "create backup %s: %v: the quota for %s is %d, %d are used, and the backup needs %d",
+				c.name, cloud.ErrQuota, q.name, q.limit, q.used, q.needed), verdict.QuotaTooLow(q.name))
+		}
+	}
+	return nil
+}
+
+// lacksRoom reports whether the project's limits rule out one more volume, and that many more GiB. They do not show the
+// quotas of volume types.
+func (p *project) lacksRoom(ctx context.Context, sizeGiB int64) bool {
+	l, _ := p.Limits(ctx)
+	return l.MaxVolumes > 0 && l.UsedVolumes >= l.MaxVolumes || l.MaxGigabytes > 0 && l.UsedGigabytes+sizeGiB > l.MaxGigabytes
+}
+
+// watchRefusal sets refusalPersists for a backup that Cinder has given no temporary volume. outage is true if the backup
+// could otherwise do without one.
+func (c *copyOperation) watchRefusal(ctx context.Context, source block.Volume, snapshot volumeCopy, outage bool) {
+	full := c.p.lacksRoom(ctx, snapshot.sizeGiB)
+	if !full && !outage {
+		return
+	}
+	c.refusalPersists = func(ctx context.Context) bool {
+		if full && !c.p.lacksRoom(ctx, 2*snapshot.sizeGiB) { // the next attempt takes a snapshot too
+			return false
+		}
+		return !outage || c.probeOutage(ctx, source)
+	}
 }

@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"net/http"
 	"strconv"
 	"sync"
 	"testing"
@@ -91,7 +92,7 @@ func TestBackupBatch_FirstIsNeverDecided(t *testing.T) {
 	})
 }
 
-func TestBackupOutage_EndsWithoutRoomForTemporaryVolumes(t *testing.T) {
+func TestBackupOutage_EndsIfFailedBackupCannotBeDeleted(t *testing.T) {
 	for name, resolve := range map[string]func(*testCloud){
 		"reset":    func(w *testCloud) { w.cloud.SetVolumeStatus(w.named("data-0")[0].ID, "in-use") },
 		"next day": func(*testCloud) { time.Sleep(23 * time.Hour) },
@@ -101,6 +102,7 @@ func TestBackupOutage_EndsWithoutRoomForTemporaryVolumes(t *testing.T) {
 				w.cloud.SetVolumeQuota("", "volumes", 9)
 				p.unscheduledBackup("monday", volumes[0], fullBackup)
 				w.cloud.SetBackupService(true)
+				w.cloud.AddFault(simulator.Fault{Match: "DELETE /backups/*", Status: http.StatusForbidden})
 				refused(w, p.CreateSnapshot, aCopy("backup", volumes[1]), codes.FailedPrecondition, "quota", "--state in-use "+volumes[0])
 				resolve(w)
 				must(w, p.CreateSnapshot, aCopy("backup", volumes[1]))

@@ -2,11 +2,16 @@ package controller
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 
+	"underlay/internal/lists"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -29,11 +34,11 @@ func (s *Service) deleteUnscheduled(ctx context.Context, p *project, c volumeCop
 	return nil
 }
 
-// deleteEmptyBackups tries again to delete the backups that deleteUnscheduled has left in this process: those of a volume,
-// or for "" all. They use quota, and an incremental one keeps Cinder from deleting its base. It stops at the first failure.
+// deleteEmptyBackups tries again to delete the backups that deleteUnscheduled has left in this process for a volume. An
+// incremental one keeps Cinder from deleting its base. It stops at the first failure.
 func (p *project) deleteEmptyBackups(ctx context.Context, volumeID string) {
 	for id, volume := range p.emptyBackups.Range {
-		if volumeID != "" && volume != volumeID {
+		if volume != volumeID {
 			continue
 		}
 		c, err := p.volumeCopy(ctx, id.(string))
@@ -46,4 +51,97 @@ func (p *project) deleteEmptyBackups(ctx context.Context, volumeID string) {
 		}
 		p.emptyBackups.Delete(id)
 	}
+}
+
+// metadataDiscarded, followed by the name of a backup, is a key in the metadata of its volume. The value is the ID of the
+// backup, which was never scheduled and may have been deleted before its VolumeSnapshot. No other backup may get that
+// name: external-snapshotter keeps the first ID, and would show the VolumeSnapshot as ready with the ID of the deleted one.
+const metadataDiscarded = "underlay/failed-backup/"
+
+// discardInterval is the least time between attempts to discard a backup, and after one that found no backup service.
+const discardInterval = 2 * time.Minute
+
+// discardUnscheduled deletes a backup of this cluster that was never scheduled, whether or not its VolumeSnapshot exists.
+// It reports whether Cinder has accepted the deletion. known are other backups of the project.
+func (c *copyOperation) discardUnscheduled(ctx context.Context, b block.Backup, known backupList) bool {
+	noService := "zone " + b.AvailabilityZone
+	if !b.NeverScheduled() || !sameCluster(b.Metadata, c.metadata) || c.p.discards.addedWithin(noService, discardInterval) {
+		return false
+	}
+	showsOutage := len(c.unresolved(ctx, backupList{b})) > 0
+	if showsOutage && !c.p.deletionShowsService(ctx, b, known) {
+		return false // only its record keeps the next backup from blocking another volume
+	}
+	if !c.p.discards.addUnlessWithin(b.ID, discardInterval) {
+		return false
+	}
+	err := c.p.discard(ctx, copyOfBackup(b))
+	if err != nil {
+		if remedyOf(err) == verdict.NoBackupService() {
+			c.p.discards.add(noService)
+		}
+		klog.FromContext(ctx).V(2).Info("A backup that never started is not deleted yet", "backup", b.ID, "err", err)
+		return false
+	}
+	if showsOutage {
+		c.p.lastOutages.Store(b.AvailabilityZone, b.CreatedAt)
+	}
+	klog.FromContext(ctx).Info("Deleting a backup that never started", "backup", b.ID, "name", b.Name)
+	return true
+}
+
+// deletionShowsService reports whether Cinder deletes a failed backup only while the backup service runs that the backup
+// needed. For a backup without a zone, a service in any zone does that (cinder/backup/api.py, _az_matched). With
+// backup_use_same_host, so does one on any host. That shows when the first backup after a deletion fails again.
+func (p *project) deletionShowsService(ctx context.Context, b block.Backup, known backupList) bool {
+	if last, found := p.lastOutages.Load(b.AvailabilityZone); found && !known.inZone(b.AvailabilityZone).scheduledAfter(last.(time.Time)) {
+		return false
+	}
+	if b.AvailabilityZone != "" {
+		return true
+	}
+	zones, _ := p.Zones(ctx)
+	return len(zones) == 1 && slices.ContainsFunc(slices.Concat(known.inZone(""), known.inZone(zones[0])), block.Backup.IsComplete)
+}
+
+// discard records the backup in the metadata of its volume, deletes what it can of its source, and sends the DELETE.
+func (p *project) discard(ctx context.Context, backup volumeCopy) error {
+	v, err := p.volume(ctx, backup.volumeID)
+	if err != nil {
+		return err
+	}
+	if key := metadataDiscarded + backup.name; v.Status != block.StatusGone && v.Metadata[key] == "" {
+		if err := p.SetMetadata(ctx, v.ID, map[string]string{key: backup.id}); err != nil {
+			return err
+		}
+	}
+	if err := p.deleteBackupSource(ctx, backup, block.SnapshotBackingUp); err != nil {
+		return err
+	}
+	return p.deleteCopy(ctx, backup)
+}
+
+// checkNotDiscarded returns an error if a backup of that name was discarded.
+func checkNotDiscarded(source block.Volume, name string) error {
+	id := source.Metadata[metadataDiscarded+name]
+	if id == "" {
+		return nil
+	}
+	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s (%s) failed because no backup service ran, and its empty record is deleted", name, id),
+		verdict.Remedy{Text: "delete the VolumeSnapshot, and create a new one"})
+}
+
+// deleteDiscardedSources deletes the snapshots of a volume's discarded backups, once an administrator has reset them from
+// backing-up. It reports whether there were any.
+func (p *project) deleteDiscardedSources(ctx context.Context, v block.Volume) (deleted bool) {
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(v.Metadata)), func(key string) bool { return strings.HasPrefix(key, metadataDiscarded) }) {
+		return false
+	}
+	snapshots, _, _ := p.SnapshotPage(ctx, v.ID, "", 0)
+	for _, s := range lists.Filter(snapshots, func(s block.Snapshot) bool { return s.Status == block.SnapshotAvailable }) {
+		if s.Metadata[metadataTemporary] != "" && v.Metadata[metadataDiscarded+s.Name] != "" && p.deleteCopyAndWait(ctx, copyOfSnapshot(s)) == nil {
+			deleted = true
+		}
+	}
+	return deleted
 }

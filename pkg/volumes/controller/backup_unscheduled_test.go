@@ -83,16 +83,6 @@ func TestUnscheduledBackup_RefusedOnTrain(t *testing.T) {
 	})
 }
 
-func TestUnscheduledBackup_DeletedAtFullQuota(t *testing.T) {
-	onPosix(t, func(w *testCloud, p *process, volume string) {
-		w.cloud.SetVolumeQuota("", "backups", 1)
-		must(w, p.DeleteSnapshot, deleteCopy(p.unscheduledBackup("monday", volume, fullBackup)))
-		w.cloud.SetBackupService(true)
-		refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "quota")
-		must(w, p.CreateSnapshot, aCopy("backup", volume))
-	})
-}
-
 func TestUnscheduledBackup_TemporaryVolumeUndeletable(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, volume string) {
 		w.cloud.SetBackupService(false)

@@ -95,8 +95,12 @@ type project struct {
 	// by zone to create one, and by backup ID to restore one.
 	backupLocks keylock.Locks
 	// restoreDenied is true if the credentials did not allow the last restore into an existing volume.
-	restoreDenied  atomic.Bool
-	refusedBackups refusedBackups
+	restoreDenied   atomic.Bool
+	refusedRequests refusedRequests
+	// discards has the backups that the driver has tried to discard, and the zones in which that found no backup service.
+	discards recentIDs
+	// lastOutages has, by zone, the creation time of the last backup whose deletion has ended a wait for the backup service.
+	lastOutages sync.Map
 	// awaitedBackups has the backups for which another one has waited; see backup_scheduling.go.
 	awaitedBackups recentIDs
 	// failedRestores has the backups whose restore has failed lately.

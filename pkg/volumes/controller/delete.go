@@ -156,7 +156,7 @@ func (d *deletion) explainBusy(ctx context.Context, v block.Volume, cause error)
 	if now, err := d.p.volume(ctx, v.ID); err == nil && (now.Status == block.StatusDeleting || now.Status == block.StatusGone) {
 		return nil
 	}
-	if d.p.deleteAbandonedSources(ctx, v.ID) {
+	if d.p.deleteAbandonedSources(ctx, v.ID) || d.p.deleteDiscardedSources(ctx, v) {
 		return aborted("a finished backup had left a snapshot of volume %s, which is now deleted; the next attempt deletes the volume", v.ID)
 	}
 	refusal := withRemedy(writeError(ctx, "delete volume "+v.ID, cause), verdict.CinderRefuses(v.ID))

@@ -41,7 +41,7 @@ func (s *Service) ControllerPublishVolume(ctx context.Context, r *csi.Controller
 			return nil, err
 		}
 	}
-	op := operation{"ControllerPublishVolume", "attach " + a.volumeID + " to " + a.node, eventNotAttached, volumeSubject(v)}
+	op := operation{"ControllerPublishVolume", attachKey(a.volumeID, a.node), eventNotAttached, volumeSubject(v)}
 	v, err = a.run(ctx, v)
 	if err := s.report(ctx, op, err); err != nil {
 		return nil, err
@@ -56,6 +56,8 @@ func (s *Service) ControllerPublishVolume(ctx context.Context, r *csi.Controller
 	}
 	return &csi.ControllerPublishVolumeResponse{PublishContext: publishContext}, nil
 }
+
+func attachKey(volumeID, node string) string { return "attach " + volumeID + " to " + node }
 
 // pendingRecheck is the interval in which Nova is asked about an attachment that Cinder does not
 // show.
@@ -256,6 +258,9 @@ func (a *attachOperation) attach(ctx context.Context, v block.Volume) error {
 	if a.requested {
 		return a.checkAttachAbandoned(ctx, v)
 	}
+	if err := a.p.refusedRequests.check(ctx, attachKey(v.ID, a.node)); err != nil {
+		return err
+	}
 	a.requested = true
 	err := a.p.Attach(ctx, a.node, v.ID)
 	switch {
@@ -300,7 +305,9 @@ func (a *attachOperation) checkAttachAbandoned(ctx context.Context, v block.Volu
 	if why == "" {
 		why = "Nova reports no reason; see the log of the server's hypervisor. A server of the machine type q35 may have no free PCIe port (num_pcie_ports in Nova)"
 	}
-	return withRemedy(aborted("Nova began to attach volume %s to server %s and gave up: %s", v.ID, a.node, why), verdict.AttachFails(a.node))
+	err := withRemedy(aborted("Nova began to attach volume %s to server %s and gave up: %s", v.ID, a.node, why), verdict.AttachFails(a.node))
+	a.p.refusedRequests.add(attachKey(v.ID, a.node), err, pauseAfterAttach, nil)
+	return err
 }
 
 // checkServer reads the server after Nova has refused to attach, and returns an error if its state

@@ -15,6 +15,10 @@ type recentIDs struct {
 func (r *recentIDs) add(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.addLocked(id)
+}
+
+func (r *recentIDs) addLocked(id string) {
 	maps.DeleteFunc(r.added, func(_ string, at time.Time) bool { return time.Since(at) > forgetAfter })
 	if r.added == nil {
 		r.added = map[string]time.Time{}
@@ -37,4 +41,22 @@ func (r *recentIDs) has(id string) bool {
 	defer r.mu.Unlock()
 	_, ok := r.added[id]
 	return ok
+}
+
+// addedWithin reports whether an ID was added less than d ago.
+func (r *recentIDs) addedWithin(id string, d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.added[id]) < d
+}
+
+// addUnlessWithin adds an ID unless it was added less than d ago, and reports whether it did.
+func (r *recentIDs) addUnlessWithin(id string, d time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.added[id]) < d {
+		return false
+	}
+	r.addLocked(id)
+	return true
 }

@@ -42,6 +42,8 @@ type copyOperation struct {
 	requested bool
 	// regional is true if the snapshot can be used in every zone.
 	regional bool
+	// refusalPersists reports whether the cause for which this call has refused a backup still exists; nil if unknown.
+	refusalPersists func(context.Context) bool
 }
 
 // CreateSnapshot takes a snapshot, or finds the one that an earlier call with this name has taken,

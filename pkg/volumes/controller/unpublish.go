@@ -66,6 +66,7 @@ func (s *Service) detachFrom(ctx context.Context, p *project, v block.Volume, no
 	}
 	defer unlock()
 	defer p.detachQueues.join(node)()
+	p.refusedRequests.forget(attachKey(v.ID, node))
 	op := operation{"ControllerUnpublishVolume", "detach " + v.ID + " from " + node, eventHeld, volumeSubject(v)}
 	return s.report(ctx, op, (&detachOperation{s: s, p: p, node: node}).run(ctx, v))
 }

@@ -1,0 +1,96 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"underlay/internal/backoff"
+)
+
+// immediateRetries is how often a request is attempted again before the pauses begin.
+const immediateRetries = 2
+
+// retryPause is the pause after a failed attempt. It doubles from first to longest.
+type retryPause struct{ first, longest time.Duration }
+
+var (
+	// pauseAfterFailure is for causes that may end at any time, such as an outage.
+	pauseAfterFailure = retryPause{time.Minute, 10 * time.Minute}
+	// pauseAfterAttach is shorter, because a Pod waits. Its limit is the default backoff limit of external-attacher.
+	pauseAfterAttach = retryPause{30 * time.Second, 5 * time.Minute}
+	// pauseAfterRefusal is for causes that only an administrator ends, such as a policy.
+	pauseAfterRefusal = retryPause{15 * time.Minute, 4 * time.Hour}
+)
+
+// refusedRequests has the requests whose last attempt wrote to the cloud and then failed. The sidecars repeat them every
+// 30 seconds, often for days. The zero value is ready to use.
+type refusedRequests struct {
+	mu    sync.Mutex
+	byKey map[string]*refusedRequest
+}
+
+type refusedRequest struct {
+	err      error
+	attempts int
+	// until is the end of the pause, and seen the time of the last call.
+	until, seen time.Time
+	// persists reports whether the cause still exists. It is nil if only another attempt can show that.
+	persists func(context.Context) bool
+}
+
+// add records a failed attempt. persists may be nil.
+func (r *refusedRequests) add(key string, err error, pause retryPause, persists func(context.Context) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.byKey, func(_ string, old *refusedRequest) bool { return time.Since(old.seen) > pauseAfterRefusal.longest })
+	if r.byKey == nil {
+		r.byKey = map[string]*refusedRequest{}
+	}
+	now := time.Now()
+	refused := &refusedRequest{err: err, attempts: 1, until: now, seen: now, persists: persists}
+	if earlier := r.byKey[key]; earlier != nil {
+		refused.attempts += earlier.attempts
+	}
+	if pauses := refused.attempts - immediateRetries; pauses > 0 {
+		refused.until = now.Add(backoff.Delay(pause.first, pause.longest, pauses-1))
+	}
+	r.byKey[key] = refused
+}
+
+// check returns the last error of a request, or nil if the request should be attempted.
+func (r *refusedRequests) check(ctx context.Context, key string) error {
+	last, found := r.get(key)
+	switch {
+	case !found:
+		return nil
+	case last.persists != nil && last.persists(ctx):
+		return last.err
+	case time.Now().Before(last.until):
+		refusal := status.Convert(last.err)
+		return withRemedy(status.Errorf(refusal.Code(), "%s; the next attempt is at %s", refusal.Message(), last.until.UTC().Format("15:04 MST")), remedyOf(last.err))
+	default:
+		return nil
+	}
+}
+
+// forget ends the pauses of a request.
+func (r *refusedRequests) forget(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.byKey, key)
+}
+
+func (r *refusedRequests) get(key string) (refusedRequest, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last := r.byKey[key]
+	if last == nil {
+		return refusedRequest{}, false
+	}
+	last.seen = time.Now()
+	return *last, true
+}
