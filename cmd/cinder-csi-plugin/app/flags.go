@@ -65,7 +65,7 @@ func (f *flags) addUpstream(set *pflag.FlagSet) {
 	set.StringVar(&f.kubeconfig, "kubeconfig", "",
 		"Path of the kubeconfig used to read PVCs (--pvc-annotations) and record events. The KUBECONFIG environment variable takes precedence and may list several files. If neither is set, the Pod's service account is used.")
 	set.StringVar(&f.master, "master", "", "URL of the API server. Overrides the address from the kubeconfig or the Pod's environment.")
-	set.Float32Var(&f.qps, "kube-api-qps", 0, "Maximum requests per second to the API server. 0 means no limit; each new volume needs one request.")
+	set.Float32Var(&f.qps, "kube-api-qps", 0, "Maximum requests per second to the API server. 0 means no limit; each new volume needs up to three requests.")
 	set.IntVar(&f.burst, "kube-api-burst", 10, "Maximum burst of requests to the API server before --kube-api-qps applies.")
 	set.Duration("min-resync-period", 12*time.Hour, "Has no effect: PVCs are read on demand.")
 	set.StringArrayVar(&f.userAgent, "user-agent", nil,

@@ -48,6 +48,8 @@ type Options struct {
 	Identity Identity
 	// Nodes tell which zones have nodes; nil without an API server.
 	Nodes Nodes
+	// StorageClasses tell whether a requested topology is that of the class; nil without an API server.
+	StorageClasses StorageClasses
 }
 
 // Service implements csi.ControllerServer and csi.GroupControllerServer. It is safe for concurrent
@@ -66,6 +68,8 @@ type Service struct {
 	locks        keylock.Locks // by object, so that one RPC at a time works on it
 	blocked      blockedOperations
 	failures     csimetrics.Failures
+	// classesFailingSince is nil unless the last attempt to read a StorageClass has failed.
+	classesFailingSince atomic.Pointer[time.Time]
 }
 
 var (

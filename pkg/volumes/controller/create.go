@@ -57,7 +57,11 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	}
 	c.warnOfZone(ctx, v)
 	c.warnOfSingleAttachment(ctx, v, r.GetVolumeCapabilities())
-	return &csi.CreateVolumeResponse{Volume: s.describeCreated(o, v, r.GetVolumeContentSource())}, nil
+	topology, err := c.accessibleTopology(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	return &csi.CreateVolumeResponse{Volume: s.describeCreated(o, v, r.GetVolumeContentSource(), topology)}, nil
 }
 
 // warnOfZone records an event if the volume is not in the zone that Kubernetes prefers. That is no error: the Pod may

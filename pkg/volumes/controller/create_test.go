@@ -247,7 +247,9 @@ func TestZones(t *testing.T) {
 		apart.AccessibilityRequirements = topology("a")
 		refused(w, p.CreateVolume, apart, codes.ResourceExhausted, `"b"`)
 
-		ignoring := w.start(func(o *controller.Options) { o.IgnoreVolumeZone = true })
+		ignoring := w.start(func(o *controller.Options) {
+			o.IgnoreVolumeZone, o.StorageClasses = true, &classOfClaims{allowedTopologies: true}
+		})
 		v := must(w, ignoring.CreateVolume, in("ignored", "c")).GetVolume()
 		if zoneOf(v) != "c" || w.cloud.Volume(v.GetVolumeId()).Zone != "a" {
 			t.Errorf("usable in %s and made in %s, want c, as asked, and Cinder's own choice", zoneOf(v), w.cloud.Volume(v.GetVolumeId()).Zone)

@@ -11,9 +11,9 @@ import (
 
 // describeCreated returns the volume for a CreateVolume response. Its context, which the node
 // service reads, depends on the request only.
-func (s *Service) describeCreated(o *createRequest, v block.Volume, source *csi.VolumeContentSource) *csi.Volume {
+func (s *Service) describeCreated(o *createRequest, v block.Volume, source *csi.VolumeContentSource, topology []*csi.Topology) *csi.Volume {
 	d := s.describe(v)
-	d.ContentSource = source
+	d.ContentSource, d.AccessibleTopology = source, topology
 	d.VolumeContext = map[string]string{}
 	if o.mkfsOptions != "" {
 		d.VolumeContext[block.ContextMkfs] = o.mkfsOptions
@@ -29,12 +29,6 @@ func (s *Service) describeCreated(o *createRequest, v block.Volume, source *csi.
 	if source != nil {
 		// Growing a filesystem that already fills its volume has no effect.
 		d.VolumeContext[block.ContextResize] = "true"
-	}
-	if s.options.IgnoreVolumeZone && s.options.Topology && len(o.topologies) > 0 {
-		d.AccessibleTopology = o.topologies
-	}
-	if o.regional {
-		d.AccessibleTopology = s.regionalTopology(o.topologies)
 	}
 	return d
 }

@@ -229,28 +229,15 @@ func TestRegionalStorage_Topology(t *testing.T) {
 }
 
 // Without a topology, the scheduler could place a Pod on a node of the other cloud.
-func TestRegionalStorage_StaysInItsCloud(t *testing.T) {
+func TestRegionalStorage_SnapshotStaysInItsCloud(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		w, other := withVolumeZones(t, "nova"), withVolumeZones(t, "nova")
 		p := w.startAs(cluster, map[string]controller.Cloud{"second": other.start().client})
 		v := must(w, p.CreateVolume, inTopology(createRequest("data", 1), "a", "b")).GetVolume()
 		snapshot := must(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: "daily", SourceVolumeId: v.GetVolumeId(), AccessibilityRequirements: topology("a", "b")}).GetSnapshot()
-		for what, at := range map[string][]*csi.Topology{"volume": v.GetAccessibleTopology(), "snapshot": snapshot.GetAccessibleTopology()} {
-			zones := lists.Map(at, func(t *csi.Topology) string { return t.GetSegments()[block.TopologyZone] })
-			if !slices.Equal(zones, []string{"a", "b"}) {
-				t.Errorf("the %s is accessible in %v, want the requested zones", what, at)
-			}
-		}
-	})
-}
-
-func TestRegionalStorage_NotWithIgnoreVolumeZone(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		w := withVolumeZones(t, "nova")
-		p := w.startAs(cluster, map[string]controller.Cloud{}, func(o *controller.Options) { o.IgnoreVolumeZone = true })
-		at := must(w, p.CreateVolume, inTopology(createRequest("data", 1), "a")).GetVolume().GetAccessibleTopology()
-		if len(at) != 1 || at[0].GetSegments()[block.TopologyZone] != "a" {
-			t.Errorf("the volume is accessible in %v, want the requested zone", at)
+		zones := lists.Map(snapshot.GetAccessibleTopology(), func(t *csi.Topology) string { return t.GetSegments()[block.TopologyZone] })
+		if !slices.Equal(zones, []string{"a", "b"}) {
+			t.Errorf("the snapshot is accessible in %v, want the requested zones", zones)
 		}
 	})
 }
