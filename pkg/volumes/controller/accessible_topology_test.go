@@ -40,8 +40,8 @@ func (p *process) accessibleIn(r *csi.CreateVolumeRequest) string {
 func TestAccessibleTopology(t *testing.T) {
 	free, restricted := &classOfClaims{}, &classOfClaims{allowedTopologies: true}
 	for name, c := range map[string]struct {
-		ignoreZone, severalClouds, noClaim bool
-		class                              controller.StorageClasses
+		ignoreZone, severalClouds, noClaim, noZone bool
+		class                                      controller.StorageClasses
 		// region is a further segment of the nodes, and additional that of --additional-topology.
 		region, additional string
 		want               string
@@ -56,6 +56,7 @@ func TestAccessibleTopology(t *testing.T) {
 		"regional":                          {class: restricted},
 		"several clouds":                    {severalClouds: true, class: free, want: "a b c"},
 		"several clouds, ignore-volume-az":  {severalClouds: true, ignoreZone: true, region: "north/", want: "north/a north/b north/c"},
+		"several clouds, no zones":          {severalClouds: true, ignoreZone: true, region: "north/", noZone: true, want: "north/"},
 		"several clouds, allowedTopologies": {severalClouds: true, class: restricted, want: "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -73,6 +74,9 @@ func TestAccessibleTopology(t *testing.T) {
 				r := inTopology(createRequest("data", 1), "a")
 				if c.region != "" {
 					r.GetAccessibilityRequirements().GetPreferred()[0].Segments["region"] = c.region
+				}
+				if c.noZone {
+					delete(r.GetAccessibilityRequirements().GetPreferred()[0].Segments, block.TopologyZone)
 				}
 				if c.noClaim {
 					r.Parameters = nil

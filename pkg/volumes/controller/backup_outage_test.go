@@ -150,7 +150,11 @@ func TestBackupOutage_DiscardedBackupIsNotRepeated(t *testing.T) {
 	duringOutage(t, func(w *testCloud, o outage) {
 		w.cloud.SetBackupService(true)
 		o.startsWithin(time.Minute, "next", o.other)
+		began := time.Now()
 		refused(w, w.start().CreateSnapshot, backupRequest("failed", o.blocked), codes.FailedPrecondition, o.failed, "create a new one")
+		if took := time.Since(began); took > 10*time.Second {
+			w.t.Errorf("the call waited %s for the snapshot in backing-up", took)
+		}
 		o.resetByAdministrator()
 		refused(w, w.start().CreateSnapshot, backupRequest("failed", o.blocked), codes.FailedPrecondition, o.failed)
 		must(w, o.DeleteSnapshot, deleteCopy(o.failed))
@@ -184,10 +188,19 @@ func TestBackupOutage_SnapshotOfDiscardedBackupIsDeleted(t *testing.T) {
 				w.cloud.SetBackupService(true)
 				o.startsWithin(time.Minute, "next", o.other)
 				o.resetByAdministrator()
-				kept := o.snapshot("kept", o.blocked, nil).GetSnapshotId()
+				stuck := w.cloud.Snapshots()[0].ID
+				for _, kept := range []block.SnapshotRequest{
+					{VolumeID: o.blocked, Name: "failed"},
+					{VolumeID: o.blocked, Name: "of another backup", Metadata: map[string]string{"cinder.csi.openstack.org/backup-source": "true"}},
+				} {
+					if _, err := o.client.CreateSnapshot(w.t.Context(), kept); err != nil {
+						w.t.Fatal(err)
+					}
+				}
+				time.Sleep(time.Minute)
 				next(o)
-				if left := w.cloud.Snapshots(); len(left) != 1 || left[0].ID != kept {
-					w.t.Errorf("got the snapshots %+v, want only %s", left, kept)
+				if left := w.cloud.Snapshots(); len(left) != 2 || left[0].ID == stuck {
+					w.t.Errorf("got the snapshots %+v, want all but %s", left, stuck)
 				}
 			})
 		})
@@ -204,6 +217,21 @@ func TestBackupOutage_FullQuotaDeletesOnlyEmptyBackups(t *testing.T) {
 		refused(w, p.CreateSnapshot, backupRequest("next", volume), codes.FailedPrecondition, "quota")
 		if got := w.cloud.Count("DELETE /backups/*"); got > 0 {
 			w.t.Errorf("%d backups were deleted", got)
+		}
+	})
+}
+
+// No call has seen the failure, so the source of the backup still exists.
+func TestBackupOutage_FullQuotaDeletesEmptyBackupWithSource(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetVolumeQuota("", "backups", 1)
+		w.cloud.SetBackupService(false)
+		p.snapshot("failed", volume, fullBackup)
+		time.Sleep(time.Minute)
+		w.cloud.SetBackupService(true)
+		w.start().backUp("next", volume, fullBackup)
+		if left := w.left(); len(left) != 2 {
+			w.t.Errorf("got %q, want the volume and one backup", left)
 		}
 	})
 }

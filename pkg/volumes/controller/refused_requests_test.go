@@ -246,3 +246,14 @@ func TestRefusedRequests_AttachStartsAfresh(t *testing.T) {
 		p.attach(volume, w.nodes[0])
 	})
 }
+
+func TestRefusedRequests_BackupQuotaFillsDuringSnapshot(t *testing.T) {
+	onCeph(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.ResetCalls()
+		time.AfterFunc(time.Second, func() { w.cloud.SetVolumeQuota("", "backups", 0) })
+		refused(w, p.CreateSnapshot, aCopy("backup", volume), codes.FailedPrecondition, "quota")
+		if w.cloud.Count("POST /volumes") > 0 {
+			w.t.Error("the volume was copied")
+		}
+	})
+}
