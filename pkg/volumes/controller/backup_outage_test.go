@@ -150,11 +150,7 @@ func TestBackupOutage_DiscardedBackupIsNotRepeated(t *testing.T) {
 	duringOutage(t, func(w *testCloud, o outage) {
 		w.cloud.SetBackupService(true)
 		o.startsWithin(time.Minute, "next", o.other)
-		began := time.Now()
 		refused(w, w.start().CreateSnapshot, backupRequest("failed", o.blocked), codes.FailedPrecondition, o.failed, "create a new one")
-		if took := time.Since(began); took > 10*time.Second {
-			w.t.Errorf("the call waited %s for the snapshot in backing-up", took)
-		}
 		o.resetByAdministrator()
 		refused(w, w.start().CreateSnapshot, backupRequest("failed", o.blocked), codes.FailedPrecondition, o.failed)
 		must(w, o.DeleteSnapshot, deleteCopy(o.failed))

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 	"k8s.io/klog/v2"
 
-	"underlay/internal/lists"
 	"underlay/pkg/volumes/block"
 	"underlay/pkg/volumes/verdict"
 )
@@ -138,7 +137,7 @@ func (p *project) deleteDiscardedSources(ctx context.Context, v block.Volume) (d
 		return false
 	}
 	snapshots, _, _ := p.SnapshotPage(ctx, v.ID, "", 0)
-	for _, s := range lists.Filter(snapshots, func(s block.Snapshot) bool { return s.Status == block.SnapshotAvailable }) {
+	for _, s := range snapshots {
 		if s.Metadata[metadataTemporary] != "" && v.Metadata[metadataDiscarded+s.Name] != "" && p.deleteCopyAndWait(ctx, copyOfSnapshot(s)) == nil {
 			deleted = true
 		}
