@@ -116,7 +116,7 @@ func (c *cinder) neverRetypes(v *cinderVolume) bool {
 }
 
 // retype gives a volume another type; with the policy never, only on the same
-// backend, which here holds every type.
+// backend, which here holds every type, and with the same encryption.
 func (c *cinder) retype(r *request, v *cinderVolume, raw json.RawMessage) (any, error) {
 	var wanted struct {
 		Type   string `json:"new_type"`
@@ -146,7 +146,8 @@ func (c *cinder) retype(r *request, v *cinderVolume, raw json.RawMessage) (any, 
 	}
 	c.later(v, c.pace.Retype, func() {
 		reason, failed := c.fails(RetypeVolume)
-		if failed || kind.hasNoBackend() {
+		needsMigration := kind.Encrypted != v.kind.Encrypted && wanted.Policy != "on-demand"
+		if failed || kind.hasNoBackend() || needsMigration {
 			c.addUserMessage(v.ProjectID, "VOLUME", v.ID, eventOther, reason, r.RequestID)
 		} else {
 			v.kind, v.multiattach, v.encrypted = kind, kind.multiattach(), kind.Encrypted

@@ -162,7 +162,7 @@ func (w *world) deleteSnapshot(id string) rpc {
 }
 
 func groupRequest(volumes ...string) *csi.CreateVolumeGroupSnapshotRequest {
-	return &csi.CreateVolumeGroupSnapshotRequest{Name: "group-1", SourceVolumeIds: volumes, Parameters: map[string]string{"groupType": "consistent"}}
+	return &csi.CreateVolumeGroupSnapshotRequest{Name: "group-1", SourceVolumeIds: volumes, Parameters: map[string]string{"groupType": "consistent", "consistency": "backend"}}
 }
 
 // snapshotGroup takes a group snapshot, and returns the request that deletes it.

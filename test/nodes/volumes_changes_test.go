@@ -94,7 +94,7 @@ kind: VolumeGroupSnapshotClass
 metadata: {name: test}
 driver: cinder.csi.openstack.org
 deletionPolicy: Delete
-parameters: {groupType: ` + lab.GroupType + `}
+parameters: {groupType: ` + lab.GroupType + `, consistency: application}
 ---
 apiVersion: groupsnapshot.storage.k8s.io/v1
 kind: VolumeGroupSnapshot

@@ -54,9 +54,7 @@ func newController(ctx context.Context, f *flags, cfg *config.Config, api *clust
 		return controller.New(clients, first, f.cluster, controller.LogOnly{}, o)
 	}
 	o.PersistentVolumes, o.Identity, o.Nodes, o.StorageClasses = api, api, api, api
-	if f.claimAnnotations {
-		o.Claims = api
-	}
+	o.Claims, o.IgnoreAffinity = api, !f.claimAnnotations
 	return controller.New(clients, first, f.cluster, cluster.NewRecorder(api), o)
 }
 

@@ -54,6 +54,8 @@ type programMove struct {
 	Warnings []string `json:"doubts"`
 	// readOnlyWriters has a sentence for each workload that could no longer write to a volume.
 	readOnlyWriters []string
+	// refusedClasses has a sentence for each class that would give no new volumes or snapshots.
+	refusedClasses []string
 }
 
 // objectMove is one object whose Pods run the program.

@@ -84,6 +84,7 @@ func (m *movePlan) collectStops(part *programMove) {
 		m.Stops = append(m.Stops, "A volume would not be mounted again. "+refused)
 	}
 	m.Stops = append(m.Stops, part.readOnlyWriters...)
+	m.Stops = append(m.Stops, part.refusedClasses...)
 	unchecked := func(why string) { m.Unchecked = append(m.Unchecked, title(part.program)+": "+why) }
 	switch {
 	case slices.ContainsFunc(part.Configs, func(c checkedConfig) bool { return !c.Usable }):

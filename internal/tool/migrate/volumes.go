@@ -43,6 +43,7 @@ func (p *programMove) examineVolumes(ctx context.Context, s *connect.Cluster, fo
 	if len(p.readOnlyWriters) > 0 {
 		p.Warnings = append(p.Warnings, "ReadOnlyMany PVCs are read-only afterwards: see the list at the top. Their writers fail from their next start on.")
 	}
+	p.examineClasses(ctx, s.Kubernetes)
 	driver, err := s.Kubernetes.StorageV1().CSIDrivers().Get(ctx, block.DriverName, metav1.GetOptions{})
 	if err == nil && slices.Contains(driver.Spec.VolumeLifecycleModes, storagev1.VolumeLifecycleEphemeral) {
 		p.Notes = append(p.Notes, "The CSIDriver object still lists the mode Ephemeral. The field is immutable, and the entry is harmless.")

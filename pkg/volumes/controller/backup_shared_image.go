@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -71,26 +70,32 @@ func awaitOtherBackup(other block.Backup, operation string) error {
 	return withRemedy(aborted("backup %s of the same volume is still %s; %s after that", backupLabel(other), other.Status, operation), verdict.OfBackup(other))
 }
 
-// checkOwnData returns an error if a restore of the backup, which is among those of its volume, would return the data of
-// another one. It returns a warning if that cannot be ruled out.
-func (l backupList) checkOwnData(b block.Backup) (warning string, err error) {
+// checkOwnData returns a risk if a restore of the backup, which is among those of its volume, may return the data of
+// another one; overwritten is true if it does. It returns an error while that is not known yet.
+func (l backupList) checkOwnData(b block.Backup) (_ []restoreRisk, overwritten bool, _ error) {
 	if b.SnapshotID == "" || l.driverOfMember(b) != driverCeph {
-		return "", nil
+		return nil, false, nil
 	}
+	const showIDs = " (`kubectl get volumesnapshotcontents -o yaml` shows the IDs)"
 	later := backupList(lists.Filter(l.imageUsers(), func(other block.Backup) bool { return other.CreatedAt.After(b.CreatedAt) }))
 	for _, other := range slices.Backward(later.inZone(b.AvailabilityZone)) {
 		if other.IsComplete() && l.driverOfMember(other) == driverCeph {
-			return "", withRemedy(
-				status.Errorf(codes.FailedPrecondition, "backup %s has lost its data: Cinder's Ceph backup driver overwrote it with the later backup %s of the same volume", b.ID, backupLabel(other)),
-				verdict.Remedy{Text: "restore the VolumeSnapshot of backup " + other.ID + " or a newer one (`kubectl get volumesnapshotcontents -o yaml` shows the IDs)"})
+			return []restoreRisk{{
+				"the backup has lost its data, because Cinder's Ceph backup driver overwrote it with the later backup " + backupLabel(other) + " of the same volume",
+				"restore the VolumeSnapshot of backup " + other.ID + " or a newer one" + showIDs, allowInexact,
+			}}, true, nil
 		}
 	}
 	if other := later.changing(); other != nil {
-		return "", awaitOtherBackup(*other, "backup "+b.ID+" is restored")
+		return nil, false, awaitOtherBackup(*other, "backup "+b.ID+" is restored")
 	}
 	// It may have failed after it wrote to the image, or be in another zone with the same pool.
-	if other := lists.First(later, func(other block.Backup) bool { return !strings.Contains(other.FailReason, imageExists) }); other != nil {
-		return fmt.Sprintf("Cinder's Ceph backup driver may have overwritten backup %s with the later backup %s of the same volume. Check the restored data", b.ID, backupLabel(*other)), nil
+	mayHaveWritten := func(other block.Backup) bool {
+		return !strings.Contains(other.FailReason, imageExists) && !other.NeverScheduled()
 	}
-	return "", nil
+	if other := lists.First(later, mayHaveWritten); other != nil {
+		problem := "Cinder's Ceph backup driver may have overwritten the backup with the later backup " + backupLabel(*other) + " of the same volume"
+		return []restoreRisk{{problem: problem, acceptedBy: allowInexact}}, false, nil
+	}
+	return nil, false, nil
 }

@@ -173,8 +173,7 @@ func TestOldBackups_LaterOneFailedMidway(t *testing.T) {
 		monday := p.erasedBackup(volume)
 		w.cloud.FailNextVolumeWork(simulator.CreateBackup, "the pool is full")
 		wednesday := p.oldBackup("wednesday", volume, false)
-		_, _ = once(w, p.CreateVolume, fromSnapshot("restored", 1, monday))
-		p.wantEvent("RestoredDataUncertain", monday, wednesday)
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "may have overwritten", wednesday, allowInexact)
 	})
 }
 

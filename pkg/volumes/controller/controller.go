@@ -40,8 +40,10 @@ type Options struct {
 	AdditionalTopology map[string]string
 	// IgnoreVolumeZone lets Cinder choose the zone of volumes ([BlockStorage] ignore-volume-az).
 	IgnoreVolumeZone bool
-	// Claims reads annotations of claims (--pvc-annotations); nil ignores them.
+	// Claims reads annotations of claims; nil without an API server.
 	Claims Claims
+	// IgnoreAffinity is true if the annotations that place a volume are not read (without --pvc-annotations).
+	IgnoreAffinity bool
 	// PersistentVolumes tell whether a volume was handed over to this cluster; nil without an API server.
 	PersistentVolumes PersistentVolumes
 	// Identity tells the ID of this cluster; nil without an API server.
@@ -113,8 +115,14 @@ type project struct {
 	unreportedRestores sync.Map
 	// restartedRestores has the names of volumes that were deleted to restore their backups again.
 	restartedRestores recentIDs
-	// notExtendable has the names of volumes that are restored at their requested size; see restore_larger.go.
-	notExtendable recentIDs
+	// notReducible has the names of volumes that are restored at their requested size, and notExtendable those that Cinder
+	// could not extend beyond it; see restore_larger.go.
+	notReducible, notExtendable recentIDs
+	// These have what only a new volume shows of its type, by createRequest.key. With them, a refused request creates no
+	// second volume.
+	encryptingTypes, plainTypes, singleAttachTypes recentIDs
+	// unconfirmedGroups has the names of group snapshots that are valid only if their volumes are still detached.
+	unconfirmedGroups recentIDs
 	// extended has the IDs of restored volumes whose extension this process has requested.
 	extended recentIDs
 	// emptyBackups has the volume IDs, by backup ID, of backups without data that have outlived their VolumeSnapshots.

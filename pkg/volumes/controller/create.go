@@ -152,11 +152,11 @@ func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 	if !backup.backup && backup.status != block.SnapshotGone {
 		return status.Errorf(codes.AlreadyExists, "volume %s (%s) exists, and was not created from snapshot %s", v.Name, v.ID, backup.id)
 	}
-	if c.facts, err = c.readRestoreFacts(ctx, backup); err != nil {
-		return err
+	if v.Encrypted {
+		c.rememberEncryption(v)
 	}
-	c.warnOfPlainBackup(ctx, v)
-	return nil
+	c.facts, err = c.p.readRestoreFacts(ctx, backup)
+	return err
 }
 
 // finish completes the metadata and deletes duplicates of a volume that is available.
@@ -205,7 +205,9 @@ func (c *creation) create(ctx context.Context) error {
 		return writeError(ctx, "create volume "+c.request.name, err)
 	}
 	klog.FromContext(ctx).Info("Volume requested", "volume", v.ID, "name", v.Name, "sizeGiB", v.SizeGiB, "zone", v.AvailabilityZone)
-	c.warnOfPlainBackup(ctx, v)
+	if c.facts != nil {
+		c.rememberEncryption(v)
+	}
 	return c.wait(ctx, v.ID)
 }
 
@@ -306,6 +308,14 @@ func (p *project) deleteAndWait(ctx context.Context, v block.Volume) error {
 			return err
 		}
 	}
+}
+
+// deleteRefused deletes a volume that no response has named, and returns the refusal once it is gone.
+func (p *project) deleteRefused(ctx context.Context, v block.Volume, refusal error) error {
+	if err := p.deleteAndWait(ctx, v); err != nil {
+		return abortedBy(err, "%s; volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
+	}
+	return refusal
 }
 
 // deletionSettled reports whether the deletion of a volume has succeeded or failed.

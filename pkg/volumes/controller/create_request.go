@@ -32,11 +32,14 @@ type createRequest struct {
 	sourceVolumeID, sourceSnapshotID string
 	// multiWriter is true if several nodes write to the volume at the same time.
 	multiWriter bool
-	// encrypted is true if the volume must be.
-	encrypted bool
+	// encryptedBy is the parameter that requires an encrypted volume, or "".
+	encryptedBy string
 	// sparseRestore is true if Cinder may skip the zeros of a full backup.
 	sparseRestore bool
 }
+
+// key is the same for the repetitions of a request, unless its class is recreated with another type.
+func (c *createRequest) key() string { return c.name + "\n" + c.volumeType }
 
 // sizeRange is a range in GiB; a maxGiB of 0 is no limit.
 type sizeRange struct{ minGiB, maxGiB int64 }
@@ -97,8 +100,7 @@ func (s *Service) readCreateRequest(ctx context.Context, r *csi.CreateVolumeRequ
 // VolumeAttributesClass.
 func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o *createRequest) error {
 	unknown, err := storageClass.read(r.GetParameters(), o)
-	s.warnUnknown(ctx, claimSubject(o.metadata), unknown)
-	if err != nil {
+	if err := cmp.Or(s.checkUnknown(ctx, claimSubject(o.metadata), unknown, o.mayLack), err); err != nil {
 		return err
 	}
 	attributes := modifyRequest{metadata: map[string]string{}}
@@ -108,7 +110,7 @@ func (s *Service) readClasses(ctx context.Context, r *csi.CreateVolumeRequest, o
 	}
 	o.volumeType = cmp.Or(attributes.volumeType, o.volumeType)
 	maps.Copy(o.metadata, attributes.metadata)
-	if o.encrypted {
+	if o.encryptedBy != "" {
 		o.metadata[metadataEncryption] = encryptionRequired
 	}
 	return nil

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -10,74 +9,134 @@ import (
 	"underlay/pkg/volumes/block"
 )
 
-// The parameter "requireEncryption". Only administrators may read whether a volume type encrypts
-// (cinder/policies/volume_type.py), so the driver judges by the volumes, which show it to everybody.
-// It is not called "encrypted": classes copied from other clouds have that, get volumes, and cannot be edited.
+// A PVC requests encryption with the parameter requireEncryption, or with a volume type that encrypts. Only administrators
+// may read whether a type does (cinder/policies/volume_type.py), so the driver judges by the volumes, which show it to
+// everybody.
 
-// metadataEncryption is encryptionRequired on a volume whose class has the parameter.
+// metadataEncryption is encryptionRequired on a volume whose class has the parameter, or that was retyped. The user sets it
+// to "" to confirm one retype of an encrypted volume.
 const (
 	metadataEncryption = "cinder.csi.openstack.org/encryption"
 	encryptionRequired = "required"
 )
 
-// compareEncryption returns an error for a volume that must be encrypted and is not. It deletes one that was created
-// with the parameter: no response has named that.
+// compareEncryption returns an error for a volume that must be encrypted and is not. It deletes one that no response has
+// named.
 func (c *creation) compareEncryption(ctx context.Context, v block.Volume, differs func(string, any, any) error) error {
-	if !c.request.encrypted || v.Encrypted {
+	if c.request.encryptedBy == "" || v.Encrypted {
 		return nil
 	}
-	if v.Metadata[metadataEncryption] != encryptionRequired && !c.s.isRestored(c.request, v) || len(v.Attachments) > 0 {
+	unnamed := v.Metadata[metadataEncryption] == encryptionRequired
+	if c.s.isRestored(c.request, v) {
+		unnamed = !isMarkedReturned(v) && v.Description != pluginDescription
+	}
+	if !unnamed || len(v.Attachments) > 0 {
 		return differs("encryption", "none", "an encrypted volume")
 	}
-	refusal := invalidArgument(`the StorageClass has requireEncryption: "true", but volume type %q does not encrypt; set the parameter type to an encrypted volume type`, v.Type)
-	if err := c.p.deleteAndWait(ctx, v); err != nil {
-		return abortedBy(err, "%s; volume %s is not deleted yet", status.Convert(refusal).Message(), v.ID)
-	}
-	return refusal
+	c.p.plainTypes.add(c.request.key())
+	return c.p.deleteRefused(ctx, v, c.notEncrypted())
 }
 
-// checkCopyEncrypted returns an error if the volume must be encrypted and its snapshot or backup is not known to be.
-// Cinder restores a plain backup into a volume of an encrypting type as it is, and calls the result encrypted
-// (cinder/backup/driver.py, _restore_vol_base_meta).
+func (c *creation) notEncrypted() error {
+	volumeType := "the default volume type"
+	if c.request.volumeType != "" {
+		volumeType = "volume type " + quote(c.request.volumeType)
+	}
+	if c.request.sourceSnapshotID != "" {
+		return c.sourceNotEncrypted("the restored volume is not: the source is unencrypted, or " + volumeType + " does not encrypt")
+	}
+	return invalidArgument(`the StorageClass has %s: "true", but %s does not encrypt; set the parameter type to an encrypted volume type`, c.request.encryptedBy, volumeType)
+}
+
+// checkCopyEncrypted returns an error if the volume must be encrypted, and the volume of its snapshot or backup is not.
 func (c *creation) checkCopyEncrypted(ctx context.Context, source volumeCopy) error {
-	if !c.request.encrypted || source.stored.HasKey {
+	if c.request.encryptedBy == "" || source.stored.HasKey {
 		return nil
 	}
 	switch v, err := c.p.volume(ctx, source.volumeID); {
 	case err != nil:
 		return readError(ctx, "read volume "+source.volumeID, err)
-	case v.Status == block.StatusGone:
-		return sourceNotEncrypted(source.kind() + " " + source.id + " shows no encryption key")
-	case !v.Encrypted:
-		return sourceNotEncrypted(source.kind() + " " + source.id + " belongs to an unencrypted volume")
+	case v.Status != block.StatusGone && !v.Encrypted:
+		return c.sourceNotEncrypted(source.kind() + " " + source.id + " belongs to an unencrypted volume")
 	}
 	return nil
 }
 
-// warnOfPlainBackup records an event if a backup without encryption is restored into a volume of an encrypting type.
-// Cinder then drops the key of the volume. A refusal could block a restore in an emergency.
-func (c *creation) warnOfPlainBackup(ctx context.Context, target block.Volume) {
-	if c.facts == nil || !c.facts.backup.backup || !target.Encrypted {
-		return
-	}
-	backup := c.facts.backup
-	if encrypted, _ := c.p.isEncrypted(ctx, backup); !encrypted {
-		c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventNotEncrypted, backup.id, fmt.Sprintf(
-			"Volume type %q encrypts, but backup %s shows no encryption, and Cinder restores a plain backup without encrypting it. "+
-				"To encrypt the data, copy the files to a new PVC of this StorageClass", target.Type, backup.id))
+func (c *creation) sourceNotEncrypted(why string) error {
+	return invalidArgument(`the StorageClass has %s: "true", so the source must be encrypted, but %s; use another class, and copy the files to an encrypted volume`,
+		c.request.encryptedBy, why)
+}
+
+// rememberEncryption records whether the volume for a restore is encrypted before Cinder overwrites it. Cinder restores a
+// plain backup as it is, and then drops the key of the volume (cinder/backup/driver.py, _restore_vol_base_meta).
+func (c *creation) rememberEncryption(v block.Volume) {
+	if v.Encrypted {
+		c.p.encryptingTypes.add(c.request.key())
+	} else {
+		c.p.plainTypes.add(c.request.key())
 	}
 }
 
-func sourceNotEncrypted(why string) error {
-	return invalidArgument(`the StorageClass has requireEncryption: "true", so the source must be encrypted, but %s; use another class, and copy the files to an encrypted volume`, why)
+// requestsEncryption reports whether the StorageClass of a restore requires encryption, or its type is known to encrypt.
+func (c *creation) requestsEncryption() bool {
+	return c.request.encryptedBy != "" || c.p.encryptingTypes.recall(c.request.key())
 }
 
-// checkStaysEncrypted returns an error for a retype that could decrypt a volume which must be encrypted. Only a
-// migration can (cinder/volume/manager.py, retype).
+// hasLostEncryption reports whether a restored volume is known to have had its key dropped.
+func (c *creation) hasLostEncryption(v block.Volume) bool {
+	return !v.Encrypted && c.requestsEncryption()
+}
+
+// mayHaveLostEncryption reports whether a plain volume was restored in one step, and this process has not seen whether it
+// was encrypted before. Two steps need no such check, because the second one starts only for an acceptable volume.
+func (c *creation) mayHaveLostEncryption(ctx context.Context, v block.Volume) (bool, error) {
+	if v.Encrypted || c.hasTwoSteps(v) || isMarkedReturned(v) || !c.facts.backup.backup || c.requestsEncryption() || c.p.plainTypes.recall(c.request.key()) {
+		return false, nil
+	}
+	original, err := c.p.volume(ctx, c.facts.backup.volumeID)
+	if err != nil {
+		return false, readError(ctx, "read volume "+c.facts.backup.volumeID, err)
+	}
+	return original.Type != v.Type || original.Encrypted, nil
+}
+
+func (c *creation) plainBackupRisk() restoreRisk {
+	return restoreRisk{
+		"the StorageClass encrypts, but the backup shows no encryption, and Cinder restores a plain backup without encrypting it",
+		"if the backup is plain, restore it with a StorageClass without encryption, and copy the files to a new PVC of this class",
+		allowUnencrypted,
+	}
+}
+
+// checkStaysEncrypted returns an error for a retype that could decrypt a volume. Only a migration can
+// (cinder/volume/manager.py, retype).
 func checkStaysEncrypted(v block.Volume, desired modifyRequest) error {
-	if !desired.migrate || v.Metadata[metadataEncryption] != encryptionRequired {
+	if !desired.migrate || !v.Encrypted || isRetypeConfirmed(v) {
 		return nil
 	}
 	return status.Errorf(codes.FailedPrecondition, "volume %s must stay encrypted, and Cinder does not show whether type %q is; if it is, allow the migration with: %s",
 		v.ID, desired.volumeType, clearMetadata(v, metadataEncryption))
+}
+
+func isRetypeConfirmed(v block.Volume) bool {
+	value, set := v.Metadata[metadataEncryption]
+	return set && value == ""
+}
+
+// endRetypeConfirmation makes the next retype of a volume need its own confirmation. v is the volume before the retype.
+func (p *project) endRetypeConfirmation(ctx context.Context, v block.Volume, desired modifyRequest) error {
+	if !desired.migrate || !isRetypeConfirmed(v) {
+		return nil
+	}
+	now, err := p.volume(ctx, v.ID)
+	if err != nil {
+		return readError(ctx, "read volume "+v.ID, err)
+	}
+	if !now.Encrypted {
+		return nil
+	}
+	if err := p.SetMetadata(ctx, v.ID, map[string]string{metadataEncryption: encryptionRequired}); err != nil {
+		return volumeWriteError(ctx, "set metadata of volume "+v.ID, v.ID, err)
+	}
+	return nil
 }

@@ -42,7 +42,7 @@ var (
 	}
 	eventNotCreated = telemetry.Event{
 		Reason: "VolumeNotCreated", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Bound,
-		Meaning: "The volume cannot be created without intervention: a quota is exhausted, Cinder keeps failing, or the volume or its source stays in a status for too long.",
+		Meaning: "The volume cannot be created without intervention: a quota is exhausted, Cinder keeps failing, a restore may be wrong, or the volume or its source stays in a status for too long.",
 		Advice:  followMessage,
 	}
 	eventVolumeNotDeleted = telemetry.Event{
@@ -62,7 +62,7 @@ var (
 	}
 	eventSnapshotNotCreated = telemetry.Event{
 		Reason: "SnapshotNotCreated", Type: "Warning", Object: "VolumeSnapshot or VolumeGroupSnapshotContent",
-		Meaning: "A snapshot, backup or group snapshot has failed or takes far longer than usual, or the status of a volume, a group or a quota prevents it.",
+		Meaning: "A snapshot, backup or group snapshot has failed or takes far longer than usual, the status of a volume, a group or a quota prevents it, or a group snapshot may not keep the order of writes.",
 		Advice:  followMessage,
 	}
 	eventSnapshotNotDeleted = telemetry.Event{
@@ -82,8 +82,9 @@ var (
 	}
 	eventRestoreUncertain = telemetry.Event{
 		Reason: "RestoredDataUncertain", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
-		Meaning: "A backup was restored under conditions in which Cinder can return wrong data, or a volume that is too short, without an error. The message names the condition.",
-		Advice:  "Check the restored data before you rely on it, and follow the steps in the message.",
+		Meaning: "A backup was restored although its volume may have wrong data, be too short or be unencrypted. " +
+			"An annotation of the PVC or `sparseRestore` has accepted that, or the volume was in use already. The message names the risk.",
+		Advice: "Check the restored data before you rely on it, and follow the steps in the message.",
 	}
 	eventRestoreRestarted = telemetry.Event{
 		Reason: "RestoreRestarted", Type: "Normal", Object: "PersistentVolumeClaim",
@@ -95,11 +96,6 @@ var (
 		Reason: "VolumeNotMultiattach", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
 		Meaning: "The PVC is `ReadOnlyMany`, but its volume type does not support multiattach. A Pod on a second node does not start.",
 		Advice:  "None, if all its Pods run on one node. Otherwise create the PVC with a StorageClass whose `type` supports multiattach.",
-	}
-	eventNotEncrypted = telemetry.Event{
-		Reason: "RestoredDataNotEncrypted", Type: "Warning", Object: "PersistentVolumeClaim", Until: telemetry.Expired,
-		Meaning: "A backup that shows no encryption is restored with an encrypting volume type. Cinder does not encrypt the restored data.",
-		Advice:  "Copy the files to a new PVC of the same StorageClass. To refuse such restores, set `requireEncryption` in the class.",
 	}
 	eventDuplicate = telemetry.Event{
 		Reason: "VolumeDuplicateRemoved", Type: "Normal", Object: "PersistentVolumeClaim",
@@ -114,7 +110,7 @@ var (
 	eventUnknownParameter = telemetry.Event{
 		Reason: "UnknownParameter", Type: "Warning", Object: "PersistentVolumeClaim, VolumeSnapshot or VolumeGroupSnapshotContent", Until: telemetry.Expired,
 		Meaning: "The driver does not recognize a parameter or a PVC annotation. The message suggests the correct name. " +
-			"The volume or snapshot is created without it; only a VolumeAttributesClass is refused.",
+			"The request is refused if the parameter may mean a volume type, encryption or a backup, or is in a VolumeAttributesClass. Otherwise it is ignored.",
 		Advice: "Correct the name. Parameters are immutable, so recreate the object that has them. Existing volumes are not affected.",
 	}
 )
@@ -124,7 +120,7 @@ func Events() []telemetry.Event {
 	return []telemetry.Event{
 		eventOrphan, eventHeld, eventNotAttached, eventNotCreated, eventVolumeNotDeleted, eventNotGrown, eventNotModified,
 		eventSnapshotNotCreated, eventSnapshotNotDeleted, eventDuplicate, eventHandedOver, eventUnknownParameter, eventZoneHasNoNode,
-		eventInOtherZone, eventRestoreUncertain, eventRestoreRestarted, eventNotMultiattach, eventNotEncrypted,
+		eventInOtherZone, eventRestoreUncertain, eventRestoreRestarted, eventNotMultiattach,
 	}
 }
 

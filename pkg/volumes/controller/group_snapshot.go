@@ -23,6 +23,8 @@ type groupRequest struct {
 	volumeIDs []string
 	// groupType is the name or ID of a group type with consistent snapshots.
 	groupType string
+	// consistent is true if the class states that the backend or the application keeps the order of writes.
+	consistent bool
 	// content is the name of the VolumeGroupSnapshotContent, or "".
 	content string
 }
@@ -46,8 +48,7 @@ func (s *Service) CreateVolumeGroupSnapshot(ctx context.Context, r *csi.CreateVo
 	}
 	g := &groupOperation{s: s, groupRequest: groupRequest{name: r.GetName(), volumeIDs: slices.Compact(slices.Sorted(slices.Values(r.GetSourceVolumeIds())))}}
 	unknown, err := groupSnapshotClass.read(r.GetParameters(), &g.groupRequest)
-	s.warnUnknown(ctx, groupSubject(g.name, g.content), unknown)
-	if err != nil {
+	if err := cmp.Or(s.checkUnknown(ctx, groupSubject(g.name, g.content), unknown, mayMeanBackup), err); err != nil {
 		return nil, err
 	}
 	ctx, p, done, err := s.begin(ctx, r.GetSecrets(), "the group snapshot name "+g.name)
@@ -77,7 +78,10 @@ func (g *groupOperation) run(ctx context.Context) (block.GroupSnapshot, error) {
 		rule := verdict.Decide(verdict.CreateGroupSnapshot, verdict.Facts{Status: string(taken.Status)})
 		switch rule.Action {
 		case verdict.Done:
-			return taken, g.compare(ctx, taken)
+			if err := g.compare(ctx, taken); err != nil {
+				return taken, err
+			}
+			return taken, g.confirmWriteOrder(ctx, taken)
 		case verdict.Act:
 			err = g.requestSnapshot(ctx)
 		case verdict.Wait:
@@ -142,11 +146,15 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 		}
 		volumes = append(volumes, v)
 	}
+	if err := g.checkWriteOrder(volumes); err != nil {
+		return err
+	}
 	group, err := g.ensureGroup(ctx, volumes)
 	if err != nil {
 		return err
 	}
 	g.requested = true
+	g.p.unconfirmedGroups.add(g.name)
 	taken, err := g.p.CreateGroupSnapshot(ctx, g.name, group)
 	if errors.Is(err, cloud.ErrInvalid) {
 		return status.Errorf(codes.FailedPrecondition, "take group snapshot %s: %v", g.name, err)

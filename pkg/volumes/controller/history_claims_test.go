@@ -1,6 +1,7 @@
 package controller_test
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"underlay/internal/lists"
 	"underlay/pkg/volumes/controller"
@@ -27,6 +30,8 @@ type modelClaim struct {
 	// readers counts the snapshots and clones that are being created from the claim.
 	readers                                   int
 	provisioning, expanding, moving, deleting bool
+	// consented is true if the claim has the annotation that allows an inexact restore.
+	consented bool
 }
 
 // pickTarget returns the object that a step selects, or nil. Every second step takes the oldest, so that one volume gets
@@ -52,7 +57,10 @@ func (r *historyRun) provision(source string, request *csi.CreateVolumeRequest, 
 		"type": "fast", "sparseRestore": strconv.FormatBool(r.sparseRestore), "csi.storage.k8s.io/pvc/name": c.name, "csi.storage.k8s.io/pv/name": c.name,
 	})
 	r.request(fmt.Sprintf("create %s of %d GiB from %s", c.name, request.GetCapacityRange().GetRequiredBytes()/gib, source), func() {
-		answer, err := sidecarCall(r, "create "+c.name, r.finalRetries, (*controller.Service).CreateVolume, request)
+		answer, err := sidecarCall(r, "create "+c.name, r.finalRetries, func(s *controller.Service, ctx context.Context, q *csi.CreateVolumeRequest) (*csi.CreateVolumeResponse, error) {
+			answer, err := s.CreateVolume(ctx, q)
+			return answer, r.answerRefusal(c, mayFail, err)
+		}, request)
 		c.provisioning = false
 		want := allowed()
 		if err != nil {
@@ -65,7 +73,7 @@ func (r *historyRun) provision(source string, request *csi.CreateVolumeRequest, 
 		c.contents = []string{r.w.cloud.ReadVolume(c.id)}
 		r.logf("  %s is bound to %s, and holds %q", c.name, c.id, c.contents[0])
 		if !slices.Contains(want, c.contents[0]) {
-			if !r.isInexactWithWarning(c) {
+			if !r.isInexactWithConsent(c) {
 				r.violate("%s from %s holds %q, want one of %q", c.name, source, c.contents[0], want)
 			}
 			r.delete(c)
@@ -79,11 +87,47 @@ func (r *historyRun) provision(source string, request *csi.CreateVolumeRequest, 
 	return c
 }
 
-// isInexactWithWarning reports whether a claim has a Warning about its data, and the set-up has no exact way to restore it.
-func (r *historyRun) isInexactWithWarning(c *modelClaim) bool {
-	shortFile := r.fileVolumes && strings.HasPrefix(c.contents[0], "truncated ")
-	skippedZeros := r.oldRules && c.contents[0] != ""
-	return (shortFile || skippedZeros || r.release == simulator.CinderTrain) &&
+// answerRefusal lets the user consent to a refused restore, after which the sidecar calls again. Nobody consents to a backup
+// that is known to be overwritten.
+func (r *historyRun) answerRefusal(c *modelClaim, damaged bool, err error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	message := status.Convert(err).Message()
+	if c.consented || !strings.Contains(message, allowInexact) || strings.Contains(message, "has lost its data") {
+		return err
+	}
+	for _, reason := range []struct {
+		words string
+		holds bool
+	}{
+		{restoreRule, r.oldRules && r.release >= simulator.CinderZed && !r.yoga},
+		{"last 2 MiB", r.ceph && r.encrypted},
+		{"may have overwritten", r.ceph && (damaged || r.cinderFailures > 0)},
+		{"does not show that it has finished", r.release == simulator.CinderTrain && r.wasReset},
+	} {
+		c.consented = c.consented || reason.holds && strings.Contains(message, reason.words)
+	}
+	if !c.consented {
+		r.violate("%s needs consent without a reason: %s", c.name, message)
+		return err
+	}
+	r.logf("  the user consents for %s: %s", c.name, message)
+	return status.Error(codes.Aborted, "the claim has changed")
+}
+
+// Annotations implements controller.Claims.
+func (r *historyRun) Annotations(_ context.Context, claim controller.Claim) (map[string]string, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := lists.Find(r.claims, func(c *modelClaim) bool { return c.name == claim.Name })
+	return map[string]string{allowInexact: strconv.FormatBool(c.consented)}, nil
+}
+
+// isInexactWithConsent reports whether the user has accepted the data of a claim, and has the Warning. sparseRestore accepts
+// a file that is too short.
+func (r *historyRun) isInexactWithConsent(c *modelClaim) bool {
+	shortFile := r.sparseRestore && strings.HasPrefix(c.contents[0], "truncated ")
+	return (c.consented || shortFile) &&
 		slices.ContainsFunc(r.processes, func(p *process) bool { return p.hasEvent("RestoredDataUncertain shop/" + c.name) })
 }
 

@@ -56,6 +56,7 @@ func (r *historyRun) restoreTargets(statuses ...string) []simulator.VolumeState 
 func (r *historyRun) reset(v simulator.VolumeState, status string) {
 	r.logf("the administrator resets %s from %q to %s", v.Name, v.Status, status)
 	r.w.cloud.SetVolumeStatus(v.ID, status)
+	r.wasReset = true
 }
 
 // backUpDuringOutage backs up all PVCs at once while Cinder's scheduler has no backup service.

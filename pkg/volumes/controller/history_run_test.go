@@ -42,6 +42,8 @@ type historyRun struct {
 	requests []string
 	// cinderFailures counts the failures of Cinder's work that were arranged.
 	cinderFailures int
+	// wasReset is true once the administrator has changed the status of a volume.
+	wasReset bool
 	// outage is true while there is no backup service.
 	outage bool
 	// ended makes all goroutines return.
@@ -243,14 +245,12 @@ func (r *historyRun) checkSingleWriter() {
 }
 
 // checkRefusal records a violation unless the history gives a reason for a final error, and the error names the
-// quota or rule.
+// quota.
 func (r *historyRun) checkRefusal(what string, err error) {
 	message := status.Convert(err).Message()
-	maySkipZeros := r.ceph && r.release >= simulator.CinderZed || r.release == simulator.CinderEpoxy && strings.Contains(message, "incremental")
 	switch {
 	case r.ended, r.cinderFailures > 0:
 	case r.volumeQuota >= 0 && strings.Contains(message, "quota"):
-	case r.oldRules && maySkipZeros && strings.Contains(message, "/backups/*/restore"):
 	default:
 		r.violate("%s failed without a reason: %v", what, err)
 	}
@@ -301,7 +301,7 @@ func (r *historyRun) startDriver() {
 		r.w.t.Fatal(err)
 	}
 	d.client = storage.New(on, storage.Options{})
-	if d.Service, err = controller.New(map[string]controller.Cloud{"own": d.client}, "own", cluster, d.process, controller.Options{Topology: true}); err != nil {
+	if d.Service, err = controller.New(map[string]controller.Cloud{"own": d.client}, "own", cluster, d.process, controller.Options{Topology: true, Claims: r}); err != nil {
 		r.w.t.Fatal(err)
 	}
 	r.driver, r.processes = d, append(r.processes, d.process)

@@ -21,7 +21,7 @@ var (
 // TestHistories runs random histories of a cluster against the driver, and checks that
 //
 //   - a snapshot, backup or clone has the data of its source at the time when it was requested, whatever is deleted;
-//   - a restored volume has other data only with a Warning, and only if the set-up gives a reason;
+//   - a restored volume has other data only if the user has consented, and consent is needed only if the set-up gives a reason;
 //   - a backup of an earlier release restores its own data or is refused;
 //   - an incremental backup is based on one in its own zone;
 //   - an outage of the backup service leaves at most one volume that cannot be detached;

@@ -18,7 +18,7 @@ func (p *process) grouped(name string, volumes ...string) string {
 }
 
 func groupOf(name string, volumes ...string) *csi.CreateVolumeGroupSnapshotRequest {
-	return &csi.CreateVolumeGroupSnapshotRequest{Name: name, SourceVolumeIds: volumes, Parameters: map[string]string{"groupType": "consistent"}}
+	return &csi.CreateVolumeGroupSnapshotRequest{Name: name, SourceVolumeIds: volumes, Parameters: map[string]string{"groupType": "consistent", "consistency": "backend"}}
 }
 
 func (p *process) dropGroup(id string) {

@@ -64,6 +64,9 @@ func (p *project) modify(ctx context.Context, v block.Volume, desired modifyRequ
 	if err := p.retype(ctx, v, desired); err != nil {
 		return err
 	}
+	if err := p.endRetypeConfirmation(ctx, v, desired); err != nil {
+		return err
+	}
 	missing := maps.Clone(desired.metadata)
 	maps.DeleteFunc(missing, func(key, value string) bool { return v.Metadata[key] == value && value != "" })
 	if len(missing) > 0 {

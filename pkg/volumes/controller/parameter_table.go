@@ -63,7 +63,7 @@ func (t parameterTable[T]) declared() []Parameter {
 // read stores the values and returns the names that neither the table nor the sidecars know. Of
 // names that differ only in case, the one that is spelled as declared wins.
 func (t parameterTable[T]) read(values map[string]string, into *T) (unknown unknownParameters, err error) {
-	unknown.on = t.on
+	unknown.on, unknown.values = t.on, values
 	declaredSpelling := func(name string) int {
 		if slices.ContainsFunc(t.rows, func(row parameterRow[T]) bool { return row.Name == name }) {
 			return 1

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"underlay/pkg/config"
 	"underlay/pkg/volumes/block"
 )
 
@@ -30,12 +31,25 @@ var storageClass = parameterTable[createRequest]{on: "StorageClass", rows: slice
 	},
 	{
 		Parameter{
-			Name: "requireEncryption", Default: "false", Ours: true, synonyms: []string{"encrypted", "encryption", "encrypt", "luks"},
+			Name: "requireEncryption", Default: "false", Ours: true, synonyms: []string{"encryption", "encrypt", "luks"},
 			Meaning: "If `true`, provisioning fails unless the volume is encrypted. The volume type provides the encryption. The source of a clone or a restore must be encrypted too.",
 		},
-		func(o *createRequest, _, value string) (err error) {
-			if o.encrypted, err = strconv.ParseBool(value); err != nil {
+		func(o *createRequest, _, value string) error {
+			required, err := strconv.ParseBool(value)
+			if err != nil {
 				return invalidArgument("the parameter requireEncryption of a StorageClass is true or false, not %q", value)
+			}
+			if required {
+				o.encryptedBy = "requireEncryption"
+			}
+			return nil
+		},
+	},
+	{
+		Parameter{Name: "encrypted", Default: "false", Ours: true, unadvised: true, Meaning: "Another name for `requireEncryption`, as in the classes of other clouds."},
+		func(o *createRequest, _, value string) error {
+			if !config.IsOff(value) {
+				o.encryptedBy = "encrypted"
 			}
 			return nil
 		},
@@ -191,6 +205,19 @@ var groupSnapshotClass = parameterTable[groupRequest]{on: "VolumeGroupSnapshotCl
 	},
 	{
 		Parameter{
+			Name: "consistency", Default: "none", Ours: true, synonyms: []string{"consistent", "writeOrder", "frozen", "quiesced"},
+			Meaning: "[What keeps the order of writes](../how-to/use-volumes.md#volume-group-snapshots): `backend` or `application`. Required if several of the volumes are attached.",
+		},
+		func(o *groupRequest, _, value string) error {
+			if value != "backend" && value != "application" {
+				return invalidArgument("the parameter consistency of a VolumeGroupSnapshotClass is backend or application, not %q", value)
+			}
+			o.consistent = true
+			return nil
+		},
+	},
+	{
+		Parameter{
 			Name: sidecarPrefix + "volumegroupsnapshotcontent/name", Default: "none", Ours: true, unadvised: true,
 			Meaning: "Set automatically: with `--extra-create-metadata`, external-snapshotter adds it. Events are recorded on this object.",
 		},
@@ -239,19 +266,33 @@ var attributesClass = parameterTable[modifyRequest]{on: "VolumeAttributesClass",
 // annotationPrefix marks the annotations of a claim that are meant for this driver.
 const annotationPrefix = block.DriverName + "/"
 
-var claimAnnotations = parameterTable[placement]{on: "PersistentVolumeClaim (annotation)", rows: []parameterRow[placement]{
+var claimAnnotations = parameterTable[claimSettings]{on: "PersistentVolumeClaim (annotation)", rows: []parameterRow[claimSettings]{
 	{
 		Parameter{
 			Name: annotationPrefix + "affinity", Default: "none", synonyms: []string{"sameHost"},
 			Meaning: "Comma-separated names or IDs of volumes: the new volume is placed on the same storage host. Read with `--pvc-annotations`.",
 		},
-		storeText(func(o *placement) *string { return &o.sameHost }),
+		storeText(func(o *claimSettings) *string { return &o.sameHost }),
 	},
 	{
 		Parameter{
 			Name: annotationPrefix + "anti-affinity", Default: "none", synonyms: []string{"differentHost"},
 			Meaning: "Likewise, but the new volume is placed on a different storage host.",
 		},
-		storeText(func(o *placement) *string { return &o.differentHost }),
+		storeText(func(o *claimSettings) *string { return &o.differentHost }),
 	},
+	consentRow(allowInexact, "`true`: a backup is restored even if [its data may be wrong](../how-to/back-up-volumes.md#when-a-restore-is-refused)."),
+	consentRow(allowUnencrypted, "`true`: a backup that [shows no encryption](../how-to/back-up-volumes.md#encrypted-volumes) is restored with an encrypting StorageClass."),
 }}
+
+func consentRow(annotation consent, meaning string) parameterRow[claimSettings] {
+	return parameterRow[claimSettings]{
+		Parameter{Name: string(annotation), Default: "false", Ours: true, Meaning: meaning},
+		func(o *claimSettings, _, value string) error {
+			if given, _ := strconv.ParseBool(value); given {
+				o.consents = append(o.consents, annotation)
+			}
+			return nil
+		},
+	}
+}

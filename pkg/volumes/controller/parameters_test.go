@@ -21,12 +21,6 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 		w := newCloud(t, 0)
 		p := w.start()
 		for name, want := range map[string]string{
-			"tpye":                                   `did you mean "type"?`,
-			"type ":                                  `did you mean "type"?`,
-			"volume_type":                            `did you mean "type"?`,
-			"volumeTyp":                              `did you mean "type"?`,
-			"skuName":                                `did you mean "type"?`,
-			"cinder.csi.openstack.org/type":          `did you mean "type"?`,
 			"availabiltz":                            `did you mean "availability"?`,
 			"availability-zone":                      `did you mean "availability"?`,
 			"topology.cinder.csi.openstack.org/zone": `did you mean "availability"?`,
@@ -38,7 +32,8 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 			"tagSpecification_1":                     `did you mean "appendVolumeMetadata"?`,
 			"Metadata/team":                          `did you mean "metadata/team"?`,
 			"allowVolumeExpansion":                   "a top-level field of the class",
-			"encrypted":                              `did you mean "requireEncryption"?`,
+			"volumeMode":                             "did you mean",
+			"volumeFsType":                           "did you mean",
 			"multiattach":                            "property of the volume type",
 			"migrationPolicy":                        "belongs in a VolumeAttributesClass",
 			"size":                                   "the valid parameters are type, requireEncryption, availability,",
@@ -49,6 +44,56 @@ func TestParameters_UnknownInStorageClass(t *testing.T) {
 			r.Parameters[name] = "x"
 			must(w, p.CreateVolume, r)
 			p.wantEvent("UnknownParameter", "shop/claim", "StorageClass", fmt.Sprintf("%q", name), want)
+		}
+	})
+}
+
+func TestParameters_RefusedInStorageClass(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		w, p := newEncryptingCloud(t)
+		for name, value := range map[string]string{
+			"tpye": "luks", "type ": "plain", "volume_type": "plain", "volumeTyp": "plain", "skuName": "Premium_LRS", "cinder.csi.openstack.org/type": "plain",
+			"os-volume-type-name": "plain", "encryption": "true", "requireEncrpytion": "true", "require_encryption": "yes", "kmsKeyId": "key-1",
+			"disk-encryption-kms-key": "key-1", "diskEncryptionSetID": "key-1", "luks-encrypted": "true", "tier": "encrypted", "mode": "LUKS",
+		} {
+			r := createRequest("pvc-1", 1)
+			r.Parameters[name] = value
+			refused(w, p.CreateVolume, r, codes.InvalidArgument, fmt.Sprintf("%q", name), "create the class again")
+			p.wantEvent("UnknownParameter", "Refused", name)
+			if _, err := controller.CheckStorageClass(r.Parameters); err == nil || !strings.HasPrefix(err.Error(), "unknown parameter") {
+				t.Errorf("CheckStorageClass with %s: got %v", name, err)
+			}
+		}
+		if got := w.cloud.Count("POST /volumes"); got > 0 {
+			t.Errorf("created %d volumes", got)
+		}
+		for i, harmless := range []map[string]string{
+			{"type": "luks", "volumeType": "luks"}, {"encryption": "false"}, {"encrypted": "false"}, {"volumeType": ""},
+			{"type": "luks", "requireEncryption": "true", "kmsKeyId": "key-1"}, {"tags": "encrypted=false"},
+		} {
+			r := createRequest(fmt.Sprint("pvc-", i), 1)
+			maps.Copy(r.Parameters, harmless)
+			must(w, p.CreateVolume, r)
+		}
+	})
+}
+
+func TestParameters_RefusedInSnapshotClass(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		before := w.left()
+		for name, value := range map[string]string{"tpye": "backup", "snapshot-type": "Backup", "kind": "bakup", "backup": "true", "incrementalBackup": "true"} {
+			parameters := map[string]string{name: value}
+			refused(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: "nightly", SourceVolumeId: volume, Parameters: parameters}, codes.InvalidArgument, name)
+			if controller.CheckSnapshotClass(parameters) == nil {
+				w.t.Errorf("CheckSnapshotClass accepts %v", parameters)
+			}
+		}
+		group := groupOf("nightly", volume)
+		group.Parameters["type"] = "backup"
+		refused(w, p.CreateVolumeGroupSnapshot, group, codes.InvalidArgument, `"type"`)
+		w.wantLeft(before)
+		for i, harmless := range []map[string]string{{"backup": "false"}, {"backupType": "snapshot"}, {"tags": "backup=velero"}, {"type": "backup", "backupZone": "nova"}} {
+			p.snapshot(fmt.Sprint("snapshot-", i), volume, harmless)
 		}
 	})
 }
@@ -87,7 +132,7 @@ func TestParameters_UnknownInOtherObjects(t *testing.T) {
 		p.wantEvent("UnknownParameter", "shop/claim", `did you mean "cinder.csi.openstack.org/anti-affinity"?`)
 
 		p.snapshot("snapshot-1", v, map[string]string{
-			"snapshot-type": "backup", "csi.storage.k8s.io/volumesnapshot/name": "nightly", "csi.storage.k8s.io/volumesnapshot/namespace": "shop",
+			"snapshot-type": "snapshot", "csi.storage.k8s.io/volumesnapshot/name": "nightly", "csi.storage.k8s.io/volumesnapshot/namespace": "shop",
 		})
 		p.wantEvent("UnknownParameter", "shop/nightly", "VolumeSnapshotClass", `did you mean "type"?`)
 		p.snapshot("snapshot-2", v, map[string]string{"forceCreate": "true"})

@@ -36,6 +36,21 @@ func (r *recentIDs) firstAdded(id string) time.Time {
 	return r.added[id]
 }
 
+// recall reports whether an ID is there, and then keeps it for as long as a new one.
+func (r *recentIDs) recall(id string) bool {
+	found := r.has(id)
+	if found {
+		r.add(id)
+	}
+	return found
+}
+
+func (r *recentIDs) remove(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.added, id)
+}
+
 func (r *recentIDs) has(id string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

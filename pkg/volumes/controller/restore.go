@@ -16,8 +16,8 @@ import (
 )
 
 // A restore has either one step, in which Cinder creates the volume from the backup, or two: the driver creates an empty
-// volume, and Cinder overwrites it. restore_plan.go chooses, this file has the second step, and restore_check.go decides
-// whether the volume may be returned.
+// volume, and Cinder overwrites it. restore_plan.go chooses, this file has the second step, restore_risks.go lists what
+// can be wrong with the result, and restore_check.go decides whether the volume may be returned.
 
 // restoreRule is the access rule for the second step.
 const restoreRule = "POST /**/backups/*/restore"
@@ -75,6 +75,9 @@ func (c *creation) requestRestore(ctx context.Context, v block.Volume) error {
 	if err := c.awaitBackup(ctx); err != nil {
 		return err
 	}
+	if err := c.checkBeforeRestore(ctx, v); err != nil {
+		return err
+	}
 	backupID := c.request.sourceSnapshotID
 	c.restoreRequested = true
 	_, err = sendPendingWrite(ctx, c.p.writes, "create volume "+c.request.name, func(ctx context.Context) (struct{}, error) {
@@ -93,7 +96,16 @@ func (c *creation) awaitBackup(ctx context.Context) error {
 	if err == nil {
 		_, err = c.p.awaitRestorable(ctx, backup)
 	}
-	return cmp.Or(err, c.facts.overwritten)
+	return cmp.Or(err, c.facts.changing)
+}
+
+// checkRepeatable returns an error unless the backup still has the data that were restored from it. A final error means
+// that the restored volume may be their only copy.
+func (c *creation) checkRepeatable(ctx context.Context) error {
+	if err := c.awaitBackup(ctx); err != nil || !c.facts.overwritten {
+		return err
+	}
+	return status.Errorf(codes.FailedPrecondition, "backup %s was overwritten", c.facts.backup.id)
 }
 
 // lockRestore keeps this process from starting another restore of a backup. Cinder accepts a second one until the status

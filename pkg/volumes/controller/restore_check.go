@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -22,29 +23,60 @@ func (c *creation) checkRestored(ctx context.Context, v block.Volume) (ready boo
 	if c.awaitsRestore(v) && c.facts.version.recordsRestore() {
 		return false, c.restore(ctx, v)
 	}
-	progress := c.restoreProgress(v)
-	if progress == restoreUnfinished && !isMarkedReturned(v) {
+	if c.restoreProgress(v) == restoreUnfinished && !isMarkedReturned(v) {
 		return false, c.replaceUnfinished(ctx, v)
 	}
-	if c.riskOf(v) != "" {
-		if kept, err := c.replaceInexact(ctx, v); err != nil || !kept {
-			return false, err
-		}
+	if replaced, err := c.replaceRisky(ctx, v); replaced || err != nil {
+		return false, err
 	}
 	if c.awaitsExtension(v) {
 		return false, c.extend(ctx, v)
 	}
-	c.warnOfRestore(ctx, v, progress)
+	risks, short := c.risksOfRestored(v), c.mayBeShort(v) && c.canAddExtension(v)
+	if len(risks) == 0 && !short {
+		return true, nil
+	}
+	switch use, err := c.usageOf(ctx, v); {
+	case err != nil:
+		return false, err
+	case use == inUse && short:
+		risks = append(risks, c.shortFileRisk(v))
+	case use == inUse:
+	case short:
+		return false, c.addExtension(ctx, v, use)
+	default:
+		if err := c.checkAccepted(ctx, risks); err != nil {
+			return false, keptVolumeError(v, err)
+		}
+	}
+	c.warnOfRisks(ctx, v, risks)
 	return true, nil
 }
 
-// riskOf says how the restore of a volume may have corrupted its data, or is "".
-func (c *creation) riskOf(v block.Volume) string {
-	if c.hasTwoSteps(v) {
-		return ""
+// risksOfRestored returns the risks of a volume whose restore has ended.
+func (c *creation) risksOfRestored(v block.Volume) []restoreRisk {
+	risks := c.dataRisks(v)
+	if c.restoreProgress(v) != restoreFinished {
+		risks = append(risks, restoreRisk{problem: "Cinder does not show that it has finished the restore", acceptedBy: allowInexact})
 	}
-	risk, _ := c.facts.oneStepRisk()
-	return risk
+	if c.hasLostEncryption(v) {
+		risks = append(risks, c.plainBackupRisk())
+	}
+	return risks
+}
+
+// keptVolumeError returns the status for a volume that is neither returned nor deleted. It is not final, because
+// external-provisioner would then forget the volume.
+func keptVolumeError(v block.Volume, cause error) error {
+	kept := abortedBy(cause, "volume %s is kept, but not used for the PVC", v.ID)
+	if remedy := remedyOf(cause); remedy.Text != "" {
+		return withRemedy(kept, verdict.Remedy{Text: remedy.Text + ". The restore starts again once the volume is deleted: " + deleteIfUnused(v)})
+	}
+	return kept
+}
+
+func deleteIfUnused(v block.Volume) string {
+	return "check the data in the volume; if you do not need them, and no server or PersistentVolume uses it, run `openstack volume delete " + v.ID + "`"
 }
 
 // restoreProgress is what Cinder shows of a restore whose volume has a usable status.
@@ -86,7 +118,7 @@ func (c *creation) hasRequestedMetadata(v block.Volume) bool {
 // replaceUnfinished deletes a volume that lacks the data of its backup.
 func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error {
 	// The restore may still be running, and then ends before the backup is available.
-	unusable := c.awaitBackup(ctx)
+	unusable := c.checkRepeatable(ctx)
 	if isRetriable(status.Code(unusable)) {
 		return unusable
 	}
@@ -98,52 +130,92 @@ func (c *creation) replaceUnfinished(ctx context.Context, v block.Volume) error 
 		return nil
 	}
 	why := "Cinder has not finished restoring backup " + c.facts.backup.id + " into volume " + v.ID
-	switch used, err := c.mayBeInUse(ctx, v); {
+	switch use, err := c.usageOf(ctx, v); {
 	case err != nil:
 		return err
 	case unusable != nil: // deleting the volume would not let the restore start again
 		return withRemedy(aborted("%s; the volume is kept, because the backup can no longer be restored, so it may be the only copy of the data", why),
 			verdict.Remedy{Text: "create the PVC again from another backup; `openstack volume backup list` shows them"})
-	case used:
+	case use != unused:
 		return withRemedy(aborted("%s; the volume is kept, because it may be in use", why),
-			verdict.Remedy{Text: "check the data in the volume; if you do not need them, and no server or PersistentVolume uses it, run `openstack volume delete " + v.ID + "`"})
+			verdict.Remedy{Text: deleteIfUnused(v)})
 	}
 	return c.restartRestore(ctx, v, why)
 }
 
-// replaceInexact deletes a volume that was restored in one step, if two steps can replace it.
-func (c *creation) replaceInexact(ctx context.Context, v block.Volume) (kept bool, err error) {
-	if denied, err := c.p.isDeniedRestore(ctx, c.facts.backup.id); denied || err != nil {
-		return true, err
+// replaceRisky deletes a restored volume that nobody uses, if it must be encrypted and is not, or if another restore would
+// have fewer risks.
+func (c *creation) replaceRisky(ctx context.Context, v block.Volume) (replaced bool, err error) {
+	var refusal error
+	if c.hasLostEncryption(v) {
+		if refusal = c.checkAccepted(ctx, []restoreRisk{c.plainBackupRisk()}); isRetriable(status.Code(refusal)) {
+			return false, refusal
+		}
 	}
-	if used, err := c.mayBeInUse(ctx, v); used || err != nil {
-		return true, err
+	why, err := c.reasonToRestart(ctx, v)
+	if err != nil || why == "" && refusal == nil {
+		return false, err
 	}
-	switch unusable := c.awaitBackup(ctx); {
+	if use, err := c.usageOf(ctx, v); use != unused || err != nil {
+		return false, err
+	}
+	switch unusable := c.checkRepeatable(ctx); {
 	case isRetriable(status.Code(unusable)):
-		return true, unusable
-	case status.Code(unusable) != codes.OK: // the volume is the only copy of the data
-		return true, nil
+		return false, unusable
+	case unusable != nil:
+		return false, nil //nolint:nilerr // the volume may be the only copy of the data
+	case refusal != nil:
+		return true, c.p.deleteRefused(ctx, v, refusal)
+	default:
+		return true, c.restartRestore(ctx, v, why)
 	}
-	return false, c.restartRestore(ctx, v, "Cinder has created volume "+v.ID+" directly from backup "+c.facts.backup.id+", which may not be exact")
 }
 
-// mayBeInUse reports whether a response may have named a restored volume, or somebody has begun to use it.
-func (c *creation) mayBeInUse(ctx context.Context, v block.Volume) (bool, error) {
+// reasonToRestart says why another restore would be better than the one that a volume had, or is "".
+func (c *creation) reasonToRestart(ctx context.Context, v block.Volume) (string, error) {
+	direct := "Cinder has created volume " + v.ID + " directly from backup " + c.facts.backup.id
+	if c.oneStepRisk(v) != "" {
+		if denied, err := c.p.isDeniedRestore(ctx, c.facts.backup.id); !denied || err != nil {
+			return direct + ", which may not be exact", err
+		}
+	}
+	if unknown, err := c.mayHaveLostEncryption(ctx, v); unknown || err != nil {
+		return direct + ", and no longer shows whether its type encrypts", err
+	}
+	return "", nil
+}
+
+// usage is what is known about the users of a restored volume.
+type usage int
+
+const (
+	// unused is a volume that no response has named.
+	unused usage = iota
+	// maybeUsed is a volume that a response may have named, but that has no known PersistentVolume. It is never deleted.
+	maybeUsed
+	// inUse is a volume that is attached or bound, as far as the driver can see. It is returned as it is.
+	inUse
+)
+
+func (c *creation) usageOf(ctx context.Context, v block.Volume) (usage, error) {
+	if len(v.Attachments) > 0 {
+		return inUse, nil
+	}
+	// The driver itself extends a restored volume.
+	idle := slices.Contains([]block.Status{block.StatusAvailable, block.StatusExtending, block.StatusErrorExtending}, v.Status)
 	// Releases before 0.4.0 wrote the requested metadata without the mark.
 	returned := isMarkedReturned(v) || v.SourceBackupID != "" && c.hasRequestedMetadata(v)
-	if returned || v.Status != block.StatusAvailable {
-		return true, nil
-	}
-	switch err := c.checkPersistentVolume(ctx, v); {
-	case err == nil:
-		return true, nil
-	case errors.Is(err, cloud.ErrNotFound):
-		return false, nil
-	case errors.Is(err, cloud.ErrDenied):
-		return v.Description == pluginDescription, nil // that driver leaves no sign on a volume that it returns
+	err := c.checkPersistentVolume(ctx, v)
+	unreadable := errors.Is(err, cloud.ErrDenied)
+	switch {
+	case err == nil, unreadable && returned:
+		return inUse, nil
+	case !unreadable && !errors.Is(err, cloud.ErrNotFound):
+		return maybeUsed, status.Errorf(codes.Unavailable, "find out whether a PersistentVolume names volume %s: %v", v.ID, err)
+	case returned, !idle, unreadable && v.Description == pluginDescription: // that driver leaves no sign on a volume that it returns
+		return maybeUsed, nil
 	default:
-		return false, status.Errorf(codes.Unavailable, "find out whether a PersistentVolume names volume %s: %v", v.ID, err)
+		return unused, nil
 	}
 }
 
@@ -171,26 +243,4 @@ func (c *creation) restartRestore(ctx context.Context, v block.Volume, why strin
 		return aborted("%s; the volume is deleted, and the next attempt starts again", why)
 	}
 	return nil
-}
-
-// warnOfRestore records an event for each doubt about a volume that is about to be returned.
-func (c *creation) warnOfRestore(ctx context.Context, v block.Volume, progress restoreProgress) {
-	f := c.facts
-	if progress != restoreFinished {
-		c.warnUncertain(ctx, "Cinder does not show that it has finished restoring backup "+f.backup.id+" into volume "+v.ID+". Check the restored data")
-	}
-	if risk := c.riskOf(v); risk != "" {
-		c.warnUncertain(ctx, "Backup "+f.backup.id+" was not restored into an existing volume. Without that, "+risk+". Check the restored data. "+
-			"For an exact restore, create a new PVC from the backup, with credentials that allow `"+restoreRule+"` and backup:restore")
-	}
-	if c.mayBeShort(v) {
-		c.warnUncertain(ctx, "The restored volume "+v.ID+shortFileWarning)
-	}
-	if status.Code(f.overwritten) == codes.FailedPrecondition {
-		c.warnUncertain(ctx, "Check the restored data, because "+status.Convert(f.overwritten).Message())
-	}
-}
-
-func (c *creation) warnUncertain(ctx context.Context, message string) {
-	c.s.recordEvent(ctx, claimSubject(c.request.metadata), eventRestoreUncertain, message, message)
 }

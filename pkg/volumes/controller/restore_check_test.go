@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,7 +40,10 @@ func (r earlierRestore) setMetadata(key, value string) {
 func (r earlierRestore) markReturned() { r.setMetadata(block.MetadataRestoredAs, r.volume) }
 
 func TestRestore_EarlierSingleStep(t *testing.T) {
-	const replaced, warned, refused = "replaced", "returned with a Warning", "kept and not returned"
+	const (
+		replaced, extended, warned = "replaced", "extended", "returned with a Warning"
+		refused, needsConsent      = "kept and not returned", "returned only with consent"
+	)
 	none := answering{cloud.ErrNotFound}
 	for name, test := range map[string]struct {
 		release simulator.CinderRelease
@@ -51,45 +55,47 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 		then    func(earlierRestore)
 		want    string
 	}{
-		"on Ceph":             {backup: "ceph", want: replaced},
-		"incremental":         {backup: "incremental", volumes: none, want: replaced},
-		"short file":          {backup: "full", want: warned},
-		"by upstream":         {backup: "ceph", description: upstream, volumes: none, want: replaced},
-		"by upstream, no API": {backup: "ceph", description: upstream, want: warned},
-		"PVs not readable":    {backup: "ceph", volumes: answering{cloud.ErrDenied}, want: replaced},
-		"API server down":     {backup: "ceph", volumes: answering{cloud.ErrUnavailable}, want: refused},
-		"has its PV":          {backup: "ceph", volumes: answering{}, want: warned},
-		"has another PV":      {backup: "ceph", volumes: importedVolume{none}, want: warned},
-		"returned":            {backup: "ceph", then: earlierRestore.markReturned, want: warned},
-		"returned by 0.3.0":   {backup: "ceph", then: func(r earlierRestore) { r.setMetadata("csi.storage.k8s.io/pv/name", "restored") }, want: warned},
-		"attached":            {backup: "ceph", then: func(r earlierRestore) { r.attach(r.volume, r.w.nodes[0]) }, want: warned},
-		"second step denied":  {backup: "ceph", then: func(r earlierRestore) { r.w.denyRestore() }, want: warned},
+		"on Ceph":                {backup: "ceph", want: replaced},
+		"incremental":            {backup: "incremental", volumes: none, want: replaced},
+		"short file":             {backup: "full", want: extended},
+		"short file, has its PV": {backup: "full", volumes: answering{}, want: warned},
+		"returned, no PV":        {backup: "ceph", volumes: none, then: earlierRestore.markReturned, want: needsConsent},
+		"being uploaded":         {backup: "ceph", volumes: none, then: func(r earlierRestore) { r.w.cloud.SetVolumeStatus(r.volume, "uploading") }, want: refused},
+		"backup deleted":         {backup: "ceph", want: needsConsent, then: func(r earlierRestore) { must(r.w, r.DeleteSnapshot, deleteCopy(r.backup)) }},
+		"by upstream":            {backup: "ceph", description: upstream, volumes: none, want: replaced},
+		"by upstream, no API":    {backup: "ceph", description: upstream, want: needsConsent},
+		"PVs not readable":       {backup: "ceph", volumes: answering{cloud.ErrDenied}, want: replaced},
+		"API server down":        {backup: "ceph", volumes: answering{cloud.ErrUnavailable}, want: refused},
+		"has its PV":             {backup: "ceph", volumes: answering{}, want: warned},
+		"has another PV":         {backup: "ceph", volumes: importedVolume{none}, want: warned},
+		"returned":               {backup: "ceph", then: earlierRestore.markReturned, want: warned},
+		"returned by 0.3.0":      {backup: "ceph", then: func(r earlierRestore) { r.setMetadata("csi.storage.k8s.io/pv/name", "restored") }, want: warned},
+		"attached":               {backup: "ceph", then: func(r earlierRestore) { r.attach(r.volume, r.w.nodes[0]) }, want: warned},
+		"second step denied":     {backup: "ceph", then: func(r earlierRestore) { r.w.denyRestore() }, want: needsConsent},
 		"second step unknown": {backup: "ceph", want: refused, then: func(r earlierRestore) {
 			r.w.cloud.AddFault(simulator.Fault{Match: restoreCall, Status: http.StatusBadGateway})
 		}},
 		"backup unreadable": {backup: "ceph", want: refused, then: func(r earlierRestore) {
 			r.w.cloud.AddFault(simulator.Fault{Match: "GET /backups/" + r.backup, Nth: 2, Every: 1})
 		}},
-		"backup overwritten": {backup: "ceph", want: warned, then: func(r earlierRestore) {
+		"backup overwritten": {backup: "ceph", want: needsConsent, then: func(r earlierRestore) {
 			source := r.storedBackup(r.backup).VolumeID
 			if err := r.client.DeleteBackup(r.w.t.Context(), r.oldBackup("failed", source, false)); err != nil {
 				r.w.t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
 			r.oldBackup("later", source, false)
-			must(r.w, r.CreateVolume, fromSnapshot("restored", 1, r.backup))
-			r.wantEvent("RestoredDataUncertain", "overwrote")
 		}},
 		"reset":                       {backup: "full", reset: true, want: replaced},
 		"reset, by upstream":          {backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
 		"reset, backup deleted":       {backup: "full", reset: true, want: refused, then: func(r earlierRestore) { must(r.w, r.DeleteSnapshot, deleteCopy(r.backup)) }},
 		"reset on Train, no PV name":  {release: simulator.CinderTrain, backup: "full", description: upstream, reset: true, volumes: none, want: replaced},
-		"reset on Train, by upstream": {release: simulator.CinderTrain, backup: "full of 0.5.0", description: upstream, reset: true, want: warned},
+		"reset on Train, by upstream": {release: simulator.CinderTrain, backup: "full of 0.5.0", description: upstream, reset: true, want: needsConsent},
 		"reset, has its PV":           {backup: "full", reset: true, volumes: answering{}, want: refused},
 		"reset, API server down":      {backup: "full", reset: true, volumes: answering{cloud.ErrUnavailable}, want: refused},
 		"reset, returned":             {release: simulator.CinderZed, backup: "full", reset: true, then: earlierRestore.markReturned, want: warned},
 		"reset on Train":              {release: simulator.CinderTrain, backup: "full", reset: true, want: replaced},
-		"reset on Train, old backup":  {release: simulator.CinderTrain, backup: "full of 0.5.0", reset: true, want: warned},
+		"reset on Train, old backup":  {release: simulator.CinderTrain, backup: "full of 0.5.0", reset: true, want: needsConsent},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBackupDriver(t, test.backup == "ceph", func(w *testCloud, p *process, source string) {
@@ -132,8 +138,14 @@ func TestRestore_EarlierSingleStep(t *testing.T) {
 					got = replaced
 				case id == v.ID && doubt:
 					got = warned
+				case id == v.ID && w.cloud.ReadVolume(id) == "data|":
+					got = extended
 				case kept && isRetriable(status.Code(err)):
 					got = refused
+					r.consent(allowInexact)
+					if answer, _ := once(w, r.CreateVolume, fromSnapshot("restored", 1, r.backup)); answer.GetVolume().GetVolumeId() == v.ID && strings.Contains(err.Error(), allowInexact) {
+						got = needsConsent
+					}
 				}
 				if got != test.want {
 					w.t.Errorf("the volume is %s, want %s: error %v, events %q", got, test.want, err, r.events)
@@ -197,8 +209,11 @@ func TestRestore_ResetDuringCall(t *testing.T) {
 		refused(w, p.CreateVolume, request, codes.Aborted, "the next attempt starts again")
 		// That looks like a backup driver that restores no metadata, with which no attempt would count as finished.
 		time.AfterFunc(5*time.Second, reset)
-		must(w, p.CreateVolume, request)
-		p.wantEvent("RestoredDataUncertain", "does not show that it has finished")
+		refused(w, p.CreateVolume, request, codes.Aborted, "does not show that it has finished", "openstack volume delete")
+		if err := p.client.DeleteVolume(w.t.Context(), w.named("restored")[0].ID); err != nil {
+			w.t.Fatal(err)
+		}
+		p.wantRestoredAt(request.GetVolumeContentSource().GetSnapshot().GetSnapshotId(), 1)
 	})
 }
 
@@ -222,6 +237,7 @@ func TestRestore_ResetWhileRunning(t *testing.T) {
 func TestRestore_RepeatedAfterBackupWasDeleted(t *testing.T) {
 	onCeph(t, func(w *testCloud, p *process, source string) {
 		w.denyRestore()
+		p.consent(allowInexact)
 		backup := p.backUp("monday", source, fullBackup)
 		must(w, p.CreateVolume, fromSnapshot("restored", 1, backup))
 		must(w, p.DeleteSnapshot, deleteCopy(backup))

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 
 	"google.golang.org/grpc/status"
@@ -15,13 +16,15 @@ import (
 // With a chunked backup driver, a restored volume that is a file is only as long as the backup, whatever size Cinder shows.
 // Extending the volume corrects its length. A volume that is to be larger than its backup is therefore created smaller than
 // requested, and extended after the restore. If Cinder refuses either, the restore starts again at the requested size.
+//
+// A volume that may still be too short after its restore is extended beyond the requested size.
 
 // extensionGiB is the minimum, so that Cinder checks quota and capacity for almost the whole volume before the restore.
 const extensionGiB = 1
 
 // planExtension reduces the size of the volume for a chunked backup, if the backup still fits.
 func (c *creation) planExtension(request *block.VolumeRequest) {
-	if request.SizeGiB > c.facts.backup.sizeGiB && !c.p.notExtendable.has(c.request.name) {
+	if request.SizeGiB > c.facts.backup.sizeGiB && !c.p.notReducible.recall(c.request.name) {
 		request.SizeGiB -= extensionGiB
 	}
 }
@@ -39,7 +42,7 @@ func (c *creation) extend(ctx context.Context, v block.Volume) error {
 		return err
 	}
 	// The volume may be the only copy of the data.
-	if unusable := c.awaitBackup(ctx); unusable != nil {
+	if unusable := c.checkRepeatable(ctx); unusable != nil {
 		return abortedBy(err, "the restored volume %s is kept, because its backup cannot be restored again (%s)", v.ID, status.Convert(unusable).Message())
 	}
 	c.restartAtRequestedSize()
@@ -58,14 +61,16 @@ func (c *creation) isReducedSizeRefused(request block.VolumeRequest, err error) 
 
 // restartAtRequestedSize prepares a restore without the extension.
 func (c *creation) restartAtRequestedSize() {
-	c.p.notExtendable.add(c.request.name)
+	c.p.notReducible.add(c.request.name)
 	c.requested, c.restoreRequested = false, false
 }
 
-// mayBeShort reports whether a restored volume is shorter than its size if it is a file, and no extension will correct that.
+// mayBeShort reports whether a restored volume is shorter than its size if it is a file, and will be after its planned
+// extension.
 func (c *creation) mayBeShort(v block.Volume) bool {
 	f := c.facts
-	if f.driver == driverCeph || c.awaitsExtension(v) || c.p.extended.has(v.ID) {
+	extended := c.p.extended.has(v.ID) || v.SizeGiB > max(c.request.sizes.minGiB, f.backup.sizeGiB)
+	if f.driver == driverCeph || c.awaitsExtension(v) || extended {
 		return false
 	}
 	if v.SizeGiB > f.backup.sizeGiB {
@@ -74,7 +79,46 @@ func (c *creation) mayBeShort(v block.Volume) bool {
 	return f.version.maySkipZeros() && !c.hasTwoSteps(v) || v.SizeGiB > dataSize(f.backup.stored)
 }
 
-// shortFileWarning follows the ID of the volume. Cinder's NFS driver fails to extend an attached volume, and only an
-// administrator can then reset its status (cinder/volume/drivers/nfs.py, extend_volume).
-const shortFileWarning = " is too short if your volumes are files, as on NFS. Its Pod then does not start, and reports that the device has not grown yet. " +
-	"In that case, stop the Pod, wait until the volume is detached, expand the PVC by 1 GiB, and start the Pod again. Do not expand it while it is attached"
+// canAddExtension reports whether a volume may be extended beyond the requested size. A StorageClass with sparseRestore
+// states that its volumes are not files.
+func (c *creation) canAddExtension(v block.Volume) bool {
+	return !c.request.sparseRestore && c.request.sizes.has(v.SizeGiB+extensionGiB) && !c.p.notExtendable.recall(c.request.name)
+}
+
+// addExtension extends a restored volume beyond the requested size. If Cinder refuses that, an unused volume is deleted, and
+// the next restore needs the PVC's consent.
+func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) error {
+	_, err := (&expansion{p: c.p, desired: sizeRange{minGiB: v.SizeGiB + extensionGiB}}).run(ctx, v)
+	if err == nil || isRetriable(status.Code(err)) {
+		return err
+	}
+	klog.FromContext(ctx).Info("Cinder could not extend a restored volume", "volume", v.ID, "err", err)
+	c.p.notExtendable.add(c.request.name)
+	if now, unread := c.p.volume(ctx, v.ID); unread == nil {
+		v = now
+	}
+	risks := []restoreRisk{c.shortFileRisk(v)}
+	refusal := c.checkAccepted(ctx, risks)
+	if refusal == nil && v.Status == block.StatusAvailable || use != unused || c.checkRepeatable(ctx) != nil {
+		return nil
+	}
+	if refusal == nil {
+		return c.restartRestore(ctx, v, "Cinder could not extend the restored volume "+v.ID)
+	}
+	return c.p.deleteRefused(ctx, v, withRemedy(status.Errorf(status.Code(refusal), "%s (%s)", status.Convert(refusal).Message(), status.Convert(err).Message()), remedyOf(refusal)))
+}
+
+// shortFileRisk returns the risk of a volume that may be too short. Cinder's NFS driver fails to extend an attached volume,
+// and only an administrator can then reset its status (cinder/volume/drivers/nfs.py, extend_volume).
+func (c *creation) shortFileRisk(v block.Volume) restoreRisk {
+	risk := restoreRisk{
+		problem: "the volume is too short if your volumes are files, as on NFS. Its Pod then does not start until you stop the Pod, " +
+			"wait until the volume is detached, and expand the PVC by 1 GiB",
+		remedy:     "create the PVC again when Cinder can extend a volume to " + strconv.FormatInt(v.SizeGiB+extensionGiB, 10) + " GiB",
+		acceptedBy: allowInexact,
+	}
+	if c.request.sparseRestore {
+		risk.acceptedBy = ""
+	}
+	return risk
+}

@@ -1,8 +1,10 @@
 package controller_test
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -16,7 +18,12 @@ const volumeActionCall = "POST /volumes/*/action"
 // wantRestoredAt checks that the backup "monday" is restored into one volume of that size.
 func (p *process) wantRestoredAt(backup string, sizeGiB int64) {
 	p.w.t.Helper()
-	got := must(p.w, p.CreateVolume, fromSnapshot("restored", sizeGiB, backup)).GetVolume()
+	p.wantRestoredAs(fromSnapshot("restored", sizeGiB, backup), sizeGiB)
+}
+
+func (p *process) wantRestoredAs(request *csi.CreateVolumeRequest, sizeGiB int64) {
+	p.w.t.Helper()
+	got := must(p.w, p.CreateVolume, request).GetVolume()
 	data, all := p.w.cloud.ReadVolume(got.GetVolumeId()), p.w.named("restored")
 	if data != "monday" || got.GetCapacityBytes() != sizeGiB*gib || len(all) != 1 {
 		p.w.t.Errorf("got %v with %q of %+v, want only the backup in %d GiB", got, data, all, sizeGiB)
@@ -42,25 +49,67 @@ func TestRestoreLarger_FileVolumes(t *testing.T) {
 }
 
 // The expansion is the advice of the Warning.
-func TestRestore_ShortFile(t *testing.T) {
-	for _, sparse := range []string{"true", "false"} {
-		onPosix(t, func(w *testCloud, p *process, volume string) {
-			w.cloud.SetFileVolumes(true)
-			request := fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup))
-			if request.Parameters["sparseRestore"] = sparse; sparse == "false" {
-				w.denyRestore()
+func TestRestore_SparseShortFile(t *testing.T) {
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetFileVolumes(true)
+		request := fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup))
+		request.Parameters["sparseRestore"] = "true"
+		id := must(w, p.CreateVolume, request).GetVolume().GetVolumeId()
+		p.wantEvent("RestoredDataUncertain", id, "does not start", "stop the Pod", "expand the PVC")
+		must(w, p.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: id, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}})
+		if got := w.cloud.ReadVolume(id); got != "monday" {
+			w.t.Errorf("the expanded volume has %q", got)
+		}
+	})
+}
+
+// withShortRestore runs a test in which the volume for the request is too short until it is extended.
+func withShortRestore(t *testing.T, test func(w *testCloud, p *process, request *csi.CreateVolumeRequest)) {
+	t.Helper()
+	onPosix(t, func(w *testCloud, p *process, volume string) {
+		w.cloud.SetFileVolumes(true)
+		w.denyRestore()
+		test(w, p, fromSnapshot("restored", 1, p.backUp("monday", volume, fullBackup)))
+	})
+}
+
+func TestRestore_ShortFileIsExtended(t *testing.T) {
+	for _, extension := range []time.Duration{time.Second, 3 * time.Minute} {
+		withShortRestore(t, func(w *testCloud, p *process, request *csi.CreateVolumeRequest) {
+			w.cloud.SetVolumePace(simulator.VolumePace{Backup: 10 * time.Second, Extend: extension})
+			if got := w.cloud.ReadVolume(p.provision(request)); got != "monday" || len(p.events) > 0 {
+				w.t.Errorf("restored %q with the events %q", got, p.events)
 			}
-			id := must(w, p.CreateVolume, request).GetVolume().GetVolumeId()
-			p.wantEvent("RestoredDataUncertain", id, "does not start", "stop the Pod", "expand the PVC")
-			must(w, p.ControllerExpandVolume, &csi.ControllerExpandVolumeRequest{VolumeId: id, CapacityRange: &csi.CapacityRange{RequiredBytes: 2 * gib}})
-			if got := w.cloud.ReadVolume(id); got != "monday" {
-				w.t.Errorf("the expanded volume has %q", got)
-			}
+			w.start().wantRestoredAs(request, 2)
 		})
 	}
 }
 
-// Cinder gives the backup the size of the expanded volume, so no extension follows its restore.
+func TestRestore_ShortFileCannotBeExtended(t *testing.T) {
+	for name, obstruct := range map[string]func(*testCloud, *csi.CreateVolumeRequest){
+		"quota": func(w *testCloud, _ *csi.CreateVolumeRequest) { w.cloud.SetVolumeQuota("", "gigabytes", 2) },
+		"limit": func(_ *testCloud, r *csi.CreateVolumeRequest) { r.CapacityRange.LimitBytes = gib },
+		"extension fails": func(w *testCloud, _ *csi.CreateVolumeRequest) {
+			w.cloud.FailNextVolumeWork(simulator.ExtendVolume, "no space")
+		},
+	} {
+		for _, consentFirst := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", consent first ", consentFirst), func(t *testing.T) {
+				withShortRestore(t, func(w *testCloud, p *process, request *csi.CreateVolumeRequest) {
+					must(w, p.CreateSnapshot, &csi.CreateSnapshotRequest{Name: "monday", SourceVolumeId: w.named("data")[0].ID, Parameters: fullBackup})
+					if obstruct(w, request); !consentFirst {
+						p.refusedWithoutWrites(request, codes.FailedPrecondition, "too short", "extend a volume to 2 GiB", allowInexact)
+					}
+					p.consent(allowInexact)
+					w.want(p.provision(request), "available")
+					p.wantEvent("RestoredDataUncertain", "expand the PVC")
+				})
+			})
+		}
+	}
+}
+
+// Cinder gives the backup the size of the expanded volume, so a restore at that size does not write the end of a file.
 func TestRestore_SnapshotSmallerThanBackup(t *testing.T) {
 	onPosix(t, func(w *testCloud, p *process, volume string) {
 		snapshot := p.snapshot("source", volume, nil).GetSnapshotId()
@@ -69,8 +118,9 @@ func TestRestore_SnapshotSmallerThanBackup(t *testing.T) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		must(w, p.CreateVolume, fromSnapshot("restored", 2, backup.ID))
-		p.wantEvent("RestoredDataUncertain", "too short")
+		if got := must(w, p.CreateVolume, fromSnapshot("restored", 2, backup.ID)).GetVolume(); got.GetCapacityBytes() != 3*gib {
+			w.t.Errorf("got %v, want an extended volume", got)
+		}
 	})
 }
 
@@ -107,9 +157,6 @@ func TestRestoreLarger_FallsBackToRequestedSize(t *testing.T) {
 	for name, obstruct := range map[string]func(*testCloud){
 		"extension fails": func(w *testCloud) { w.cloud.FailNextVolumeWork(simulator.ExtendVolume, "no space") },
 		"not scheduled":   func(w *testCloud) { w.cloud.FailNextVolumeWork(simulator.CreateVolume, "no valid backend") },
-		"extension denied": func(w *testCloud) {
-			w.cloud.AddFault(simulator.Fault{Match: volumeActionCall, Status: http.StatusForbidden})
-		},
 		"minimum size": func(w *testCloud) {
 			w.cloud.AddFault(simulator.Fault{Match: "POST /volumes", Nth: 1, Status: http.StatusBadRequest, Message: "The size 4 is below the minimum of 5."})
 		},
@@ -117,9 +164,9 @@ func TestRestoreLarger_FallsBackToRequestedSize(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onPosix(t, func(w *testCloud, p *process, volume string) {
 				backup := p.backUp("monday", volume, fullBackup)
+				w.cloud.SetFileVolumes(true)
 				obstruct(w)
-				p.wantRestoredAt(backup, 5)
-				p.wantEvent("RestoredDataUncertain", "expand the PVC")
+				p.wantRestoredAs(fromSnapshot("restored", 5, backup), 6)
 			})
 		})
 	}

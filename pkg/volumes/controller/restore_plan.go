@@ -3,11 +3,7 @@ package controller
 import (
 	"context"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"underlay/pkg/volumes/block"
-	"underlay/pkg/volumes/verdict"
 )
 
 // Since 2023.1, Cinder skips zeros when it restores in one step. That keeps the volume sparse, but corrupts two kinds of
@@ -33,7 +29,6 @@ const (
 
 func (v cinderVersion) recordsRestore() bool { return v >= ussuri }
 func (v cinderVersion) maySkipZeros() bool   { return v >= zed }
-func (v cinderVersion) skipsZeros() bool     { return v > zed }
 
 // cinderVersion returns the version, or the one that proves nothing about zeros if the client cannot read it.
 func (p *project) cinderVersion(ctx context.Context) (cinderVersion, error) {
@@ -55,13 +50,16 @@ type restoreFacts struct {
 	version cinderVersion
 	// encrypted is read only for Ceph.
 	encrypted bool
-	// overwritten is an error if the backup may not be restored, because another one has or may have replaced its data.
-	overwritten error
+	// risks apply to every way of restoring the backup.
+	risks []restoreRisk
+	// overwritten is true if another backup has replaced the data of this one.
+	overwritten bool
+	// changing is an error while another backup may be replacing them.
+	changing error
 }
 
-// readRestoreFacts also records the warnings that apply to every way of restoring the backup.
-func (c *creation) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *restoreFacts, err error) {
-	p, b := c.p, backup.stored
+func (p *project) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *restoreFacts, err error) {
+	b := backup.stored
 	f := &restoreFacts{backup: backup, driver: driverOf(b)}
 	if f.version, err = p.cinderVersion(ctx); err != nil {
 		return nil, err
@@ -71,78 +69,78 @@ func (c *creation) readRestoreFacts(ctx context.Context, backup volumeCopy) (_ *
 		if err != nil {
 			return nil, err
 		}
-		var warning string
-		if warning, f.overwritten = all.checkOwnData(b); warning != "" {
-			c.warnUncertain(ctx, warning)
-		}
+		f.risks, f.overwritten, f.changing = all.checkOwnData(b)
 		f.driver = all.driverOfMember(b)
 	}
 	if f.driver == driverCeph {
 		f.encrypted, err = p.isEncrypted(ctx, backup)
 	}
 	if f.encrypted && b.SnapshotID != "" {
-		c.warnUncertain(ctx, "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of backup "+b.ID+". Check the restored data")
+		f.risks = append(f.risks, restoreRisk{problem: "Cinder's Ceph backup driver may have left the last 2 MiB of the encrypted volume out of the backup", acceptedBy: allowInexact})
 	}
 	return f, err
 }
 
-// oneStepRisk says how a restore in one step may corrupt the data, or is "". certain is false if that depends on
-// something that a project cannot see.
+// oneStepRisk says how a restore in one step may corrupt the data, or is "".
 //
 // The Ceph driver is correct for a backup of an unencrypted RBD volume that goes into another RBD volume, which it copies
 // as a diff (cinder/backup/drivers/ceph.py, _restore_volume).
-func (f *restoreFacts) oneStepRisk() (risk string, certain bool) {
+func (f *restoreFacts) oneStepRisk() string {
 	switch b := f.backup.stored; {
-	case !f.version.maySkipZeros() || !f.backup.backup || f.driver == driverChunked && !b.Incremental:
-		return "", false
+	case !f.version.maySkipZeros() || f.driver == driverChunked && !b.Incremental:
+		return ""
+	case !f.backup.backup:
+		return "the data of some backups are corrupt, and this one can no longer be examined"
 	case f.driver != driverCeph:
-		return "from OpenStack 2023.1, blocks of an incremental backup that were overwritten with zeros get their earlier data back", f.version.skipsZeros()
+		return "from OpenStack 2023.1, blocks of an incremental backup that were overwritten with zeros get their earlier data back"
 	case b.SnapshotID != "" || f.encrypted:
-		return "from OpenStack 2023.1, Cinder's Ceph backup driver writes the data of this backup to wrong offsets", true
+		return "from OpenStack 2023.1, Cinder's Ceph backup driver writes the data of this backup to wrong offsets"
 	default:
-		return "Cinder's Ceph backup driver is correct only if the original and the new volume are in Ceph too", false
+		return "Cinder's Ceph backup driver is correct only if the original and the new volume are in Ceph too"
 	}
 }
 
-const allowRestore = "add the access rule `" + restoreRule + "` to the driver's application credential, or ask your OpenStack administrator to allow backup:restore"
+// oneStepRisk says how the restore may corrupt the data of a volume because it has one step, or is "".
+func (c *creation) oneStepRisk(v block.Volume) string {
+	risk := c.facts.oneStepRisk()
+	if risk == "" || c.hasTwoSteps(v) || isMarkedReturned(v) && !c.facts.backup.backup {
+		return ""
+	}
+	return "unless Cinder restores into an existing volume, " + risk
+}
 
 // planRestore completes the request for a volume that gets the data of a backup, and returns the size that they need.
 // It chooses two steps unless they are impossible, or the StorageClass has sparseRestore and that is safe.
 func (c *creation) planRestore(ctx context.Context, backup volumeCopy, request *block.VolumeRequest) (sizeGiB int64, err error) {
-	f, err := c.readRestoreFacts(ctx, backup)
+	f, err := c.p.readRestoreFacts(ctx, backup)
 	if err != nil {
 		return 0, err
 	}
-	if c.facts = f; f.overwritten != nil {
-		return 0, f.overwritten
+	if c.facts = f; f.changing != nil {
+		return 0, f.changing
 	}
-	risk, certain := f.oneStepRisk()
 	// After a failure, only two steps show whether the volume or the backup service is the cause.
-	sparse := c.request.sparseRestore && risk == "" && !c.p.failedRestores.has(backup.id)
+	sparse := c.request.sparseRestore && f.oneStepRisk() == "" && !c.p.failedRestores.has(backup.id)
 	oneStep := sparse || !f.version.recordsRestore()
 	if !oneStep && c.p.mayBeDeniedRestore(ctx) {
 		if oneStep, err = c.p.isDeniedRestore(ctx, backup.id); err != nil {
 			return 0, err
 		}
 	}
-	switch {
-	case oneStep && certain:
-		return 0, withRemedy(status.Errorf(codes.FailedPrecondition,
-			"the driver is not allowed to restore backup %s into an existing volume (%s). Without that, %s", backup.id, restoreRule, risk), verdict.Remedy{Text: allowRestore})
-	case oneStep:
+	request.Description = c.s.targetDescription(backup.id)
+	if oneStep {
 		request.SourceBackupID, request.Description = backup.id, c.s.restoreDescription(backup.id)
-	default:
-		request.Description = c.s.targetDescription(backup.id)
 	}
 	if f.driver != driverCeph {
 		c.planExtension(request)
 	}
+	sizeGiB = backup.sizeGiB
 	// The image of an encrypted volume is larger than the volume by its LUKS header, and the Ceph driver copies only as many
 	// bytes as the target's size. It has done the same when it created a backup from a snapshot.
 	if f.encrypted && backup.stored.SnapshotID == "" {
-		return backup.sizeGiB + 1, nil
+		sizeGiB++
 	}
-	return backup.sizeGiB, nil
+	return sizeGiB, c.checkBeforeRestore(ctx, block.Volume{Description: request.Description, SizeGiB: max(request.SizeGiB, sizeGiB)})
 }
 
 // isEncrypted reports whether a backup or, if it still exists, its volume shows encryption.

@@ -20,7 +20,7 @@ func (p *process) zeroedBackup(volume string) string {
 }
 
 func TestRestore_IncrementalWithoutRule(t *testing.T) {
-	for microversion, want := range map[string]string{"3.59": "restored", "3.69": "restored", "3.70": "warned", "3.71": "refused"} {
+	for microversion, want := range map[string]string{"3.59": "restored", "3.69": "restored", "3.70": "refused", "3.71": "refused"} {
 		inBubble(t, func(t *testing.T) {
 			w := newCloud(t, 1, func(o *simulator.Options) { o.MaxVolumeMicroversion = microversion })
 			w.denyRestore()
@@ -34,7 +34,7 @@ func TestRestore_IncrementalWithoutRule(t *testing.T) {
 				p.wantRestored(backup, "data|")
 			}
 			p.wantRestored(p.backUp("full", volume, fullBackup), "full")
-			if p.hasEvent("RestoredDataUncertain") != (want == "warned") {
+			if p.hasEvent("RestoredDataUncertain") {
 				t.Errorf("%s: got the events %q", microversion, p.events)
 			}
 		})
@@ -47,8 +47,7 @@ func TestRestore_CinderUpgradedMeanwhile(t *testing.T) {
 		w.cloud.SetCinderRelease(simulator.CinderTrain)
 		backup := p.zeroedBackup(volume)
 		w.cloud.SetCinderRelease(simulator.CinderBobcat)
-		p.wantRestored(backup, "data|deleted")
-		p.wantEvent("RestoredDataUncertain", "zeros", restoreRule)
+		refused(w, p.CreateVolume, fromSnapshot("restored", 2, backup), codes.FailedPrecondition, "zeros", restoreRule)
 	})
 }
 
@@ -85,29 +84,6 @@ func TestRestore_BegunByEarlierRelease(t *testing.T) {
 			p.beginRestore(backup, "", 2)
 			p.wantRestored(backup, "monday")
 			w.wantLeft(before)
-		})
-	}
-}
-
-func TestRestore_PlainIntoEncryptingType(t *testing.T) {
-	for _, test := range []struct {
-		sourceType string
-		resumed    bool
-	}{{"", false}, {"", true}, {"luks", false}} {
-		onBothDrivers(t, func(w *testCloud, p *process, _ string) {
-			w.cloud.AddVolumeType(simulator.VolumeTypeSpec{Name: "luks", Encrypted: true})
-			source := createRequest("source", 1)
-			source.Parameters["type"] = test.sourceType
-			backup := p.backUp("monday", must(w, p.CreateVolume, source).GetVolume().GetVolumeId(), fullBackup)
-			if test.resumed {
-				p.beginRestore(backup, "luks", 2)
-			}
-			request := fromSnapshot("restored", 2, backup)
-			request.Parameters["type"] = "luks"
-			must(w, p.CreateVolume, request)
-			if p.hasEvent("RestoredDataNotEncrypted") != (test.sourceType == "") {
-				w.t.Errorf("%+v: got the events %q", test, p.events)
-			}
 		})
 	}
 }

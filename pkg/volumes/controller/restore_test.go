@@ -204,8 +204,8 @@ func TestRestore_Denied(t *testing.T) {
 		before := w.left()
 		refused(w, p.CreateVolume, fromSnapshot("restored", 1, monday), codes.FailedPrecondition, "POST /**/backups/*/restore")
 		w.wantLeft(before)
-		p.wantRestored(p.backUp("tuesday", volume, fullBackup), "tuesday")
-		p.wantEvent("RestoredDataUncertain", "POST /**/backups/*/restore")
+		tuesday := p.backUp("tuesday", volume, fullBackup)
+		refused(w, p.CreateVolume, fromSnapshot("restored", 1, tuesday), codes.FailedPrecondition, "in Ceph too", allowInexact)
 		w.cloud.ClearFaults()
 		p.wantRestored(monday, "monday")
 		w.cloud.ResetCalls()
@@ -275,6 +275,8 @@ func TestRestore_Encrypted(t *testing.T) {
 		}
 		old := fromSnapshot("old", 1, p.oldBackup("tuesday", volume, false))
 		old.Parameters["type"] = "luks"
+		refused(w, p.CreateVolume, old, codes.FailedPrecondition, "last 2 MiB", allowInexact)
+		p.consent(allowInexact)
 		must(w, p.CreateVolume, old)
 		p.wantEvent("RestoredDataUncertain", "last 2 MiB")
 	})

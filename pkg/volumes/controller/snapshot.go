@@ -59,8 +59,7 @@ func (s *Service) CreateSnapshot(ctx context.Context, r *csi.CreateSnapshotReque
 		maxIncrementals: defaultMaxIncrementals,
 	}}
 	unknown, err := snapshotClass.read(r.GetParameters(), &c.copyRequest)
-	s.warnUnknown(ctx, c.subject(), unknown)
-	if err != nil {
+	if err := cmp.Or(s.checkUnknown(ctx, c.subject(), unknown, c.mayLack), err); err != nil {
 		return nil, err
 	}
 	ctx, p, done, err := s.begin(ctx, r.GetSecrets(), "the snapshot name "+c.name)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"underlay/internal/lists"
 	"underlay/pkg/config"
 )
 
@@ -16,6 +17,8 @@ type unknownParameters struct {
 	// on is the kind of the object, as in Parameter.On.
 	on    string
 	names []string
+	// values has those of all parameters of the object.
+	values map[string]string
 }
 
 // maxUnknownNames is how many names a message explains, so that it fits into an event.
@@ -46,7 +49,62 @@ func (s *Service) refuseUnknown(ctx context.Context, subject Subject, u unknownP
 		return nil
 	}
 	s.recordEvent(ctx, subject, eventUnknownParameter, u.String(), "Refused an "+u.String())
-	return invalidArgument("%s", u)
+	return u.refusal()
+}
+
+func (u unknownParameters) refusal() error {
+	if len(u.names) == 0 {
+		return nil
+	}
+	return invalidArgument("%s; create the class again with the correct name, or without the parameter", u)
+}
+
+// essential reports whether an unknown parameter may request something that must not be left out: a volume type,
+// encryption or a backup.
+type essential func(name, value string) bool
+
+// only returns the parameters that are essential.
+func (u unknownParameters) only(isEssential essential) unknownParameters {
+	u.names = lists.Filter(u.names, func(name string) bool { return !config.IsOff(u.values[name]) && isEssential(name, u.values[name]) })
+	return u
+}
+
+// checkUnknown refuses the unknown parameters of a class that are essential, and otherwise warns. Classes from
+// cinder-csi-plugin and other drivers often have harmless ones, and cannot be edited.
+func (s *Service) checkUnknown(ctx context.Context, subject Subject, u unknownParameters, isEssential essential) error {
+	if err := s.refuseUnknown(ctx, subject, u.only(isEssential)); err != nil {
+		return err
+	}
+	s.warnUnknown(ctx, subject, u)
+	return nil
+}
+
+// mayLack reports whether an unknown parameter may mean a volume type or encryption that the request does not have.
+func (c *createRequest) mayLack(name, value string) bool {
+	words := config.SplitName(lastSegment(name))
+	ofVolume := words.Have("type") && words.Have("volume", "vol", "disk", "storage", "cinder", "backend")
+	mistyped := len(normalForm(lastSegment(name))) < len("fsType") && resembles(name, "type")
+	if (ofVolume || mistyped || resembles(name, typeSynonyms...)) && !words.Have("fs", "filesystem") {
+		return value != c.volumeType
+	}
+	encrypts := words.Have("encrypt", "encrypted", "encryption", "crypt", "crypto", "luks", "kms", "cmk", "cipher") ||
+		normalForm(value) == "luks" || resembles(value, "encrypted")
+	return encrypts && c.encryptedBy == ""
+}
+
+// mayLack reports whether an unknown parameter may mean a backup, and the request is for a snapshot.
+func (c *copyRequest) mayLack(name, value string) bool {
+	return !c.isBackup && mayMeanBackup(name, value)
+}
+
+func mayMeanBackup(name, value string) bool {
+	return config.SplitName(name).Have("backup") && value != "snapshot" || resembles(value, "backup")
+}
+
+// resembles reports whether a name differs from one of the known names only by its prefix, its punctuation or a typo.
+func resembles(name string, known ...string) bool {
+	form := normalForm(lastSegment(name))
+	return config.Misspelled(form, lists.Map(known, normalForm)) != ""
 }
 
 // notParameters has the advice for names that no parameter replaces, by their normal form.

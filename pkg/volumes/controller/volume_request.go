@@ -29,6 +29,9 @@ func (c *creation) volumeRequest(ctx context.Context) (block.VolumeRequest, erro
 	w := block.VolumeRequest{
 		Name: o.name, Description: "Created by " + block.DriverName, Type: o.volumeType, SizeGiB: max(o.sizes.minGiB, 1), Metadata: maps.Clone(o.metadata),
 	}
+	if o.encryptedBy != "" && c.p.plainTypes.recall(o.key()) {
+		return w, c.notEncrypted()
+	}
 	source, err := c.source(ctx, &w)
 	if err != nil {
 		return w, err
@@ -56,8 +59,8 @@ func (c *creation) source(ctx context.Context, w *block.VolumeRequest) (volumeSo
 	if c.request.sourceVolumeID != "" {
 		v, err := c.p.awaitReady(ctx, verdict.SourceVolume, c.request.sourceVolumeID)
 		w.SourceVolumeID = v.ID
-		if err == nil && c.request.encrypted && !v.Encrypted {
-			err = sourceNotEncrypted("volume " + v.ID + " is not encrypted")
+		if err == nil && c.request.encryptedBy != "" && !v.Encrypted {
+			err = c.sourceNotEncrypted("volume " + v.ID + " is not encrypted")
 		}
 		return volumeSource{v.SizeGiB, v.AvailabilityZone}, err
 	}
@@ -126,7 +129,7 @@ func (c *creation) checkMultiattach(ctx context.Context) error {
 	if err != nil {
 		return readError(ctx, "read volume type "+c.request.volumeType, err)
 	}
-	if !t.Multiattach && t.ExtraSpecs != nil {
+	if !t.Multiattach && t.ExtraSpecs != nil || c.p.singleAttachTypes.recall(c.request.key()) {
 		return notMultiattach(t.Name)
 	}
 	return nil // checked on the created volume, see compareType
@@ -136,29 +139,48 @@ func notMultiattach(volumeType string) error {
 	return invalidArgument("ReadWriteMany needs a volume type with multiattach, which %q does not have", volumeType)
 }
 
-// placement has the volumes with which a new one must, and must not, share its storage host: names
-// or IDs, separated by commas.
-type placement struct{ sameHost, differentHost string }
+// claimSettings are the annotations of a claim.
+type claimSettings struct {
+	// sameHost and differentHost are the volumes with which a new one must, and must not, share its storage host: names
+	// or IDs, separated by commas.
+	sameHost, differentHost string
+	consents                []consent
+}
+
+func (c *creation) claim() Claim {
+	return Claim{Namespace: c.request.metadata[claimNamespace], Name: c.request.metadata[claimName]}
+}
+
+// readClaim returns cloud.ErrNotFound if the request names no existing claim, and cloud.ErrDenied if the driver cannot read
+// claims.
+func (c *creation) readClaim(ctx context.Context) (settings claimSettings, unknown unknownParameters, err error) {
+	switch {
+	case c.claim().Name == "":
+		return settings, unknown, cloud.ErrNotFound
+	case c.s.options.Claims == nil:
+		return settings, unknown, cloud.ErrDenied
+	}
+	annotations, err := c.s.options.Claims.Annotations(ctx, c.claim())
+	if err != nil {
+		return settings, unknown, err
+	}
+	unknown, err = claimAnnotations.read(annotations, &settings)
+	unknown.names = slices.DeleteFunc(unknown.names, func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), annotationPrefix) })
+	return settings, unknown, err
+}
 
 // setSchedulerHints sets the scheduler hints for the affinity annotations of the claim.
 func (c *creation) setSchedulerHints(ctx context.Context, w *block.VolumeRequest) error {
-	claim := Claim{Namespace: c.request.metadata[claimNamespace], Name: c.request.metadata[claimName]}
-	if c.s.options.Claims == nil || claim.Name == "" {
+	if c.s.options.Claims == nil || c.s.options.IgnoreAffinity {
 		return nil
 	}
-	annotations, err := c.s.options.Claims.Annotations(ctx, claim)
+	desired, unknown, err := c.readClaim(ctx)
 	if errors.Is(err, cloud.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
-		return readError(ctx, "read PVC "+claim.Namespace+"/"+claim.Name, err)
+		return readError(ctx, "read PVC "+c.claim().Namespace+"/"+c.claim().Name, err)
 	}
-	var desired placement
-	unknown, err := claimAnnotations.read(annotations, &desired)
-	if err != nil {
-		return err
-	}
-	unknown.names = slices.DeleteFunc(unknown.names, func(name string) bool { return !strings.HasPrefix(strings.ToLower(name), annotationPrefix) })
 	c.s.warnUnknown(ctx, claimSubject(c.request.metadata), unknown)
 	if w.SameHost, err = c.resolveVolumeIDs(ctx, desired.sameHost); err != nil {
 		return err

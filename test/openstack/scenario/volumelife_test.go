@@ -183,7 +183,7 @@ func (s *volumeSuite) lists() {
 // group of Cinder's comes and goes with it.
 func (s *volumeSuite) group() {
 	request := &csi.CreateVolumeGroupSnapshotRequest{
-		Name: s.mark + "moment", SourceVolumeIds: []string{s.volume, s.copy}, Parameters: map[string]string{"groupType": consistent},
+		Name: s.mark + "moment", SourceVolumeIds: []string{s.volume, s.copy}, Parameters: map[string]string{"groupType": consistent, "consistency": "application"},
 	}
 	taken := ask(s, s.groups.CreateVolumeGroupSnapshot, request).GetGroupSnapshot()
 	for deadline := time.Now().Add(oneVolume); !taken.GetReadyToUse(); time.Sleep(500 * time.Millisecond) {

@@ -29,4 +29,4 @@ kind: VolumeGroupSnapshotClass
 metadata: {name: consistent}
 driver: cinder.csi.openstack.org
 deletionPolicy: Delete
-parameters: {groupType: consistent}
+parameters: {groupType: consistent, consistency: application}

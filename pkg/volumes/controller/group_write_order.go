@@ -1,0 +1,58 @@
+package controller
+
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
+)
+
+// CSI requires that a group snapshot keeps the order of writes across its volumes, or fails. Cinder takes one snapshot
+// after another if the backend has no consistent groups, as Ceph has not, and a project cannot see that
+// (cinder/volume/manager.py, _create_group_snapshot_generic).
+
+// checkWriteOrder returns an error if more than one of the volumes can be written to, unless the class states that the
+// order is kept.
+func (g *groupOperation) checkWriteOrder(volumes []block.Volume) error {
+	var attached []string
+	for _, v := range volumes {
+		if len(v.Attachments) > 0 {
+			attached = append(attached, v.ID)
+		}
+	}
+	if g.consistent || len(attached) < 2 {
+		return nil
+	}
+	return withRemedy(
+		status.Errorf(codes.FailedPrecondition, "group snapshot %s may not keep the order of writes: several volumes are attached, such as %s, "+
+			"and Cinder may take their snapshots one after another", g.name, strings.Join(attached[:2], " and ")),
+		verdict.Remedy{Text: "stop the Pods first, or use a VolumeGroupSnapshotClass with the parameter `consistency: application` if you freeze the application, " +
+			"or `consistency: backend` if the storage backend takes simultaneous snapshots, which Ceph does not"})
+}
+
+// confirmWriteOrder deletes a group snapshot that no response has named if its volumes were attached while Cinder took it.
+func (g *groupOperation) confirmWriteOrder(ctx context.Context, taken block.GroupSnapshot) error {
+	if g.consistent || !g.p.unconfirmedGroups.has(g.name) {
+		return nil
+	}
+	var volumes []block.Volume
+	for _, id := range g.volumeIDs {
+		v, err := g.p.volume(ctx, id)
+		if err != nil {
+			return readError(ctx, "read volume "+id, err)
+		}
+		volumes = append(volumes, v)
+	}
+	refusal := g.checkWriteOrder(volumes)
+	if refusal != nil {
+		if err := g.s.deleteGroupSnapshotAndWait(ctx, g.p, taken); err != nil {
+			return abortedBy(err, "%s; it is not deleted yet", status.Convert(refusal).Message())
+		}
+	}
+	g.p.unconfirmedGroups.remove(g.name)
+	return refusal
+}
