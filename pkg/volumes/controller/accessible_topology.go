@@ -52,7 +52,7 @@ func (c *creation) accessibleTopology(ctx context.Context, v block.Volume) ([]*c
 
 // hasAllowedTopologies reports whether the requested topology is known to come from the StorageClass.
 func (c *creation) hasAllowedTopologies(ctx context.Context) (bool, error) {
-	claim := Claim{Namespace: c.request.metadata[claimNamespace], Name: c.request.metadata[claimName]}
+	claim := c.claim()
 	if c.s.options.StorageClasses == nil || claim.Name == "" {
 		return false, nil
 	}

@@ -89,9 +89,6 @@ func (c *copyOperation) requestBackup(ctx context.Context) error {
 	if err = c.checkBackup(ctx, source); err == nil {
 		var snapshot volumeCopy
 		if snapshot, err = c.takeSourceSnapshot(ctx); err != nil {
-			if remedyOf(err) == verdict.CinderFails() {
-				c.rememberRefusal(err)
-			}
 			return err
 		}
 		if snapshot, err = c.p.awaitRestorable(ctx, snapshot); err == nil {

@@ -52,6 +52,7 @@ func (s *Service) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) 
 	s.addClusterID(ctx, o.metadata)
 	c := &creation{s: s, p: p, request: o}
 	v, err := c.run(ctx)
+	c.rememberFailure(v, err)
 	if err := s.report(ctx, operation{"CreateVolume", "create " + o.name, eventNotCreated, claimSubject(o.metadata)}, err); err != nil {
 		return nil, err
 	}
@@ -175,6 +176,9 @@ func (c *creation) create(ctx context.Context) error {
 	// Without a final error, external-provisioner would repeat a failing restore even after the PVC is deleted.
 	if why, found := c.p.unreportedRestores.LoadAndDelete(c.request.name); found {
 		return c.failed(codes.FailedPrecondition, why.(string))
+	}
+	if err := c.p.refusedRequests.check(ctx, c.attemptKey()); err != nil {
+		return err
 	}
 	request, err := c.volumeRequest(ctx)
 	if err != nil {

@@ -36,6 +36,8 @@ type groupOperation struct {
 	p *project
 	// requested is true after this call has sent its POST, which it sends once.
 	requested bool
+	// changesCloud is true after this call has begun to group the volumes or to delete a failed attempt.
+	changesCloud bool
 	// parts are the snapshots of the group snapshot, after run has succeeded.
 	parts []block.Snapshot
 }
@@ -58,6 +60,9 @@ func (s *Service) CreateVolumeGroupSnapshot(ctx context.Context, r *csi.CreateVo
 	defer done()
 	g.p = p
 	taken, err := g.run(ctx)
+	if g.changesCloud && err != nil && !isRetriable(status.Code(finalError(err))) {
+		p.refusedRequests.add(g.attemptKey(), err, pauseAfterFailure, nil)
+	}
 	if err := s.report(ctx, operation{"CreateVolumeGroupSnapshot", "take " + g.name, eventSnapshotNotCreated, groupSubject(g.name, g.content)}, finalError(err)); err != nil {
 		return nil, err
 	}
@@ -66,6 +71,10 @@ func (s *Service) CreateVolumeGroupSnapshot(ctx context.Context, r *csi.CreateVo
 		return nil, err
 	}
 	return &csi.CreateVolumeGroupSnapshotResponse{GroupSnapshot: answer}, nil
+}
+
+func (g *groupOperation) attemptKey() string {
+	return "take group snapshot " + g.name + " of type " + g.groupType
 }
 
 // run repeats until the group snapshot is available or has failed.
@@ -138,6 +147,9 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 	if g.requested {
 		return aborted("group snapshot %s was deleted by another client while it was being taken", g.name)
 	}
+	if err := g.p.refusedRequests.check(ctx, g.attemptKey()); err != nil {
+		return err
+	}
 	var volumes []block.Volume
 	for _, id := range g.volumeIDs {
 		v, err := g.p.awaitReady(ctx, verdict.GroupSnapshotVolumes, id)
@@ -149,6 +161,7 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 	if err := g.checkWriteOrder(volumes); err != nil {
 		return err
 	}
+	g.changesCloud = true
 	group, err := g.ensureGroup(ctx, volumes)
 	if err != nil {
 		return err
@@ -168,6 +181,7 @@ func (g *groupOperation) requestSnapshot(ctx context.Context) error {
 
 // deleteFailed deletes a group snapshot that Cinder failed to take, and returns the reason.
 func (g *groupOperation) deleteFailed(ctx context.Context, taken block.GroupSnapshot) error {
+	g.changesCloud = true
 	why := g.p.failureReason(ctx, taken.ID)
 	if err := g.s.deleteGroupSnapshotAndWait(ctx, g.p, taken); err != nil {
 		return abortedBy(err, "group snapshot %s (%s) failed: %s; it is not deleted yet", g.name, taken.ID, why)

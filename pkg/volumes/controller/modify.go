@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -102,6 +103,9 @@ func (p *project) retype(ctx context.Context, v block.Volume, desired modifyRequ
 	if begun, known := p.startedRetypes.LoadAndDelete(v.ID); known && begun == t.Name {
 		return p.retypeError(ctx, v.ID, t.Name, desired) // an earlier call requested it and did not see the result
 	}
+	if err := p.refusedRequests.check(ctx, retypeKey(v.ID, t.Name, desired)); err != nil {
+		return err
+	}
 	if err := p.Retype(ctx, v.ID, t.Name, desired.migrate); err != nil {
 		refusal := finalError(volumeWriteError(ctx, "retype volume "+v.ID+" to "+t.Name, v.ID, err))
 		if v.GroupID != "" && isAnyOf(err, cloud.ErrBusy, cloud.ErrInvalid) { // cinder/volume/api.py, retype
@@ -123,6 +127,10 @@ func (p *project) retype(ctx context.Context, v block.Volume, desired modifyRequ
 	return p.retypeError(ctx, v.ID, t.Name, desired)
 }
 
+func retypeKey(id, volumeType string, desired modifyRequest) string {
+	return fmt.Sprint("retype ", id, " to ", volumeType, " ", desired.migrate)
+}
+
 // retypeError returns the status of a retype that Cinder has given up.
 func (p *project) retypeError(ctx context.Context, id, volumeType string, desired modifyRequest) error {
 	advice := ""
@@ -131,8 +139,10 @@ func (p *project) retypeError(ctx context.Context, id, volumeType string, desire
 	}
 	// The code must be final: after Aborted, external-resizer would keep requesting this type even
 	// if the claim names another one since.
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder began to retype volume %s to %s and gave up%s: %s", id, volumeType, advice, p.failureReason(ctx, id)),
+	err := withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder began to retype volume %s to %s and gave up%s: %s", id, volumeType, advice, p.failureReason(ctx, id)),
 		verdict.ChangeClass())
+	p.refusedRequests.add(retypeKey(id, volumeType, desired), err, pauseAfterFailure, nil)
+	return err
 }
 
 // checkRetype returns an error if Cinder cannot retype the volume. An attached volume cannot gain

@@ -3,12 +3,15 @@ package controller
 import (
 	"context"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc/status"
 
 	"underlay/internal/backoff"
+	"underlay/pkg/volumes/block"
+	"underlay/pkg/volumes/verdict"
 )
 
 // immediateRetries is how often a request is attempted again before the pauses begin.
@@ -93,4 +96,16 @@ func (r *refusedRequests) get(key string) (refusedRequest, bool) {
 	}
 	last.seen = time.Now()
 	return *last, true
+}
+
+// attemptKey includes the preferred zone: after a failure, the scheduler may choose a node in another one.
+func (c *creation) attemptKey() string {
+	return "create volume " + c.request.key() + " in " + strings.Join(c.request.zones[:min(len(c.request.zones), 1)], "")
+}
+
+// rememberFailure records a volume that Cinder has accepted and failed to create.
+func (c *creation) rememberFailure(v block.Volume, err error) {
+	if v.ID != "" && !isRetriable(status.Code(err)) && remedyOf(err) == verdict.CinderFails() {
+		c.p.refusedRequests.add(c.attemptKey(), err, pauseAfterFailure, nil)
+	}
 }

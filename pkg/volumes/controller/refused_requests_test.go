@@ -103,6 +103,11 @@ func snapshotting(w *testCloud, p *process, volume string) attempt {
 	return retry(w, p.CreateSnapshot, aCopy("snapshot", volume))
 }
 
+func snapshottingGroup(w *testCloud, p *process, volume string) attempt {
+	w.cloud.AddGroupType("consistent")
+	return retry(w, p.CreateVolumeGroupSnapshot, groupOf("new", volume))
+}
+
 func backingUp(w *testCloud, p *process, volume string) attempt {
 	return retry(w, p.CreateSnapshot, aCopy("backup", volume))
 }
@@ -144,11 +149,20 @@ var refusedCases = map[string]refusedCase{
 		r.Parameters["type"], r.VolumeCapabilities = "fast", []*csi.VolumeCapability{raw(several)}
 		return retry(w, p.CreateVolume, r)
 	}},
+	"create: backend fails": {"backend", paused, withFailing(simulator.CreateVolume, creating)},
+	"create: no encryption": {"encrypt", 0, func(w *testCloud, p *process, _ string) attempt {
+		r := createRequest("new", 1)
+		r.Parameters["requireEncryption"] = "true"
+		return retry(w, p.CreateVolume, r)
+	}},
 
-	"clone: quota": {"quota", 0, withQuota("gigabytes", 1, cloning)},
+	"clone: backend fails": {"backend", paused, withFailing(simulator.CreateVolume, cloning)},
+	"clone: quota":         {"quota", 0, withQuota("gigabytes", 1, cloning)},
 
-	"restore snapshot: quota": {"quota", 0, withQuota("volumes", 1, restoringSnapshot)},
-	"restore backup: quota":   {"quota", 0, withQuota("volumes", 1, restoringBackup)},
+	"restore snapshot: quota":         {"quota", 0, withQuota("volumes", 1, restoringSnapshot)},
+	"restore snapshot: backend fails": {"backend", paused, withFailing(simulator.CreateVolume, restoringSnapshot)},
+	"restore backup: backend fails":   {"restore", paused, withFailing(simulator.RestoreBackup, restoringBackup)},
+	"restore backup: quota":           {"quota", 0, withQuota("volumes", 1, restoringBackup)},
 	"restore backup: no backup service": {"backup", paused, func(w *testCloud, p *process, volume string) attempt {
 		defer w.cloud.SetBackupService(false)
 		return restoringBackup(w, p, volume)
@@ -158,7 +172,8 @@ var refusedCases = map[string]refusedCase{
 		return retry(w, p.CreateVolume, fromSnapshot("new", 5, p.backUp("source", volume, fullBackup)))
 	})},
 
-	"snapshot: quota": {"quota", 0, withQuota("snapshots", 0, snapshotting)},
+	"snapshot: backend fails": {"backend", paused, withFailing(simulator.CreateSnapshot, snapshotting)},
+	"snapshot: quota":         {"quota", 0, withQuota("snapshots", 0, snapshotting)},
 
 	"backup: quota for backups":          {"quota", 0, withQuota("backups", 1, backingUpDirectly)},
 	"backup: quota for their gigabytes":  {"quota", 0, withQuota("backup_gigabytes", 0, backingUp)},
@@ -188,10 +203,14 @@ var refusedCases = map[string]refusedCase{
 		return backingUp(w, p, volume)
 	}},
 
+	"group snapshot: grouping fails": {"group", paused, withFailing(simulator.CreateGroup, snapshottingGroup)},
+	"group snapshot: backend fails":  {"group snapshot", 2 * paused, withFailing(simulator.CreateGroupSnapshot, snapshottingGroup)}, // the volume joins and leaves
+
 	"expand: quota":         {"limit", 0, withQuota("gigabytes", 1, expanding)},
 	"expand: backend fails": {"error_extending", 0, withFailing(simulator.ExtendVolume, expanding)},
 
-	"modify: policy": {"403", 0, withStatus("POST /volumes/*/action", http.StatusForbidden, retyping)},
+	"modify: backend fails": {"gave up", paused, withFailing(simulator.RetypeVolume, retyping)},
+	"modify: policy":        {"403", 0, withStatus("POST /volumes/*/action", http.StatusForbidden, retyping)},
 	"modify: volume has a snapshot": {"snapshot", 0, func(w *testCloud, p *process, volume string) attempt {
 		p.snapshot("daily", volume, nil)
 		return retyping(w, p, volume)

@@ -205,11 +205,16 @@ func (c *copyOperation) deleteFailed(ctx context.Context, taken volumeCopy) erro
 	if err := c.p.deleteCopyAndWait(ctx, taken); err != nil {
 		return abortedBy(err, "%s %s (%s) failed: %s; it is not deleted yet", taken.kind(), taken.name, taken.id, why)
 	}
-	return withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not take %s %s: %s", taken.kind(), taken.name, why), verdict.CinderFails())
+	err := withRemedy(status.Errorf(codes.FailedPrecondition, "Cinder could not take %s %s: %s", taken.kind(), taken.name, why), verdict.CinderFails())
+	c.p.refusedRequests.add("take snapshot "+c.name, err, pauseAfterFailure, nil)
+	return err
 }
 
 // requestSnapshot sends the POST for a snapshot and waits until it is ready.
 func (c *copyOperation) requestSnapshot(ctx context.Context) error {
+	if err := c.p.refusedRequests.check(ctx, "take snapshot "+c.name); err != nil {
+		return err
+	}
 	v, err := c.p.awaitReady(ctx, verdict.SnapshotVolume, c.volumeID)
 	if err != nil {
 		return err
