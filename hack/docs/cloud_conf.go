@@ -106,7 +106,36 @@ func writeSources(out *bytes.Buffer, global *config.Section) {
 		}
 		row(out, keyCell(key), codeList(key.Env), strings.ReplaceAll(codeList(key.Clouds), "`!", "not `"))
 	}
+	out.WriteString(strings.ReplaceAll(endpointsInCloudsFile, "~", "`"))
 }
+
+// endpointsInCloudsFile has a tilde in place of each backquote.
+const endpointsInCloudsFile = `
+### Endpoints in clouds.yaml
+
+Underlay takes the endpoints of all services from the catalog, by ~region~ and ~os-endpoint-type~. It uses an endpoint
+override only if the catalog has no such endpoint, because a file that was copied from a workstation may name an address
+that pods cannot reach. The logs then name the endpoint in use.
+
+|Service|Key|
+|---|---|
+|Cinder|~block_storage_endpoint_override~, or the same with ~volumev3~, ~volume~ or ~block_store~|
+|Nova|~compute_endpoint_override~|
+|Barbican|~key_manager_endpoint_override~|
+|Octavia|~load_balancer_endpoint_override~|
+|Neutron|~network_endpoint_override~|
+
+A key may also end in ~_endpoint~, and may be in the ~values~ of the selected item of ~regions~. ~%(project_id)s~ in the
+URL stands for the project. An override is ignored if ~cloud.conf~ selects another Keystone host or another region than
+~clouds.yaml~.
+
+~underlay config check~ and the logs have a warning for each override. They also have one for each of the following keys,
+which have no effect, unless the key selects what Underlay uses anyway:
+
+- The ~*_interface~, ~*_endpoint_type~, ~*_region_name~, ~*_service_type~ and ~*_service_name~ of a single service.
+- The endpoints of other services, and ~auth.endpoint~.
+- ~regions~, if no region is selected.
+`
 
 func writeRetired(out *bytes.Buffer, sections []config.Section) {
 	out.WriteString("\n## Obsolete settings\n\nThese settings are accepted but ignored.\n")

@@ -46,6 +46,7 @@ func (r *reader) fillFromClouds(b *block) {
 		return
 	}
 	entries := r.layers(b, file, name, clouds)
+	b.clouds = entries
 	b.authTypes[FromClouds] = authTypeOfCloud(entries)
 	var offers []fallback
 	for i := range b.section.Keys {

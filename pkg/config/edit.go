@@ -33,7 +33,7 @@ func (r Reading) EditSince(start Reading, program Program) Edit {
 		case p.IsFatal():
 			edit.Errors = append(edit.Errors, p.line())
 		case slices.ContainsFunc(start.Problems, p.sameSubject):
-		case p.Kind == ProtectionIgnored, p.Severity == Warning && p.Section != globalSection.Name:
+		case p.Kind == ProtectionIgnored, p.Kind == endpointInCloudsFile, p.Severity == Warning && p.Section != globalSection.Name:
 			edit.Warnings = append(edit.Warnings, p.line())
 		}
 	}

@@ -72,6 +72,8 @@ const (
 	ProtectionIgnored
 	// invisibleInCloudsFile is the kind of the mistake invisibleCharacter.
 	invisibleInCloudsFile
+	// endpointInCloudsFile means that a key of clouds.yaml selects an endpoint that may not be used.
+	endpointInCloudsFile
 )
 
 // IsFatal reports whether the problem makes the file unusable. An ignored protection does not, because the controller

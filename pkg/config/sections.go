@@ -30,6 +30,7 @@ type block struct {
 	// Only in [Global]:
 	authTypes  map[Source]authType
 	oidcOffers []fallback // for fillOIDC, in the order of their precedence
+	clouds     []entry    // the layers of its cloud in clouds.yaml
 	incomplete bool       // its clouds.yaml could not be used
 	suspect    *Problem   // a mistake in its clouds.yaml that may be why something is missing
 }
@@ -74,6 +75,9 @@ func (r *reader) read(text []byte) {
 			r.checkQuoting(b)
 		}
 		r.convert(b)
+		if b.clouds != nil {
+			r.readEndpointSettings(b)
+		}
 	}
 	if legible {
 		r.checkCombinations()

@@ -36,6 +36,8 @@ type Global struct {
 	// only select among the credentials while the file is read.
 	AuthType string
 	OIDC     OIDC
+	// EndpointOverrides come from clouds.yaml. There is at most one for each service.
+	EndpointOverrides []EndpointOverride
 	// WatchFiles are all files whose content went into these credentials; a
 	// change of any of them means: read the configuration again.
 	WatchFiles []string

@@ -11,6 +11,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 
 	"underlay/internal/cloud"
+	"underlay/internal/lists"
 )
 
 // place selects which of a service's endpoints to use.
@@ -81,12 +82,17 @@ func (s Service) regions(catalog []tokens.CatalogEntry, at place) []string {
 	return slices.Compact(regions)
 }
 
-// endpoint finds the base URL of the service's resources, with a trailing slash. Without a region it takes the first.
+// find returns the service's endpoint at a place, or nil. Without a region it takes the first.
+func (s Service) find(catalog []tokens.CatalogEntry, at place) *tokens.Endpoint {
+	return lists.First(s.endpoints(catalog, at), func(e tokens.Endpoint) bool {
+		return at.region == "" || e.Region == at.region || e.RegionID == at.region
+	})
+}
+
+// endpoint finds the base URL of the service's resources, with a trailing slash.
 func (s Service) endpoint(catalog []tokens.CatalogEntry, at place) (string, error) {
-	for _, e := range s.endpoints(catalog, at) {
-		if at.region == "" || e.Region == at.region || e.RegionID == at.region {
-			return s.versioned(e.URL)
-		}
+	if e := s.find(catalog, at); e != nil {
+		return s.versioned(e.URL)
 	}
 	return "", s.missing(at.region, at.accessOrPublic(), s.regions(catalog, at))
 }

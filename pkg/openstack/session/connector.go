@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -21,6 +22,10 @@ type connector struct {
 	session     *Session
 	credentials credentials
 	place       place
+	// overrides are the endpoints of services that the catalog lacks.
+	overrides []config.EndpointOverride
+	// loggedOverrides has the endpoints that logOverride has logged, as keys.
+	loggedOverrides sync.Map
 	// identity is Keystone's URL up to and including "v3/".
 	identity string
 	// files are the files that the configuration was read from.
@@ -34,7 +39,7 @@ type connector struct {
 
 // newConnector prepares a configuration. It reads files and never touches the network.
 func (s *Session) newConnector(g config.Global) (*connector, error) {
-	created := &connector{session: s, files: filesOf(g), place: place{region: g.Region, access: g.EndpointType}}
+	created := &connector{session: s, files: filesOf(g), place: place{region: g.Region, access: g.EndpointType}, overrides: g.EndpointOverrides}
 	created.digest = digest(created.files)
 	if s.options.Region != "" {
 		created.place.region = s.options.Region

@@ -1,12 +1,19 @@
 package session
 
 import (
+	"context"
 	"net/url"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
+	"k8s.io/klog/v2"
+
+	"underlay/internal/lists"
+	"underlay/pkg/config"
 )
 
 // grant is one token with the data that Keystone returned with it.
@@ -81,7 +88,7 @@ func (g *grant) unchosenRegions(of Service) []string {
 
 // serviceClient returns a client for one service in a region. It makes no request.
 func (g *grant) serviceClient(of Service, region string) (*gophercloud.ServiceClient, error) {
-	endpoint, err := of.endpoint(g.catalog, place{region: region, access: g.connector.place.access})
+	endpoint, err := g.endpoint(of, region)
 	if err != nil {
 		return nil, err
 	}
@@ -90,14 +97,56 @@ func (g *grant) serviceClient(of Service, region string) (*gophercloud.ServiceCl
 	}, nil
 }
 
-// lists reports whether the URL belongs to an endpoint of the catalog. The token is never sent anywhere else.
-func (g *grant) lists(u *url.URL) bool {
-	for _, entry := range g.catalog {
-		for _, e := range entry.Endpoints {
-			if known, err := url.Parse(e.URL); err == nil && known.Scheme == u.Scheme && known.Host == u.Host {
-				return true
-			}
+// endpoint returns the base URL of a service in a region: that of the catalog or, if it has none, that of clouds.yaml.
+func (g *grant) endpoint(of Service, region string) (string, error) {
+	at := place{region: region, access: g.connector.place.access}
+	if override := g.override(of, region); override != "" && of.find(g.catalog, at) == nil {
+		return of.versioned(override)
+	}
+	return of.endpoint(g.catalog, at)
+}
+
+// override returns the URL that clouds.yaml has for a service in a region, or "".
+func (g *grant) override(of Service, region string) string {
+	for _, o := range g.connector.overrides {
+		if o.Service == of.Kind && (o.Region == "" || o.Region == region) {
+			return g.urlOf(o)
 		}
 	}
-	return false
+	return ""
+}
+
+func (g *grant) urlOf(o config.EndpointOverride) string {
+	return strings.ReplaceAll(o.URL, config.ProjectIDPlaceholder, g.project)
+}
+
+// logOverride logs once whether the endpoint in use is the one that clouds.yaml has for the service.
+func (g *grant) logOverride(ctx context.Context, of Service, inUse string) {
+	o := lists.First(g.connector.overrides, func(o config.EndpointOverride) bool { return o.Service == of.Kind })
+	if o == nil {
+		return
+	}
+	if _, logged := g.connector.loggedOverrides.LoadOrStore(inUse, true); logged {
+		return
+	}
+	message := "Using the endpoint override of clouds.yaml"
+	if override, _ := of.versioned(g.urlOf(*o)); override != inUse {
+		message = "WARNING: the endpoint override of clouds.yaml is ignored, because the catalog has the service"
+	}
+	klog.FromContext(ctx).Info(message, "service", of.Kind, "endpoint", inUse)
+}
+
+// lists reports whether the URL belongs to an endpoint of the catalog or of clouds.yaml. The token is never sent
+// anywhere else.
+func (g *grant) lists(u *url.URL) bool {
+	hasHost := func(endpoint string) bool {
+		known, err := url.Parse(endpoint)
+		return err == nil && known.Scheme == u.Scheme && known.Host == u.Host
+	}
+	for _, entry := range g.catalog {
+		if slices.ContainsFunc(entry.Endpoints, func(e tokens.Endpoint) bool { return hasHost(e.URL) }) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(g.connector.overrides, func(o config.EndpointOverride) bool { return hasHost(g.urlOf(o)) })
 }

@@ -187,16 +187,18 @@ func (s *Session) ServiceClient(ctx context.Context, of Service) (*gophercloud.S
 }
 
 // serviceClient uses the configured region. Without one it uses the service's only region, else that of the nodes.
-func (s *Session) serviceClient(ctx context.Context, grant *grant, of Service) (*gophercloud.ServiceClient, error) {
-	regions := grant.unchosenRegions(of)
-	if len(regions) == 0 {
-		return grant.serviceClient(of, grant.connector.place.region)
+func (s *Session) serviceClient(ctx context.Context, grant *grant, of Service) (_ *gophercloud.ServiceClient, err error) {
+	region := grant.connector.place.region
+	if regions := grant.unchosenRegions(of); len(regions) > 0 {
+		if region, err = s.regions.find(ctx, of, regions); err != nil {
+			return nil, err
+		}
 	}
-	region, err := s.regions.find(ctx, of, regions)
-	if err != nil {
-		return nil, err
+	client, err := grant.serviceClient(of, region)
+	if err == nil {
+		grant.logOverride(ctx, of, client.Endpoint)
 	}
-	return grant.serviceClient(of, region)
+	return client, err
 }
 
 // Project returns the ID of the project that the token is for, or "".
