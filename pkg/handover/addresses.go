@@ -36,7 +36,7 @@ func floatingIPDescription(f tree.FloatingIP, c owner.Cluster, s owner.Service) 
 	if isMarkedAsKept(f) {
 		return c.KeptFloatingIPDescription(s)
 	}
-	return c.FloatingIPDescription(s)
+	return owner.WithKeepRequest(c.FloatingIPDescription(s), owner.HasKeepRequest(f.Description))
 }
 
 // stepsToSetFloatingIPOwner returns a step for each floating IP that is not yet marked as belonging to Service s of

@@ -305,7 +305,7 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 	}
 	addresses := slices.DeleteFunc(p.floatingIPsOf(t.Balancer), func(f tree.FloatingIP) bool { return !p.movesWithBalancer(t, f) })
 	for i, f := range addresses {
-		if !isMarkedAsKept(f) && slices.ContainsFunc(t.services, p.oldServiceKeepsFloatingIP) {
+		if !isMarkedAsKept(f) && slices.ContainsFunc(t.services, func(s owner.Service) bool { return p.oldServiceKeepsFloatingIP(s, f) }) {
 			addresses[i].Description = owner.KeptPrefix // makes floatingIPDescription mark the address as kept
 		}
 	}
@@ -341,10 +341,12 @@ func (p *planner) balancerSteps(t *balancerTransfer, m *Move) (steps []Step) {
 
 // oldServiceKeepsFloatingIP reports whether a Service has the annotation keep-floatingip in the old cluster. The
 // handover then marks its floating IP as one that no cluster releases, even if the new cluster's Service lacks the
-// annotation.
-func (p *planner) oldServiceKeepsFloatingIP(s owner.Service) bool {
-	old := p.oldService(s)
-	return old != nil && spec.DesiredForDeletion(spec.Input{Service: old}).KeepFloatingIP
+// annotation. If the old Service is lost, the description of f shows what it requested.
+func (p *planner) oldServiceKeepsFloatingIP(s owner.Service, f tree.FloatingIP) bool {
+	if old := p.oldService(s); old != nil {
+		return spec.AsksToKeep(old)
+	}
+	return owner.HasKeepRequest(f.Description)
 }
 
 func (t *balancerTransfer) stepsToTagListenersAndPools() (steps []Step) {

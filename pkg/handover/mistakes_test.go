@@ -135,6 +135,30 @@ func TestAddress_StaysKeptWithoutTheAnnotation(t *testing.T) {
 	})
 }
 
+func TestAddress_StaysKeptAfterLosingTheCluster(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		w.old.edit("web", func(s *v1.Service) { s.Annotations[spec.Prefix+"keep-floatingip"] = "true" })
+		pass(time.Minute)
+		w.old.lose()
+		w.next.serve("web", 80)
+		w.move(from(w.old.uid))
+		w.next.forget("web")
+		w.wantKeptAddress(address)
+	})
+}
+
+// Until the new cluster has the Service, only the description shows that the old one requested its address.
+func TestAddress_KeepRequestMovesWithIt(t *testing.T) {
+	withWeb(t, "green", func(w *fixture, address string) {
+		w.old.edit("web", func(s *v1.Service) { s.Spec.LoadBalancerIP = address })
+		pass(time.Minute)
+		w.move(w.only(command{from: w.old}, "service/web"))
+		if got := w.cloud.FloatingIPs()[0].Description; !owner.HasKeepRequest(got) || owner.DescribedCluster(got) != w.next.uid {
+			w.Errorf("got %q", got)
+		}
+	})
+}
+
 func TestWrongRow_OfALivingCluster(t *testing.T) {
 	withWeb(t, "blue", func(w *fixture, address string) {
 		w.next.serve("web", 80)

@@ -33,7 +33,7 @@ func (f *fixture) flaw(name string) string {
 	}
 	var ips []simulator.FloatingIPState
 	for _, ip := range f.cloud.FloatingIPs() {
-		if strings.Contains(ip.Description, " shop/"+name+" [") && strings.HasSuffix(ip.Description, " from cluster "+clusterName) {
+		if strings.Contains(ip.Description, " shop/"+name+" [") && strings.Contains(ip.Description, " from cluster "+clusterName) {
 			ips = append(ips, ip)
 		}
 	}

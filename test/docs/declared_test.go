@@ -105,7 +105,8 @@ func TestMetricsExist(t *testing.T) {
 		for _, command := range p.commands() {
 			for _, name := range ourMetric.FindAllString(command, -1) {
 				named[name] = true
-				if !declared[strings.TrimSuffix(name, "_bucket")] && name != owner.UnwatchedTag && name != owner.FollowsPodsTag {
+				isMark := name == owner.UnwatchedTag || name == owner.FollowsPodsTag || owner.HasKeepRequest(" ["+name+"]")
+				if !declared[strings.TrimSuffix(name, "_bucket")] && !isMark {
 					t.Errorf("%s: there is no metric %s", p.path, name)
 				}
 			}

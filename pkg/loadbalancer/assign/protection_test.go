@@ -78,6 +78,18 @@ func TestOf_GuestMayNotReleaseRetainedAddress(t *testing.T) {
 	})
 }
 
+func TestOf_KeepRequestOfOtherService(t *testing.T) {
+	recorded := func(s *scene) { s.ip.Description = owner.WithKeepRequest(s.ip.Description, true) }
+	apiKeeps := func(s *scene) { s.api.Annotations[spec.Prefix+"keep-floatingip"] = "true" }
+	apiHasNoStatus := func(s *scene) { s.api.Status = v1.ServiceStatus{}; delete(s.api.Annotations, spec.LoadBalancerAddress) }
+	expect(t, changes{apiShares}, func(s *scene) bool { return s.grant(s.web).Claims.To[public].KeptByOthers }, expectations[bool]{
+		"nobody keeps it":         {changes{recorded}, false},
+		"guest keeps it":          {changes{recorded, apiKeeps}, true},
+		"guest has no status yet": {changes{recorded, apiKeeps, apiNames, apiHasNoStatus}, true},
+		"not recorded":            {changes{apiKeeps}, false},
+	})
+}
+
 func TestOf_OwnerTakesAddressFromGuests(t *testing.T) {
 	expect(t, changes{apiShares, lbGone, ipOfUser, webNoStatus}, func(s *scene) bool {
 		return slices.ContainsFunc(s.grant(s.web).FloatingIPs, func(f tree.FloatingIP) bool { return f.Address == public })

@@ -131,6 +131,17 @@ func (pl *planner) takeOverOrphanedFloatingIPs() []step.Step {
 	}))
 }
 
+// updateKeepRequests returns the steps that record in the description of each floating IP whether a Service requests
+// that it be kept. They come last in a plan, so that their failure blocks no other step.
+func (pl *planner) updateKeepRequests() (steps []step.Step) {
+	for _, a := range pl.decideFloatingIPActions().Addresses {
+		if a.KeepRequestUpdate != "" {
+			steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.KeepRequestUpdate})
+		}
+	}
+	return steps
+}
+
 // prepareFloatingIPsForDeletion returns the steps that must run before the load balancer is deleted:
 //   - Write the Service into the description of each floating IP that was created for the load balancer. After the
 //     deletion, only the description links the floating IP to the Service.

@@ -15,7 +15,8 @@ type Certain struct{ Members, Ranges bool }
 // Essentials returns a reduced plan for a Service whose full plan cannot be applied, for example because a setting is
 // invalid or rejected:
 //   - closing has the steps that restrict access, such as updating source ranges or removing a floating IP.
-//   - members has the steps that keep the pools in sync with the nodes and pods.
+//   - members has the steps that keep the pools in sync with the nodes and pods, and that record a request to keep a
+//     floating IP.
 //
 // Both lists also cover the Service's previous load balancers. Apply closing first, and then members even if closing
 // fails.
@@ -47,7 +48,7 @@ func Essentials(desired tree.Desired, actual tree.Actual, certain Certain) (clos
 		members = append(members, itsMembers...)
 		ranges = append(ranges, itsRanges...)
 	}
-	return slices.Concat(pl.takeOverOrphanedFloatingIPs(), address, pl.removeFromPreviousBalancers(pl.exposesInternalService), ranges), members
+	return slices.Concat(pl.takeOverOrphanedFloatingIPs(), address, pl.removeFromPreviousBalancers(pl.exposesInternalService), ranges), append(members, pl.updateKeepRequests()...)
 }
 
 func (pl *planner) memberAndSourceRangeSteps(certain Certain) (members, ranges []step.Step) {

@@ -20,11 +20,12 @@ import (
 // the desired or the actual state causes no change.
 func Plan(desired tree.Desired, actual tree.Actual) []step.Step {
 	pl := newPlanner(desired, actual)
-	return pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.buildOrderedSteps()...))
+	steps := pl.withCertificateSteps(append(pl.takeOverOrphanedFloatingIPs(), pl.buildOrderedSteps()...))
+	return append(steps, pl.updateKeepRequests()...)
 }
 
 // buildOrderedSteps returns the steps of the plan in the order that Plan describes. Plan adds the steps for
-// certificates and for orphaned floating IPs.
+// certificates and for the descriptions of floating IPs.
 func (pl *planner) buildOrderedSteps() []step.Step {
 	switch {
 	case pl.desired.Gone:

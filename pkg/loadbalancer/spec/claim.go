@@ -132,6 +132,11 @@ func AsksToKeep(service *v1.Service) bool {
 	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) != "" && !DeclinesToKeep(service) || mayAskToKeepFloatingIP(service)
 }
 
+// Retains reports whether the Service protects its floating IP with this address from deletion.
+func Retains(service *v1.Service, address string) bool {
+	return AsksToKeep(service) || PinnedAddress(service) == address
+}
+
 // DeclinesToKeep reports whether keep-floatingip is explicitly false.
 func DeclinesToKeep(service *v1.Service) bool {
 	return strings.TrimSpace(service.Annotations[Prefix+keepFloatingIP]) == "false"

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"underlay/internal/owner"
 	"underlay/internal/text"
 	"underlay/pkg/config"
 	"underlay/pkg/loadbalancer/tree"
@@ -96,7 +97,7 @@ func (r *resolver) resolveFloatingIP() {
 	}
 	desired := &tree.DesiredFloatingIP{
 		Address: r.floating.address.value, Unreachable: r.facts.Gateways.Refused,
-		Description: r.cluster.FloatingIPDescription(r.service),
+		Description: owner.WithKeepRequest(r.cluster.FloatingIPDescription(r.service), r.keepFloatingIP || r.pinnedAddress != ""),
 	}
 	r.desired.FloatingIP = desired
 	if r.markIfFloatingIPUnusable(desired) {

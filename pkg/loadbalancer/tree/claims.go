@@ -26,6 +26,9 @@ type Claim struct {
 	// Pinned is true if the floating IP must not be released, because it was created for another Service that still
 	// requests its address or sets keep-floatingip. This holds even while that other Service is being deleted.
 	Pinned bool
+	// KeptByOthers is true if the floating IP's description records a request to keep it, and another Service that has
+	// or shares the floating IP makes that request.
+	KeptByOthers bool
 	// InUse is a message for the user if another Service or cluster is using the address, and "" otherwise. It says who
 	// that is and how to obtain the address.
 	InUse string

@@ -38,6 +38,9 @@ type FloatingIPState struct {
 	PreviousBalancer *Abandoned
 	// NewDescription is the description to set on the floating IP, or "" to leave it unchanged.
 	NewDescription string
+	// KeepRequestUpdate is the description to set if only its record of a request to keep the floating IP is outdated,
+	// and "" otherwise. Unlike NewDescription, no other change depends on it.
+	KeepRequestUpdate string
 }
 
 // Decision has the actions for all floating IPs of a Service.
@@ -67,6 +70,9 @@ func Decide(in Input) Decision {
 		a := &FloatingIPState{FloatingIP: f, Facts: in.buildFacts(f, c), PreviousBalancer: in.abandonedBalancerOf(f)}
 		a.Action = ActionFor(a.Facts)
 		a.NewDescription = in.newDescription(a)
+		if a.NewDescription == "" {
+			a.KeepRequestUpdate = in.keepRequestUpdate(a)
+		}
 		d.Addresses = append(d.Addresses, a)
 	}
 	return d
@@ -74,7 +80,7 @@ func Decide(in Input) Decision {
 
 // buildFacts collects the inputs from which ActionFor selects the action for f.
 func (in *Input) buildFacts(f *tree.FloatingIP, c choice) Facts {
-	retained := in.Desired.KeepFloatingIP || in.isPinnedByService(f)
+	retained := in.isRetainedByService(f)
 	// A Service that is being cleaned up must mark a retained floating IP in its description, so that no Service
 	// deletes it later. ActionFor ignores denied addresses, so do not set Denied even if another Service has priority
 	// for f.
@@ -92,9 +98,10 @@ func (in *Input) buildFacts(f *tree.FloatingIP, c choice) Facts {
 	}
 }
 
-// isPinnedByService reports whether f must not be deleted because the Service explicitly requests its address.
-func (in *Input) isPinnedByService(f *tree.FloatingIP) bool {
-	return f.Address != "" && f.Address == in.Desired.PinnedAddress
+// isRetainedByService reports whether f must not be deleted because the Service has keep-floatingip, or explicitly
+// requests its address.
+func (in *Input) isRetainedByService(f *tree.FloatingIP) bool {
+	return in.Desired.KeepFloatingIP || f.Address != "" && f.Address == in.Desired.PinnedAddress
 }
 
 func (in *Input) floatingIPs() []*tree.FloatingIP { return lists.Pointers(in.Actual.FloatingIPs) }

@@ -97,7 +97,7 @@ func (in *Input) newDescription(a *FloatingIPState) string {
 	// last of them deletes the floating IP, unless its description marks it as kept.
 	leftToGuests := in.Desired.Gone && in.Actual.Owned && a.Attachment == Elsewhere && isAttachedToBalancer(in.Actual.Balancer, a.FloatingIP)
 	switch {
-	case leftToGuests && a.Created && in.isPinnedByService(a.FloatingIP):
+	case leftToGuests && a.Created && in.isRetainedByService(a.FloatingIP):
 		return cluster.KeptFloatingIPDescription(service)
 	case a.Action == Ignore, !a.Created:
 		return ""
@@ -106,8 +106,28 @@ func (in *Input) newDescription(a *FloatingIPState) string {
 	case cluster.CreatedFloatingIP(service, a.Description):
 		return ""
 	case inherits, outlivesBalancer:
-		return cluster.FloatingIPDescription(service)
+		return owner.WithKeepRequest(cluster.FloatingIPDescription(service), in.isRequestedToKeep(a.FloatingIP))
 	default:
 		return ""
 	}
+}
+
+// isRequestedToKeep reports whether the description of f must record a request to keep f. Each Service that shares f
+// adds the record for itself, and none removes it while another one needs it.
+func (in *Input) isRequestedToKeep(f *tree.FloatingIP) bool {
+	return in.isRetainedByService(f) || in.claim(f).KeptByOthers
+}
+
+// keepRequestUpdate returns the description that records whether the floating IP is to be kept, or "" to leave it
+// unchanged. "underlay cleanup" depends on that record once the Services are lost. A floating IP that a user or another
+// cluster created needs none, because the cleanup of this cluster does not delete it.
+func (in *Input) keepRequestUpdate(a *FloatingIPState) string {
+	inUse := a.Action == Attach || a.Action == Hold
+	if !inUse || !strings.HasPrefix(a.Description, owner.FloatingIPPrefix) || !in.mayBelongToCluster(a.FloatingIP) {
+		return ""
+	}
+	if description := owner.WithKeepRequest(a.Description, in.isRequestedToKeep(a.FloatingIP)); description != a.Description {
+		return description
+	}
+	return ""
 }

@@ -40,6 +40,7 @@ func TestDecide_KeepsAddressOfService(t *testing.T) {
 		"deleted, pinned":                              {changes{gone, ends, pinned}, "keep+kept", ""},
 		"deleted, pinned by another Service":           {changes{gone, ends, claim(first, tree.Claim{Pinned: true})}, "keep+kept", ""},
 		"deleted, pinned, guests remain":               {changes{gone, shared, pinned}, "ignore+kept", ""},
+		"deleted, retained, guests remain":             {changes{gone, shared, keeps}, "ignore+kept", ""},
 		"denied, retained":                             {changes{idle, internal, keeps, denied}, "ignore", ""},
 		"denied, deleted":                              {changes{idle, gone, denied}, "ignore", ""},
 		"denied, deleted, created for another":         {changes{idle, gone, keeps, ofAPI, denied}, "ignore", ""},
@@ -94,4 +95,36 @@ func TestDecide_AddsNoUnwantedAddress(t *testing.T) {
 		"spare address is not the requested":  {changes{idle, unknown, asks}, "release create", ""},
 		"spare address is in another network": {changes{idle, unknown, otherNetwork}, "release create", ""},
 	})
+}
+
+func TestDecide_KeepRequest(t *testing.T) {
+	plain := blue.FloatingIPDescription(web)
+	requested := owner.WithKeepRequest(plain, true)
+	ofOtherCluster := described(owner.Cluster{Name: "blue", UID: "other-uid"}.FloatingIPDescription(web))
+	for name, tt := range map[string]struct {
+		changes changes
+		want    string
+	}{
+		"nothing to keep":       {nil, ""},
+		"keep-floatingip":       {changes{keeps}, requested},
+		"requested address":     {changes{pinned}, requested},
+		"held":                  {changes{keeps, idle, unusable}, requested},
+		"inherited":             {changes{keeps, ofAPI, claim(first, tree.Claim{Title: tree.Heir})}, requested},
+		"already recorded":      {changes{keeps, described(requested)}, ""},
+		"withdrawn":             {changes{described(requested)}, plain},
+		"another Service's too": {changes{described(requested), claim(first, tree.Claim{KeptByOthers: true})}, ""},
+		"released":              {changes{described(requested), internal}, ""},
+		"denied":                {changes{described(requested), idle, claim(first, tree.Claim{Denied: "it belongs to api"})}, ""},
+		"a user's":              {changes{keeps, described("mine")}, ""},
+		"already kept":          {changes{keeps, described(blue.KeptFloatingIPDescription(web))}, ""},
+		"another cluster's":     {changes{keeps, ofOtherCluster}, ""},
+	} {
+		in := served()
+		for _, change := range tt.changes {
+			change(in)
+		}
+		if a := address.Decide(*in).Addresses[0]; a.NewDescription+a.KeepRequestUpdate != tt.want {
+			t.Errorf("%s: got %q and %q, want %q", name, a.NewDescription, a.KeepRequestUpdate, tt.want)
+		}
+	}
 }
