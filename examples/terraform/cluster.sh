@@ -72,19 +72,23 @@ remove() {
   KUBECONFIG=kubeconfig underlay cleanup --cloud-config cloud.conf --yes --cluster-id "$@"
 }
 
-# Volumes stay unless DELETE_VOLUMES is yes. Volumes without a cluster ID are selected by NAME, and underlay keeps those
-# if it sees a second cluster that may have that name.
+# Volumes stay unless DELETE_VOLUMES is yes, and backups unless DELETE_BACKUPS is yes. Those without a cluster ID are
+# selected by NAME, and underlay keeps them if it sees a second cluster that may have that name.
 cleanup() {
+  set --
+  [ "${DELETE_VOLUMES:-}" != yes ] || set -- --delete-volumes
+  [ "${DELETE_BACKUPS:-}" != yes ] || set -- "$@" --delete-backups
   # The newest cluster goes first: a load balancer that was handed over to it may need what an earlier one made.
   for id in $(cat cluster-id former-cluster-ids 2>/dev/null); do
     remove "$id"
-    if [ "${DELETE_VOLUMES:-}" = yes ]; then
-      # Exit code 2: some volumes stay, as the output says. They do not hold the network.
-      remove "$id" --delete-volumes || [ $? = 2 ]
-      [ -z "${NAME:-}" ] || remove "$id" --volume-cluster "$NAME" --delete-volumes || [ $? = 2 ]
-    else
-      echo "Volumes stay. To delete them later: underlay cleanup --cluster-id $id --delete-volumes"
+    if [ $# -gt 0 ]; then
+      # Exit code 2: some data stay, as the output says. They do not hold the network.
+      remove "$id" "$@" || [ $? = 2 ]
+      [ -z "${NAME:-}" ] || remove "$id" --volume-cluster "$NAME" "$@" || [ $? = 2 ]
     fi
+    # These commands use your own login, because cloud.conf and its credential are destroyed.
+    [ "${DELETE_VOLUMES:-}" = yes ] || echo "Volumes stay. To delete them later: underlay cleanup --cluster-id $id --delete-volumes"
+    [ "${DELETE_BACKUPS:-}" = yes ] || echo "Backups stay. To delete them later: underlay cleanup --cluster-id $id --delete-backups"
   done
   rm -f former-cluster-ids cluster-id kubeconfig known_hosts
 }

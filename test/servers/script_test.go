@@ -17,11 +17,16 @@ import (
 func TestScript_CleansUpEveryCluster(t *testing.T) {
 	const remove = "cleanup --cloud-config cloud.conf --yes --cluster-id "
 	const byName = " --volume-cluster shop --delete-volumes"
+	const all = " --delete-volumes --delete-backups"
 	for variable, want := range map[string][]string{
 		"DELETE_VOLUMES=": {remove + "3", remove + "2", remove + "1"},
 		"DELETE_VOLUMES=yes": {
 			remove + "3", remove + "3 --delete-volumes", remove + "2", remove + "2 --delete-volumes", remove + "1", remove + "1 --delete-volumes",
 		},
+		"DELETE_BACKUPS=yes": {
+			remove + "3", remove + "3 --delete-backups", remove + "2", remove + "2 --delete-backups", remove + "1", remove + "1 --delete-backups",
+		},
+		"DELETE_VOLUMES=yes DELETE_BACKUPS=yes": {remove + "3", remove + "3" + all, remove + "2", remove + "2" + all, remove + "1", remove + "1" + all},
 		"DELETE_VOLUMES=yes NAME=shop": {
 			remove + "3", remove + "3 --delete-volumes", remove + "3" + byName,
 			remove + "2", remove + "2 --delete-volumes", remove + "2" + byName,

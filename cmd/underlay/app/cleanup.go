@@ -44,14 +44,16 @@ openrc. It stops if your kubectl context shows that the selected cluster's cloud
 controller manager is running. A failed login, a closed tunnel or an invalid
 kubeconfig is not evidence that a cluster was deleted.
 
-Volumes, snapshots and backups that match the cluster ID or --volume-cluster are
-deleted only with --delete-volumes. A volume and its snapshots and backups are
-kept if it is attached, has a snapshot that someone else created, or matches
-only by a name that another cluster may use. If another cluster uses one of the
-selected volumes, all are kept. Snapshots and backups are kept, with the data
-that they need, if another cluster in your kubectl context has a
-VolumeSnapshotContent for them. A backup tool such as Velero has none for its
-finished backups. To keep all Cinder backups, add --keep-backups.
+A floating IP is kept if its Service had keep-floatingip or requested the
+address. The output has the command that deletes it.
+
+Volumes and snapshots that match the cluster ID or --volume-cluster are deleted
+only with --delete-volumes, and backups only with --delete-backups. A volume and
+its snapshots and backups are kept if it is attached, has a snapshot that
+someone else created, or matches only by a name that another cluster may use. If
+another cluster uses one of the selected volumes, all are kept. Snapshots and
+backups are kept, with the data that they need, if another cluster in your
+kubectl context has a VolumeSnapshotContent for them.
 
 Use --orphans on a running cluster to delete only the resources whose Service no
 longer exists. The Services are checked again before each step.
@@ -90,11 +92,12 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.BoolVar(&o.Orphans, "orphans", false, "In a running cluster, remove only the resources whose Service no longer exists.")
 	flags.StringSliceVar(&o.clusterCIDR, "cluster-cidr", nil, "Also remove routes and address pairs inside this CIDR. May be repeated.")
 	flags.StringVar(&o.Router, "router", "", "ID of the cluster's router. Also removes routes to existing servers whose cluster is unknown. Default: the router in cloud.conf, or else the one with the cluster's tag or with unused routes inside --cluster-cidr.")
-	flags.BoolVar(&o.KeepAddresses, "keep-floating-ips", false, "Keep the floating IPs in the project, and mark them so that later runs also keep them.")
+	flags.BoolVar(&o.KeepAddresses, "keep-floating-ips", false, "Keep all floating IPs, not only those that their Services asked to keep, and mark them so that later runs also keep them.")
 	flags.BoolVar(&o.StrayPorts, "stray-ports", false, "Also remove ports that Octavia created at least ten minutes ago for load balancers that do not exist.")
 	flags.StringVar(&o.VolumeCluster, "volume-cluster", "", "The CSI driver's --cluster, for volumes without a cluster ID. Default: the values of --cluster-id and --cluster-name.")
-	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes, snapshots and backups of --cluster-id or --volume-cluster, with all data.")
-	flags.BoolVar(&o.KeepBackups, "keep-backups", false, "With --delete-volumes: keep all Cinder backups. Snapshots are deleted with their volumes.")
+	flags.BoolVar(&o.DeleteVolumes, "delete-volumes", false, "Also delete the volumes and snapshots of --cluster-id or --volume-cluster, with all data. Backups are kept.")
+	flags.BoolVar(&o.DeleteBackups, "delete-backups", false, "Also delete the Cinder backups of --cluster-id or --volume-cluster.")
+	flags.BoolVar(&o.KeepBackups, "keep-backups", false, "Keep all Cinder backups, which is the default.")
 	flags.StringVar(&o.Target.Kubeconfig, "kubeconfig", "", "Run only if the cluster in this kubeconfig was deleted or is not the selected one. With --orphans: the kubeconfig of the running cluster.")
 	flags.StringVar(&o.Target.Context, "context", "", "The kubeconfig context. Default: the current context.")
 	flags.StringVar(&o.Target.OSCloud, "os-cloud", "", "Use the credentials of this cloud in clouds.yaml instead of those in cloud.conf.")
@@ -104,7 +107,7 @@ func (o *cleanupOptions) flags(cmd *cobra.Command) {
 	flags.DurationVar(&o.Timeout, "timeout", time.Hour, "Overall timeout. Each step can take a quarter of it.")
 	flags.StringVarP(&o.output, "output", "o", "text", "Output format: text or json. With json, nothing is removed without --yes.")
 	help.Section(flags, "Flags that select what is removed",
-		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes", "keep-backups")
+		"cluster-id", "cluster-name", "by-name", "orphans", "cluster-cidr", "router", "keep-floating-ips", "stray-ports", "volume-cluster", "delete-volumes", "delete-backups", "keep-backups")
 	help.Section(flags, targetSection, "cloud-config", "kubeconfig", "context", "os-cloud", "controller-manager")
 	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cleanup.Invalid(err) })
 }

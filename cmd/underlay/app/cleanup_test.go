@@ -23,6 +23,7 @@ func TestCleanup_FlagsReachOptions(t *testing.T) {
 		},
 		"--cluster-name blue --by-name --volume-cluster v": {ClusterName: "blue", ByName: true, VolumeCluster: "v"},
 		"--volume-cluster v --delete-volumes":              {VolumeCluster: "v", DeleteVolumes: true},
+		"--volume-cluster v --delete-backups":              {VolumeCluster: "v", DeleteBackups: true},
 		"--keep-backups":                                   {KeepBackups: true},
 		"--stray-ports":                                    {StrayPorts: true},
 		"--force":                                          {Force: true},

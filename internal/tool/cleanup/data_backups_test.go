@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -90,7 +91,7 @@ func TestCleanup_KeepsCopiesInUse(t *testing.T) {
 		"incremental backup":  {dynamic: "a3", left: "a1 a2 a3", code: 2, says: "backup a1: it may share data with backup a3"},
 		"shared Ceph image":   {static: "a1", ceph: true, left: "a1 a2 a3", code: 2},
 		"snapshot":            {dynamic: "snap", left: "a a1 a2 a3 snap", code: 2, says: "uses snapshot snap"},
-		"selected cluster":    {static: "a1", selected: true, says: "To keep the backups, add --keep-backups"},
+		"selected cluster":    {static: "a1", selected: true, says: "may still need the 1 snapshot and 4 backups"},
 		"no permission":       {forbidden: true, left: "a a1 a2 a3 b1 snap", code: 2, says: "list VolumeSnapshotContents"},
 		"no CRD":              {noCRD: true, forbidden: true},
 		"with --keep-backups": {keepBackups: true, left: "a1 a2 a3 b1", says: "may still need the 1 snapshot that"},
@@ -111,7 +112,7 @@ func TestCleanup_KeepsCopiesInUse(t *testing.T) {
 				w.backUp(id, block.BackupRequest{Name: "a3", VolumeID: a, Incremental: true})
 				ids := w.dataIDs()
 				content := fmt.Sprintf(`"spec": {"source": {"snapshotHandle": %q}}, "status": {"snapshotHandle": %q}`, strings.ToUpper(ids[c.static]), ids[c.dynamic])
-				o := Options{ClusterID: id, DeleteVolumes: true, KeepBackups: c.keepBackups, Yes: true}
+				o := Options{ClusterID: id, DeleteVolumes: true, DeleteBackups: !c.keepBackups, KeepBackups: c.keepBackups, Yes: true}
 				o.Target.Dial = func(string) (kubernetes.Interface, error) {
 					return snapshotCluster{cluster.Kube, content, c.noCRD, c.forbidden}, nil
 				}
@@ -149,7 +150,7 @@ func TestCleanup_UnfinishedKeptBackupKeepsSource(t *testing.T) {
 		w := newBubbleTenant(t, simulator.Options{})
 		w.Cloud.SetVolumePace(simulator.VolumePace{Backup: 24 * time.Hour})
 		w.backUp("prod", block.BackupRequest{Name: "daily", VolumeID: w.Volume("pvc-1", "prod")})
-		code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, KeepBackups: true, Yes: true})
+		code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
 		if code != exitRemaining || w.dataNames() != "daily pvc-1" {
 			t.Errorf("got exit code %d and\n%s", code, out)
 		}
@@ -176,10 +177,98 @@ func TestCleanup_NeverScheduledBackup(t *testing.T) {
 			w.backUp("prod", block.BackupRequest{Name: "second", VolumeID: volume})
 			c.change(w)
 			began := time.Now()
-			code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, Yes: true})
+			code, out := w.cleanup(Options{VolumeCluster: "prod", DeleteVolumes: true, DeleteBackups: true, Yes: true})
 			if took := time.Since(began); code != c.code || w.dataNames() != c.left || !strings.Contains(out, c.says) || took > time.Minute {
 				t.Errorf("%s: got exit code %d after %s and\n%s", name, code, took, out)
 			}
 		})
+	}
+}
+
+// keptCommands runs with --yes and JSON output, and returns the distinct commands for what is kept.
+func (w *tenant) keptCommands(o Options) []string {
+	w.T.Helper()
+	o.Yes, o.JSON = true, true
+	code, out := w.cleanup(o)
+	var document struct{ Kept []struct{ Command string } }
+	if err := json.Unmarshal([]byte(out), &document); err != nil || code != 0 {
+		w.T.Fatalf("got exit code %d, %v and\n%s", code, err, out)
+	}
+	var commands []string
+	for _, kept := range document.Kept {
+		if kept.Command != "" {
+			commands = append(commands, kept.Command)
+		}
+	}
+	return slices.Compact(commands)
+}
+
+func TestCleanup_KeepsBackupsByDefault(t *testing.T) {
+	for _, ceph := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newBubbleTenant(t, simulator.Options{})
+			w.Cloud.SetCeph(ceph)
+			volume := w.volumeWithCopies()
+			w.backUp("prod", block.BackupRequest{Name: "later", VolumeID: volume, Incremental: true})
+			want := "underlay cleanup --cloud-config " + w.Conf + " --volume-cluster prod --delete-backups"
+			w.expect(Options{VolumeCluster: "prod", DeleteVolumes: true}, 0, "backup daily: backups are kept", want)
+			if got := w.keptCommands(Options{VolumeCluster: "prod"}); !slices.Equal(got, []string{want}) || w.dataNames() != "daily later" {
+				t.Errorf("got %q and the commands %q", w.dataNames(), got)
+			}
+			w.expect(Options{VolumeCluster: "prod", DeleteBackups: true}, 0, "2 steps done")
+			if left := w.dataNames(); left != "" {
+				t.Errorf("got %q", left)
+			}
+		})
+	}
+}
+
+func TestCleanup_DeleteBackupsKeepsVolumes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		w.volumeWithCopies()
+		w.expect(Options{VolumeCluster: "prod", DeleteBackups: true}, exitRemaining, "may still need the 1 backup that")
+		if left := w.dataNames(); left != "hourly pvc-1" {
+			t.Errorf("got %q", left)
+		}
+	})
+}
+
+func TestCleanup_DeleteBackupsSparesVolumeInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		id, server := w.volumeWithCopies(), w.AddStack("blue", "192.168.11.0/24", "", 1).Servers[0].ID
+		w.late(func() { w.Cloud.AttachVolumeOutOfBand(server, id) }, func(o *Options) { o.VolumeCluster, o.DeleteBackups = "prod", true })
+		w.expect(Options{VolumeCluster: "prod", DeleteBackups: true}, exitRemaining, "backup daily: its volume is kept")
+		w.expect(Options{VolumeCluster: "prod"}, exitRemaining, noCommand)
+	})
+}
+
+// Once the volume is deleted, nothing shows that its backups were handed over with it.
+func TestCleanup_CommandForBackupOfFormerCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		id := w.Volume("pvc-1", green.UID)
+		w.markVolume(id, block.MetadataHolder, "pv-"+id)
+		request := block.BackupRequest{Name: "daily", VolumeID: id, Metadata: map[string]string{block.MetadataCluster: "prod", block.MetadataClusterID: blue.UID}}
+		if _, err := connect.Storage(w.Client()).CreateBackup(t.Context(), request); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		w.expect(Options{ClusterID: green.UID, DeleteVolumes: true}, 0, "--cluster-id "+blue.UID+" --delete-backups")
+		w.expect(Options{ClusterID: blue.UID, DeleteBackups: true}, 0, "delete backup daily")
+	})
+}
+
+func TestOptions_DeleteBackups(t *testing.T) {
+	for want, o := range map[string]Options{
+		"to select the backups":        {},
+		"combined with --keep-backups": {ClusterID: blue.UID, KeepBackups: true},
+		"--orphans cannot be combined": {ClusterID: blue.UID, Orphans: true},
+	} {
+		o.DeleteBackups, o.Timeout = true, time.Hour
+		if err := o.Check(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }

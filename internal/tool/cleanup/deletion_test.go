@@ -21,7 +21,7 @@ func (w *tenant) purge(meanwhile func()) *removal {
 	w.T.Helper()
 	var happening sync.WaitGroup
 	defer happening.Wait()
-	return w.late(func() { happening.Go(meanwhile) }, func(o *Options) { o.VolumeCluster, o.DeleteVolumes = "prod", true })
+	return w.late(func() { happening.Go(meanwhile) }, func(o *Options) { o.VolumeCluster, o.DeleteVolumes, o.DeleteBackups = "prod", true, true })
 }
 
 // failures are what went wrong.

@@ -47,7 +47,7 @@ func (o *job) find(ctx context.Context, client *openstack.Client, store *storage
 		work.life = o.describeLife(project, owners)
 		routers, err := readTaggedRouters(ctx, client, project)
 		if err != nil {
-			work.retained = append(work.retained, retained{What: "routes that were not selected", Why: listFailure(err)})
+			work.retained = append(work.retained, retained{What: "routes that were not selected", Why: listFailure(err), Exit: exitFailed})
 		}
 		known.addRouters(routers)
 	}
@@ -75,7 +75,8 @@ func (o *job) protect(project *leftovers.Project, owners leftovers.Owners) {
 	if o.KeepAddresses {
 		keepsAll = "you passed --keep-floating-ips"
 	}
-	project.Spared, project.Keep = leftovers.Spare(*project, owners), leftovers.Keep(*project, owners, keepsAll)
+	project.Spared = leftovers.Spare(*project, owners)
+	project.Keep = leftovers.Keep(*project, owners, keepsAll)
 }
 
 // describeLife returns the age and the living servers of what the ID and the name select.
@@ -103,7 +104,7 @@ func (o *job) addFound(remover *leftovers.Remover, found leftovers.Found, device
 		work.phases = append(work.phases, phase)
 	}
 	for _, kept := range found.Kept {
-		thing := retained{What: kept.What, Why: kept.Why}
+		thing := retained{What: kept.What, Why: kept.Why, Command: kept.Command}
 		if kept.Left && (!o.KeepAddresses || !kept.FloatingIP) {
 			thing.Exit = exitRemaining
 		}

@@ -191,7 +191,7 @@ func (o *job) checkOtherCluster(out io.Writer, uid string) error {
 // onlyByIdentity reports whether only objects with the ID of the cluster are removed. A name or a
 // CIDR may be shared with another cluster.
 func (o *job) onlyByIdentity() bool {
-	byVolumeName := o.DeleteVolumes && o.VolumeCluster != "" && o.VolumeCluster != o.ClusterID
+	byVolumeName := o.deletesData() && o.VolumeCluster != "" && o.VolumeCluster != o.ClusterID
 	byNameOrCIDR := o.ByName || byVolumeName || len(o.CIDRs) > 0
 	return o.ClusterID != "" && !byNameOrCIDR
 }

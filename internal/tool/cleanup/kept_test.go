@@ -50,7 +50,7 @@ func TestCleanupVolumes_BackupStaysWithVolume(t *testing.T) {
 						meanwhile()
 						meanwhile = func() {}
 					}
-					work := w.late(meanwhile, func(o *Options) { o.VolumeCluster, o.DeleteVolumes = "prod", true })
+					work := w.late(meanwhile, func(o *Options) { o.VolumeCluster, o.DeleteVolumes, o.DeleteBackups = "prod", true, true })
 					if work.count(done) > 0 || work.exitError() == nil {
 						t.Errorf("got %d deletions and %v", work.count(done), work.exitError())
 					}

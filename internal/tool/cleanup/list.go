@@ -33,7 +33,7 @@ type ClusterList struct {
 	routers map[string][]taggedRouter
 	// partlyCounted has the IDs of the clusters whose only known server is the one in a router tag.
 	partlyCounted sets.Set[string]
-	// commands has the cleanup command for each cluster that has no servers.
+	// commands has the cleanup command for each cluster that has no servers, unless it has only unexplained routes.
 	commands map[leftovers.Selector]text.Command
 	// noServers, noVolumes and noRouters are why those could not be read.
 	noServers, noVolumes, noRouters error
@@ -67,7 +67,9 @@ func (o *job) listClusters(ctx context.Context, out io.Writer, client *openstack
 	l.addRouters(routers)
 	l.commands = map[leftovers.Selector]text.Command{}
 	for _, c := range lists.Filter(l.clusters, l.hasNoServers) {
-		l.commands[c.Selector()] = o.commandFor(l, c.Selector(), l.routers[c.UID])
+		if hasObjects := c.Balancers+c.FloatingIPs+c.Groups > 0; hasObjects || l.hasStaleRoutes(c) {
+			l.commands[c.Selector()] = o.commandFor(l, c.Selector(), l.routers[c.UID])
+		}
 	}
 	if !o.JSON {
 		l.showForCleanup(out, report.NewPage(out))
@@ -75,9 +77,9 @@ func (o *job) listClusters(ctx context.Context, out io.Writer, client *openstack
 		return err
 	}
 	switch {
-	case l.noVolumes != nil && !errors.Is(l.noVolumes, cloud.ErrDenied):
+	case l.noRouters != nil, l.noVolumes != nil && !errors.Is(l.noVolumes, cloud.ErrDenied):
 		return &report.ExitError{Code: exitFailed}
-	case hasResources, len(l.commands) > 0: // the routes of a running cluster do not count
+	case hasResources, slices.ContainsFunc(l.clusters, l.hasNoServers): // the routes of a running cluster do not count
 		return &report.ExitError{Code: exitRemaining}
 	}
 	return nil
@@ -124,11 +126,16 @@ func (l *ClusterList) showForCleanup(out io.Writer, p *report.Page) {
 // showCommands prints the command for each cluster that has no servers.
 func (l *ClusterList) showCommands(out io.Writer, p *report.Page) {
 	for _, c := range lists.Filter(l.clusters, l.hasNoServers) {
+		report.Line(out, "")
+		if l.commands[c.Selector()] == "" {
+			p.Hang(out, "", l.describe(c)+" Routes to its pods cannot be told from an administrator's. "+
+				"To remove them and the tag, pass its ID with --cluster-id, its pod CIDR with --cluster-cidr, and the router's ID with --router.")
+			continue
+		}
 		advice := " To review and remove its resources, run:"
-		if slices.ContainsFunc(l.routers[c.UID], func(r taggedRouter) bool { return len(r.stale) > 0 }) {
+		if l.hasStaleRoutes(c) {
 			advice = " Check that the following CIDRs were those of its pods." + advice
 		}
-		report.Line(out, "")
 		p.Hang(out, "", l.describe(c)+advice)
 		p.Command(out, "  ", l.commands[c.Selector()])
 	}

@@ -59,6 +59,11 @@ func (l *ClusterList) hasNoServers(c leftovers.Cluster) bool {
 	return life.Servers().Len() == 0 && !l.serversUnknown(life) && !responds
 }
 
+// hasStaleRoutes reports whether a router with the cluster's tag has routes that a suggested command can select.
+func (l *ClusterList) hasStaleRoutes(c leftovers.Cluster) bool {
+	return slices.ContainsFunc(l.routers[c.UID], func(r taggedRouter) bool { return len(r.stale) > 0 })
+}
+
 // describeRouters returns a sentence about the routers that have the cluster's tag, or "".
 func (l *ClusterList) describeRouters(c leftovers.Cluster) string {
 	if len(l.routers[c.UID]) == 0 {

@@ -39,7 +39,7 @@ func TestCleanup_NeighbourLosesNothing(t *testing.T) {
 					h.run(pick(h, h.commands()...), h.chance(2))
 				}
 				h.endServers()
-				h.run(Options{ClusterID: dead.UID, DeleteVolumes: true}, false)
+				h.run(Options{ClusterID: dead.UID, DeleteVolumes: true, DeleteBackups: true}, false)
 				h.checkGone()
 			})
 		})
@@ -185,20 +185,20 @@ func (h *history) commands() []Options {
 		{ClusterID: dead.UID, CIDRs: podCIDRs},
 		{ClusterID: dead.UID, CIDRs: podCIDRs, KeepAddresses: true},
 		{ClusterID: dead.UID, KeepAddresses: true},
-		{ClusterID: dead.UID, DeleteVolumes: true},
+		{ClusterID: dead.UID, DeleteVolumes: true, DeleteBackups: true},
 		{ClusterID: dead.UID, VolumeCluster: dead.Name},
-		{ClusterID: dead.UID, VolumeCluster: dead.Name, DeleteVolumes: true},
-		{ClusterID: dead.UID, VolumeCluster: dead.Name, DeleteVolumes: true, CIDRs: podCIDRs},
+		{ClusterID: dead.UID, VolumeCluster: dead.Name, DeleteVolumes: true, DeleteBackups: true},
+		{ClusterID: dead.UID, VolumeCluster: dead.Name, DeleteVolumes: true, DeleteBackups: true, CIDRs: podCIDRs},
 	}
 	byName := h.managed || !h.atHand // else kubectl points at a stopped cluster of that name, which selects it
 	if byName {
 		all = append(all, Options{ClusterName: dead.Name, ByName: true, CIDRs: podCIDRs})
 	}
 	if !h.seenByIDs {
-		all = append(all, Options{VolumeCluster: dead.Name, DeleteVolumes: true})
+		all = append(all, Options{VolumeCluster: dead.Name, DeleteVolumes: true, DeleteBackups: true})
 	}
 	if !h.seenByIDs && byName {
-		all = append(all, Options{ClusterName: dead.Name, ByName: true, DeleteVolumes: true})
+		all = append(all, Options{ClusterName: dead.Name, ByName: true, DeleteVolumes: true, DeleteBackups: true})
 	}
 	if h.ownRouter || h.atHand {
 		all = append(all, Options{ClusterID: dead.UID, CIDRs: podCIDRs, Router: h.old.Router})

@@ -24,9 +24,12 @@ type Options struct {
 	Router                 string
 	VolumeCluster          string
 	DeleteVolumes          bool
-	KeepBackups            bool
+	DeleteBackups          bool
 	StrayPorts             bool
 	KeepAddresses          bool
+
+	// KeepBackups is the default. It is accepted for older scripts.
+	KeepBackups bool
 
 	// Yes removes without asking. Force goes on although the cluster runs.
 	Yes, Force bool
@@ -44,16 +47,18 @@ func (o Options) Check() error {
 		}
 	}
 	selectsVolumes := o.ClusterID != "" || o.ByName || o.VolumeCluster != ""
-	touchesVolumes := o.DeleteVolumes || o.VolumeCluster != ""
+	touchesVolumes := o.deletesData() || o.VolumeCluster != ""
 	onlyForDeadCluster := len(o.CIDRs) > 0 || touchesVolumes || o.Force
 	problem(o.ByName && o.ClusterName == "", "--by-name needs --cluster-name")
 	problem(o.ClusterName != "" && !o.ByName && !o.Orphans, "cluster names are not unique: add --by-name if no other cluster in the project has this --cluster-name")
 	problem(o.Router != "" && len(o.CIDRs) == 0, "--router needs --cluster-cidr")
 	problem(o.DeleteVolumes && !selectsVolumes, "--delete-volumes needs --cluster-id, --by-name or --volume-cluster to select the volumes")
+	problem(o.DeleteBackups && !selectsVolumes, "--delete-backups needs --cluster-id, --by-name or --volume-cluster to select the backups")
+	problem(o.DeleteBackups && o.KeepBackups, "--delete-backups cannot be combined with --keep-backups")
 	problem(o.ClusterID != "" && uuid.Validate(o.ClusterID) != nil,
 		"--cluster-id must be the UID of the cluster's kube-system namespace, such as 0b6e8b0e-5f0a-4f0b-9f52-3f4a6f6f2f11; pass a name with --cluster-name")
 	problem(!o.Orphans && o.Target.Manager != "", "--controller-manager needs --orphans")
-	problem(o.Orphans && onlyForDeadCluster, "--orphans cannot be combined with --cluster-cidr, --volume-cluster, --delete-volumes or --force")
+	problem(o.Orphans && onlyForDeadCluster, "--orphans cannot be combined with --cluster-cidr, --volume-cluster, --delete-volumes, --delete-backups or --force")
 	problem(o.Timeout <= 0, "--timeout: must be greater than 0")
 	return Invalid(errors.Join(problems...))
 }
@@ -69,6 +74,8 @@ func Invalid(err error) error {
 func (o Options) selector() leftovers.Selector {
 	return leftovers.Selector{UID: o.ClusterID, Name: o.ClusterName}
 }
+
+func (o Options) deletesData() bool { return o.DeleteVolumes || o.DeleteBackups }
 
 func (o Options) selectsNothing() bool {
 	selectsCluster := o.selector() != leftovers.Selector{} || o.VolumeCluster != ""

@@ -159,6 +159,7 @@ func TestGuard_RunningClusterOfKubeconfigFlag(t *testing.T) {
 		"another ID":          {Options{ClusterID: green.UID}, false},
 		"no ID":               {Options{StrayPorts: true}, true},
 		"cluster name":        {Options{ClusterID: green.UID, ClusterName: "prod", ByName: true}, true},
+		"name of the backups": {Options{ClusterID: green.UID, VolumeCluster: "prod", DeleteBackups: true}, true},
 		"name of the volumes": {Options{ClusterID: green.UID, VolumeCluster: "prod", DeleteVolumes: true}, true},
 		"pod CIDR":            {Options{ClusterID: green.UID, CIDRs: podCIDRs}, true},
 	} {

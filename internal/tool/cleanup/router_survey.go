@@ -20,12 +20,20 @@ var allAddresses = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.Must
 // minNodeCIDRBits is the shortest prefix that is suggested as the pod CIDR of a node.
 const minNodeCIDRBits = 17
 
+// minPossibleNodeCIDRBits is the shortest prefix that is reported as possibly the pod CIDR of a node.
+const minPossibleNodeCIDRBits = 16
+
 // taggedRouter is a router that has the tag of a cluster, with all its routes.
 type taggedRouter struct {
 	routes.Leftovers
 	// stale has the routes that seem to lead to deleted nodes. An administrator's route to a device that the project cannot
 	// see looks the same, so they are removed only if --cluster-cidr selects them.
 	stale []routes.LeftoverRoute
+	// unexplained has the routes that no existing device accounts for. Besides the stale ones, these are routes that may
+	// as well be an administrator's, such as those to a reserved port. They are reported, but no command is suggested.
+	unexplained []routes.LeftoverRoute
+	// suspected has the unexplained routes that do not lead to a virtual IP. The cluster's tag stays for them.
+	suspected []routes.LeftoverRoute
 }
 
 // readTaggedRouters returns the project's routers that have the tag of any cluster.
@@ -45,7 +53,9 @@ func readTaggedRouters(ctx context.Context, client *openstack.Client, project le
 		}
 		found := routes.FindLeftovers(router, interfaces, project.Ports, allAddresses)
 		found.Pairs = nil
-		tagged = append(tagged, taggedRouter{found, staleRoutes(found.Routes, interfaces, project)})
+		unexplained := lists.Filter(found.Routes, func(r routes.LeftoverRoute) bool { return isUnexplained(r, interfaces, project) })
+		suspected := lists.Filter(unexplained, func(r routes.LeftoverRoute) bool { return !leadsToVirtualIP(r, interfaces, project) })
+		tagged = append(tagged, taggedRouter{found, staleRoutes(found.Routes, interfaces, project), unexplained, suspected})
 	}
 	return tagged, nil
 }
@@ -65,32 +75,75 @@ func staleRoutes(all []routes.LeftoverRoute, interfaces []routes.Interface, proj
 	})
 }
 
-// hasUnusedNextHop reports whether the next hop is on one of a router's internal subnets, and no port uses or reserves it.
-func hasUnusedNextHop(route routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) bool {
+// portsOfNextHop returns the ports that have a route's next hop as their address or virtual IP, except those of deleted
+// servers. internal is false if the next hop is on none of the router's internal subnets.
+func portsOfNextHop(route routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) (ports []neutron.Port, internal bool) {
 	hop, _ := netip.ParseAddr(route.NextHop) // no prefix contains an invalid one
 	subnet := lists.First(interfaces, func(i routes.Interface) bool {
 		cidr, err := netip.ParsePrefix(i.CIDR)
 		return err == nil && cidr.Contains(hop)
 	})
+	if subnet == nil {
+		return nil, false
+	}
 	isVirtualIP := func(pair neutron.AddressPair) bool {
 		prefix, ok := pair.Prefix()
 		return ok && prefix.IsSingleIP() && prefix.Contains(hop)
 	}
+	return lists.Filter(project.Ports, func(port neutron.Port) bool {
+		if port.NetworkID != subnet.NetworkID {
+			return false
+		}
+		hasAddress := slices.Contains(port.Addresses(), hop.String())
+		if port.DeviceID == "" {
+			return hasAddress
+		}
+		deviceExists := project.Servers[port.DeviceID] != "" || !strings.HasPrefix(port.DeviceOwner, "compute:")
+		return deviceExists && (hasAddress || slices.ContainsFunc(port.AddressPairs, isVirtualIP))
+	}), true
+}
+
+// hasUnusedNextHop reports whether the next hop is on one of a router's internal subnets, and no port uses or reserves it.
+func hasUnusedNextHop(route routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) bool {
+	hop, _ := netip.ParseAddr(route.NextHop)
 	// A pod range never contains a node's address, whereas a gateway's pair, such as 0.0.0.0/0, often does.
 	isPodRange := func(pair neutron.AddressPair) bool {
 		prefix, ok := pair.Prefix()
 		return ok && neutron.Within(destinationOf(route), prefix) && !prefix.Contains(hop)
 	}
+	// A port without a device reserves its address, unless it has outlived a node and still has the pair for its pods.
 	usesHop := func(port neutron.Port) bool {
-		hasAddress := slices.Contains(port.Addresses(), hop.String())
-		if port.DeviceID == "" {
-			// The port reserves its address, unless it has outlived a node and still has the pair for its pods.
-			return hasAddress && !slices.ContainsFunc(port.AddressPairs, isPodRange)
-		}
-		deviceExists := project.Servers[port.DeviceID] != "" || !strings.HasPrefix(port.DeviceOwner, "compute:")
-		return deviceExists && (hasAddress || slices.ContainsFunc(port.AddressPairs, isVirtualIP))
+		return port.DeviceID != "" || !slices.ContainsFunc(port.AddressPairs, isPodRange)
 	}
-	return subnet != nil && !slices.ContainsFunc(project.Ports, func(port neutron.Port) bool { return port.NetworkID == subnet.NetworkID && usesHop(port) })
+	ports, internal := portsOfNextHop(route, interfaces, project)
+	return internal && !slices.ContainsFunc(ports, usesHop)
+}
+
+// isUnexplained reports whether a route may be that of a deleted node: its next hop is on one of the router's internal
+// subnets, and belongs to no device that can forward its traffic. A later server with a node's address cannot, unless it
+// has no port security.
+func isUnexplained(route routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) bool {
+	forwards := func(port neutron.Port) bool {
+		onServer := project.Servers[port.DeviceID] != ""
+		return port.DeviceID != "" && (!onServer || allowsTrafficOf(route, port))
+	}
+	ports, internal := portsOfNextHop(route, interfaces, project)
+	return internal && destinationOf(route).Bits() >= minPossibleNodeCIDRBits && !slices.ContainsFunc(ports, forwards)
+}
+
+// leadsToVirtualIP reports whether a port without a device reserves the next hop, and would drop the route's traffic. The
+// port of a node would have allowed it.
+func leadsToVirtualIP(route routes.LeftoverRoute, interfaces []routes.Interface, project leftovers.Project) bool {
+	ports, _ := portsOfNextHop(route, interfaces, project)
+	return slices.ContainsFunc(ports, func(port neutron.Port) bool { return port.DeviceID == "" && !allowsTrafficOf(route, port) })
+}
+
+// allowsTrafficOf reports whether a port may send from addresses in the route's destination.
+func allowsTrafficOf(route routes.LeftoverRoute, port neutron.Port) bool {
+	return !port.PortSecurity || slices.ContainsFunc(port.AddressPairs, func(pair neutron.AddressPair) bool {
+		prefix, ok := pair.Prefix()
+		return ok && prefix.Overlaps(destinationOf(route))
+	})
 }
 
 func destinationOf(route routes.LeftoverRoute) netip.Prefix {
@@ -107,9 +160,17 @@ func (r taggedRouter) mayRouteToServersOf(clusterID string, project leftovers.Pr
 	return slices.ContainsFunc(current, func(tag owner.RouterTag) bool { return tag.Cluster == clusterID })
 }
 
+// hasFamilyMissingIn reports whether the router has a suspected route of an IP family that none of the selected routes
+// has.
+func (r taggedRouter) hasFamilyMissingIn(selected []routes.LeftoverRoute) bool {
+	isIPv4 := func(route routes.LeftoverRoute) bool { return destinationOf(route).Addr().Is4() }
+	families := lists.Map(selected, isIPv4)
+	return slices.ContainsFunc(r.suspected, func(route routes.LeftoverRoute) bool { return !slices.Contains(families, isIPv4(route)) })
+}
+
 // routersOf returns the routers that have the cluster's tag, and routes that may be the cluster's.
 func routersOf(clusterID string, all []taggedRouter, project leftovers.Project) []taggedRouter {
 	return lists.Filter(all, func(r taggedRouter) bool {
-		return len(tagsOf(r.Router, clusterID)) > 0 && (len(r.stale) > 0 || r.mayRouteToServersOf(clusterID, project))
+		return len(tagsOf(r.Router, clusterID)) > 0 && (len(r.unexplained) > 0 || r.mayRouteToServersOf(clusterID, project))
 	})
 }

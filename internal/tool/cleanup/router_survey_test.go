@@ -77,9 +77,17 @@ func TestCleanup_ReservedNextHop(t *testing.T) {
 				w := newBubbleTenant(t, simulator.Options{})
 				s := w.deletedCluster()
 				w.addNextHop(s, hop)
-				for _, o := range []Options{{}, {JSON: true}, {ClusterID: dead.UID}, removeRoutesOfDead(), {}} {
-					w.expect(o, 0, noCommand, "!"+hop.destination)
+				for _, o := range []Options{{}, {JSON: true}} {
+					w.expect(o, exitRemaining, dead.UID, noCommand, "!"+hop.destination)
 				}
+				w.expect(Options{ClusterID: dead.UID}, 0, "on router router", noCommand, "!"+hop.destination)
+				remove := removeRoutesOfDead()
+				if mayBeOfNode := hop.noPortSecurity || len(hop.pairs) > 0 && name != "unrelated pair"; mayBeOfNode {
+					w.expect(remove, 0, "1 other route", "!remove the cluster's tag")
+					remove.Router = s.Router
+				}
+				w.expect(remove, 0, "remove the cluster's tag", "1 other route", "!"+hop.destination)
+				w.expect(Options{}, 0, "!"+dead.UID)
 				if tags := w.taggedClusters(s); len(tags) > 0 {
 					t.Errorf("the router still has the tag of %v", tags)
 				}
@@ -114,7 +122,7 @@ func TestCleanup_PortOfDeletedNode(t *testing.T) {
 						w.expect(Options{JSON: asJSON}, exitRemaining, dead.UID+" --cluster-cidr "+test.destination, "!"+office)
 					}
 				}
-				w.expect(routesOfDeadIn(test.destination), 0, "remove 1 route", "remove the cluster's tag", "!"+office)
+				w.expect(routesOfDeadIn(test.destination), 0, "remove 1 route", "remove the cluster's tag", "1 other route", "!"+office)
 				w.expectRoutes(s, office)
 			})
 		})
@@ -134,5 +142,55 @@ func TestList_UnreservedNextHop(t *testing.T) {
 			w.Cloud.AddPort(simulator.PortSpec{NetworkID: s.Net.ID, FixedIPs: s.Servers[0].Addresses, DeviceID: s.Servers[0].ID, DeviceOwner: "compute:nova"})
 			w.expect(Options{}, exitRemaining, nodeCIDRs)
 		},
+	})
+}
+
+// The router has the tag and the routes of a deleted cluster, but nothing shows that they lead to its pods.
+func TestList_UnexplainedRoutes(t *testing.T) {
+	listed := func(w *tenant, s *tooltest.Stack) {
+		w.T.Helper()
+		w.expect(Options{}, exitRemaining, dead.UID, "with --router", noCommand)
+		w.expect(routesOfDeadIn("10.99.0.0/16"), 0, "on router first-router", "!remove the cluster's tag")
+		advised := removeRoutesOfDead()
+		advised.Router = s.Router
+		w.expect(advised, 0, "remove the cluster's tag")
+		w.expectRoutes(s)
+		w.expect(Options{}, 0, "!"+dead.UID)
+	}
+	runWithSibling(t, dead, map[string]func(*tenant, *tooltest.Stack){
+		"the ports outlive their servers without port security": func(w *tenant, s *tooltest.Stack) {
+			w.Die(s)
+			for _, server := range s.Servers {
+				w.Cloud.SetPortSecurity(w.Cloud.AddPort(simulator.PortSpec{NetworkID: s.Net.ID, FixedIPs: server.Addresses}), false)
+			}
+			listed(w, s)
+		},
+		"a node has a wide CIDR": func(w *tenant, s *tooltest.Stack) {
+			w.Die(s)
+			w.Cloud.SetRoutes(s.Router, []simulator.RouteState{{Destination: "10.244.0.0/16", NextHop: s.Servers[0].Addresses[0]}})
+			listed(w, s)
+		},
+		"another cluster's nodes have the addresses": func(w *tenant, s *tooltest.Stack) {
+			w.Die(s)
+			w.Cloud.SetRoutes(s.Router, []simulator.RouteState{{Destination: "10.244.0.0/24", NextHop: s.Servers[0].Addresses[0]}})
+			w.tagRouter(w.successor(s, s.Servers[0].Addresses[0]), alive)
+			w.expect(Options{}, exitRemaining, dead.UID)
+		},
+		"only a default route": func(w *tenant, s *tooltest.Stack) {
+			w.Die(s)
+			w.Cloud.SetRoutes(s.Router, []simulator.RouteState{{Destination: "0.0.0.0/0", NextHop: virtualIP}})
+			w.expect(Options{}, 0, "!"+dead.UID)
+		},
+	})
+}
+
+func TestCleanup_TagStaysForOtherIPFamily(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		s := w.deletedCluster()
+		w.addRoute(s, "10.244.3.0/24", "10.6.0.50")
+		w.addNextHop(s, nextHop{destination: "fd00:244:0:3::/64", address: "fd00:6::50", noPortSecurity: true})
+		w.expect(removeRoutesOfDead(), 0, "remove 1 route", "1 other route")
+		w.expect(Options{}, exitRemaining, dead.UID)
 	})
 }

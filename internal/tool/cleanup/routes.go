@@ -56,8 +56,8 @@ func (o *job) addRoutes(ctx context.Context, client *openstack.Client, project l
 		}
 	}
 	onRouter, onPorts := routeTasks(client, found, project.Servers)
-	if len(found.Routes) == 0 && o.Router == "" && slices.ContainsFunc(surveyed, func(r taggedRouter) bool { return len(r.stale) > 0 }) {
-		tagged = nil // the CIDR may be wrong, and without its tag the cluster would no longer be listed
+	if o.Router == "" && slices.ContainsFunc(surveyed, func(r taggedRouter) bool { return r.hasFamilyMissingIn(found.Routes) }) {
+		tagged = nil // a CIDR may be wrong or missing, and without its tag the cluster would no longer be listed
 	}
 	untag := o.tagRemovals(client, tagged, found, project)
 	if provenByTag && o.Router == "" {
@@ -132,7 +132,7 @@ func (o *job) retainDoubtful(project leftovers.Project, servers sets.Set[string]
 
 // commandWithRouter returns the command that removes the routes from a router.
 func (o Options) commandWithRouter(id string) text.Command {
-	o.Router = id
+	o.Router, o.DeleteBackups = id, false
 	return o.command()
 }
 
@@ -158,6 +158,10 @@ func (o Options) command() text.Command {
 	}
 	add("--cluster-cidr", strings.Join(lists.Map(o.CIDRs, netip.Prefix.String), ","))
 	add("--router", o.Router)
+	if o.DeleteBackups {
+		add("--volume-cluster", o.VolumeCluster)
+		command += " --delete-backups"
+	}
 	return command
 }
 

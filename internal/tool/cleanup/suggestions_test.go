@@ -122,9 +122,10 @@ func TestList_Commands(t *testing.T) {
 			w.Service(s, dead, "web")
 			w.Die(s)
 			w.Cloud.AddFault(simulator.Fault{Match: "GET /v2.0/routers/*", Status: http.StatusForbidden})
-			w.expect(Options{}, exitRemaining, "Routers: they could not be listed", "--cluster-id "+dead.UID)
-			w.expect(Options{JSON: true}, exitRemaining, "routersLeftOut")
-			w.expect(Options{ClusterID: dead.UID}, 0, "could not be listed", "steps done")
+			w.expect(Options{}, exitFailed, "Routers: they could not be listed", "--cluster-id "+dead.UID)
+			w.expect(Options{JSON: true}, exitFailed, "routersLeftOut")
+			w.expect(Options{ClusterID: dead.UID}, exitFailed, "could not be listed", "steps done")
+			w.expect(Options{}, exitFailed, "Routers: they could not be listed")
 		},
 	})
 }

@@ -272,6 +272,8 @@ func (w *removal) writeJSON(out io.Writer) error {
 	type kept struct {
 		What string `json:"what"`
 		Why  string `json:"why"`
+		// Command is also the end of Why.
+		Command text.Command `json:"command,omitempty"`
 	}
 	entries, left := []entry{}, []kept{}
 	for _, c := range w.all() {
@@ -288,7 +290,7 @@ func (w *removal) writeJSON(out io.Writer) error {
 		if k.Command != "" {
 			k.Why += ": " + string(k.Command)
 		}
-		left = append(left, kept{k.What, k.Why})
+		left = append(left, kept{k.What, k.Why, k.Command})
 	}
 	return report.WriteJSON(out, struct {
 		Steps []entry  `json:"steps"`

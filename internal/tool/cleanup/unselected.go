@@ -16,18 +16,33 @@ func (o *job) noteUnselectedRoutes(l *ClusterList, work *removal) {
 	for _, r := range l.routers[o.ClusterID] {
 		kept := retained{What: "routes on router " + routerLabel(r.Router), Why: "the router has this cluster's tag. "}
 		selected := o.selectedRoutes(r.Router)
-		r.stale = lists.Filter(r.stale, func(route routes.LeftoverRoute) bool { return !slices.Contains(selected, route.Route) })
+		isUnselected := func(route routes.LeftoverRoute) bool { return !slices.Contains(selected, route.Route) }
+		r.stale, r.unexplained = lists.Filter(r.stale, isUnselected), lists.Filter(r.unexplained, isUnselected)
 		switch {
 		case len(r.stale) > 0 && l.hasNoServers(leftovers.Cluster{UID: o.ClusterID}):
 			kept.What = step.Count(len(r.stale), "route") + " on router " + routerLabel(r.Router)
 			kept.Why += "Routes block the deletion of the network. If these are the cluster's pod CIDRs, run"
 			kept.Command = o.commandFor(l, leftovers.Selector{UID: o.ClusterID}, []taggedRouter{r})
+			if doubtful := len(r.unexplained) - len(r.stale); doubtful > 0 {
+				work.retained = append(work.retained, retainUnexplained(r.Router, doubtful))
+			}
+		case len(r.unexplained) > 0 && len(o.CIDRs) > 0:
+			kept = retainUnexplained(r.Router, len(r.unexplained))
 		case len(selected) == 0:
 			kept.Why += "To remove the cluster's routes, pass its pod CIDR with --cluster-cidr"
 		default:
 			continue
 		}
 		work.retained = append(work.retained, kept)
+	}
+}
+
+// retainUnexplained reports a number of routes for which no command can be suggested.
+func retainUnexplained(router routes.Router, count int) retained {
+	return retained{
+		What:    step.Count(count, "other route") + " on router " + routerLabel(router),
+		Why:     "no server forwards the traffic. If it was for the cluster's pods, pass their CIDR with --cluster-cidr. To see the routes, run",
+		Command: text.Commandf("openstack router show %s", router.ID),
 	}
 }
 

@@ -27,14 +27,14 @@ func (o *job) storageClusters() []string {
 }
 
 // volumes adds the volumes, snapshots and backups of the cluster to the retained objects, or to the
-// tasks with --delete-volumes. No other flag deletes data.
+// tasks with --delete-volumes and --delete-backups. No other flag deletes data.
 func (o *job) volumes(ctx context.Context, store *storage.Client, project leftovers.Project, owners leftovers.Owners, work *removal) error {
 	clusters := o.storageClusters()
 	if len(clusters) == 0 {
 		return nil
 	}
 	data, err := readData(ctx, store)
-	if err != nil && o.DeleteVolumes {
+	if err != nil && o.deletesData() {
 		return err
 	}
 	if err != nil {
@@ -47,13 +47,13 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 	}
 	selection := dataSelection{
 		Names: clusters, UID: o.ClusterID, Narrow: o.VolumeCluster != "",
-		Servers: project.Servers, Owners: owners, AtHand: o.atHand, KeepBackups: o.KeepBackups,
+		Servers: project.Servers, Owners: owners, AtHand: o.atHand, DeleteBackups: o.DeleteBackups,
 		Neighbours: findNeighbours(project, o.ClusterID), WithPods: serversWithPods(project, o.CIDRs),
 	}
 	families := selection.Families(data)
 	for _, c := range data.Clusters(project.Servers) {
 		selected := func(v block.Volume) bool { return selection.Has(markOfVolume(v)) }
-		if part := c.Part(selected); len(part.Volumes) > 0 && o.DeleteVolumes {
+		if part := c.Part(selected); len(part.Volumes) > 0 && o.deletesData() {
 			work.life = append(work.life, describeVolumes(project, part))
 		}
 		rest := c.Part(func(v block.Volume) bool { return !selected(v) })
@@ -64,16 +64,21 @@ func (o *job) volumes(ctx context.Context, store *storage.Client, project leftov
 		return err
 	}
 	var deleted []*volumeFamily
+	var chains []chain
 	for _, family := range families {
 		exit := o.exitFor(family, clusters)
-		if o.DeleteVolumes && family.Decision.deletable {
-			deleted = append(deleted, family)
-		} else {
+		switch {
+		case !family.Decision.deletable:
 			work.retained = append(work.retained, retainFamily(family, exit)...)
+		case o.DeleteVolumes:
+			deleted, chains = append(deleted, family), append(chains, deleter.chain(family))
+		default: // without --delete-backups, the family has no deletable backups
+			work.retained = append(work.retained, retainFamily(family, exit)...)
+			deleted, chains = append(deleted, &volumeFamily{Backups: family.Backups}), append(chains, deleter.backupChain(family))
 		}
-		work.retained = append(work.retained, o.retainBackups(family, exit)...)
+		work.retained = append(work.retained, o.retainBackups(family)...)
 	}
-	work.phases = append(work.phases, lists.Map(deleted, deleter.chain))
+	work.phases = append(work.phases, chains)
 	work.warning = warnOfCopies(deleted)
 	return nil
 }
@@ -146,32 +151,38 @@ func describeUse(project leftovers.Project, c volumeCluster) string {
 // often do not allow it, which must not stop the rest.
 func listFailure(err error) string { return "they could not be listed: " + err.Error() }
 
-// retainFamily returns a volume and its copies as retained objects.
+// retainFamily returns a volume and its snapshots as retained objects.
 func retainFamily(f *volumeFamily, exit int) []retained {
-	reason := f.Decision.Reason()
-	if f.Decision.deletable {
-		reason = "it holds data. To delete it, add --delete-volumes"
-	}
 	var all []retained
 	if f.Volume != nil {
-		all = append(all, retained{What: volumeLabel(*f.Volume), Why: reason, Exit: exit})
+		all = append(all, retained{What: volumeLabel(*f.Volume), Why: f.whyKept(), Exit: exit})
 	}
 	for _, v := range f.Temporary {
-		all = append(all, retained{What: volumeLabel(v), Why: reason, Exit: exit})
+		all = append(all, retained{What: volumeLabel(v), Why: f.whyKept(), Exit: exit})
 	}
-	for _, c := range slices.Concat(f.Snapshots, f.deletableBackups()) {
-		kept := retained{What: c.String(), Why: reason, Exit: exit}
-		switch {
-		case f.Decision.deletable:
-		case f.Volume != nil:
-			kept.Why = "its volume is kept"
-		default:
-			kept.Why += ". To see who created the " + c.Kind + ", run"
-			kept.Command = text.Commandf("openstack --os-volume-api-version 3.43 volume %s show %s", c.Kind, c.ID)
-		}
-		all = append(all, kept)
+	return append(all, lists.Map(f.Snapshots, func(c volumeCopy) retained { return retainCopy(f, c, exit) })...)
+}
+
+// whyKept returns the reason for a family that this run does not delete.
+func (f *volumeFamily) whyKept() string {
+	if f.Decision.deletable {
+		return "it holds data. To delete it, add --delete-volumes"
 	}
-	return all
+	return f.Decision.Reason()
+}
+
+// retainCopy returns a snapshot or a backup that stays because its family does.
+func retainCopy(f *volumeFamily, c volumeCopy, exit int) retained {
+	kept := retained{What: c.String(), Why: f.whyKept(), Exit: exit}
+	switch {
+	case f.Decision.deletable:
+	case f.Volume != nil:
+		kept.Why = "its volume is kept"
+	default:
+		kept.Why += ". To see who created the " + c.Kind + ", run"
+		kept.Command = text.Commandf("openstack --os-volume-api-version 3.43 volume %s show %s", c.Kind, c.ID)
+	}
+	return kept
 }
 
 func volumeLabel(v block.Volume) string {

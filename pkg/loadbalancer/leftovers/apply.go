@@ -127,7 +127,7 @@ func checkFloatingIPStillDeletable(ctx context.Context, c Cloud, id, vipPortID s
 	switch f := lists.First(all, func(f tree.FloatingIP) bool { return f.ID == id }); {
 	case f != nil && f.PortID != "" && f.PortID != vipPortID:
 		return fmt.Errorf("it is now attached to port %s", f.PortID)
-	case f != nil && strings.HasPrefix(f.Description, owner.KeptPrefix):
+	case f != nil && (strings.HasPrefix(f.Description, owner.KeptPrefix) || owner.HasKeepRequest(f.Description)):
 		return errors.New("it was marked as kept after it was listed")
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"underlay/internal/lists"
 	"underlay/internal/owner"
 	"underlay/internal/step"
+	"underlay/internal/text"
 	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/tree"
 )
@@ -39,9 +40,9 @@ type Project struct {
 	Unread error
 	// Spared has the resources that must not be deleted, as a map from ID to reason. The function Spare computes it.
 	Spared map[string]string
-	// Keep has the floating IPs that the cleanup marks as kept instead of deleting them, as a map from ID to reason.
-	// The function Keep computes it.
-	Keep map[string]string
+	// Keep has the floating IPs that the cleanup marks as kept instead of deleting them, by ID. The function Keep
+	// computes it.
+	Keep map[string]KeepReason
 }
 
 // balancersWithChildren returns the load balancers with their listeners and all their pools, sorted by name.
@@ -79,6 +80,8 @@ type Kept struct {
 	Left      bool
 	// FloatingIP is true if the resource is a floating IP.
 	FloatingIP bool
+	// Command, if any, completes the last sentence of Why.
+	Command text.Command
 }
 
 // Found is the plan for a cleanup: the jobs to run, and the resources that are not removed. Each field of type []Job is

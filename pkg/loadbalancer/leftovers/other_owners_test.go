@@ -42,9 +42,11 @@ func TestFind_LeavesResourcesOfOthers(t *testing.T) {
 			p.Balancers[0].VIP.PortID, p.FloatingIPs[0].PortID = "", ""
 			p.FloatingIPs[0].Description = owner.FloatingIPPrefix + "shop/api from cluster blue"
 		}, "lb0 sg0"},
-		"protected address":          {func(p *leftovers.Project) { p.Spared = map[string]string{"fip0": "needed"} }, "lb0 sg0"},
-		"unattached address to keep": {func(p *leftovers.Project) { p.FloatingIPs[0].PortID, p.Keep = "", map[string]string{"fip0": "needed"} }, "lb0 sg0"},
-		"renamed group":              {func(p *leftovers.Project) { p.Groups[0].Name = "mine" }, "fip0 lb0"},
+		"protected address": {func(p *leftovers.Project) { p.Spared = map[string]string{"fip0": "needed"} }, "lb0 sg0"},
+		"unattached address to keep": {func(p *leftovers.Project) {
+			p.FloatingIPs[0].PortID, p.Keep = "", map[string]leftovers.KeepReason{"fip0": {Why: "needed"}}
+		}, "lb0 sg0"},
+		"renamed group": {func(p *leftovers.Project) { p.Groups[0].Name = "mine" }, "fip0 lb0"},
 		"group that a remaining pool needs": {func(p *leftovers.Project) {
 			addPool(p, "web", "subnet", "10.0.0.2")
 			p.Ports[1].SecurityGroupIDs, p.Balancers[0].Tags[1] = []string{"sg0"}, twin.Tag()

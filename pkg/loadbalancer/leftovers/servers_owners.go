@@ -19,6 +19,8 @@ import (
 type Witness struct {
 	// Nodes are the server IDs of the selected cluster's nodes.
 	Nodes sets.Set[string]
+	// Services are those of a cluster that may be the selected one.
+	Services []*v1.Service
 	// OtherNodes and OtherServices belong to another cluster, whose resources must not be deleted.
 	OtherNodes    sets.Set[string]
 	OtherServices []*v1.Service
