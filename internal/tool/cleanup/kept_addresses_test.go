@@ -92,13 +92,3 @@ func TestCleanup_KeepsFloatingIPOfExistingService(t *testing.T) {
 		w.project().expectOnlyFloatingIPs(1)
 	})
 }
-
-func TestCleanup_KeepRequestAfterListing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cluster := newBubbleLiving(t)
-		cluster.Serve()
-		w, f := cluster.project(), cluster.Cloud.FloatingIPs()[0]
-		w.late(func() { w.describeFloatingIP(f.ID, owner.WithKeepRequest(f.Description, true)) })
-		w.expectOnlyFloatingIPs(1)
-	})
-}

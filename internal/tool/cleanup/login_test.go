@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"underlay/internal/testing/tooltest"
@@ -58,4 +59,18 @@ func TestCleanup_OperatorsLogin(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCleanup_EndpointOverride(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBubbleTenant(t, simulator.Options{})
+		w.Service(w.AddStack("blue", "192.168.11.0/24", "10.244", 0), blue, "web")
+		w.Cloud.SetInCatalog("load-balancer", false)
+		overrides := "    load_balancer_endpoint_override: " + simulator.Endpoint + "/load-balancer\n" +
+			"    network_endpoint_override: " + simulator.Endpoint + "/nothing\n"
+		clouds := strings.Replace(w.Cloud.CloudsYAML(simulator.Endpoint), "    interface:", overrides+"    interface:", 1)
+		w.Conf = w.WriteFile("cloud.conf", "[Global]\nuse-clouds=true\ncloud=simulator\nclouds-file="+w.WriteFile("clouds.yaml", clouds)+"\n")
+		w.expect(Options{ClusterID: blue.UID}, 0)
+		w.expectOnlyFloatingIPs(0)
+	})
 }

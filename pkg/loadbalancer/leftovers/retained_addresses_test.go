@@ -10,7 +10,9 @@ import (
 
 	"underlay/internal/owner"
 	"underlay/pkg/loadbalancer/leftovers"
+	"underlay/pkg/loadbalancer/plan"
 	"underlay/pkg/loadbalancer/spec"
+	simulator "underlay/sandbox/openstack"
 )
 
 func TestKeep_RequestOfTheService(t *testing.T) {
@@ -36,7 +38,11 @@ func TestKeep_RequestOfTheService(t *testing.T) {
 		"another Service":            {witness: leftovers.Witness{Services: service("203.0.113.8", "", "true")}, steps: "delete"},
 		"another cluster's Service":  {change: record, witness: leftovers.Witness{OtherServices: service("", address, "")}, steps: "mark"},
 		"the cluster may be running": {change: record, witness: leftovers.Witness{OtherServicesErr: errors.New("forbidden")}},
-		"attached to a server":       {change: func(p *leftovers.Project) { record(p); p.FloatingIPs[0].PortID = "server" }, steps: "mark"},
+		"kept earlier, and possibly in use": {
+			change:  func(p *leftovers.Project) { p.FloatingIPs[0].Description = owner.AsKept(p.FloatingIPs[0].Description) },
+			witness: leftovers.Witness{OtherServicesErr: errors.New("forbidden")},
+		},
+		"attached to a server": {change: func(p *leftovers.Project) { record(p); p.FloatingIPs[0].PortID = "server" }, steps: "mark"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p leftovers.Project
@@ -65,5 +71,16 @@ func TestKeep_RequestOfTheService(t *testing.T) {
 				t.Errorf("got %q and %q, want %q and %q", steps, advice, tt.steps, tt.advice)
 			}
 		})
+	}
+}
+
+func TestApply_KeepRequestAfterListing(t *testing.T) {
+	c := simulator.New(simulator.Options{})
+	public := c.AddNetwork(simulator.NetworkSpec{Name: "public", External: true, Subnets: []string{"203.0.113.0/24"}})
+	description := owner.WithKeepRequest(blue.FloatingIPDescription(owner.Service{Namespace: "shop", Name: "web"}), true)
+	f := c.AddFloatingIP(simulator.FloatingIPSpec{NetworkID: public.ID, Description: description})
+	err := leftovers.NewRemover(connect(t, c)).Apply(t.Context(), leftovers.Job{}, plan.DeleteFloatingIP{ID: f.ID, Address: f.Address})
+	if err == nil || len(c.FloatingIPs()) != 1 {
+		t.Errorf("got %v and %+v", err, c.FloatingIPs())
 	}
 }

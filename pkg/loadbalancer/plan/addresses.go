@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"underlay/internal/lists"
+	"underlay/internal/owner"
 	"underlay/internal/step"
 	"underlay/pkg/loadbalancer/internal/address"
 	"underlay/pkg/loadbalancer/tree"
@@ -135,9 +136,14 @@ func (pl *planner) takeOverOrphanedFloatingIPs() []step.Step {
 // that it be kept. They come last in a plan, so that their failure blocks no other step.
 func (pl *planner) updateKeepRequests() (steps []step.Step) {
 	for _, a := range pl.decideFloatingIPActions().Addresses {
-		if a.KeepRequestUpdate != "" {
-			steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.KeepRequestUpdate})
+		if a.KeepRequestUpdate == "" {
+			continue
 		}
+		why := "underlay cleanup may delete it"
+		if owner.HasKeepRequest(a.KeepRequestUpdate) {
+			why = "underlay cleanup must keep it"
+		}
+		steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.KeepRequestUpdate, Why: why})
 	}
 	return steps
 }

@@ -149,7 +149,7 @@ type (
 	// DetachFloatingIP detaches a floating IP from its port.
 	DetachFloatingIP struct{ ID, Address, Why string }
 	// DescribeFloatingIP sets the description of a floating IP.
-	DescribeFloatingIP struct{ ID, Address, Description string }
+	DescribeFloatingIP struct{ ID, Address, Description, Why string }
 	// DeleteFloatingIP deletes a floating IP, which releases its address.
 	DeleteFloatingIP struct{ ID, Address, Why string }
 )

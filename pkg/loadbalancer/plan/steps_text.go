@@ -148,6 +148,9 @@ func (s DetachFloatingIP) String() string {
 }
 
 func (s DescribeFloatingIP) String() string {
+	if s.Why != "" {
+		return "mark floating IP " + s.Address + reasonSuffix(s.Why)
+	}
 	return "mark floating IP " + s.Address + " as " + strconv.Quote(text.Short(s.Description))
 }
 

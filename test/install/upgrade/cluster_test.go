@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"underlay/internal/owner"
 	"underlay/internal/testing/kubetest"
 	"underlay/internal/testing/releases"
 	"underlay/internal/testing/skip"
@@ -171,13 +173,20 @@ func changes(call simulator.Call) bool {
 
 // writes are the calls since the last change of builds that have changed something in the cloud. The first tag on the
 // router is left out, because releases before 0.6.0 added none. So are deletions of security group rules, because releases
-// up to 0.8.0 kept Neutron's default rules; look shows whether any other rule is gone.
+// up to 0.8.0 kept Neutron's default rules; look shows whether any other rule is gone. So is the first update
+// of a floating IP that has a request to keep it, which those releases did not record.
 func (w *cluster) writes() []string {
 	var all []string
 	tagged := false
+	mayRecordRequest := map[string]bool{}
+	for _, ip := range w.Cloud.FloatingIPs() {
+		mayRecordRequest[ip.ID] = owner.HasKeepRequest(ip.Description)
+	}
 	for _, call := range w.Cloud.Calls() {
 		if !tagged && call.Method == http.MethodPut && strings.Contains(call.Path, "/tags/underlay_routes_") {
 			tagged = true
+		} else if id := path.Base(call.Path); call.Method == http.MethodPut && mayRecordRequest[id] {
+			mayRecordRequest[id] = false
 		} else if changes(call) && !strings.Contains(call.Path, "/security-group-rules/") {
 			all = append(all, call.Method+" "+call.Path)
 		}
@@ -216,6 +225,7 @@ func (w *cluster) look() state {
 	}
 	for i := range seen.FloatingIPs {
 		seen.FloatingIPs[i].Revision = 0
+		seen.FloatingIPs[i].Description = owner.WithKeepRequest(seen.FloatingIPs[i].Description, false)
 	}
 	for i := range seen.Balancers {
 		seen.Balancers[i].Updated = time.Time{}
