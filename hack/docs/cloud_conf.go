@@ -129,8 +129,8 @@ A key may also end in ~_endpoint~, and may be in the ~values~ of the selected it
 URL stands for the project. An override is ignored if ~cloud.conf~ selects another Keystone host or another region than
 ~clouds.yaml~.
 
-~underlay config check~ and the logs have a warning for each override. They also have one for each of the following keys,
-which have no effect, unless the key selects what Underlay uses anyway:
+~underlay config check~ and the logs have a warning for each override. The following keys have no effect, and get a
+warning unless they select what Underlay uses anyway:
 
 - The ~*_interface~, ~*_endpoint_type~, ~*_region_name~, ~*_service_type~ and ~*_service_name~ of a single service.
 - The endpoints of other services, and ~auth.endpoint~.
