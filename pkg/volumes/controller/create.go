@@ -156,8 +156,18 @@ func (c *creation) checkExisting(ctx context.Context, v block.Volume) error {
 	if v.Encrypted {
 		c.rememberEncryption(v)
 	}
+	c.keepRestoreState()
 	c.facts, err = c.p.readRestoreFacts(ctx, backup)
 	return err
+}
+
+// keepRestoreState keeps what this process knows about a restore from expiring while the restore runs, which can take hours.
+func (c *creation) keepRestoreState() {
+	c.p.plainTypes.recall(c.request.key())
+	c.p.encryptingTypes.recall(c.request.key())
+	c.p.restartedRestores.recall(c.request.name)
+	c.p.notReducible.recall(c.request.name)
+	c.p.notExtendable.recall(c.request.name)
 }
 
 // finish completes the metadata and deletes duplicates of a volume that is available.

@@ -49,6 +49,13 @@ func TestEncrypted_NewVolume(t *testing.T) {
 		older := p.create("pvc-2", 1).GetVolumeId() // a response has named it, so it may hold data
 		refused(w, p.CreateVolume, insisting(createRequest("pvc-2", 1), ""), codes.AlreadyExists, "encryption")
 		w.want(older, "available")
+		attached := p.create("pvc-4", 1).GetVolumeId()
+		if err := p.client.SetMetadata(t.Context(), attached, map[string]string{"cinder.csi.openstack.org/encryption": "required"}); err != nil {
+			t.Fatal(err)
+		}
+		p.attach(attached, w.cloud.Boot("worker").ID)
+		refused(w, p.CreateVolume, insisting(createRequest("pvc-4", 1), ""), codes.AlreadyExists, "encryption")
+		w.want(attached, "in-use")
 	})
 }
 

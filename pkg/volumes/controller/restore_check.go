@@ -37,7 +37,7 @@ func (c *creation) checkRestored(ctx context.Context, v block.Volume) (ready boo
 		return true, nil
 	}
 	switch use, err := c.usageOf(ctx, v); {
-	case err != nil:
+	case err != nil && !short: // an extension is safe whoever uses the volume
 		return false, err
 	case use == inUse && short:
 		risks = append(risks, c.shortFileRisk(v))

@@ -99,8 +99,9 @@ func (c *creation) addExtension(ctx context.Context, v block.Volume, use usage) 
 	}
 	risks := []restoreRisk{c.shortFileRisk(v)}
 	refusal := c.checkAccepted(ctx, risks)
-	if refusal == nil && v.Status == block.StatusAvailable || use != unused || c.checkRepeatable(ctx) != nil {
-		return nil
+	accepted := refusal == nil && v.Status == block.StatusAvailable
+	if accepted || use != unused || c.checkRepeatable(ctx) != nil {
+		return nil //nolint:nilerr // the volume is kept, and the caller reads it again
 	}
 	if refusal == nil {
 		return c.restartRestore(ctx, v, "Cinder could not extend the restored volume "+v.ID)
