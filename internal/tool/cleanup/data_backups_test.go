@@ -272,3 +272,9 @@ func TestOptions_DeleteBackups(t *testing.T) {
 		}
 	}
 }
+
+func TestOptions_RouterCommandDeletesNoBackups(t *testing.T) {
+	if got := (Options{ClusterID: blue.UID, DeleteBackups: true}).commandWithRouter("id"); strings.Contains(string(got), "--delete-backups") {
+		t.Errorf("got %s", got)
+	}
+}

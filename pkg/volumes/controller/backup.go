@@ -147,11 +147,11 @@ func (c *copyOperation) startBackup(ctx context.Context, snapshot volumeCopy) er
 	case isRetriable(status.Code(err)):
 		return err
 	}
+	c.volumeOverQuota = status.Code(err) == codes.ResourceExhausted
 	c.probeOutage(ctx, source)
 	if started, err := c.backUpSnapshot(ctx, source, snapshot, err); started || err != nil {
 		return err
 	}
-	c.watchRefusal(ctx, source, snapshot, false)
 	return withRemedy(status.Errorf(codes.FailedPrecondition, "backup %s needs a temporary volume of %d GiB, because Cinder's Ceph backup driver loses data without one: %s",
 		c.name, snapshot.sizeGiB, status.Convert(err).Message()), remedyOf(err))
 }
@@ -177,7 +177,11 @@ func (c *copyOperation) backUpSnapshot(ctx context.Context, source block.Volume,
 	}
 	driver, others := known.driverFor(source.ID, inZone), known.ofVolume(source.ID)
 	preferred := len(unscheduled) == 0 && c.prefersSnapshot(driver, known)
-	if driver == driverCeph || noVolume == nil && !preferred {
+	switch {
+	case driver == driverCeph && noVolume != nil:
+		c.watchRefusal(ctx, source, snapshot, false)
+		return false, nil
+	case driver == driverCeph, noVolume == nil && !preferred:
 		return false, nil
 	}
 	if unresolved := c.unresolved(ctx, unscheduled); len(unresolved) > 0 {

@@ -26,15 +26,19 @@ func (c *copyOperation) checkBackup(ctx context.Context, source block.Volume) er
 // rememberRefusal records the final error of an attempt that has written to the cloud.
 func (c *copyOperation) rememberRefusal(err error) {
 	pause := pauseAfterRefusal
-	if fix := remedyOf(err).Text; c.refusalPersists != nil || fix == verdict.CinderFails().Text || fix == verdict.NoBackupService().Text {
+	switch fix := remedyOf(err).Text; {
+	case fix == verdict.CinderFails().Text, fix == verdict.NoBackupService().Text:
 		pause = pauseAfterFailure
+	case c.volumeOverQuota:
+		pause = pauseAfterQuota
 	}
 	c.p.refusedRequests.add(c.backupKey(), err, pause, c.refusalPersists)
 }
 
 // ensureBackupQuota is checkBackupQuota, but first makes room by deleting backups that were never scheduled.
 func (c *copyOperation) ensureBackupQuota(ctx context.Context, sizeGiB int64) error {
-	refusal := c.checkBackupQuota(ctx, sizeGiB)
+	c.limitsBefore, _ = c.p.Limits(ctx)
+	refusal := c.fitsBackupQuota(c.limitsBefore, sizeGiB)
 	if refusal == nil {
 		return nil
 	}
@@ -57,6 +61,10 @@ func (c *copyOperation) ensureBackupQuota(ctx context.Context, sizeGiB int64) er
 // to Cinder.
 func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) error {
 	limits, _ := c.p.Limits(ctx)
+	return c.fitsBackupQuota(limits, sizeGiB)
+}
+
+func (c *copyOperation) fitsBackupQuota(limits block.Limits, sizeGiB int64) error {
 	for _, q := range []struct {
 		name                string
 		zero                bool
@@ -75,21 +83,31 @@ func (c *copyOperation) checkBackupQuota(ctx context.Context, sizeGiB int64) err
 
 // lacksRoom reports whether the project's limits rule out one more volume, and that many more GiB. They do not show the
 // quotas of volume types.
-func (p *project) lacksRoom(ctx context.Context, sizeGiB int64) bool {
-	l, _ := p.Limits(ctx)
+func lacksRoom(l block.Limits, sizeGiB int64) bool {
 	return l.MaxVolumes > 0 && l.UsedVolumes >= l.MaxVolumes || l.MaxGigabytes > 0 && l.UsedGigabytes+sizeGiB > l.MaxGigabytes
+}
+
+// stillLacksRoom reports whether a temporary volume would be refused again. The next attempt takes a snapshot first, which
+// counts against the gigabytes unless the cloud has no_snapshot_gb_quota. If that decides, it is worth an attempt only with
+// more room than the last one had.
+func stillLacksRoom(before, now block.Limits, sizeGiB int64) bool {
+	moreRoom := lacksRoom(before, sizeGiB) || now.MaxGigabytes-now.UsedGigabytes > before.MaxGigabytes-before.UsedGigabytes
+	return lacksRoom(now, sizeGiB) || lacksRoom(now, 2*sizeGiB) && !moreRoom
 }
 
 // watchRefusal sets refusalPersists for a backup that Cinder has given no temporary volume. outage is true if the backup
 // could otherwise do without one.
 func (c *copyOperation) watchRefusal(ctx context.Context, source block.Volume, snapshot volumeCopy, outage bool) {
-	full := c.p.lacksRoom(ctx, snapshot.sizeGiB)
+	limits, _ := c.p.Limits(ctx)
+	full := lacksRoom(limits, snapshot.sizeGiB)
 	if !full && !outage {
 		return
 	}
 	c.refusalPersists = func(ctx context.Context) bool {
-		if full && !c.p.lacksRoom(ctx, 2*snapshot.sizeGiB) { // the next attempt takes a snapshot too
-			return false
+		if full {
+			if now, _ := c.p.Limits(ctx); !stillLacksRoom(c.limitsBefore, now, snapshot.sizeGiB) {
+				return false
+			}
 		}
 		return !outage || c.probeOutage(ctx, source)
 	}

@@ -25,6 +25,8 @@ var (
 	pauseAfterFailure = retryPause{time.Minute, 10 * time.Minute}
 	// pauseAfterAttach is shorter, because a Pod waits. Its limit is the default backoff limit of external-attacher.
 	pauseAfterAttach = retryPause{30 * time.Second, 5 * time.Minute}
+	// pauseAfterQuota is for a quota that the project's limits do not show, such as that of a volume type.
+	pauseAfterQuota = retryPause{time.Minute, time.Hour}
 	// pauseAfterRefusal is for causes that only an administrator ends, such as a policy.
 	pauseAfterRefusal = retryPause{15 * time.Minute, 4 * time.Hour}
 )
@@ -41,7 +43,7 @@ type refusedRequest struct {
 	attempts int
 	// until is the end of the pause, and seen the time of the last call.
 	until, seen time.Time
-	// persists reports whether the cause still exists. It is nil if only another attempt can show that.
+	// persists reports whether the cause still exists, and replaces the pause. It is nil if only another attempt can show that.
 	persists func(context.Context) bool
 }
 
@@ -72,7 +74,7 @@ func (r *refusedRequests) check(ctx context.Context, key string) error {
 		return nil
 	case last.persists != nil && last.persists(ctx):
 		return last.err
-	case time.Now().Before(last.until):
+	case last.persists == nil && time.Now().Before(last.until):
 		refusal := status.Convert(last.err)
 		return withRemedy(status.Errorf(refusal.Code(), "%s; the next attempt is at %s", refusal.Message(), last.until.UTC().Format("15:04 MST")), remedyOf(last.err))
 	default:

@@ -180,7 +180,7 @@ var refusedCases = map[string]refusedCase{
 	"backup: quota for snapshots":        {"quota", 0, withQuota("snapshots", 0, backingUp)},
 	"backup: no room for a volume":       {"temporary volume", 0, withQuota("volumes", 1, backingUpToCeph)},
 	"backup: no gigabytes for a volume":  {"temporary volume", 0, withQuota("gigabytes", 2, backingUpToCeph)},
-	"backup: quota of the volume type":   {"temporary volume", 1, withStatus("POST /volumes", http.StatusRequestEntityTooLarge, backingUpToCeph)},
+	"backup: quota of the volume type":   {"temporary volume", 2, withStatus("POST /volumes", http.StatusRequestEntityTooLarge, backingUpToCeph)},
 	"backup: policy":                     {"403", 1, withStatus("POST /backups", http.StatusForbidden, backingUp)},
 	"backup: policy, without a volume":   {"403", 1, withStatus("POST /backups", http.StatusForbidden, backingUpDirectly)},
 	"backup: backend fails for snapshot": {"backend", paused, withFailing(simulator.CreateSnapshot, backingUp)},

@@ -44,6 +44,10 @@ type copyOperation struct {
 	regional bool
 	// refusalPersists reports whether the cause for which this call has refused a backup still exists; nil if unknown.
 	refusalPersists func(context.Context) bool
+	// limitsBefore are the project's limits before this call took the snapshot for a backup.
+	limitsBefore block.Limits
+	// volumeOverQuota is true if a quota has refused the temporary volume of a backup.
+	volumeOverQuota bool
 }
 
 // CreateSnapshot takes a snapshot, or finds the one that an earlier call with this name has taken,
