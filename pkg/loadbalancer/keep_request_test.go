@@ -114,7 +114,7 @@ func TestKeepRequest_RefusalBlocksNothing(t *testing.T) {
 		if len(b.Listeners) != 1 || b.Listeners[0].Port != 443 || len(b.Pools) != 1 || len(b.Pools[0].Members) != 2 || len(status.LoadBalancer.Ingress) == 0 {
 			t.Errorf("got %+v and the status %+v", b, status)
 		}
-		if len(status.Conditions) == 0 || !strings.Contains(status.Conditions[0].Message, "underlay cleanup must keep it") {
+		if len(status.Conditions) == 0 || !strings.Contains(status.Conditions[0].Message, "its Service asks to keep it") {
 			t.Errorf("the condition does not report the refusal: %+v", status.Conditions)
 		}
 	})

@@ -139,9 +139,9 @@ func (pl *planner) updateKeepRequests() (steps []step.Step) {
 		if a.KeepRequestUpdate == "" {
 			continue
 		}
-		why := "underlay cleanup may delete it"
+		why := "its Service no longer asks to keep it"
 		if owner.HasKeepRequest(a.KeepRequestUpdate) {
-			why = "underlay cleanup must keep it"
+			why = "its Service asks to keep it"
 		}
 		steps = append(steps, DescribeFloatingIP{ID: a.ID, Address: a.Address, Description: a.KeepRequestUpdate, Why: why})
 	}
