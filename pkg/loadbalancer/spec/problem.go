@@ -26,7 +26,7 @@ type Problem struct {
 	ranges rangesState
 }
 
-// rangesState says whether the source ranges of a Service with a Problem can still be applied.
+// rangesState records whether the source ranges of a Service with a Problem can still be applied.
 type rangesState int
 
 const (

@@ -33,7 +33,7 @@ type missingProtection struct {
 	unknownKey bool
 }
 
-// problemWith returns the problem, and says whether the Service's source ranges can be applied despite it.
+// problemWith returns the problem, and reports whether the Service's source ranges can be applied despite it.
 func (m *missingProtection) problemWith(ranges rangesState) Problem {
 	problem := m.problem
 	problem.ranges = ranges
@@ -109,7 +109,7 @@ func (r *resolver) admitPorts() {
 	}
 }
 
-// rangesDespiteWidening says whether the source ranges can be applied while a port would get wider. They can if only its
+// rangesDespiteWidening reports whether the source ranges can be applied while a port would get wider. They can if only its
 // encryption is at stake.
 func (r *resolver) rangesDespiteWidening(missing *missingProtection) rangesState {
 	if missing.unknownKey || missing.unenforced || r.becomesExternal() {

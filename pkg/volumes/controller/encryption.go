@@ -90,7 +90,11 @@ func (c *creation) hasLostEncryption(v block.Volume) bool {
 // mayHaveLostEncryption reports whether a plain volume was restored in one step, and this process has not seen whether it
 // was encrypted before. Two steps need no such check, because the second one starts only for an acceptable volume.
 func (c *creation) mayHaveLostEncryption(ctx context.Context, v block.Volume) (bool, error) {
-	if v.Encrypted || c.hasTwoSteps(v) || isMarkedReturned(v) || !c.facts.backup.backup || c.requestsEncryption() || c.p.plainTypes.recall(c.request.key()) {
+	if v.Encrypted || c.hasTwoSteps(v) || isMarkedReturned(v) {
+		return false, nil
+	}
+	typeKnown := c.requestsEncryption() || c.p.plainTypes.recall(c.request.key())
+	if typeKnown || !c.facts.backup.backup {
 		return false, nil
 	}
 	original, err := c.p.volume(ctx, c.facts.backup.volumeID)

@@ -103,7 +103,8 @@ func (f *restoreFacts) oneStepRisk() string {
 // oneStepRisk says how the restore may corrupt the data of a volume because it has one step, or is "".
 func (c *creation) oneStepRisk(v block.Volume) string {
 	risk := c.facts.oneStepRisk()
-	if risk == "" || c.hasTwoSteps(v) || isMarkedReturned(v) && !c.facts.backup.backup {
+	outlivedBackup := isMarkedReturned(v) && !c.facts.backup.backup
+	if risk == "" || c.hasTwoSteps(v) || outlivedBackup {
 		return ""
 	}
 	return "unless Cinder restores into an existing volume, " + risk

@@ -84,7 +84,8 @@ func (c *createRequest) mayLack(name, value string) bool {
 	words := config.SplitName(lastSegment(name))
 	ofVolume := words.Have("type") && words.Have("volume", "vol", "disk", "storage", "cinder", "backend")
 	mistyped := len(normalForm(lastSegment(name))) < len("fsType") && resembles(name, "type")
-	if (ofVolume || mistyped || resembles(name, typeSynonyms...)) && !words.Have("fs", "filesystem") {
+	mayMeanType := ofVolume || mistyped || resembles(name, typeSynonyms...)
+	if mayMeanType && !words.Have("fs", "filesystem") {
 		return value != c.volumeType
 	}
 	encrypts := words.Have("encrypt", "encrypted", "encryption", "crypt", "crypto", "luks", "kms", "cmk", "cipher") ||
