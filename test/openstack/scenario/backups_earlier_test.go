@@ -3,7 +3,6 @@ package scenario_test
 import (
 	"context"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -112,36 +111,27 @@ func (s *backupSuite) overwritten(volume string) {
 	s.deleteBackups(third, first)
 }
 
-// releasedRules uses a credential that may not restore into an existing volume.
+// releasedRules uses a credential that may not restore into an existing volume. What it refuses is restored with the current
+// access rules, as the refusal advises.
 func (s *backupSuite) releasedRules(volume string) {
+	current := s.ControllerClient
 	rules := readRules(s.T, "testdata/access-rules-csi-0.5.0.json")
 	s.ControllerClient = csi.NewControllerClient(startDriver(s.T, s.on, s.on.restricted(s.T, rules)))
 	earlier := s.backUpFromSnapshot(volume, "earlier", "available")
-	backup := s.backUp(volume, "new", nil)
-	sizeGiB := backup.sizeGiB()
-	if os.Getenv(storageBackend) != "ceph" && !s.isZed() {
-		sizeGiB++ // as the manual advises for volumes that are files
-	}
-	s.restoresInto(backup, sizeGiB)
+	latest := s.backUp(volume, "new", nil)
+	all := []savedBackup{latest, earlier}
 	if s.driver.isCeph() {
 		s.refused(earlier, "/restore")
 	} else {
-		s.restoresInto(earlier, sizeGiB)
-		s.incrementalInOneStep(volume)
+		s.restoresAs(earlier, earlier.sizeGiB(), earlier.sizeGiB()+1) // a volume that is a file would otherwise be too short
+		s.restoresAs(latest, latest.sizeGiB(), latest.sizeGiB()+1)
+		if latest = s.backUp(volume, "incremental", incremental); !s.showBackup(latest).Incremental {
+			s.Fatal("the backup is a full one")
+		}
+		all = slices.Insert(all, 0, latest)
 	}
-	s.deleteBackups(backup, earlier)
-}
-
-// incrementalInOneStep expects a refusal from 2025.1, and an exact restore from Zed.
-func (s *backupSuite) incrementalInOneStep(volume string) {
-	backup := s.backUp(volume, "incremental", incremental)
-	if !s.showBackup(backup).Incremental {
-		s.Fatal("the backup is a full one")
-	}
-	if s.isZed() {
-		s.restores(backup)
-	} else {
-		s.refused(backup, "/restore")
-	}
-	s.deleteBackups(backup)
+	s.refused(latest, "/restore")
+	s.ControllerClient = current
+	s.restores(latest)
+	s.deleteBackups(all...)
 }

@@ -181,10 +181,16 @@ func (s *backupSuite) restores(backup savedBackup) {
 	s.restoresInto(backup, backup.sizeGiB())
 }
 
-// restoresInto restores a backup into a volume of that many GiB, compares each byte, and checks the filesystem.
+// restoresInto checks a backup in a volume of that many GiB.
 func (s *backupSuite) restoresInto(backup savedBackup, size int64) {
 	s.Helper()
-	request := s.restoreRequest(backup, size)
+	s.restoresAs(backup, size, size)
+}
+
+// restoresAs requests a volume from a backup, and expects one of size GiB. It compares each byte, and checks the filesystem.
+func (s *backupSuite) restoresAs(backup savedBackup, requested, size int64) {
+	s.Helper()
+	request := s.restoreRequest(backup, requested)
 	volume := ask(s.volumeSuite, s.CreateVolume, request).GetVolume().GetVolumeId()
 	if again := ask(s.volumeSuite, s.CreateVolume, request).GetVolume(); again.GetVolumeId() != volume {
 		s.Errorf("restore %s again: got %v, want volume %s", backup.name, again, volume)

@@ -19,11 +19,6 @@ func (on *tenant) oldOctavia(t *testing.T) bool {
 	return !slices.Contains(root.Versions, struct{ ID string }{"v2.27"})
 }
 
-// isZed reports whether Cinder refuses microversion 3.71. Of the test bed's releases, only Zed does.
-func (s *volumeSuite) isZed() bool {
-	return s.on.client.Do(s.Context(), http.MethodGet, blocks, "/backups", nil, nil, "OpenStack-API-Version: volume 3.71") != nil
-}
-
 // withCertificates runs a scenario with a password where Octavia reads no certificate for an application credential.
 func withCertificates(run func(*testing.T, *balancerSuite)) func(*testing.T, *balancerSuite) {
 	return func(t *testing.T, s *balancerSuite) {
