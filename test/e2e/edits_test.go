@@ -60,7 +60,7 @@ func TestEdits_NotSilent(t *testing.T) {
 	}
 
 	shell.Run("kubectl annotate service web keep-floatingip=true")
-	prints("underlay explain web", "use loadbalancer.openstack.org/keep-floatingip", true)
+	prints("underlay explain web", "it may mean loadbalancer.openstack.org/keep-floatingip", true)
 	shell.Run("kubectl annotate service web keep-floatingip-")
 	prints("underlay explain web", "keep-floatingip", false)
 
