@@ -68,7 +68,7 @@ func (in *intent) desired() tree.Desired {
 	d.PortDescription = in.portText
 	if in.external {
 		d.FloatingIP = &tree.DesiredFloatingIP{NetworkID: "public", Address: in.address,
-			Description: blue.FloatingIPDescription(in.service)}
+			Description: owner.WithKeepRequest(blue.FloatingIPDescription(in.service), d.KeepFloatingIP)}
 	}
 	if in.groups {
 		d.SecurityGroup = in.group()
