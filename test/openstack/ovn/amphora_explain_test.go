@@ -40,8 +40,11 @@ var outages = []outage{
 	{"paused server", "openstack server pause $SERVER; for i in 1 2 3 4 5; do openstack server show -f value -c status $SERVER | grep PAUSED && break; done", "server", false},
 }
 
-// recovery is how long a fix at a hop takes to show: in health checks, or in the status of a server.
-var recovery = map[string]time.Duration{"port": 30 * time.Second, "security groups": 30 * time.Second, "server": 10 * time.Second}
+// recovery is how long a fix at a hop takes to show: in a heartbeat, in health checks, or in the status of a server.
+var recovery = map[string]time.Duration{
+	"load balancer": 10 * time.Second, "listeners": 10 * time.Second, "pools": 10 * time.Second, "members": 10 * time.Second,
+	"port": 30 * time.Second, "security groups": 30 * time.Second, "server": 10 * time.Second,
+}
 
 // TestAmphora_Explain causes outages while no controller manager runs. explain names the hop, and requests arrive
 // again after the fixes that it prints.
