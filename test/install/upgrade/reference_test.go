@@ -41,6 +41,8 @@ var (
 var corrected = []string{
 	// The claim is gone before its volume is deleted, so the event was never recorded.
 	"VolumeNotDeleted: Severity was `Warning, on the PersistentVolumeClaim` and is `Warning, on the PersistentVolume`",
+	// Such a restore is refused, or has the warning RestoredDataUncertain if its PVC accepts it.
+	"RestoredDataNotEncrypted is gone",
 	// Octavia is never done at once.
 	"underlay simulate --load-balancer-create: Default was `0s` and is `500ms`",
 	"underlay simulate --load-balancer-update: Default was `0s` and is `100ms`",
